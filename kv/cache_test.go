@@ -1,7 +1,9 @@
 package kv
 
 import (
+	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -21,13 +23,12 @@ func TestCacheIsBounded(t *testing.T) {
 		if c.find([]byte("key0")) == nil {
 			t.Fatalf("after %d keys the one that is always used is gone", i)
 		}
-		if c.bytes > limit || len(c.ring) != len(c.byKey) {
-			t.Fatalf("%d bytes of at most %d, %d keys in the ring and %d in the map",
-				c.bytes, limit, len(c.ring), len(c.byKey))
+		if bytes := c.halves[0].bytes + c.halves[1].bytes; bytes > limit+limit/16+cachedBytes {
+			t.Fatalf("%d bytes of about %d", bytes, limit)
 		}
 	}
-	if len(c.ring) < limit/500 {
-		t.Errorf("only %d keys are left", len(c.ring))
+	if left := len(c.halves[0].byHash) + len(c.halves[1].byHash); left < limit/500 {
+		t.Errorf("only %d keys are left", left)
 	}
 	c.put(cachedKey(9999, 9999, cachedValueMax+1))
 	if found := c.find([]byte("key9999")); found == nil || found.latest.value != nil ||
@@ -45,7 +46,7 @@ func TestCacheRefusesOldVersions(t *testing.T) {
 	if c.find([]byte("key1")).latest.mod != 7 {
 		t.Error("an old version takes the place of a newer one")
 	}
-	for i := 2; c.byKey["key1"] != nil; i++ {
+	for i := 2; i < 100; i++ {
 		c.put(cachedKey(i, i+7, 0))
 	}
 	c.offer(cachedKey(1, 5, 0), 6)
@@ -55,6 +56,59 @@ func TestCacheRefusesOldVersions(t *testing.T) {
 	c.offer(cachedKey(1, 7, 0), 1000)
 	if c.find([]byte("key1")) == nil {
 		t.Error("a version that was read after all changes is not kept")
+	}
+}
+
+// TestCacheIsNeverWrong compares the cache with a map, while keys are written, and readers offer what they have read
+// some time ago. Many keys have the same hash.
+func TestCacheIsNeverWrong(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	type read struct {
+		*chain
+		revision int64
+	}
+	for _, hashes := range []uint64{1, 7, 1 << 60} {
+		c, latest, reads, found := newCache(4000), map[string]*chain{}, []read{}, 0
+		hash := c.hash
+		c.hash = func(key string) uint64 { return hash(key) % hashes }
+		for revision := 2; revision < 20_000; revision++ {
+			written := cachedKey(r.IntN(20), revision, r.IntN(200))
+			for i := range written.latest.value {
+				written.latest.value[i] = byte(revision)
+			}
+			latest[written.key] = written
+			c.put(written)
+			key := fmt.Sprintf("key%d", r.IntN(20))
+			if want := latest[key]; want != nil {
+				reads = append(reads, read{want, int64(revision)})
+				late := reads[max(0, len(reads)-1-r.IntN(50))]
+				c.offer(late.chain, late.revision)
+				key = late.key
+			}
+			got, want := c.find([]byte(key)), latest[key]
+			if got == nil {
+				continue
+			}
+			if found++; got.latest.mod != want.latest.mod || !bytes.Equal(got.latest.value, want.latest.value) {
+				t.Fatalf("%d hashes, revision %d: the cache has %+v, want %+v", hashes, revision, got, want)
+			}
+			clear(got.latest.value) // it is a copy
+		}
+		if found < 500 {
+			t.Errorf("%d hashes: only %d keys were found", hashes, found)
+		}
+	}
+}
+
+// TestBusyKeyPushesNoneOut: a key that is written again and again keeps its room.
+func TestBusyKeyPushesNoneOut(t *testing.T) {
+	c := newCache(100_000)
+	c.put(cachedKey(0, 1, 100))
+	for revision := 2; revision < 5000; revision++ {
+		c.put(cachedKey(1, revision, 100-revision%3))
+	}
+	if c.find([]byte("key0")) == nil {
+		t.Error("the other key is gone")
 	}
 }
 
