@@ -33,6 +33,9 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	w.key = append(w.key[:0], stateKey...)
 	w.set(appendState(w.val[:0], &batch.State))
 	s.makeRoom(&w)
+	if !s.folder.Deterministic {
+		s.pace.rests.wrote(w.bytes())
+	}
 	if err := s.commitCounted(&w, batch.Changes); err != nil {
 		return err
 	}

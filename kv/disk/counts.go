@@ -55,45 +55,54 @@ func (c *counts) find(key string) int {
 // recent is which keys have come or gone lately, in the order of revisions. It is in two halves: when the newer one is
 // full, it takes the other's place.
 type recent struct {
-	halves   [2][]coming
-	bytes    int64 // of the newer half
-	bytesMax int64
+	halves   [2]comings
+	bytesMax int64 // of a half
 	newest   int64 // revision that was added
 	since    int64 // it has all that came or went after this revision
 }
 
-type coming struct {
-	key      string
-	revision int64
-	by       int64 // 1: it came, -1: it went
+// comings has the keys apart from the rest, so that the garbage collector need not look at each.
+type comings struct {
+	all  []coming
+	keys []byte // one after the other
 }
+
+type coming struct {
+	revision int64
+	key      int32 // its length
+	by       int32 // 1: it came, -1: it went
+}
+
+func (c *comings) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all)) }
 
 // recentBytesMax is for half of the changes that are kept in memory to count keys at older revisions.
 const recentBytesMax = 8 << 20
 
-func (r *recent) add(c coming) {
-	if c.revision < r.newest { // a successor is filled in the order of keys
-		r.halves, r.bytes, r.since = [2][]coming{}, 0, r.newest
+func (r *recent) add(key string, revision, by int64) {
+	if revision < r.newest { // a successor is filled in the order of keys
+		r.halves, r.since = [2]comings{}, r.newest
 		return
 	}
-	if r.bytes > r.bytesMax {
-		if old := r.halves[1]; len(old) > 0 {
+	if r.halves[0].bytes() > r.bytesMax {
+		if old := r.halves[1].all; len(old) > 0 {
 			r.since = old[len(old)-1].revision
 		}
-		r.halves[0], r.halves[1], r.bytes = nil, r.halves[0], 0
+		r.halves[0], r.halves[1] = comings{}, r.halves[0]
 	}
-	r.halves[0] = append(r.halves[0], c)
-	r.newest = c.revision
-	r.bytes += int64(len(c.key)) + 40
+	half := &r.halves[0]
+	half.all, half.keys = append(half.all, coming{revision, int32(len(key)), int32(by)}), append(half.keys, key...)
+	r.newest = revision
 }
 
 // between returns by how much the number of keys in [from, end) has grown since a revision.
 func (r *recent) between(from, end string, revision int64) (n int64) {
 	for _, half := range r.halves {
-		for i := len(half) - 1; i >= 0 && half[i].revision > revision; i-- {
-			if c := &half[i]; c.key >= from && (end == "" || c.key < end) {
-				n += c.by
+		for i := len(half.all) - 1; i >= 0 && half.all[i].revision > revision; i-- {
+			c, rest := &half.all[i], len(half.keys)-int(half.all[i].key)
+			if key := half.keys[rest:]; string(key) >= from && (end == "" || string(key) < end) {
+				n += int64(c.by)
 			}
+			half.keys = half.keys[:rest]
 		}
 	}
 	return n
@@ -123,7 +132,7 @@ func (c *counts) add(w *writer, changes []kv.DiskChange) (tooLarge bool) {
 		at := c.find(change.Key)
 		b := &c.blocks[at]
 		b.keys, b.changed, c.keys = b.keys+by, max(b.changed, change.Now.ModRevision), c.keys+by
-		c.recent.add(coming{change.Key, change.Now.ModRevision, by})
+		c.recent.add(change.Key, change.Now.ModRevision, by)
 		touched = append(touched, at)
 	}
 	slices.Sort(touched)

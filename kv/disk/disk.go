@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/kv"
@@ -31,8 +32,8 @@ type Options struct {
 	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
 	Deterministic bool
 
-	// For tests with few keys. Zero: the constants of the same names.
-	blockKeys, recentBytesMax, numbersBytesMax int64
+	// For tests with few keys. Zero: the constants of the same names, and half a memtable.
+	blockKeys, recentBytesMax, numbersBytesMax, bulkBytes int64
 }
 
 const (
@@ -45,6 +46,8 @@ const (
 	// byte, and not 6. But neighbours that were written at different times lie apart, and take longer to read.
 	valueFilesMax = 1000
 	blockBytes    = 8 << 10 // what is read at once; the index of a large store must fit the cache
+	// filterBits is what a key takes in a file's filter, by which a search leaves out most files.
+	filterBits = 10
 )
 
 // store is a kv.Disk.
@@ -59,7 +62,9 @@ type store struct {
 	counts counts
 
 	reclaiming atomic.Bool
-	reclaimed  int64 // what Trim had removed at the last reclaim; only Trim uses it
+	// Only Trim uses these.
+	reclaimed int64    // what it had removed at the last reclaim
+	trimmer   *trimmer // nil: it has come to its floor
 
 	life               // its mutex guards these, too:
 	state kv.DiskState // of the last Commit
@@ -72,7 +77,7 @@ func Open(o Options) (kv.Disk, error) {
 	o.CacheBytes = orDefault(o.CacheBytes, cacheBytes)
 	o.MemtableBytes = orDefault(o.MemtableBytes, memtableBytes)
 	o.blockKeys, o.recentBytesMax = orDefault(o.blockKeys, blockKeys), orDefault(o.recentBytesMax, recentBytesMax)
-	o.numbersBytesMax = orDefault(o.numbersBytesMax, min(numbersBytesMax, o.CacheBytes/4))
+	o.numbersBytesMax = orDefault(o.numbersBytesMax, min(numbersBytesMax, o.CacheBytes/2))
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -161,7 +166,7 @@ func (s *store) options() *pebble.Options {
 		files = diskfs.New(o.FS)
 	}
 	p := &pebble.Options{
-		FS:                          &guard{files, s.stopped, s.fail},
+		FS:                          &guard{files, s.stopped, s.fail, s.pace.rests},
 		Cache:                       s.folder.cache,
 		Comparer:                    comparer,
 		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one
@@ -174,7 +179,8 @@ func (s *store) options() *pebble.Options {
 		Logger:                      logger{s},
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.backgroundError,
-			FlushEnd:        func(pebble.FlushInfo) { s.pace.poke() },
+			FlushBegin:      s.pace.flushBegins,
+			FlushEnd:        s.pace.flushEnds,
 			CompactionEnd:   func(pebble.CompactionInfo) { s.pace.poke() },
 		},
 	}
@@ -186,7 +192,9 @@ func (s *store) options() *pebble.Options {
 	}
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = blockBytes
+		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
+	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // it has most keys, and Pebble would not ask
 	if o.Deterministic {
 		p.DisableAutomaticCompactions, p.DisableTableStats = true, true
 	}

@@ -18,6 +18,7 @@ type guard struct {
 	vfs.FS
 	stopped func() error
 	fail    func(error)
+	rests   *rests
 }
 
 // do runs an operation that changes files, unless the store has stopped.
@@ -31,7 +32,7 @@ func (g *guard) do(f func() error) {
 }
 
 func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f := &guardedFile{g: g}
+	f := &guardedFile{g: g, category: category}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
 		return err
@@ -64,7 +65,7 @@ func (g *guard) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &guardedFile{f, g}, nil
+	return &guardedFile{File: f, g: g}, nil
 }
 
 func (g *guard) Rename(from, to string) error {
@@ -85,17 +86,19 @@ func (g *guard) Unwrap() vfs.FS { return g.FS }
 // guardedFile is a file or a folder that Pebble has made or opened to write. After an error it may have no File.
 type guardedFile struct {
 	vfs.File
-	g *guard
+	g        *guard
+	category vfs.DiskWriteCategory
 }
 
 // Write lets other goroutines go first. A compaction would keep a processor for ten milliseconds at a time, and the
-// steps of a write wait for one several times.
+// steps of a write wait for one several times. It may also rest: see rest.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
 	f.g.do(func() error {
 		_, err := f.File.Write(b)
 		return err
 	})
 	runtime.Gosched()
+	f.g.rests.after(f.category, len(b))
 	return len(b), nil
 }
 

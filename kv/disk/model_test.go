@@ -106,6 +106,7 @@ func (p *play) open() {
 	d, err := Open(Options{
 		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: true,
 		blockKeys: 1 + p.r.Int64N(3), recentBytesMax: 1 + p.r.Int64N(1000), numbersBytesMax: 1 + p.r.Int64N(2000),
+		bulkBytes: 1 + p.r.Int64N(5000),
 	})
 	p.must(err)
 	p.d = d

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"strconv"
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
@@ -45,13 +46,33 @@ func TestNumbers(t *testing.T) {
 		default:
 			known++
 		}
-		for i := range n.halves {
-			if size := n.halves[i].bytes(); size > bytesMax+numberSlotsMin*4+1<<10 {
-				t.Fatalf("half %d has %d bytes at %d", i, size, revision)
-			}
+		if size := n.table.bytes(); size > bytesMax {
+			t.Fatalf("%d bytes at %d", size, revision)
 		}
 	}
 	if known < 1000 {
 		t.Errorf("only %d keys that were written before were known", known)
+	}
+}
+
+// TestNumbersForgetFewAtOnce: a full table knows the keys that were written last, and nearly as many at all times. It
+// goes through more chunks than their numbers can tell apart.
+func TestNumbersForgetFewAtOnce(t *testing.T) {
+	const bytesMax, each = 2 << 10, 26
+	table, least := newNumberTable(bytesMax), bytesMax
+	v := kv.Stored{Version: kv.Version{CreateRevision: 2, ModRevision: 2, Version: 1}}
+	for i := range 5 * numberChunk {
+		table.set(strconv.Itoa(i), &v)
+		if i < bytesMax {
+			continue
+		}
+		least = min(least, table.used)
+		if oldest := i - table.used + 1; !table.find(strconv.Itoa(oldest), &kv.Stored{}) ||
+			table.find(strconv.Itoa(oldest-1), &kv.Stored{}) {
+			t.Fatalf("after key %d the table has %d keys, but not the last ones", i, table.used)
+		}
+	}
+	if least < bytesMax/each/2 {
+		t.Errorf("the table has had as few as %d keys", least)
 	}
 }

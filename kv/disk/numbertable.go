@@ -8,121 +8,161 @@ import (
 )
 
 // numberTable is a hash table from keys to what is known of a version but its value. It has as good as no pointers, so
-// that the garbage collector need not look at a million keys each time, and takes about 50 bytes for a key of 16.
+// that the garbage collector need not look at a million keys each time, and takes about 55 bytes for a key of 16.
 //
 // An entry is a byte with the room for the numbers, that room, the key's length in two bytes, and the key. The numbers
-// are as in the key of a version, at the end of their room: see appendSuffix. An entry without numbers is all zeros
-// there: its key was forgotten.
+// are as in the key of a version, at the end of their room: see appendSuffix.
+//
+// When it is full, it forgets the keys of its oldest chunk. If many went at once, many puts would be slow at once.
 type numberTable struct {
-	seed   maphash.Seed
-	slots  []uint32 // the place of an entry, plus one; a power of two, of which a quarter is free
-	chunks [][]byte // entries; a place is that in all of them
-	used   int      // slots
-	size   int64    // of all entries
+	seed     maphash.Seed
+	slots    []numberSlot // a power of two, of which a quarter is free
+	used     int          // slots
+	chunks   [][]byte     // entries, the oldest first
+	first    uint16       // the number of the oldest chunk; the numbers go round
+	size     int64        // of all entries
+	bytesMax int64        // of entries and slots
+}
+
+// numberSlot says where an entry is. A free one has no hash.
+type numberSlot struct {
+	hash      uint32
+	chunk, at uint16
 }
 
 const (
-	numberChunk     = 1 << 20
-	numberSlotsMin  = 1 << 6
+	numberChunk     = 1 << 16
+	numberSlotsMin  = 1 << 3
 	numberKeyMax    = 1 << 10 // longer keys are not worth their memory
-	numberSpareRoom = 2       // bytes by which the numbers of a key may grow before it gets a new entry
+	numberSpareRoom = 3       // bytes by which the numbers of a key may grow before it gets a new entry
 )
 
-// newNumberTable returns a table with so many slots, a power of two.
-func newNumberTable(slots int) numberTable {
-	return numberTable{seed: maphash.MakeSeed(), slots: make([]uint32, slots)}
+func newNumberTable(bytesMax int64) numberTable {
+	return numberTable{seed: maphash.MakeSeed(), slots: make([]numberSlot, numberSlotsMin), bytesMax: bytesMax}
 }
 
-func (t *numberTable) bytes() int64 { return t.size + int64(len(t.slots))*4 }
+func (t *numberTable) bytes() int64 { return t.size + int64(len(t.slots))*8 }
 
-// entry returns the entry at a place: the room for its numbers, and its key.
-func (t *numberTable) entry(place uint32) (room, key []byte) {
-	b := t.chunks[place/numberChunk][place%numberChunk:]
+// isHash is set in each hash. It is never part of a slot's number.
+const isHash = 1 << 31
+
+func (t *numberTable) hash(key string) uint32 { return uint32(maphash.String(t.seed, key)) | isHash }
+
+// parseEntry returns the room for the numbers of the entry with which b begins, its key, and its length.
+func parseEntry(b []byte) (room, key []byte, n int) {
 	room, b = b[1:1+b[0]], b[1+b[0]:]
-	return room, b[2 : 2+binary.LittleEndian.Uint16(b)]
+	key = b[2 : 2+binary.LittleEndian.Uint16(b)]
+	return room, key, 1 + len(room) + 2 + len(key)
 }
 
-// slot returns the slot of a key: that which has its entry, or a free one.
-func (t *numberTable) slot(key string) *uint32 {
+// search returns the slot of a key, and the room for its numbers. If it has none, the slot is a free one.
+func (t *numberTable) search(key string, hash uint32) (slot int, room []byte) {
 	last := len(t.slots) - 1
-	for i := int(maphash.String(t.seed, key)) & last; ; i = (i + 1) & last {
-		s := &t.slots[i]
-		if *s == 0 {
-			return s
-		}
-		if _, found := t.entry(*s - 1); string(found) == key {
-			return s
+	for slot = int(hash) & last; t.slots[slot].hash != 0; slot = (slot + 1) & last {
+		if s := t.slots[slot]; s.hash == hash {
+			if room, found, _ := parseEntry(t.chunks[s.chunk-t.first][s.at:]); string(found) == key {
+				return slot, room
+			}
 		}
 	}
+	return slot, nil
 }
 
 func (t *numberTable) find(key string, v *kv.Stored) bool {
-	s := t.slot(key)
-	if *s == 0 {
-		return false
-	}
-	room, _ := t.entry(*s - 1)
-	return parseSuffix(room[len(room)-int(room[len(room)-1]):], v)
+	_, room := t.search(key, t.hash(key))
+	return room != nil && parseSuffix(room[len(room)-int(room[len(room)-1]):], v)
 }
 
-// forget makes a key unknown. Its entry stays for the next version.
 func (t *numberTable) forget(key string) {
-	if s := t.slot(key); *s != 0 {
-		room, _ := t.entry(*s - 1)
-		clear(room)
+	if slot, room := t.search(key, t.hash(key)); room != nil {
+		t.free(slot)
 	}
 }
 
 func (t *numberTable) set(key string, v *kv.Stored) {
 	var scratch [suffixBytes]byte
-	numbers := appendSuffix(scratch[:0], v)
-	s := t.slot(key)
-	if *s != 0 {
-		if room, _ := t.entry(*s - 1); len(room) >= len(numbers) {
-			copy(room[len(room)-len(numbers):], numbers)
-			return
-		}
+	numbers, hash := appendSuffix(scratch[:0], v), t.hash(key)
+	slot, room := t.search(key, hash)
+	if len(room) >= len(numbers) {
+		copy(room[len(room)-len(numbers):], numbers)
+		return
 	}
-	isNew := *s == 0
-	*s = t.add(key, numbers) + 1
-	if isNew {
-		if t.used++; t.used > len(t.slots)/4*3 {
-			t.grow()
-		}
+	chunk, at := t.add(key, numbers)
+	t.slots[slot] = numberSlot{hash, chunk, at}
+	if room == nil {
+		t.used++
+	}
+	if t.isCrowded() && t.bytes()+int64(len(t.slots))*8 <= t.bytesMax {
+		t.grow()
+	}
+	for len(t.chunks) > 0 && (t.isCrowded() || t.bytes() > t.bytesMax) {
+		t.forgetOldest()
 	}
 }
 
+func (t *numberTable) isCrowded() bool { return t.used > len(t.slots)/4*3 }
+
 // add adds an entry and returns its place.
-func (t *numberTable) add(key string, numbers []byte) uint32 {
+func (t *numberTable) add(key string, numbers []byte) (chunk, at uint16) {
 	room := len(numbers) + numberSpareRoom
 	last := len(t.chunks) - 1
-	if last < 0 || len(t.chunks[last])+1+room+2+len(key) > numberChunk {
-		t.chunks = append(t.chunks, nil)
+	if last < 0 || int64(len(t.chunks[last])+1+room+2+len(key)) >= min(numberChunk, t.bytesMax/16) {
+		t.chunks = append(t.chunks, make([]byte, 0, min(numberChunk, t.bytesMax/16)))
 		last++
 	}
 	b := t.chunks[last]
-	place := last*numberChunk + len(b)
+	at = uint16(len(b))
 	b = append(b, byte(room))
 	b = append(b, make([]byte, numberSpareRoom)...)
 	b = append(b, numbers...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(key)))
 	b = append(b, key...)
-	t.size += int64(len(b) - len(t.chunks[last]))
+	t.size += int64(len(b)) - int64(at)
 	t.chunks[last] = b
-	return uint32(place)
+	return t.first + uint16(last), at
+}
+
+// forgetOldest removes the oldest chunk. Some of its keys may have a newer entry, or none.
+func (t *numberTable) forgetOldest() {
+	oldest := t.chunks[0]
+	for at := 0; at < len(oldest); {
+		_, key, n := parseEntry(oldest[at:])
+		s := numberSlot{uint32(maphash.Bytes(t.seed, key)) | isHash, t.first, uint16(at)}
+		last := len(t.slots) - 1
+		for slot := int(s.hash) & last; t.slots[slot].hash != 0; slot = (slot + 1) & last {
+			if t.slots[slot] == s {
+				t.free(slot)
+				break
+			}
+		}
+		at += n
+	}
+	t.chunks[0] = nil
+	t.chunks, t.first, t.size = t.chunks[1:], t.first+1, t.size-int64(len(oldest))
+}
+
+// free frees a slot. Entries after it move up, if a search for them would end there.
+func (t *numberTable) free(slot int) {
+	last := len(t.slots) - 1
+	for i := (slot + 1) & last; t.slots[i].hash != 0; i = (i + 1) & last {
+		if home := int(t.slots[i].hash) & last; (i-home)&last >= (i-slot)&last {
+			t.slots[slot], slot = t.slots[i], i
+		}
+	}
+	t.slots[slot] = numberSlot{}
+	t.used--
 }
 
 func (t *numberTable) grow() {
 	before := t.slots
-	t.slots = make([]uint32, 2*len(before))
+	t.slots = make([]numberSlot, 2*len(before))
 	last := len(t.slots) - 1
 	for _, s := range before {
-		if s == 0 {
+		if s.hash == 0 {
 			continue
 		}
-		_, key := t.entry(s - 1)
-		i := int(maphash.Bytes(t.seed, key)) & last
-		for t.slots[i] != 0 {
+		i := int(s.hash) & last
+		for t.slots[i].hash != 0 {
 			i = (i + 1) & last
 		}
 		t.slots[i] = s

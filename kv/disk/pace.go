@@ -3,6 +3,8 @@ package disk
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // pace keeps writes from outrunning the disk. Pebble would do that itself, but its writers wait for ever if the disk
@@ -11,6 +13,9 @@ type pace struct {
 	written atomic.Int64  // bytes, since somebody has looked how much is in memory
 	ended   chan struct{} // has a token after the end of a flush or a compaction
 	flushes int           // in a deterministic store
+
+	rests    *rests
+	flushing atomic.Pointer[chan struct{}] // is closed at the end of the flush that is under way; nil: none is
 }
 
 // entryBytes is about what an entry takes in a memtable beside its key and value.
@@ -23,7 +28,32 @@ const (
 	flushesPerCompaction = 8
 )
 
-func newPace() pace { return pace{ended: make(chan struct{}, 1)} }
+func newPace() pace { return pace{ended: make(chan struct{}, 1), rests: newRests()} }
+
+// flushBegins and flushEnds are called by Pebble, which has one flush at a time.
+func (p *pace) flushBegins(pebble.FlushInfo) {
+	ended := make(chan struct{})
+	p.flushing.Store(&ended)
+	p.rests.lead.Store(0)
+}
+
+func (p *pace) flushEnds(pebble.FlushInfo) {
+	if ended := p.flushing.Swap(nil); ended != nil {
+		close(*ended)
+	}
+	p.poke()
+}
+
+// awaitFlush waits for the flush that is under way, if there is one. It comes before all that ends a memtable early:
+// these would take the room that writes need while the flush rests.
+func (s *store) awaitFlush() {
+	if ended := s.pace.flushing.Load(); ended != nil {
+		select {
+		case <-*ended:
+		case <-s.failed:
+		}
+	}
+}
 
 func (p *pace) poke() {
 	select {
@@ -32,10 +62,13 @@ func (p *pace) poke() {
 	}
 }
 
+// bytes is about what a batch takes in a memtable.
+func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*entryBytes }
+
 // makeRoom waits until there is memory for a batch, or the store has failed.
 func (s *store) makeRoom(w *writer) {
 	o := &s.folder.Options
-	if s.pace.written.Add(int64(w.b.Len())+int64(w.b.Count())*entryBytes) < o.MemtableBytes/4 {
+	if s.pace.written.Add(w.bytes()) < o.MemtableBytes/4 {
 		return
 	}
 	s.pace.written.Store(0)
@@ -44,6 +77,7 @@ func (s *store) makeRoom(w *writer) {
 		return
 	}
 	for s.crowded() {
+		s.pace.rests.hurry()
 		select {
 		case <-s.pace.ended:
 		case <-s.failed:
@@ -53,13 +87,16 @@ func (s *store) makeRoom(w *writer) {
 	s.pace.poke() // Commit and Trim may both have waited
 }
 
+// crowded reports whether writes have to wait. It also tells the rests how far the merges lag.
 func (s *store) crowded() bool {
 	m := s.db.Metrics()
+	s.pace.rests.fitMerges(int64(m.Levels[0].Sublevels), int64(m.DiskSpaceUsage()), s.State().Bytes-s.Trimmed())
 	return m.MemTable.Size >= uint64(memtablesMax*s.folder.MemtableBytes) || m.Levels[0].Sublevels >= sublevelsMax
 }
 
 // flush writes to files what is in memory. It returns when that is done, or the store has failed.
 func (s *store) flush() {
+	s.awaitFlush()
 	flushed, err := s.db.AsyncFlush()
 	if err != nil {
 		s.fail(err)

@@ -87,7 +87,7 @@ func (r *reader) Find(key string, revision int64, value bool) (kv.Stored, bool, 
 		}
 	}
 	r.buf = appendAt(r.buf[:0], key, revision)
-	if !r.it.SeekGE(r.buf) {
+	if !r.it.SeekPrefixGE(r.buf) {
 		return kv.Stored{}, false, wrap(r.it.Error())
 	}
 	found, err := parseVersion(r.it.Key(), &r.v)

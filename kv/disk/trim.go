@@ -2,6 +2,8 @@ package disk
 
 import (
 	"encoding/binary"
+	"math"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -41,34 +43,28 @@ func (s *store) trimState() trimState {
 }
 
 // Trim implements kv.Disk. It walks over the changes, because each names the version that it has made superfluous.
+// What it finds is deleted once that is a bulk, or all that there is: see doomed.go.
 func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	if err := s.enter(); err != nil {
 		return false, err
 	}
 	defer s.leave()
-	t := trimmer{trimState: s.trimState(), floor: floor, w: writer{b: s.db.NewBatch()}}
-	defer t.w.b.Close()
-	end := moment{mod: floor + 1}
-	if !t.replaced.before(end) {
-		return false, nil
+	if s.trimmer == nil {
+		t := trimmer{trimState: s.trimState(), floor: floor}
+		if t.walked() {
+			return false, nil
+		}
+		s.trimmer = &t
 	}
-	stop, err := s.trimUpTo(&t, end, max(n, 1))
-	if err != nil {
+	t := s.trimmer
+	if err := s.trimStep(t, max(n, 1)); err != nil {
 		s.fail(err)
 		return false, s.stopped()
 	}
-	t.replaced = later(t.replaced, stop)
-	t.deletes = later(t.deletes, earlier(stop, moment{mod: floor}))
-	t.w.key = append(t.w.key[:0], trimKey...)
-	t.w.set(t.append(nil))
-	s.makeRoom(&t.w)
-	if err := s.commit(&t.w); err != nil {
-		return false, err
+	if !t.walked() || !t.doomed.empty() {
+		return true, nil
 	}
-	s.mu.Lock()
-	s.trim = t.trimState
-	s.mu.Unlock()
-	if stop.before(end) {
+	if s.trimmer = nil; t.floor < floor {
 		return true, nil
 	}
 	if err := s.merge(floor); err != nil {
@@ -78,46 +74,126 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	return false, nil
 }
 
-// trimUpTo handles at most n changes up to a moment, and returns the moment of the one that comes next.
-func (s *store) trimUpTo(t *trimmer, end moment, n int) (stop moment, err error) {
+const (
+	// versionsPerMark is how many versions lie between two places at which a trim can be broken off. A Commit may have
+	// to wait for the deletes of so many.
+	versionsPerMark = 256
+	// changesPerVersion is how many changes that have replaced nothing count as one version of a step.
+	changesPerVersion = 8
+)
+
+// trimStep looks for n versions, if there are more, and deletes what is due.
+func (s *store) trimStep(t *trimmer, n int) error {
+	if !t.walked() {
+		if err := s.walk(t, n); err != nil {
+			return err
+		}
+	}
+	if t.doomed.bytes >= orDefault(s.folder.bulkBytes, s.folder.MemtableBytes/2) {
+		return s.removeBulk(t.doomed.take(math.MaxInt))
+	}
+	for ; n > 0 && !t.doomed.empty() && (t.walked() || len(t.doomed.keys) == 0); n -= versionsPerMark {
+		if err := s.remove(t.doomed.take(keysPerVersion * min(n, versionsPerMark))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeBulk is remove for a bulk. Pebble would sort it without a rest.
+func (s *store) removeBulk(keys [][]byte, state trimState) error {
+	const comparesPerPiece = 4096
+	n := 0
+	slices.SortFunc(keys, func(a, b []byte) int {
+		if n++; n%comparesPerPiece == 0 {
+			s.pace.rests.takeAsMerges()
+		}
+		return compare(a, b)
+	})
+	s.awaitFlush()
+	return s.remove(keys, state)
+}
+
+// remove deletes keys, and notes how far the trim is with that.
+func (s *store) remove(keys [][]byte, state trimState) error {
+	w := writer{b: s.db.NewBatch()}
+	defer w.b.Close()
+	for _, key := range keys {
+		w.keep(w.b.Delete(key, nil))
+	}
+	w.key = trimKey
+	w.set(state.append(nil))
+	s.makeRoom(&w)
+	if err := s.commit(&w); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trim = state
+	return nil
+}
+
+// walk handles changes until it has found n versions.
+func (s *store) walk(t *trimmer, n int) error {
 	start := t.deletes
 	if start.mod == t.floor {
 		start = t.replaced // the tombstones of the floor's own revision stay
 	}
 	events, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendEvent(nil, start), UpperBound: appendEvent(nil, end),
+		LowerBound: appendEvent(nil, start), UpperBound: appendEvent(nil, t.end()),
 	})
 	if err != nil {
-		return stop, err
+		return err
 	}
 	defer events.Close()
+	left := n * changesPerVersion
 	for valid := events.First(); valid; valid = events.Next() {
 		m, err := parseEvent(events.Key())
 		if err != nil {
-			return stop, err
+			return err
 		}
-		if n--; n < 0 {
-			return m, nil
+		if left <= 0 {
+			t.reach(m)
+			return nil
+		}
+		if t.doomed.unmarked >= keysPerVersion*versionsPerMark {
+			t.reach(m)
 		}
 		value, err := events.ValueAndErr()
 		if err != nil {
-			return stop, err
+			return err
 		}
+		before := len(t.doomed.keys)
 		if err := t.change(m, value); err != nil {
-			return stop, err
+			return err
+		}
+		if left--; len(t.doomed.keys) > before {
+			left -= changesPerVersion - 1
 		}
 	}
-	return end, events.Error()
+	t.reach(t.end())
+	return events.Error()
 }
 
-// trimmer removes what no read at the floor or later sees.
+// trimmer finds what no read at the floor or later sees.
 type trimmer struct {
-	trimState
-	floor int64
-	w     writer
+	trimState // as it will be when all that is doomed is deleted
+	// The floor stays until then. A walk to a higher one begins at this one's revision, and would count a version
+	// twice that is doomed and still there.
+	floor  int64
+	doomed doomed
 }
 
-// change removes what a change has made superfluous.
+func (t *trimmer) end() moment  { return moment{mod: t.floor + 1} }
+func (t *trimmer) walked() bool { return !t.replaced.before(t.end()) }
+
+// reach notes that all changes before a moment were handled.
+func (t *trimmer) reach(m moment) {
+	t.replaced, t.deletes = later(t.replaced, m), later(t.deletes, earlier(m, moment{mod: t.floor}))
+	t.doomed.mark(t.trimState)
+}
+
+// change dooms what a change has made superfluous.
 func (t *trimmer) change(m moment, value []byte) error {
 	c, err := parseChange(value)
 	if err != nil {
@@ -134,11 +210,12 @@ func (t *trimmer) change(m moment, value []byte) error {
 	return nil
 }
 
-// drop removes a version, and the change that has made it.
+// keysPerVersion is how many keys drop dooms.
+const keysPerVersion = 2
+
+// drop dooms a version, and the change that has made it.
 func (t *trimmer) drop(key []byte, v *kv.Stored) {
-	t.w.key = appendVersion(t.w.key[:0], key, v)
-	t.w.delete()
-	t.w.key = appendEvent(t.w.key[:0], moment{v.ModRevision, v.Sub})
-	t.w.delete()
+	t.doomed.add(appendVersion(t.doomed.room(len(key)+2+suffixBytes), key, v))
+	t.doomed.add(appendEvent(t.doomed.room(2+momentBytes), moment{v.ModRevision, v.Sub}))
 	t.bytes += v.Bytes(len(key))
 }

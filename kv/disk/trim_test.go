@@ -3,9 +3,8 @@ package disk
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"testing"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -47,16 +46,14 @@ func TestTrimInSteps(t *testing.T) {
 func TestTrimDeletes(t *testing.T) {
 	deleted := func(event []byte, floor int64) (key []byte, trimmed int64) {
 		t.Helper()
-		trim := trimmer{floor: floor, w: writer{b: new(pebble.Batch)}}
+		trim := trimmer{floor: floor}
 		if err := trim.change(moment{mod: floor}, event); err != nil {
 			t.Fatal(err)
 		}
-		r := trim.w.b.Reader()
-		kind, key, _, ok, err := r.Next()
-		if !ok || kind != pebble.InternalKeyKindDelete {
-			t.Fatalf("the event %x deletes nothing: %v", event, err)
+		if len(trim.doomed.keys) == 0 {
+			t.Fatalf("the event %x deletes nothing", event)
 		}
-		return key, trim.bytes
+		return trim.doomed.keys[0], trim.bytes
 	}
 	for _, v := range sampleVersions() {
 		want := appendVersion(nil, "key", &v)
@@ -70,4 +67,83 @@ func TestTrimDeletes(t *testing.T) {
 	if compare(key, appendVersion(nil, "key", &v)) != 0 || trimmed != v.Bytes(3) {
 		t.Errorf("without its numbers %+v is deleted as %x, of %d bytes", v, key, trimmed)
 	}
+}
+
+// TestTrimInBulk: deletes are gathered until they are a bulk. Those at the end go a few at a time.
+func TestTrimInBulk(t *testing.T) {
+	const memtable, keys = 1 << 20, 4000
+	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: memtable})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	s := &speed{t: t, d: d, state: d.State(), newest: make([]kv.Stored, keys), r: rand.New(rand.NewPCG(1, 2))}
+	for range 2 {
+		if _, err := s.put(s.r.Perm(keys), false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	each, bulks := s.newest[0].Bytes(len(speedKey(0))), 0
+	for more := true; more; {
+		before := d.Trimmed()
+		if more, err = d.Trim(s.state.Current, 10); err != nil {
+			t.Fatal(err)
+		}
+		if removed := (d.Trimmed() - before) / each; removed > 1000 {
+			bulks++
+		} else if removed > 20 {
+			t.Fatalf("a step of 10 removes %d versions", removed)
+		}
+	}
+	if got := d.Trimmed() / each; got != keys || bulks != 3 {
+		t.Errorf("%d versions are removed, with %d bulks; want %d, with 3", got, bulks, keys)
+	}
+}
+
+// TestBulkPassesTheMemtable: Pebble takes the bytes of such a batch for itself, and leaves the batch empty.
+func TestBulkPassesTheMemtable(t *testing.T) {
+	const memtable = 1 << 20
+	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: memtable})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	var trim trimmer
+	for i := int64(1); trim.doomed.bytes < memtable/2; i++ {
+		trim.drop([]byte("key"), &kv.Stored{Version: kv.Version{ModRevision: i}})
+	}
+	w := writer{b: d.(*store).db.NewBatch()}
+	for _, w.key = range trim.doomed.keys {
+		w.delete()
+	}
+	if err := d.(*store).commit(&w); err != nil || !w.b.Empty() {
+		t.Errorf("a bulk of %d keys goes into the memtable: %v", len(trim.doomed.keys), err)
+	}
+}
+
+// TestFloorRisesDuringTrim: no version is counted twice, though it was found for one floor and is there at the next.
+func TestFloorRisesDuringTrim(t *testing.T) {
+	p := newPlay(t, 1)
+	s := p.d.(*store)
+	s.folder.bulkBytes = 0
+	for range 2 {
+		p.m.Current++
+		b := &kv.DiskBatch{}
+		for sub := range int32(30) {
+			b.Changes = append(b.Changes, p.change("key", p.m.Current, sub))
+		}
+		b.State = p.m.DiskState
+		p.must(p.d.Commit(b))
+	}
+	for floor, more := p.m.Current-1, true; more; {
+		var err error
+		more, err = p.d.Trim(floor, 1)
+		if p.must(err); s.trimmer != nil && s.trimmer.walked() {
+			floor = p.m.Current
+		}
+	}
+	if p.m.trim(p.m.Current); p.d.Trimmed() != p.m.trimmed {
+		t.Errorf("%d bytes are trimmed, want %d", p.d.Trimmed(), p.m.trimmed)
+	}
+	p.must(p.d.Close())
 }
