@@ -18,10 +18,11 @@ type onDisk struct {
 	done  chan struct{}
 
 	cache cache
-	tail  tail // guarded by Store.mu
-	owed  int  // versions that Trim has to remove for those that were written; guarded by Store.mu
+	tail  tail     // guarded by Store.mu
+	debt  trimDebt // guarded by Store.mu
 
 	pending             // only the goroutine that applies uses it
+	next     []logEntry // the same; commands that were taken from the batch, and wait: see lookahead.go
 	trimming sync.Mutex // one at a time trims the disk
 
 	failure struct {
@@ -141,8 +142,11 @@ func (d *onDisk) find(v *view, key []byte, revision int64, value bool) *chain {
 			d.complete(v, c, c.newest(revision), value)
 			return c
 		}
+		if c, known := d.ahead[string(key)]; known && (c == nil || c.answers(revision, value)) {
+			return c
+		}
 	}
-	if c := d.cache.find(key); c != nil && c.latest.mod <= revision && (!value || c.latest.elsewhere == 0) {
+	if c := d.cache.find(key); c != nil && c.answers(revision, value) {
 		return c
 	}
 	var c *chain
@@ -157,6 +161,11 @@ func (d *onDisk) find(v *view, key []byte, revision int64, value bool) *chain {
 		d.cache.offer(c, v.current)
 	}
 	return c
+}
+
+// answers reports whether the latest version is the one that a read at the revision wants.
+func (c *chain) answers(revision int64, value bool) bool {
+	return c.latest.mod <= revision && (!value || c.latest.elsewhere == 0)
 }
 
 // complete reads the value of a version of a key that is pending.

@@ -3,31 +3,52 @@ package kv
 const (
 	// trimPerStep is how many versions Trim removes from a disk while nobody writes: about a millisecond.
 	trimPerStep = 64
-	// trimLead is how many more it removes for each that was written. With one it would never make up for a backlog.
-	trimLead = 2
-	// trimOwedMax is how many of these it removes at once.
-	trimOwedMax = 8192
+	// trimPerBusyStep is the same while others write, and trimQuiet after how many steps without a write they do not.
+	trimPerBusyStep, trimQuiet = 8, 20
+	// trimLead is how many more it removes for each hundred that were written. With a hundred it would never make up
+	// for a backlog. With many more it would slow the writes for a while after each compaction.
+	trimLead = 150
+	// While others write it waits until it owes trimOwedLeast, because each step begins with a search. It removes up to
+	// trimOwedMax at once.
+	trimOwedLeast, trimOwedMax = 1024, 8192
 )
 
-// stepsAtOnce is how many steps Apply trims itself after a compaction. So a client that has made room finds it at once,
-// if that was little work.
-const stepsAtOnce = 8
+// trimAtOnceMax is how many versions Apply trims itself after a compaction. So a client that has made room finds it at
+// once, if that was little work.
+const trimAtOnceMax = 512
 
+// trimAtOnce leaves a trim alone that has begun: its next step may delete all that it has found, which takes long.
 func (s *Store) trimAtOnce() {
-	for step := 0; step < stepsAtOnce && s.trimDisk(trimPerStep); step++ {
+	if t := &s.disk.debt; !t.more {
+		t.more = s.trimDisk(trimAtOnceMax)
 	}
 }
 
 // trimOwed is Trim for a store on a disk. It removes more versions than were written since the last call. On busy
 // processors its turn comes seldom, and with steps of one size the store would grow for ever.
 func (s *Store) trimOwed() (more bool) {
-	owed := min(s.disk.owed, trimOwedMax)
-	s.disk.owed -= owed
-	if more = s.trimDisk(trimPerStep + owed); !more {
-		s.disk.owed = 0
+	t := &s.disk.debt
+	if t.quiet++; t.quiet > trimQuiet || !t.more {
+		t.owed += trimPerStep
+	} else if t.owed += trimPerBusyStep; t.owed < trimOwedLeast {
+		return true
 	}
-	return more
+	n := min(t.owed, trimOwedMax)
+	t.owed -= n
+	if t.more = s.trimDisk(n); !t.more {
+		t.owed = 0
+	}
+	return t.more
 }
+
+// trimDebt is what Trim has to do for the versions that were written.
+type trimDebt struct {
+	owed  int  // versions
+	quiet int  // steps since the last write
+	more  bool // the last step has left some
+}
+
+func (t *trimDebt) wrote(versions int) { t.owed, t.quiet = t.owed+(versions*trimLead+99)/100, 0 }
 
 // trimDisk removes up to n versions. The caller holds the lock.
 func (s *Store) trimDisk(n int) (more bool) {

@@ -19,6 +19,8 @@ type pending struct {
 	any     bool       // a command was applied, though it may have changed nothing
 	notes   notes      // which have changed
 	reader  DiskReader // reads what was committed last; nil: it was not needed yet
+
+	ahead map[string]*chain // the latest version that was committed of some keys, or nil: see lookahead.go
 }
 
 // reset begins the next batch. It most likely has as many changes as the last one, unless that was very large.
@@ -186,7 +188,7 @@ func (s *Store) commit() error {
 		return d.fail(err)
 	}
 	d.tail.add(d.made)
-	d.owed += trimLead * len(d.batch.Changes)
+	d.debt.wrote(len(d.batch.Changes))
 	d.changed.ascend("", func(c *chain) bool {
 		d.cache.put(c)
 		return true

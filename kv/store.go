@@ -116,6 +116,9 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 		began = time.Now()
 	}
 	var ended time.Duration // of the last command, since began
+	if s.disk != nil {
+		batch = s.lookingAhead(batch)
+	}
 	for entry := range batch {
 		if s.disk != nil {
 			if err := s.disk.follows(entry.Index); err != nil {
