@@ -93,7 +93,7 @@ var storeRows = []storeRow{
 		}},
 	{"join", "an empty member joins, and gets 10 GB", false, (*storeRun).join,
 		func(s *scale) time.Duration {
-			return at(s.store.keys, fillRate/4) + at(s.store.keys*joinValue, joinRate) + joinWindows*s.window()
+			return at(s.store.keys, fillRate/4) + at(s.store.keys*joinValue, joinRate) + 2*joinWindows*s.window()
 		}},
 	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", false, (*storeRun).tail,
 		func(s *scale) time.Duration { return s.soak + at(s.store.keys*3/10, fillRate) + s.warmUp }},
@@ -410,12 +410,14 @@ func (r *storeRun) join(ctx context.Context) error {
 				return err
 			}
 			load := storeLoad{do: c.client.putAny(keys, valueBytes), clients: joinClients}
-			// With compactions, as later, and long enough for merges of files. Else they would count as the newcomer's.
-			before, err := r.measureCompacting(ctx, c, load, joinWindows*r.window())
-			if err != nil {
-				return err
+			// A store that was just filled has nothing to trim or to merge. That work would count as the newcomer's.
+			var before map[string]float64
+			for _, what := range []string{"64 clients put, just after the fill", "the same, before a member joins"} {
+				if before, err = r.measureCompacting(ctx, c, load, joinWindows*r.window()); err != nil {
+					return err
+				}
+				r.point(e, what, keys, before)
 			}
-			r.point(e, "64 clients put, before an empty member joins", keys, before)
 
 			empty := &serverProcess{engine: e, name: "empty", dir: filepath.Join(dir, "empty"),
 				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
