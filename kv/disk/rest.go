@@ -62,7 +62,7 @@ func (r *rests) hurry() { r.until.Store(0) }
 
 // fitMerges sets the rests of merges. The store has so many bytes on disk, and its versions so many.
 func (r *rests) fitMerges(sublevels, onDisk, versions int64) {
-	size := 100 * onDisk / (versions + reclaimLeast/2)
+	size := 100 * onDisk / (max(versions, 0) + reclaimLeast/2)
 	r.mergePercent.Store(min(falling(sublevels, sublevelsCalm, sublevelsUrgent), falling(size, sizeCalm, sizeUrgent)))
 }
 
