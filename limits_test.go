@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -77,6 +78,7 @@ func heap() int64 {
 
 // TestAMemberThatIsDownCostsNoMemory: what a member lacks is on the disks of the others, not in their memory.
 func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("writes 200 MB")
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 var rollsFlag = flag.Int("rolls", 3, "how many leaders TestRollingRestart restarts")
@@ -81,6 +82,7 @@ func (r *roll) stall(from, to time.Time) (gap, longest time.Duration) {
 // so long that there are elections. The test logs how long writes stand still, and does not check it: the machine
 // may be busy.
 func TestRollingRestart(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)

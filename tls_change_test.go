@@ -164,6 +164,7 @@ func TestClusterChangesToTLSAndBack(t *testing.T) {
 // TestMemberThatMissedTheChange: a member that was down while the others changed to TLS cannot speak with them, and
 // harms nobody. Once it has TLS, it goes on.
 func TestMemberThatMissedTheChange(t *testing.T) {
+	long.Test(t)
 	tls := withTLS(papers.New(t, papers.NewCA(t)))
 	both := *tls
 	both.OrClear = true

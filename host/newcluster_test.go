@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -302,6 +303,7 @@ func (m *member) owner() owner {
 // TestNewClusterCrashesAnywhere: the process is killed at any operation, and so is the start after it, which asks for
 // the new cluster or does not; then the power fails.
 func TestNewClusterCrashesAnywhere(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
 	before := m.fs

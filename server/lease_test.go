@@ -9,6 +9,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // holder is a client that holds leases at one member.
@@ -101,6 +103,7 @@ func TestLeasesAtEveryMember(t *testing.T) {
 // TestLeaseOutlivesItsKeeper: a lease that is renewed lasts while the lead changes hands, and any other lease
 // ends. Its keys go with it, in one revision.
 func TestLeaseOutlivesItsKeeper(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	servers := cluster(t)
 	h, kvs := newHolder(t, servers[1]), pb.NewKVClient(servers[1].conn)

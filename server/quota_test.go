@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -318,6 +319,7 @@ func TestQuotaLimit(t *testing.T) {
 // larger quota. Reads and deletes go on, and a restart changes nothing. After a compaction, the space and the
 // writes come back by themselves.
 func TestFullCluster(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	configs := foundersOf(t, 3)
 	var all []*testServer

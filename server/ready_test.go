@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -62,6 +63,7 @@ func localReads(s *testServer) map[string]func(context.Context) error {
 // starts alone, it answers nothing from that state, and says why. When the other member has started, it answers
 // everything.
 func TestNothingOlderAfterAStart(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	configs := pairOf(t)
 	var pair [2]*testServer

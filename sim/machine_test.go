@@ -18,6 +18,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -495,6 +496,7 @@ func TestPlantedDurable(t *testing.T) {
 
 // TestMachineDeterminism: the same seed is the same run, or a failure could not be seen again.
 func TestMachineDeterminism(t *testing.T) {
+	long.Test(t)
 	m := ledgers(nil)
 	for seed := uint64(1); seed <= 3; seed++ {
 		first, err := m.run(t, Options{Seed: seed})
@@ -520,6 +522,7 @@ func TestUnsortedSnapshots(t *testing.T) {
 
 // TestGoroutines: machines may have some, which end with Close; those that do not are left.
 func TestGoroutines(t *testing.T) {
+	long.Test(t)
 	for _, closes := range []bool{true, false} {
 		open := 0
 		m := Machine[order, string]{Command: randomOrder, New: func() balsa.StateMachine[order, string] {
@@ -569,6 +572,7 @@ type hidden struct {
 
 // TestPlantedOptions: what answers do not show, or cannot, what a Machine says beside them can.
 func TestPlantedOptions(t *testing.T) {
+	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	table := func(m balsa.StateMachine[order, string]) any { return maps.Clone(m.(*planted).Values) }
 	silent := func(p *planted) {

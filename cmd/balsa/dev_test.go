@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestDev does what a newcomer does: it starts a cluster, uses each member, stops the cluster, and finds the data
@@ -196,6 +198,7 @@ func TestDevStopsEarly(t *testing.T) {
 
 // TestStatusOfTheWounded: status shows which member does not answer, and its exit code says so.
 func TestStatusOfTheWounded(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "balsa-dev")
 	d := startDev(t, dir, 3, nil)
@@ -222,6 +225,7 @@ func TestStatusOfTheWounded(t *testing.T) {
 
 // TestDevRemoved: if a member is removed, the others go on, then and at the next start.
 func TestDevRemoved(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "balsa-dev")
 	d := startDev(t, dir, 3, nil)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -148,6 +149,7 @@ func (e *exchange) awaitServed(member int, ca *certs.CA) {
 // TestProcessCertificates: the certificates, keys and CA of a cluster are exchanged, member by member, while clients
 // write and watch. No connection fails, and no write is lost.
 func TestProcessCertificates(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	e := newExchange(t)
 	done := make(chan struct{})

@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/pages"
 )
@@ -184,6 +185,7 @@ func (p *pods) awaitReady(i int) {
 // TestCounterManifest: the program that embedders begin with takes the flags of its manifest. With them its pods find
 // each other and are ready, and one that is told to end does so in time.
 func TestCounterManifest(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	all := manifest(t, "docs/embedding-operating.md")
 	p := &pods{t: t, set: all["StatefulSet counter"], dir: t.TempDir(), addresses: map[string]string{}}

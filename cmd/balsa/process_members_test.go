@@ -343,6 +343,7 @@ func TestProcessAlone(t *testing.T) {
 // TestProcessLost: one of the first members, started with etcd's flags, loses its folder. Then it tries to begin a
 // cluster beside the one that exists, and then it is removed. Each time the server ends, and says what is wrong.
 func TestProcessLost(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // manager listens where a service manager would, on a socket of the test.
@@ -122,6 +123,7 @@ func TestSystemd(t *testing.T) {
 // must report that it is ready after a while. WATCHDOG_PID names another process here, so the program must ignore
 // the watchdog.
 func TestSystemdStartsAClusterOneByOne(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	name := fileSocket(t)
 	if runtime.GOOS == "linux" {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -280,6 +281,7 @@ func (f *fleet) harm(times int, moments []moment) {
 // TestShardsUnderLoad: shards are split, and move to a new host, while hosts are killed and clients go on. Then each
 // write that was acknowledged is there, in the shard that has its key, on each host that has the shard.
 func TestShardsUnderLoad(t *testing.T) {
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		defer func() {

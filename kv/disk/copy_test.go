@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -41,6 +42,7 @@ func filesOf(t *testing.T, dir string) map[string]string {
 // TestOpenCopy: a copy begins with what the disk has, and goes on as one. Nothing that is done to the copy changes a
 // file of the disk, whether its process has closed it or was killed.
 func TestOpenCopy(t *testing.T) {
+	long.Test(t)
 	for _, killed := range []bool{false, true} {
 		p := newPlay(t, 1)
 		p.must(p.d.Close())
