@@ -43,10 +43,10 @@ func newNumberTable(bytesMax int64) numberTable {
 
 func (t *numberTable) bytes() int64 { return t.size + int64(len(t.slots))*8 }
 
-// isHash is set in each hash. It is never part of a slot's number.
-const isHash = 1 << 31
+// slotHash is never zero. The bit that it sets for that is never part of a slot's number.
+func slotHash(hash uint64) uint32 { return uint32(hash) | 1<<31 }
 
-func (t *numberTable) hash(key string) uint32 { return uint32(maphash.String(t.seed, key)) | isHash }
+func (t *numberTable) hash(key string) uint32 { return slotHash(maphash.String(t.seed, key)) }
 
 // parseEntry returns the room for the numbers of the entry with which b begins, its key, and its length.
 func parseEntry(b []byte) (room, key []byte, n int) {
@@ -57,15 +57,24 @@ func parseEntry(b []byte) (room, key []byte, n int) {
 
 // search returns the slot of a key, and the room for its numbers. If it has none, the slot is a free one.
 func (t *numberTable) search(key string, hash uint32) (slot int, room []byte) {
+	slot = t.probe(hash, func(s numberSlot) bool {
+		its, found, _ := parseEntry(t.chunks[s.chunk-t.first][s.at:])
+		if string(found) == key {
+			room = its
+		}
+		return room != nil
+	})
+	return slot, room
+}
+
+// probe returns the first slot with the hash that is the wanted one, or else the free one where the search ends.
+func (t *numberTable) probe(hash uint32, wanted func(numberSlot) bool) int {
 	last := len(t.slots) - 1
-	for slot = int(hash) & last; t.slots[slot].hash != 0; slot = (slot + 1) & last {
-		if s := t.slots[slot]; s.hash == hash {
-			if room, found, _ := parseEntry(t.chunks[s.chunk-t.first][s.at:]); string(found) == key {
-				return slot, room
-			}
+	for slot := int(hash) & last; ; slot = (slot + 1) & last {
+		if s := t.slots[slot]; s.hash == 0 || s.hash == hash && wanted(s) {
+			return slot
 		}
 	}
-	return slot, nil
 }
 
 func (t *numberTable) find(key string, v *kv.Stored) bool {
@@ -127,13 +136,9 @@ func (t *numberTable) forgetOldest() {
 	oldest := t.chunks[0]
 	for at := 0; at < len(oldest); {
 		_, key, n := parseEntry(oldest[at:])
-		s := numberSlot{uint32(maphash.Bytes(t.seed, key)) | isHash, t.first, uint16(at)}
-		last := len(t.slots) - 1
-		for slot := int(s.hash) & last; t.slots[slot].hash != 0; slot = (slot + 1) & last {
-			if t.slots[slot] == s {
-				t.free(slot)
-				break
-			}
+		its := numberSlot{slotHash(maphash.Bytes(t.seed, key)), t.first, uint16(at)}
+		if slot := t.probe(its.hash, func(s numberSlot) bool { return s == its }); t.slots[slot] == its {
+			t.free(slot)
 		}
 		at += n
 	}
@@ -156,15 +161,9 @@ func (t *numberTable) free(slot int) {
 func (t *numberTable) grow() {
 	before := t.slots
 	t.slots = make([]numberSlot, 2*len(before))
-	last := len(t.slots) - 1
 	for _, s := range before {
-		if s.hash == 0 {
-			continue
+		if s.hash != 0 {
+			t.slots[t.probe(s.hash, func(numberSlot) bool { return false })] = s
 		}
-		i := int(s.hash) & last
-		for t.slots[i].hash != 0 {
-			i = (i + 1) & last
-		}
-		t.slots[i] = s
 	}
 }
