@@ -68,10 +68,6 @@ func (s DurableStore) Close() error {
 	if s.disk.failed() == nil {
 		_ = s.Sync() // the error is kept
 	}
-	if r := s.disk.reader; r != nil { // a batch that has failed leaves it open, and the disk would wait for it
-		s.disk.reader = nil
-		_ = r.Close()
-	}
 	s.disk.release()
 	<-s.disk.done
 	return s.disk.failed()

@@ -10,7 +10,7 @@ import (
 
 // A put has to know the version before it. On a disk that is most of its work, and half as much if thousands of keys
 // are looked up in their order. A member that catches up has such batches. So the keys of many commands are looked up
-// before the first is executed.
+// before the first is executed. That is not worth it while the cache has all keys.
 const (
 	lookAheadMax   = 4096 // commands, and keys
 	lookAheadLeast = 4    // commands
@@ -44,7 +44,7 @@ func (s *Store) lookingAhead(batch iter.Seq[logEntry]) iter.Seq[logEntry] {
 // lookAhead finds the latest versions that were committed of the keys that the commands may put. The disk keeps an
 // error, and the first command fails with it.
 func (s *Store) lookAhead(next []logEntry) {
-	if len(next) < lookAheadLeast {
+	if len(next) < lookAheadLeast || s.disk.cached {
 		return
 	}
 	keys := make([][]byte, 0, len(next))

@@ -3,6 +3,7 @@ package kv
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
@@ -68,5 +69,31 @@ func TestLookAhead(t *testing.T) {
 	}
 	if want := []string{"a", "b", "c", "d"}; !slices.Equal(asked, want) {
 		t.Errorf("the disk is asked for %q, want %q", asked, want)
+	}
+}
+
+// TestNoLookAheadWhileCached: after a batch that the cache had all keys for, keys are looked up as they come. One that
+// was not there ends that.
+func TestNoLookAheadWhileCached(t *testing.T) {
+	var asked []string
+	s, err := Open(findsDisk{newMemDisk(), &asked}, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for _, test := range []struct{ puts, want string }{
+		{"dcba", "abcd"}, {"dcba", ""}, {"hgfe", "hgfe"}, {"lkji", "ijkl"},
+	} {
+		var batch []logEntry
+		for _, key := range test.puts {
+			batch = append(batch, balsa.NewEntry[Command, Response](0, 0, put(string(key), "v"), nil))
+		}
+		asked = nil
+		if err := s.Apply(slices.Values(batch)); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(asked, ""); got != test.want {
+			t.Errorf("puts of %q: the disk is asked for %q, want %q", test.puts, got, test.want)
+		}
 	}
 }

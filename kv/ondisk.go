@@ -23,6 +23,7 @@ type onDisk struct {
 
 	pending             // only the goroutine that applies uses it
 	next     []logEntry // the same; commands that were taken from the batch, and wait: see lookahead.go
+	cached   bool       // the same; the last batch has found all its keys in the cache
 	trimming sync.Mutex // one at a time trims the disk
 
 	failure struct {

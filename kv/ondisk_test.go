@@ -266,3 +266,42 @@ func TestRestoreOnDiskIsAllOrNothing(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// countingDisk counts the readers that are open.
+type countingDisk struct {
+	Disk
+	open *int
+}
+
+type countingReader struct {
+	DiskReader
+	open *int
+}
+
+func (d countingDisk) Read() (DiskReader, error) {
+	r, err := d.Disk.Read()
+	*d.open++
+	return countingReader{r, d.open}, err
+}
+
+func (r countingReader) Close() error {
+	*r.open--
+	return r.DiskReader.Close()
+}
+
+// TestFailedBatchLeavesNoReader: a disk cannot be closed while a reader is open, so the member would never end.
+func TestFailedBatchLeavesNoReader(t *testing.T) {
+	open := 0
+	s, err := Open(countingDisk{newMemDisk(), &open}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	entry := balsa.NewEntry[Command, Response](1, 1, put("a", "1"), nil)
+	if err := s.Apply(slices.Values([]logEntry{entry, entry})); err == nil {
+		t.Fatal("an entry is applied twice")
+	}
+	if open != 0 {
+		t.Errorf("%d readers are open", open)
+	}
+}

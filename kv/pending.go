@@ -13,7 +13,7 @@ import (
 //
 // A chain in changed has the versions that they have made of a key, and the one before these.
 type pending struct {
-	changed *index
+	changed changedKeys
 	batch   DiskBatch
 	made    []tailEvent
 	any     bool       // a command was applied, though it may have changed nothing
@@ -28,7 +28,7 @@ func (p *pending) reset() {
 	room := min(len(p.made), scanChunk)
 	*p = pending{
 		made:    make([]tailEvent, 0, room),
-		changed: &index{byKey: map[string]*chain{}},
+		changed: newChangedKeys(room),
 		batch:   DiskBatch{Changes: make([]DiskChange, 0, room), State: p.batch.State},
 		notes:   notes{leases: map[uint64]struct{}{}},
 	}
@@ -68,6 +68,14 @@ func (d *onDisk) readApplied(read func(DiskReader) error) (err error) {
 	return read(d.reader)
 }
 
+func (d *onDisk) endReader() (err error) {
+	if d.reader != nil {
+		err = d.reader.Close()
+		d.reader = nil
+	}
+	return err
+}
+
 // latest is view.latest.
 func (d *onDisk) latest(v *view, key []byte, value bool) *chain {
 	c := d.find(v, key, v.s.current+1, value)
@@ -82,9 +90,7 @@ func (d *onDisk) latest(v *view, key []byte, value bool) *chain {
 
 // record adds a version of a key whose latest version is known.
 func (d *onDisk) record(v *view, c *chain, next version) {
-	if d.changed.find([]byte(c.key)) == nil {
-		d.changed.add(c)
-	}
+	d.changed.add(c)
 	change := c.changeTo(&next)
 	event := tailEvent{key: c.key, now: next}
 	if before := c.at(next.mod - 1); before != nil && next.number != 1 {
@@ -178,21 +184,18 @@ func (s *Store) commit() error {
 	state.Current, state.Compacted, state.Keys, state.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
 	d.notes.auth = s.shownAuth.Load()
 	d.batch.Notes = s.write(d.notes)
+	d.cached = d.reader == nil
 	s.mu.Unlock()
-	err := d.disk.Commit(&d.batch)
-	if d.reader != nil {
-		err = errors.Join(err, d.reader.Close())
-	}
+	err := errors.Join(d.disk.Commit(&d.batch), d.endReader())
 	s.mu.Lock()
 	if err != nil {
 		return d.fail(err)
 	}
 	d.tail.add(d.made)
 	d.debt.wrote(len(d.batch.Changes))
-	d.changed.ascend("", func(c *chain) bool {
+	for _, c := range d.changed.all {
 		d.cache.put(c)
-		return true
-	})
+	}
 	d.pending.reset()
 	s.show()
 	s.glance.take(&s.state)

@@ -1,6 +1,9 @@
 package disk
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/balsa-raft/balsa/kv"
@@ -19,8 +22,8 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	for i := range batch.Changes {
 		w.event(&batch.Changes[i])
 	}
-	for i := range batch.Changes {
-		w.version(&batch.Changes[i])
+	for _, c := range byKey(batch.Changes) {
+		w.version(c)
 	}
 	for _, note := range batch.Notes {
 		w.key = appendNote(w.key[:0], note.Name)
@@ -44,6 +47,16 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	defer s.mu.Unlock()
 	s.state = batch.State
 	return nil
+}
+
+// byKey returns changes in the order of their keys.
+func byKey(changes []kv.DiskChange) []*kv.DiskChange {
+	sorted := make([]*kv.DiskChange, len(changes))
+	for i := range changes {
+		sorted[i] = &changes[i]
+	}
+	slices.SortFunc(sorted, func(a, b *kv.DiskChange) int { return strings.Compare(a.Key, b.Key) })
+	return sorted
 }
 
 // commitCounted is commit for a batch that may have made and removed keys.
