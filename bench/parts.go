@@ -242,7 +242,7 @@ var parts = []part{
 			"with them. Keys of 32 bytes, values of 256 random ones, unless a row says otherwise. CPU is that of the " +
 			"members. Written to disk is what Linux counts for their processes: each page that they make dirty.",
 		columns: []column{{valOps, "ops/s", count}, colP50, colP99, colCPU, {valClientCPU, "client's", short},
-			{valSeconds, "seconds", short},
+			{valSeconds, "seconds", short}, {valNewcomer, "newcomer's cores", short},
 			{valRSS, "RSS MiB", count}, {valWritten, "written/put byte", short}},
 		takes: func(s *scale) time.Duration { return s.store.takes(s) },
 		run:   func(ctx context.Context, s *scale, emit func(point)) error { return s.runStore(ctx, emit) },

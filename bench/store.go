@@ -26,6 +26,7 @@ type storeSettings struct {
 	rows    []storeRow
 	keys    uint64
 	others  int
+	shared  bool   // a member that joins has no processors of its own
 	filled  string // the folder that keeps filled stores for later runs; none if empty
 }
 
@@ -64,6 +65,7 @@ func (s *storeSettings) flags(fs *flag.FlagSet) (rows *string) {
 		})
 	fs.Uint64Var(&s.keys, "keys", 10_000_000, "store: how many `keys` a full store has; other sizes follow from it")
 	fs.IntVar(&s.others, "others", 2, "store: how many members there are when an empty one joins")
+	fs.BoolVar(&s.shared, "shared", false, "store: a member that joins shares the processors with the others")
 	fs.StringVar(&s.filled, "filled", "", "store: the `folder` that keeps filled stores for later runs; none if empty")
 	return rows
 }

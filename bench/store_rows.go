@@ -3,13 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // These are the names of values that only the part store has. The second group has a goal each: see storeGoals.
@@ -17,6 +13,7 @@ const (
 	valSeconds   = "seconds"
 	valClientCPU = "clientCPUusPerOp"
 	valWritten   = "writtenPerByte" // bytes written to disk for each byte of a key or value that was put
+	valNewcomer  = "newcomerCores"  // that a member takes while it is filled
 
 	valPutsOver     = "putsOverMemory"
 	valCPUOver      = "cpuOverMemory"
@@ -46,7 +43,7 @@ var storeGoals = []goal{
 	{valPeak, "most MiB resident with 10 million keys", 1.1 * 1024, false},
 	{valWrittenTenth, "bytes written a byte put, 1 million keys", 5, false},
 	{valWrittenFull, "bytes written a byte put, 10 million keys", 8, false},
-	{valJoin, "writes while an empty member is filled with 10 GB, over those before", 0.8, true},
+	{valJoin, "writes while an empty member is filled with 10 GB, over those without it", 0.8, true},
 	{valTail, "put p99 over p50, 512 callers, a state of 1 GB, over five minutes", goalTail, false},
 	{valPageFirst, "time of the first 500 keys of a million and their count, over etcd's", 1, false},
 	{valPageNext, "time of the next pages, over etcd's", 1, false},
@@ -55,13 +52,11 @@ var storeGoals = []goal{
 }
 
 const (
-	putClients  = 256
-	pacedRate   = 3000 // puts a second
-	joinClients = 64
-	joinWindows = 9    // how long the others are measured before a member joins
-	joinValue   = 1024 // bytes; ten million of these are 10 GB
-	largeValue  = 16 << 10
-	pageKeys    = 500
+	putClients = 256
+	pacedRate  = 3000 // puts a second
+	joinValue  = 1024 // bytes; ten million of these are 10 GB
+	largeValue = 16 << 10
+	pageKeys   = 500
 	// compactionPause is the time between compactions of a long load. Kubernetes' is five minutes.
 	compactionPause = 30 * time.Second
 	nextPages       = 9
@@ -93,7 +88,7 @@ var storeRows = []storeRow{
 		}},
 	{"join", "an empty member joins, and gets 10 GB", false, (*storeRun).join,
 		func(s *scale) time.Duration {
-			return at(s.store.keys, fillRate/4) + at(s.store.keys*joinValue, joinRate) + 2*joinWindows*s.window()
+			return at(s.store.keys, fillRate/4) + at(s.store.keys*joinValue, joinRate) + 5*s.joinLength()
 		}},
 	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", false, (*storeRun).tail,
 		func(s *scale) time.Duration { return s.soak + at(s.store.keys*3/10, fillRate) + s.warmUp }},
@@ -389,84 +384,6 @@ func (c *serverCluster) settle(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
-}
-
-func (r *storeRun) join(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		keys, others := r.store.keys, r.store.others
-		if err := r.needRoom(float64(others+1) * float64(keys) * (keyBytes + joinValue)); err != nil {
-			return err
-		}
-		dir, remove, err := r.scratch()
-		if err != nil {
-			return err
-		}
-		defer remove()
-		return r.with(ctx, e, dir, others, func(c *serverCluster) error {
-			if _, err := r.fill(ctx, c, keys, joinValue); err != nil {
-				return err
-			}
-			if err := c.settle(ctx); err != nil {
-				return err
-			}
-			load := storeLoad{do: c.client.putAny(keys, valueBytes), clients: joinClients}
-			// A store that was just filled has nothing to trim or to merge. That work would count as the newcomer's.
-			var before map[string]float64
-			for _, what := range []string{"64 clients put, just after the fill", "the same, before a member joins"} {
-				if before, err = r.measureCompacting(ctx, c, load, joinWindows*r.window()); err != nil {
-					return err
-				}
-				r.point(e, what, keys, before)
-			}
-
-			empty := &serverProcess{engine: e, name: "empty", dir: filepath.Join(dir, "empty"),
-				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
-			if err := empty.start(ctx); err != nil {
-				return err
-			}
-			defer empty.stop(syscall.SIGKILL) // the others are stopped later, and need no majority for that
-			joined, cancel := context.WithTimeout(ctx, serverTimeout+at(keys, 1000))
-			defer cancel()
-			failed := make(chan error, 1)
-			go func() {
-				failed <- c.client.awaitVoter(joined, empty)
-				cancel()
-			}()
-			start := time.Now()
-			during, err := r.measureCompacting(joined, c, load, 24*time.Hour)
-			if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-				err = nil // this is how it ends
-			}
-			if err := errors.Join(err, <-failed); err != nil {
-				return err
-			}
-			during[valSeconds] = time.Since(start).Seconds()
-			during[valJoin] = during[valOps] / before[valOps]
-			r.point(e, "the same, while it is filled", keys, during)
-			return nil
-		})
-	})
-}
-
-// awaitVoter waits until a member has caught up, and votes.
-func (c *storeClient) awaitVoter(ctx context.Context, p *serverProcess) error {
-	for {
-		list, err := pb.NewClusterClient(c.conns[0]).MemberList(ctx, &pb.MemberListRequest{})
-		if err == nil {
-			for _, m := range list.Members {
-				if m.Name == p.name && !m.IsLearner {
-					return nil
-				}
-			}
-		}
-		select {
-		case <-p.ended:
-			return p.failure()
-		case <-ctx.Done():
-			return fmt.Errorf("%s has not caught up: %w", p.name, ctx.Err())
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
 }
 
 func (r *storeRun) tail(ctx context.Context) error {

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// ownCores returns the numbers of the processors that this process may use.
+func ownCores() (cores []int) {
+	var set unix.CPUSet
+	if unix.SchedGetaffinity(0, &set) != nil {
+		return nil
+	}
+	for core := 0; len(cores) < set.Count(); core++ {
+		if set.IsSet(core) {
+			cores = append(cores, core)
+		}
+	}
+	return cores
+}
+
+// confine lets a process use only some processors. Linux does that for each thread, and a thread that is not confined
+// yet may start others. So it goes on until it finds no new one.
+func confine(pid int, cores []int) error {
+	var set unix.CPUSet
+	for _, core := range cores {
+		set.Set(core)
+	}
+	done := map[int]bool{}
+	for before := -1; len(done) > before; {
+		before = len(done)
+		threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+		if err != nil {
+			return err
+		}
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			if err := unix.SchedSetaffinity(id, &set); err != nil && !errors.Is(err, unix.ESRCH) {
+				return fmt.Errorf("confine process %d to the processors %v: %w", pid, cores, err)
+			}
+			done[id] = true
+		}
+	}
+	return nil
+}

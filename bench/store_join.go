@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+const joinClients = 64
+
+// joinLength is how long the others are measured each time: 150 s with ten million keys.
+func (s *scale) joinLength() time.Duration {
+	return max(s.window(), time.Duration(s.store.keys)*15*time.Microsecond)
+}
+
+// joinRun is a cluster that is written to while a member joins it, and leaves again.
+type joinRun struct {
+	*storeRun
+	engine  engine
+	cluster *serverCluster
+	empty   *serverProcess
+	cores   []int // of the newcomer alone; nil: all share all
+}
+
+func (r *storeRun) join(ctx context.Context) error {
+	return r.each(func(e engine) error {
+		keys, others := r.store.keys, r.store.others
+		if err := r.needRoom(float64(others+1) * float64(keys) * (keyBytes + joinValue)); err != nil {
+			return err
+		}
+		dir, remove, err := r.scratch()
+		if err != nil {
+			return err
+		}
+		defer remove()
+		return r.with(ctx, e, dir, others, func(c *serverCluster) error {
+			if _, err := r.fill(ctx, c, keys, joinValue); err != nil {
+				return err
+			}
+			if err := c.settle(ctx); err != nil {
+				return err
+			}
+			empty := &serverProcess{engine: e, name: "empty", dir: filepath.Join(dir, "empty"),
+				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
+			defer empty.stop(syscall.SIGKILL) // the others are stopped later, and need no majority for that
+			return (&joinRun{storeRun: r, engine: e, cluster: c, empty: empty}).run(ctx)
+		})
+	})
+}
+
+// run keeps a third of the processors for the newcomer, from the first measurement to the last. A real one brings its
+// own machine. If it took the others' processors, the figure would mostly say how many the machine has.
+func (j *joinRun) run(ctx context.Context) error {
+	all := ownCores()
+	if j.store.shared || len(all) < 2 {
+		j.tell("the newcomer shares the processors with the others")
+		return j.compare(ctx)
+	}
+	n := max(len(all)/3, 1)
+	j.cores = all[:n]
+	j.tell("the newcomer has %d of the %d processors, the others and the clients have the rest", n, len(all))
+	defer confine(os.Getpid(), all)
+	err := confine(os.Getpid(), all[n:])
+	for _, p := range j.cluster.members {
+		err = errors.Join(err, confine(p.cmd.Process.Pid, all[n:]))
+	}
+	if err != nil {
+		return err
+	}
+	return j.compare(ctx)
+}
+
+// compare measures the others without the newcomer twice, before it comes and after it has left. A join takes long, and
+// a machine's speed drifts.
+func (j *joinRun) compare(ctx context.Context) error {
+	// A store that was just filled has nothing to delete or to merge. That work would count as the newcomer's.
+	if _, err := j.puts(ctx, "64 clients put, just after the fill", 2*j.joinLength()); err != nil {
+		return err
+	}
+	before, err := j.puts(ctx, "before a member joins", j.joinLength())
+	if err != nil {
+		return err
+	}
+	during, id, err := j.whileFilled(ctx)
+	if err != nil {
+		return err
+	}
+	j.tell("it was filled in %.0f s, with %s puts a second", during[valSeconds], count(during[valOps]))
+	if _, err := j.puts(ctx, "with one member more", j.joinLength()); err != nil {
+		return err
+	}
+	if err := j.cluster.client.removeMember(ctx, id); err != nil {
+		return err
+	}
+	_ = j.empty.stop(syscall.SIGKILL) // it may have ended by itself, because it was removed
+	after, err := j.puts(ctx, "after it has left", j.joinLength())
+	if err != nil {
+		return err
+	}
+	during[valJoin] = during[valOps] / ((before + after) / 2)
+	j.point(j.engine, "while it was filled", j.store.keys, during)
+	return nil
+}
+
+func (j *joinRun) load() storeLoad {
+	return storeLoad{do: j.cluster.client.putAny(j.store.keys, valueBytes), clients: joinClients}
+}
+
+// puts measures the load, and returns its puts a second.
+func (j *joinRun) puts(ctx context.Context, what string, length time.Duration) (float64, error) {
+	values, err := j.measureCompacting(ctx, j.cluster, j.load(), length)
+	if err != nil {
+		return 0, err
+	}
+	j.point(j.engine, what, j.store.keys, values)
+	return values[valOps], nil
+}
+
+// whileFilled starts the newcomer, and measures the load until it votes.
+func (j *joinRun) whileFilled(ctx context.Context) (values map[string]float64, id uint64, err error) {
+	if err = j.empty.start(ctx); err == nil && j.cores != nil {
+		err = confine(j.empty.cmd.Process.Pid, j.cores)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	joined, cancel := context.WithTimeout(ctx, serverTimeout+at(j.store.keys, 1000))
+	defer cancel()
+	failed := make(chan error, 1)
+	go func() {
+		var err error
+		id, err = j.cluster.client.awaitVoter(joined, j.empty)
+		failed <- err
+		cancel()
+	}()
+	start := time.Now()
+	values, err = j.measureCompacting(joined, j.cluster, j.load(), 24*time.Hour)
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		err = nil // this is how it ends
+	}
+	if err := errors.Join(err, <-failed); err != nil {
+		return nil, 0, err
+	}
+	values[valSeconds] = time.Since(start).Seconds()
+	values[valNewcomer] = processCPU(j.empty.cmd.Process.Pid).Seconds() / values[valSeconds]
+	return values, id, nil
+}
+
+// awaitVoter waits until a member has caught up, and votes.
+func (c *storeClient) awaitVoter(ctx context.Context, p *serverProcess) (id uint64, err error) {
+	for {
+		list, err := pb.NewClusterClient(c.conns[0]).MemberList(ctx, &pb.MemberListRequest{})
+		if err == nil {
+			for _, m := range list.Members {
+				if m.Name == p.name && !m.IsLearner {
+					return m.ID, nil
+				}
+			}
+		}
+		select {
+		case <-p.ended:
+			return 0, p.failure()
+		case <-ctx.Done():
+			return 0, fmt.Errorf("%s has not caught up: %w", p.name, ctx.Err())
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// removeMember tries again for a while: a cluster refuses to lose a member that it has only just got.
+func (c *storeClient) removeMember(ctx context.Context, id uint64) (err error) {
+	for deadline := time.Now().Add(time.Minute); ; sleep(ctx, 200*time.Millisecond) {
+		_, err = pb.NewClusterClient(c.conns[0]).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
