@@ -37,10 +37,7 @@ func readEtcdFile(path string, o Options) (*kv.Store, Info, error) {
 		store, err = source.load(tx, o)
 		return err
 	})
-	if err != nil {
-		return nil, Info{}, err
-	}
-	return store, info, info.describe(store)
+	return described(store, info, err)
 }
 
 // openSized opens a file for reading, and returns its length.

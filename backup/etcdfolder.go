@@ -75,8 +75,5 @@ func readEtcdMember(db, logs string, o Options) (*kv.Store, Info, error) {
 		info.Entries = len(log.entries)
 		return err
 	})
-	if err != nil {
-		return nil, info, err
-	}
-	return store, info, info.describe(store)
+	return described(store, info, err)
 }

@@ -31,11 +31,7 @@ func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
 		return nil, Info{}, err
 	}
 	info := Info{Kind: BalsaFolder, Entries: int(folder.LastIndex - folder.SnapshotIndex), Bytes: folderBytes(path)}
-	if err := info.describe(store); err != nil {
-		closeStore(store)
-		return nil, Info{}, err
-	}
-	return store, info, nil
+	return described(store, info, nil)
 }
 
 // loadFolder reads a data folder into a store that begins with what source has.

@@ -29,6 +29,21 @@ type Info struct {
 	Corrupt bool
 }
 
+// described ends the reading of a store, which has come as far as err says. After an error it closes the store, if
+// there is one.
+func described(s *kv.Store, i Info, err error) (*kv.Store, Info, error) {
+	if err == nil {
+		err = i.describe(s)
+	}
+	if err == nil {
+		return s, i, nil
+	}
+	if s != nil {
+		closeStore(s)
+	}
+	return nil, Info{}, err
+}
+
 // describe fills in what the store says.
 func (i *Info) describe(s *kv.Store) error {
 	h, err := s.HashKV(0)

@@ -59,9 +59,9 @@ func (r *replay) request(q *pb.InternalRaftRequest) error {
 	if r.refused(&c) || !r.asked(&c, q.Header) {
 		return nil
 	}
-	// What the store refuses, etcd has refused, too.
+	// What the store refuses, etcd has refused, too. The entry has no index: it has no place in a log of Balsa's.
 	return r.store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
-		yield(balsa.NewEntry[kv.Command, kv.Response](1, 1, c, nil))
+		yield(balsa.NewEntry[kv.Command, kv.Response](0, 0, c, nil))
 	})
 }
 
