@@ -64,11 +64,12 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	if !t.walked() || !t.doomed.empty() {
 		return true, nil
 	}
-	if s.trimmer = nil; t.floor < floor {
-		return true, nil
-	}
-	if err := s.merge(floor); err != nil {
+	s.trimmer = nil
+	if err := s.merge(t.floor); err != nil {
 		return false, err
+	}
+	if t.floor < floor {
+		return true, nil
 	}
 	s.reclaim(t.bytes)
 	return false, nil

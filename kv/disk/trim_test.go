@@ -147,3 +147,34 @@ func TestFloorRisesDuringTrim(t *testing.T) {
 	}
 	p.must(p.d.Close())
 }
+
+// TestBlocksAreJoinedWhileFloorRises: keys that come and go leave no empty blocks, also if compactions come so
+// fast that no trim ever reaches the newest.
+func TestBlocksAreJoinedWhileFloorRises(t *testing.T) {
+	p := newPlay(t, 1)
+	s := p.d.(*store)
+	const keys = 40
+	for _, n := range []int64{1, 0} { // the keys come, and go
+		p.m.Current++
+		b := &kv.DiskBatch{}
+		for sub := range int32(keys) {
+			c := p.change(fmt.Sprint(sub), p.m.Current, sub)
+			if n == 0 {
+				c.Now = kv.Stored{Version: kv.Version{ModRevision: p.m.Current}, Sub: sub}
+			}
+			b.Changes = append(b.Changes, c)
+		}
+		b.State = p.m.DiskState
+		b.State.Keys = n * keys
+		p.must(p.d.Commit(b))
+	}
+	before := len(s.counts.blocks)
+	for floor := p.m.Current; floor == p.m.Current || s.trimmer != nil; floor++ {
+		_, err := p.d.Trim(floor, 1)
+		p.must(err)
+	}
+	if after := len(s.counts.blocks); before < 5 || after != 1 {
+		t.Errorf("of %d blocks without a key %d are left", before, after)
+	}
+	p.must(p.d.Close())
+}
