@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -93,5 +93,5 @@ func (r *storeRun) measureCompacting(ctx context.Context, c *serverCluster, l st
 	go func() { compacted <- c.client.compactEvery(compacting, min(compactionPause, length/4)) }()
 	values, err := r.measureNow(ctx, c, l, length)
 	stop()
-	return values, errors.Join(err, <-compacted)
+	return values, cmp.Or(<-compacted, err) // callers take the end of ctx for no error, and would drop both
 }

@@ -78,7 +78,7 @@ var storeRows = []storeRow{
 		func(s *scale) time.Duration { return at(s.store.keys/50, overwriteRate) + 20*time.Second }},
 	{"latency", "3,000 puts a second with few keys, with all, and during a compaction", false,
 		(*storeRun).latency, func(s *scale) time.Duration {
-			return at(s.store.keys/10, overwriteRate) + 3*(s.window()+s.warmUp) + 5*time.Second
+			return at(s.store.keys/10, overwriteRate) + 3*(s.longWindow()+s.warmUp) + 5*time.Second
 		}},
 	{"memory", "memory with all keys, 3,000 puts a second and 16 clients that get", false, (*storeRun).resident,
 		func(s *scale) time.Duration { return 2*s.window() + 5*time.Second }},
@@ -103,6 +103,9 @@ func at(n uint64, rate float64) time.Duration { return secondsOf(float64(n) / ra
 
 // window is how long the measurements of this part are.
 func (s *scale) window() time.Duration { return 5 * s.length }
+
+// longWindow is for the slowest of paced puts. A window may or may not have a flush of the store, and this has several.
+func (s *scale) longWindow() time.Duration { return 6 * s.window() }
 
 // fewKeys are ten thousand if a full store has ten million.
 func (s *scale) fewKeys() uint64 { return s.store.keys / 1000 }
@@ -257,7 +260,7 @@ func (r *storeRun) latency(ctx context.Context) error {
 			}
 			if err := r.with(ctx, e, dir, 1, func(c *serverCluster) error {
 				load := storeLoad{do: c.client.putAny(keys, valueBytes), clients: putClients, rate: pacedRate}
-				quiet, err := r.measure(ctx, c, load, r.window())
+				quiet, err := r.measure(ctx, c, load, r.longWindow())
 				if err != nil {
 					return err
 				}
@@ -275,7 +278,7 @@ func (r *storeRun) latency(ctx context.Context) error {
 				if err := c.client.compact(ctx); err != nil {
 					return err
 				}
-				during, err := r.measureNow(ctx, c, load, r.window())
+				during, err := r.measureNow(ctx, c, load, r.longWindow())
 				if err != nil {
 					return err
 				}
