@@ -51,7 +51,8 @@ func (open OpenDisk) loader(compacted, bytes int64) (l *kv.Loader, end func(), e
 	case disk == nil:
 		return kv.NewLoader(compacted), func() {}, nil
 	}
-	return kv.NewLoaderOnDisk(disk, diskCacheBytes, compacted), func() { disk.Close() }, nil
+	l = kv.NewLoaderOnDisk(disk, diskCacheBytes, compacted)
+	return l, func() { l.Abort(); disk.Close() }, nil
 }
 
 // closeStore ends a store that is not used any more. What its disk has then does not matter.

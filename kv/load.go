@@ -147,6 +147,13 @@ func checkNext(before, v *version, gaps bool) error {
 	return nil
 }
 
+// Abort ends a loader that makes no store. Until then its disk, if it has one, cannot be closed.
+func (l *Loader) Abort() {
+	if l.onto != nil {
+		_ = l.onto.endReader() // nothing that was read is of any use
+	}
+}
+
 // Store returns the store. Its revision is that of the last change or of the last compaction, whichever is higher.
 //
 // If the lease of a key is missing, the store gets that lease back, with the longest possible time to live. So the

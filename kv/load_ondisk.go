@@ -10,7 +10,7 @@ import (
 )
 
 // NewLoaderOnDisk is NewLoader for a history that need not fit into memory. The disk is empty. It belongs to the store
-// that Store returns, of which up to cacheBytes are in memory, or to the caller if there is an error.
+// that Store returns, of which up to cacheBytes are in memory, or to the caller after Abort.
 func NewLoaderOnDisk(disk Disk, cacheBytes, compacted int64) *Loader {
 	l := NewLoader(compacted)
 	l.onto = &ontoDisk{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}

@@ -3,11 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 )
@@ -101,5 +104,76 @@ func TestBackupOnDisk(t *testing.T) {
 			t.Errorf("into a folder in use: %v", err)
 		}
 		closeStore(onDisk)
+	}
+}
+
+// TestEtcdFolderOnDisk: the folder of a large etcd is read by way of a disk, also the entries that are only in its log.
+func TestEtcdFolderOnDisk(t *testing.T) {
+	open := func(string, int64) (kv.Disk, error) {
+		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
+	}
+	for _, version := range []string{"3.4.23", "3.7.3"} {
+		packed, err := os.ReadFile("../../backup/testdata/" + version + "-folder.tar.gz")
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := released.Unpack(t, packed)
+		_, want, err := backup.Read(dir, backup.Options{})
+		if err != nil || want.Entries < 2 {
+			t.Fatalf("%s: by way of memory it has %+v, %v", version, want, err)
+		}
+		store, got, err := backup.Read(dir, backup.Options{OpenDisk: open})
+		if err != nil || got != want {
+			t.Fatalf("%s: it has %+v, %v; want %+v", version, got, err, want)
+		}
+		restored, err := backup.Restore(alone(filepath.Join(t.TempDir(), "data")), store,
+			backup.RestoreOptions{OpenDisk: open, KeepRevisions: true})
+		if err != nil || restored.Hash != want.Hash {
+			t.Errorf("%s: restored is %+v, %v; want %+v", version, restored, err, want)
+		}
+		if on, ok := store.OnDisk(); !ok || on.Close() != nil {
+			t.Errorf("%s: the store is in memory, or cannot be closed", version)
+		}
+	}
+}
+
+// failingDisk finds no keys.
+type failingDisk struct{ kv.Disk }
+
+var errDisk = errors.New("input/output error")
+
+func (d failingDisk) Read() (kv.DiskReader, error) {
+	r, err := d.Disk.Read()
+	return failingReader{r}, err
+}
+
+type failingReader struct{ kv.DiskReader }
+
+func (failingReader) Find(string, int64, bool) (kv.Stored, bool, error) {
+	return kv.Stored{}, false, errDisk
+}
+
+// TestLoadOnDiskFails: an error in the middle of a large etcd's keys is told, and the call ends.
+func TestLoadOnDiskFails(t *testing.T) {
+	path, dir, ended := filepath.Join(t.TempDir(), "file"), t.TempDir(), make(chan error, 1)
+	r := smallStore(t).Revisions()
+	defer r.Close()
+	if _, err := backup.WriteEtcd(path, r, nil); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_, _, err := backup.Read(path, backup.Options{OpenDisk: func(string, int64) (kv.Disk, error) {
+			d, err := disk.Open(disk.Options{Dir: dir, CacheBytes: 1 << 20})
+			return failingDisk{d}, err
+		}})
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		if !errors.Is(err, errDisk) {
+			t.Errorf("the error is %v", err)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("the call does not end")
 	}
 }

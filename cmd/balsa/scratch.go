@@ -86,7 +86,11 @@ func (s *scratch) make() (err error) {
 	case s.dir != "":
 		return nil
 	case s.beside != "" && os.Getenv("TMPDIR") == "":
-		if s.dir, err = os.MkdirTemp(existing(filepath.Dir(s.beside)), name); err == nil {
+		beside, err := filepath.Abs(s.beside) // else the folder above "new/" or "." would be that one itself
+		if err != nil {
+			return err
+		}
+		if s.dir, err = os.MkdirTemp(existing(filepath.Dir(beside)), name); err == nil {
 			return nil
 		}
 	}

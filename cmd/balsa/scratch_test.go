@@ -175,4 +175,17 @@ func TestScratchBeside(t *testing.T) {
 	if err := s.make(); err != nil || filepath.Dir(s.dir) != dir {
 		t.Errorf("it is %s, %v", s.dir, err)
 	}
+	// A folder to restore into must stay empty, however it is spelled.
+	empty := filepath.Join(dir, "empty")
+	if err := os.Mkdir(empty, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(empty)
+	for _, name := range []string{empty + "/", "."} {
+		s := &scratch{beside: name}
+		defer s.remove()
+		if err := s.make(); err != nil || filepath.Base(filepath.Dir(s.dir)) != filepath.Base(dir) {
+			t.Errorf("beside %s it is %s, %v", name, s.dir, err)
+		}
+	}
 }

@@ -19,13 +19,19 @@ func (r Release) Folder(t testing.TB, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return Unpack(t, packed)
+}
+
+// Unpack unpacks a tar archive that gzip has compressed, and returns its folder.
+func Unpack(t testing.TB, packed []byte) string {
+	t.Helper()
 	dir := t.TempDir()
 	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
 		err = unpack(z, dir)
 	}
 	if err != nil {
-		t.Fatalf("unpack %s of %s: %v", name, r.Name, err)
+		t.Fatalf("unpack: %v", err)
 	}
 	return dir
 }
