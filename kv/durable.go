@@ -62,9 +62,10 @@ func (s DurableStore) Sync() error {
 // need whole snapshots.
 func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), s.Level() > 1 }
 
-// Close closes the disk once all reads have ended. Nothing may use the store after that. It is synced before, so that
-// the next start need not apply commands again.
+// Close closes the disk once all reads have ended. Hashes and Revisions.Each fail at once. Nothing may use the store
+// after that. It is synced before, so that the next start need not apply commands again.
 func (s DurableStore) Close() error {
+	s.disk.closing.Store(true)
 	if s.disk.failed() == nil {
 		_ = s.Sync() // the error is kept
 	}

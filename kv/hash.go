@@ -150,8 +150,8 @@ func (s *Store) Hash() uint32 {
 	sum := crc32.New(castagnoli)
 	kv, err := p.view.hashKV(0)
 	if err != nil {
-		// The latest revision is never compacted, so a disk has failed, and the member stops. Members compare
-		// themselves by HashKV, which returns the error, so this is not taken for damaged data.
+		// The latest revision is never compacted, so a disk has failed or is closed, and the member stops. Members
+		// compare themselves by HashKV, which returns the error, so this is not taken for damaged data.
 		return 0
 	}
 	writeNumbers(sum, uint64(kv.Hash), uint64(kv.Revision), uint64(kv.CompactRevision))

@@ -26,28 +26,34 @@ type Version struct {
 	Lease          int64
 }
 
+// Previous says of which keys the value before a change is wanted. For other keys Event.Before may lack its value: a
+// store on a disk would have to read it. nil wants all. It is called as visit is.
+type Previous func(key string) bool
+
+func (p Previous) wants(key string) bool { return p == nil || p(key) }
+
 // Events calls visit with the changes of the revisions [from, to], both included, in the order in which they were
 // made, until visit returns false. Later commands change nothing in what it reports. Revisions that have not
 // happened yet have no changes.
 //
 // If from is older than the last compaction, Events fails with ErrCompacted before it calls visit. Of the changes at
-// the compaction's own revision, there is still the last one of each key. The store's lock is held while visit runs,
-// so visit must be quick, and must not call the store.
-func (s *Store) Events(from, to int64, visit func(*Event) bool) error {
+// the compaction's own revision, there is still the last one of each key. The store's lock may be held while visit
+// runs, so visit must be quick, and must not call the store.
+func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) bool) error {
 	v := s.begin()
 	defer v.end()
 	if from < v.compacted {
 		return ErrCompacted
 	}
-	v.events(from, to, v.compacted, visit)
+	v.events(from, to, v.compacted, previous, visit)
 	return v.err
 }
 
 // events calls visit with the changes of the revisions [from, to]. At the revision thinned, a compaction may have
 // left only some of the changes. thinned is not after from.
-func (v *view) events(from, to, thinned int64, visit func(*Event) bool) {
+func (v *view) events(from, to, thinned int64, previous Previous, visit func(*Event) bool) {
 	if v.disk != nil {
-		v.disk.events(v, from, to, thinned, visit)
+		v.disk.events(v, from, to, thinned, previous, visit)
 		return
 	}
 	changes := v.s.changes // as they are now: the view's pin keeps what later commands would trim
@@ -149,7 +155,7 @@ type Follower interface {
 	//
 	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the
 	// changes. It returns the revision then, too, and the next call goes on from there.
-	Next(visit func(*Event)) (revision int64, err error)
+	Next(previous Previous, visit func(*Event)) (revision int64, err error)
 }
 
 // follower is a Follower of a Store. A pin at its revision keeps trim away from what it has not read.
@@ -167,7 +173,7 @@ func (s *Store) Follow() Follower {
 	return &follower{s, v.current, v.keys}
 }
 
-func (f *follower) Next(visit func(*Event)) (int64, error) {
+func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 	v := f.s.begin()
 	defer v.end()
 	if v.current == f.at {
@@ -177,11 +183,11 @@ func (f *follower) Next(visit func(*Event)) (int64, error) {
 	switch {
 	case visit == nil:
 	case f.keys == v.keys:
-		v.events(f.at+1, v.current, -1, func(e *Event) bool { visit(e); return true })
+		v.events(f.at+1, v.current, -1, previous, func(e *Event) bool { visit(e); return true })
 	case f.at+1 < v.compacted:
 		err = ErrCompacted
 	default:
-		v.events(f.at+1, v.current, v.compacted, func(e *Event) bool { visit(e); return true })
+		v.events(f.at+1, v.current, v.compacted, previous, func(e *Event) bool { visit(e); return true })
 	}
 	f.s.pins.add(v.current)
 	f.s.pins.remove(f.at)

@@ -34,7 +34,7 @@ func toldOf(kv KeyValue) Version {
 
 func eventsOf(t *testing.T, s *Store, from, to int64) (events []Event) {
 	t.Helper()
-	if err := s.Events(from, to, func(e *Event) bool { events = append(events, *e); return true }); err != nil {
+	if err := s.Events(from, to, nil, func(e *Event) bool { events = append(events, *e); return true }); err != nil {
 		t.Fatal(err)
 	}
 	return events
@@ -53,7 +53,7 @@ func compareEvents(t *testing.T, g *generator, s *Store, m *model) {
 
 func TestEventsRefuseWhatIsCompacted(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"), put("a", "3"), compact(3))
-	if err := s.Events(2, 9, nil); !errors.Is(err, ErrCompacted) {
+	if err := s.Events(2, 9, nil, nil); !errors.Is(err, ErrCompacted) {
 		t.Errorf("events from 2, compacted at 3: %v", err)
 	}
 	if got := eventsOf(t, s, 3, 9); len(got) != 2 || string(got[0].Now.Value) != "2" || got[0].Before.Version != 0 {
@@ -68,7 +68,7 @@ func TestEventsEndEarly(t *testing.T) {
 		mustApply(s, put("a", "1"))
 	}
 	n := 0
-	err := s.Events(0, 1<<40, func(*Event) bool { n++; return n < 2*scanChunk })
+	err := s.Events(0, 1<<40, nil, func(*Event) bool { n++; return n < 2*scanChunk })
 	if err != nil || n != 2*scanChunk || len(s.pins.set) > 0 {
 		t.Errorf("%v after %d events, pins %v", err, n, s.pins.set)
 	}
@@ -107,7 +107,7 @@ func TestFollower(t *testing.T) {
 				continue
 			}
 			var got, want []Event
-			if now, err := f.Next(func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
+			if now, err := f.Next(nil, func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
 				t.Fatalf("seed %d: at %d, %v, want %d", seed, now, err, m.current)
 			}
 			everything := &model{disk: m.changes, changes: m.changes, compacted: -1}
@@ -134,12 +134,12 @@ func TestFollowerOfARestoredStore(t *testing.T) {
 		if err := test.s.Restore(bytes.NewReader(snapshotOf(t, donor))); err != nil {
 			t.Fatal(err)
 		}
-		at, err := f.Next(func(*Event) { n++ })
+		at, err := f.Next(nil, func(*Event) { n++ })
 		if at != 4 || err != test.err || n != test.want {
 			t.Errorf("%s: %d events, at %d, %v", test.name, n, at, err)
 		}
 		mustApply(test.s, put("b", "1"))
-		if at, err = f.Next(func(*Event) { n++ }); at != 5 || err != nil || n != test.want+1 {
+		if at, err = f.Next(nil, func(*Event) { n++ }); at != 5 || err != nil || n != test.want+1 {
 			t.Errorf("%s, and later: %d events, at %d, %v", test.name, n, at, err)
 		}
 	}

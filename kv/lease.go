@@ -176,6 +176,20 @@ func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 	return found
 }
 
+// CountLeaseKeys returns about how many keys are attached to a lease: a command that is being applied may count.
+func (s *Store) CountLeaseKeys(id int64) (n int64) {
+	v := s.begin()
+	defer v.end()
+	if v.disk != nil {
+		v.disk.read(&v, func(r DiskReader) error {
+			return r.Leased(id, "", func([]byte) bool { n++; return true })
+		})
+	} else if l := s.leases.byID[id]; l != nil {
+		n = int64(l.keys.Len())
+	}
+	return n
+}
+
 // LeaseKeys returns the keys that are attached to a lease, in order. It returns none if there is no such lease.
 func (s *Store) LeaseKeys(id int64) [][]byte {
 	var keys btree.Map[string, *chain]

@@ -17,6 +17,8 @@ type onDisk struct {
 	users atomic.Int64 // the store, and the views that may still read
 	done  chan struct{}
 
+	closing atomic.Bool // DurableStore.Close waits for the users
+
 	cache cache
 	tail  tail     // guarded by Store.mu
 	debt  trimDebt // guarded by Store.mu

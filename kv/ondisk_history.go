@@ -2,22 +2,21 @@ package kv
 
 import "cmp"
 
-// eventsPerPart is how many changes are read from the disk before they are told.
-const eventsPerPart = 256
+// changesPerReader is how many changes are read before a reader is given back, and the rest of their last revision.
+// Package disk reads them in parts of 16, 32 and so on: after 4,080 it would read a large one in vain.
+const changesPerReader = 4000
 
 // events is view.events.
-func (d *onDisk) events(v *view, from, to, thinned int64, visit func(*Event) bool) {
+func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) {
 	to = min(to, v.current)
-	for from <= to && v.err == nil {
+	for goOn := true; goOn && from <= to && v.err == nil; {
 		events, next, ok := d.tail.next(from, to)
 		if !ok || from == thinned {
-			events, next = d.eventsFrom(v, from, to, thinned)
+			next, goOn = d.eventsFrom(v, from, to, thinned, previous, visit)
+			events = nil
 		}
-		for i := range events {
-			if !d.tell(v, &events[i], visit) {
-				return
-			}
-			if i%scanChunk == scanChunk-1 {
+		for i := 0; goOn && i < len(events); i++ {
+			if goOn = d.tell(v, &events[i], previous, visit); i%scanChunk == scanChunk-1 {
 				v.pause()
 			}
 		}
@@ -25,51 +24,59 @@ func (d *onDisk) events(v *view, from, to, thinned int64, visit func(*Event) boo
 	}
 }
 
-// eventsFrom reads the changes of a few revisions, and returns where the next ones begin.
-func (d *onDisk) eventsFrom(v *view, from, to, thinned int64) (events []tailEvent, next int64) {
-	next = to + 1
-	d.read(v, func(r DiskReader) error {
-		return r.Changes(from, to, true, func(key []byte, now *Stored) bool {
-			if len(events) >= eventsPerPart && now.ModRevision != events[len(events)-1].now.mod {
-				next = now.ModRevision
-				return false
+// eventsFrom tells the changes of some revisions, and returns where the next ones begin. It keeps none of them: one
+// revision can have replaced more than memory has room for.
+func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) (
+	next int64, goOn bool) {
+	return d.someChanges(v, from, to, func(versions DiskReader, key string, now *Stored) (bool, error) {
+		made := versionOf(now, true)
+		e := Event{Key: key, Now: made.told()}
+		if made.mod == thinned {
+			// Of each key there is only the last change, as if the others had been trimmed already.
+			if newest, _, err := versions.Find(key, thinned, false); err != nil || newest.Sub != made.sub {
+				return true, err
 			}
-			events = append(events, tailEvent{key: string(key), now: versionOf(now, true)})
-			return true
-		})
-	})
-	d.read(v, func(r DiskReader) error {
-		kept := events[:0]
-		for _, e := range events {
-			if e.now.mod == thinned {
-				// Of each key there is only the last change, as if the others had been trimmed already.
-				if newest, _, err := r.Find(e.key, thinned, false); err != nil || newest.Sub != e.now.sub {
-					if err != nil {
-						return err
-					}
-					continue
-				}
-			} else if e.now.number != 1 {
-				before, ok, err := r.Find(e.key, e.now.mod-1, true)
-				if err != nil {
-					return err
-				}
-				if ok && before.Version.Version > 0 {
-					e.before = versionOf(&before, true)
-				}
+		} else if made.number != 1 {
+			value := previous.wants(key)
+			found, ok, err := versions.Find(key, made.mod-1, value)
+			if err != nil {
+				return false, err
 			}
-			kept = append(kept, e)
+			if before := versionOf(&found, value); ok && !before.tombstone() {
+				e.Before = before.told()
+			}
 		}
-		events = kept
-		return nil
+		return visit(&e), nil
 	})
-	return events, next
 }
 
-// tell calls visit with a change.
-func (d *onDisk) tell(v *view, e *tailEvent, visit func(*Event) bool) bool {
+// someChanges calls visit with the changes of some revisions from from on, without the lock, until it returns false or
+// an error of the disk. It returns where the next ones begin. Visit may use the reader that it is given.
+func (d *onDisk) someChanges(v *view, from, to int64, visit func(DiskReader, string, *Stored) (bool, error)) (
+	next int64, goOn bool) {
+	next, goOn = to+1, true
+	d.read(v, func(changes DiskReader) error {
+		return readFrom(d.disk, func(versions DiskReader) (err error) {
+			n, last := 0, int64(-1)
+			read := changes.Changes(from, to, true, func(key []byte, s *Stored) bool {
+				if n++; n > changesPerReader && s.ModRevision != last {
+					next = s.ModRevision
+					return false
+				}
+				last = s.ModRevision
+				goOn, err = visit(versions, string(key), s)
+				return goOn && err == nil
+			})
+			return cmp.Or(err, read)
+		})
+	})
+	return next, goOn && v.err == nil
+}
+
+// tell calls visit with a change of the tail.
+func (d *onDisk) tell(v *view, e *tailEvent, previous Previous, visit func(*Event) bool) bool {
 	now, before := e.now, e.before
-	if before.elsewhere > 0 {
+	if before.elsewhere > 0 && previous.wants(e.key) {
 		c := d.find(v, []byte(e.key), now.mod-1, true)
 		if c == nil {
 			return v.err == nil // the disk has failed
@@ -97,43 +104,26 @@ func (v *view) keeps(ver, newest *Stored) bool {
 
 // eachChange calls visit with all versions up to a revision that the last compaction has left, in the order in which
 // they were made, until visit fails. What visit is given is valid until it returns. Visit may use the reader.
+// That can take an hour, so it ends when the store is closed.
 func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Change) error) error {
 	var stopped error
-	for from, more := int64(0), true; more && v.err == nil && stopped == nil; {
-		d.read(v, func(changes DiskReader) error {
-			return readFrom(d.disk, func(versions DiskReader) (err error) {
-				from, more, stopped, err = v.someChanges(changes, versions, from, revision, visit)
-				return err
-			})
-		})
+	kept := func(versions DiskReader, key string, s *Stored) (bool, error) {
+		if d.closing.Load() {
+			stopped = errClosed
+			return false, nil
+		}
+		if s.ModRevision <= v.compacted {
+			if newest, _, err := versions.Find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
+				return true, err
+			}
+		}
+		stopped = visit(versions, &Change{Key: key, Sub: s.Sub, Now: s.Version})
+		return stopped == nil, nil
+	}
+	for from, goOn := int64(0), true; goOn && from <= revision; {
+		from, goOn = d.someChanges(v, from, revision, kept)
 	}
 	return cmp.Or(stopped, v.err)
-}
-
-// someChanges is a part of eachChange. It returns where the next one begins, and the error of visit.
-func (v *view) someChanges(changes, versions DiskReader, from, to int64, visit func(DiskReader, *Change) error) (
-	next int64, more bool, stopped, err error) {
-	n, last := 0, int64(-1)
-	read := changes.Changes(from, to, true, func(key []byte, s *Stored) bool {
-		if n++; n > keysPerReader && s.ModRevision != last {
-			next, more = s.ModRevision, true
-			return false
-		}
-		last = s.ModRevision
-		name := string(key)
-		if s.ModRevision <= v.compacted {
-			var newest Stored
-			if newest, _, err = versions.Find(name, v.compacted, false); err != nil {
-				return false
-			}
-			if !v.keeps(s, &newest) {
-				return true
-			}
-		}
-		stopped = visit(versions, &Change{Key: name, Sub: s.Sub, Now: s.Version})
-		return stopped == nil
-	})
-	return next, more, stopped, cmp.Or(err, read)
 }
 
 // hash hashes the history up to a revision.

@@ -16,6 +16,7 @@ type pending struct {
 	changed changedKeys
 	batch   DiskBatch
 	made    []tailEvent
+	bytes   int        // of the keys and values in made
 	any     bool       // a command was applied, though it may have changed nothing
 	notes   notes      // which have changed
 	reader  DiskReader // reads what was committed last; nil: it was not needed yet
@@ -42,9 +43,13 @@ func (d *onDisk) follows(index balsa.Index) error {
 	return nil
 }
 
+// pendingBytesMax is how much commands may change before that is committed. The size of a batch says nothing about it:
+// a put of a few bytes can keep a value of a megabyte, which is written again.
+const pendingBytesMax = 32 << 20
+
 // beginOnDisk prepares for a command.
 func (s *Store) beginOnDisk(c *Command) {
-	if c.readsRanges() {
+	if c.readsRanges() || s.disk.bytes >= pendingBytesMax {
 		s.commit() // an error is kept
 	}
 	s.disk.any = true
@@ -98,7 +103,7 @@ func (d *onDisk) record(v *view, c *chain, next version) {
 	}
 	v.s.bytes += change.Now.Bytes(len(c.key))
 	d.batch.Changes = append(d.batch.Changes, change)
-	d.made = append(d.made, event)
+	d.made, d.bytes = append(d.made, event), d.bytes+event.bytes()
 	c.push(next)
 }
 

@@ -91,12 +91,27 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 		if r.accepts(ver) {
 			response.KVs = append(response.KVs, ver.keyValue(arena.copy(c.key)))
 		}
-		return int64(len(response.KVs)) < keep
+		if int64(len(response.KVs)) >= keep {
+			return false
+		}
+		response.KVs = r.thin(response.KVs)
+		return true
 	})
 	if int64(len(response.KVs)) == keep && len(r.RangeEnd) > 0 {
 		last := response.KVs[keep-1].Key
 		response.Count += v.count(append(last[:len(last):len(last)], 0), r.RangeEnd, revision)
 	}
+}
+
+// thin drops keys that cannot be among the first ones, once there are twice as many as the limit asks for. From a disk
+// each has a copy of its value, and a range can be larger than memory.
+func (r *RangeRequest) thin(kvs []KeyValue) []KeyValue {
+	if r.Limit <= 0 || int64(len(kvs)/2-1) <= r.Limit {
+		return kvs
+	}
+	r.sort(kvs)
+	clear(kvs[r.Limit+1:])
+	return kvs[:r.Limit+1]
 }
 
 // kvsToCollect is how many of the first keys that pass the filters are needed. Without another order and filters it is

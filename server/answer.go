@@ -172,7 +172,7 @@ func (s *member) demandOfRange(ctx context.Context, r kv.RangeRequest, deletes b
 		return demand{}, nil
 	}
 	limit := r.Limit
-	r.Limit = 0
+	r.Limit, r.KeysOnly = 0, r.KeysOnly && r.SortTarget != kv.SortByValue
 	sample, err := s.store.Page(r, pageBytes)
 	if err != nil {
 		return demand{}, nil // it comes again
@@ -190,11 +190,16 @@ func (s *member) demandOfRange(ctx context.Context, r kv.RangeRequest, deletes b
 	found, answered := size.keys, size.keys
 	if limit > 0 {
 		answered = min(answered, float64(limit))
+		found = min(found, 2*answered) // the store drops the others on its way
 	}
 	if r.SortOrder == kv.SortNone && !filters(&r) {
 		found = answered
 	}
-	d.answerBytes = int64(found*keyInStoreBytes + answered*(keyInAnswerBytes+size.bytes/size.keys))
+	each, inStore := size.bytes/size.keys, float64(keyInStoreBytes)
+	if s.config.OpenStore != nil {
+		inStore += each // from a disk each value is a copy
+	}
+	d.answerBytes = int64(found*inStore + answered*(keyInAnswerBytes+each))
 	if deletes {
 		d.deletedKeys = int64(size.keys)
 	}

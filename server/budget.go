@@ -131,6 +131,19 @@ func (b *budget) drop(bytes int64) {
 	b.held.Add(-bytes)
 }
 
+// eventsBudget is the budget as a watch.Budget.
+type eventsBudget struct{ *budget }
+
+func (b eventsBudget) Give(bytes int64) { b.give(bytes) }
+
+func (b eventsBudget) Take(bytes int64) bool {
+	if b.take(bytes) {
+		return true
+	}
+	b.refused[refusedAnswer].Add(1)
+	return false
+}
+
 // tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
 // store grows, and by what cannot be refused, such as events for watchers.
 func (b *budget) tight() bool { return b.held.Load() > 2*b.room.Load() }

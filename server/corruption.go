@@ -21,10 +21,13 @@ import (
 // clients. A member that cannot be compared is unknown. It counts neither as equal nor as different.
 
 const (
-	// compareTimeout is how long a comparison may take. Each member reads all of its keys for it.
+	// compareTimeout is how long a comparison waits for other members, beside the time for their hashes.
 	compareTimeout = time.Minute
-	// startCompareTimeout is how long a member that starts waits for a comparison.
+	// startCompareTimeout is the same for a member that starts.
 	startCompareTimeout = 10 * time.Second
+	// slowerHash is how many times as long as this member's hash that of another may take. Each reads all of its keys
+	// for it, so with a fixed time large stores would never be compared.
+	slowerHash = 3
 	// comparisonsMax is how often the members are compared at most, if one compacts in between each time.
 	comparisonsMax = 3
 )
@@ -79,23 +82,34 @@ func judge(all []memberHash) comparison {
 // split reports whether members differ and no majority tells which are right.
 func (c comparison) split() bool { return len(c.differing) > 0 && len(c.same) == 0 }
 
-// compare compares all members at a revision that this member has. Revision 0 stands for the latest.
-func (s *member) compare(ctx context.Context, revision int64) (comparison, error) {
-	own, err := s.hashKV(ctx, revision)
-	if err != nil {
-		return comparison{}, err
+// compare compares all members at a revision that this member has. Revision 0 stands for the latest. All begin at once:
+// after a long hash a compaction may have passed the revision. It waits for the others as long as patience says, and
+// as their hashes take.
+func (s *member) compare(ctx context.Context, revision int64, patience time.Duration) (comparison, error) {
+	if revision == 0 {
+		revision, _ = s.store.Revision()
 	}
 	st := s.node.Status()
-	all := []memberHash{{member: st.ID, HashKVResponse: own}}
+	all := []memberHash{{member: st.ID}}
 	for _, m := range st.Members {
 		if m.ID != st.ID {
 			all = append(all, memberHash{member: m.ID})
 		}
 	}
+	asking, cancel := context.WithCancel(ctx)
 	var asked sync.WaitGroup
+	defer asked.Wait()
+	defer cancel()
 	for i := range all[1:] {
-		asked.Go(func() { all[i+1].ask(ctx, s.peers, own.HashRevision) })
+		asked.Go(func() { all[i+1].ask(asking, s.peers, revision) })
 	}
+	began := time.Now()
+	own, err := s.hashKV(ctx, revision)
+	if err != nil {
+		return comparison{}, err
+	}
+	all[0].HashKVResponse = own
+	defer time.AfterFunc(patience+(slowerHash-1)*time.Since(began), cancel).Stop()
 	asked.Wait()
 	return judge(all), nil
 }
@@ -152,16 +166,15 @@ func every(interval time.Duration) (<-chan time.Time, func()) {
 // checkMembers compares the members, and raises an alarm for those that differ from the majority. It reports
 // whether all members could be compared.
 func (s *member) checkMembers(ctx context.Context, revision int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
-	defer cancel()
+	end := time.Now().Add(compareTimeout)
 	var c comparison
 	for range comparisonsMax {
 		var err error
-		if c, err = s.compare(ctx, revision); err != nil {
+		if c, err = s.compare(ctx, revision, time.Until(end)); err != nil {
 			s.config.Logger.Warn("the members were not compared", "error", err)
 			return false
 		}
-		if len(c.unknown) == 0 || len(c.differing) > 0 {
+		if len(c.unknown) == 0 || len(c.differing) > 0 || time.Now().After(end) {
 			break
 		}
 	}
@@ -216,11 +229,12 @@ var errCorrupt = errors.New("server: this member has other data than the others"
 // compareAtStart fails if this member has other data than most members. If no other member can be asked, it does
 // not fail: after all members have stopped, the first to start would never begin.
 func (s *member) compareAtStart(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startCompareTimeout)
+	end := time.Now().Add(startCompareTimeout)
+	trying, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	log := s.config.Logger
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
-		c, err := s.compare(ctx, 0)
+		c, err := s.compare(ctx, 0, time.Until(end))
 		self := balsa.NodeID(s.config.ID)
 		switch {
 		case err == nil && slices.Contains(c.differing, self):
@@ -237,10 +251,10 @@ func (s *member) compareAtStart(ctx context.Context) error {
 			return nil
 		}
 		// This member lags, or another one has compacted meanwhile: try again.
-		_, _ = s.node.Read(ctx, balsa.Monotonic)
+		_, _ = s.node.Read(trying, balsa.Monotonic)
 		select {
 		case <-time.After(pause):
-		case <-ctx.Done():
+		case <-trying.Done():
 			log.Warn("it is unknown whether this member has the same data as others", "unknown", len(c.unknown))
 			return nil
 		}

@@ -221,3 +221,18 @@ func TestComparedAtStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestSlowHashesAreCompared: the others have as long for their hashes as this member's own shows to be needed.
+func TestSlowHashesAreCompared(t *testing.T) {
+	t.Parallel()
+	all := startThree(t, nil)
+	for i, s := range all {
+		if err := s.hashes.begin(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second+time.Duration(i)*100*time.Millisecond, s.hashes.end)
+	}
+	if c, err := all[0].compare(t.Context(), 0, time.Millisecond); err != nil || len(c.same) != 3 {
+		t.Errorf("%+v, %v", c, err)
+	}
+}

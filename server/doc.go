@@ -77,6 +77,7 @@
 //	budget.go       how much of it requests and answers under way may take
 //	shed.go         which calls are refused when the memory gets short despite the budget
 //	manydeletes.go  deletes of very many keys take a part of the budget, too
+//	fullleases.go   a lease takes no more keys than its end can delete
 //	answer.go       answers to ranges take a part of the budget first
 //	pager.go        reads a range by pages
 //	parts.go        encodes such an answer in parts, while it is read

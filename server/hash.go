@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // Hash hashes everything that this member has applied. Members that have applied the same have the same hash.
@@ -16,7 +17,11 @@ func (s *maintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.H
 	}
 	defer s.hashes.end()
 	revision, _ := s.store.Revision()
-	return &pb.HashResponse{Hash: s.store.Hash(), Header: s.view.fill(&pb.ResponseHeader{}, revision)}, nil
+	hash := s.store.Hash()
+	if hash == 0 && s.node.Err() != nil { // the store was closed meanwhile, or its disk has failed
+		return nil, rpctypes.ErrGRPCStopped
+	}
+	return &pb.HashResponse{Hash: hash, Header: s.view.fill(&pb.ResponseHeader{}, revision)}, nil
 }
 
 // HashKV hashes the keys' history up to a revision, so that members can be compared.

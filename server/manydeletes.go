@@ -42,10 +42,7 @@ func (s *member) claimDeletes(ctx context.Context, keys int64) (done func(), err
 	if keys <= manyKeys {
 		return nothingHeld, nil
 	}
-	bytes := keys * deletedInMemory
-	if s.config.OpenStore != nil {
-		bytes = keys * deletedOnDisk
-	}
+	bytes := s.deletedBytes(keys)
 	if s.budget.await(ctx, bytes) {
 		return func() { s.budget.give(bytes) }, nil
 	}
@@ -56,6 +53,13 @@ func (s *member) claimDeletes(ctx context.Context, keys int64) (done func(), err
 	return nothingHeld, status.Errorf(codes.ResourceExhausted, "balsa: to delete %d keys at once takes %d MiB of "+
 		"memory on each member, and this one has %d MiB left for that: nothing was deleted, delete the range in parts",
 		keys, bytes>>20+1, max(0, s.budget.room.Load()-s.budget.held.Load())>>20)
+}
+
+func (s *member) deletedBytes(keys int64) int64 {
+	if s.config.OpenStore != nil {
+		return keys * deletedOnDisk
+	}
+	return keys * deletedInMemory
 }
 
 // demand is what an operation takes beside its request, as the store is now.

@@ -30,6 +30,7 @@ type member struct {
 	clients *clients
 	turns   *turns
 	hashes  hashes
+	full    fullLeases
 	// tokens and passwords prove who a client is.
 	tokens    *tokens
 	passwords *passwords
@@ -59,6 +60,9 @@ func (s *member) propose(ctx context.Context, request proto.Message, command kv.
 		return nil, err
 	}
 	if err := s.mayWrite(ctx, command); err != nil {
+		return nil, err
+	}
+	if err := s.mayAttach(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
 		return nil, err
 	}
 	proposed, err := s.mayPropose(ctx, command)

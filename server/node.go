@@ -49,6 +49,7 @@ type store interface {
 	Notify(c chan<- struct{})
 	lease.Store
 	LeaseKeys(id int64) [][]byte
+	CountLeaseKeys(id int64) int64
 	// Level says which members can read what the store holds: see levels.
 	Level() int
 	// Hash hashes all that members have to agree on.

@@ -121,6 +121,7 @@ func newServer(config Config, n node, st store) *Server {
 		ready:     make(chan struct{}),
 	}
 	memory.clients = s.clients
+	s.watches.SetBudget(eventsBudget{memory})
 	s.between = newBetween(s.member)
 	s.peers = s.between
 	s.tokens.elsewhere = s.leftElsewhere

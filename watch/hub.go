@@ -11,7 +11,7 @@ type History interface {
 	// Revision returns the newest revision, and the revision of the last compaction, -1 if there was none.
 	Revision() (current, compacted int64)
 	// Events calls visit with the changes of a range of revisions, or fails with kv.ErrCompacted.
-	Events(from, to int64, visit func(*kv.Event) bool) error
+	Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error
 	// Follow begins to follow new changes.
 	Follow() kv.Follower
 }
@@ -23,6 +23,7 @@ const tailBytesMax = 8 << 20
 type Hub struct {
 	history History
 	window  window
+	budget  Budget // nil: there is always room
 
 	mu        sync.Mutex
 	follower  kv.Follower
@@ -33,6 +34,7 @@ type Hub struct {
 	tail      tail
 	encoder   encoder
 	fresh     []kv.Event // the wanted events that one Advance has found
+	found     int        // their bytes; from tail.max on they are not kept, and streams read them from the store
 
 	counters counters
 }
@@ -40,7 +42,7 @@ type Hub struct {
 // NewHub returns a hub for the store.
 func NewHub(h History) *Hub {
 	f := h.Follow()
-	told, _ := f.Next(nil)
+	told, _ := f.Next(nil, nil)
 	return &Hub{
 		history: h, window: windowDefault, follower: f, told: told,
 		streams: map[*Stream]int{},
@@ -60,7 +62,7 @@ func (h *Hub) advance() {
 	if h.interests.len == 0 {
 		look = nil // otherwise every write would be looked at, and no stream wants it
 	}
-	told, err := h.follower.Next(look)
+	told, err := h.follower.Next(h.wantsPrevious, look)
 	h.told = told
 	switch {
 	case told == before:
@@ -69,7 +71,7 @@ func (h *Hub) advance() {
 			s.mark(before + 1)
 		}
 		h.tail.clear(told + 1)
-	case h.interests.len == 0:
+	case h.interests.len == 0 || h.found > h.tail.max:
 		h.tail.clear(told + 1)
 	default:
 		for i := range h.fresh {
@@ -78,7 +80,14 @@ func (h *Hub) advance() {
 		h.tail.trim()
 	}
 	clear(h.fresh) // otherwise it would keep values alive
-	h.fresh = h.fresh[:0]
+	h.fresh, h.found = h.fresh[:0], 0
+}
+
+func (h *Hub) wantsPrevious(key string) (wanted bool) {
+	if h.previous > 0 && h.found <= h.tail.max {
+		h.interests.visit(key, func(*Stream) { wanted = true })
+	}
+	return wanted
 }
 
 // look marks the streams that wait for an event, and keeps the event if there are any. The store's lock is held
@@ -89,8 +98,9 @@ func (h *Hub) look(e *kv.Event) {
 		s.mark(e.Now.ModRevision)
 		wanted = true
 	})
-	if wanted {
+	if wanted && h.found <= h.tail.max {
 		h.fresh = append(h.fresh, *e)
+		h.found += eventBytes + len(e.Key) + len(e.Now.Value) + len(e.Before.Value)
 	}
 }
 

@@ -140,8 +140,9 @@ func (s *Stream) readLate() {
 func (s *Stream) readStore(g *group, to int64) {
 	found := s.history[:0]
 	var read window
-	last := g.at
-	err := s.hub.history.Events(g.at, to, func(e *kv.Event) bool {
+	var tooLarge kv.Event // the first that there is no room for
+	last, memory := g.at, 0
+	err := s.hub.history.Events(g.at, to, g.wantsPrevious, func(e *kv.Event) bool {
 		revision := e.Now.ModRevision
 		if revision != last && read.reaches(s.hub.window) {
 			to = revision - 1
@@ -149,21 +150,25 @@ func (s *Stream) readStore(g *group, to int64) {
 		}
 		last = revision
 		read.events++
-		wanted := 0
-		g.ranges.visit(e.Key, func(w *watcher) {
-			if revision >= w.next {
-				wanted++
-			}
-		})
-		if wanted > 0 {
-			found = append(found, *e)
-			read.told += wanted
-			read.bytes += len(e.Now.Value) + len(e.Before.Value)
+		wanted := g.count(e)
+		if wanted == 0 {
+			return true
 		}
-		return true
+		found = append(found, *e)
+		read.told += wanted
+		read.bytes += len(e.Now.Value) + len(e.Before.Value)
+		if memory += memoryOf(e, wanted); !s.claim(memory) {
+			tooLarge = *e
+		}
+		return tooLarge.Key == ""
 	})
-	if err != nil {
-		s.overtaken(g)
+	if err != nil || tooLarge.Key != "" {
+		s.history = nil // otherwise it would keep values alive
+		if err != nil {
+			s.overtaken(g)
+		} else {
+			s.shed(g, &tooLarge)
+		}
 		return
 	}
 	for i := range found {
@@ -182,10 +187,30 @@ func (s *Stream) overtaken(g *group) {
 	_, compacted := s.hub.history.Revision()
 	for _, id := range s.ids() {
 		if w := s.watchers[id]; w.in == g && max(w.next, g.at) < compacted {
-			s.end(w)
-			w.overtaken = true
-			s.notices = append(s.notices, Response{ID: id, Compacted: compacted})
+			s.overtake(w, compacted)
 		}
 	}
 	g.at = max(g.at, compacted)
+}
+
+// overtake ends a watcher that cannot be told what was before a revision.
+func (s *Stream) overtake(w *watcher, revision int64) {
+	s.end(w)
+	w.overtaken = true
+	s.notices = append(s.notices, Response{ID: w.id, Compacted: revision})
+}
+
+// count returns how many watchers of the group wait for an event.
+func (g *group) count(e *kv.Event) (n int) {
+	g.ranges.visit(e.Key, func(w *watcher) {
+		if e.Now.ModRevision >= w.next {
+			n++
+		}
+	})
+	return n
+}
+
+func (g *group) wantsPrevious(key string) (wanted bool) {
+	g.ranges.visit(key, func(w *watcher) { wanted = wanted || w.previous })
+	return wanted
 }

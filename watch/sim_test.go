@@ -77,7 +77,8 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (answer kv.Re
 		panic(err)
 	}
 	var c encoder
-	if _, err := s.follower.Next(func(e *kv.Event) { s.history = append(s.history, c.event(e, true)) }); err != nil {
+	keep := func(e *kv.Event) { s.history = append(s.history, c.event(e, true)) }
+	if _, err := s.follower.Next(nil, keep); err != nil {
 		panic(err)
 	}
 	return answer

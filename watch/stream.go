@@ -41,7 +41,7 @@ type Response struct {
 	Previous bool // the watcher wants previous values
 	Fragment bool // more events of the same revision follow
 	// Compacted is the revision of the last compaction if the watcher has ended because its next events are
-	// forgotten, and otherwise 0.
+	// forgotten, or the revision after one that memory has no room for. Otherwise it is 0.
 	Compacted int64
 }
 
@@ -101,8 +101,9 @@ type Stream struct {
 	encoder encoder
 	history []kv.Event // memory for what is read from the store
 
-	pending  int  // how many events the watchers have
-	reported load // what was last reported to the hub
+	pending  int   // how many events the watchers have
+	claimed  int64 // bytes of the hub's budget, for these
+	reported load  // what was last reported to the hub
 
 	fragmentBytes int
 }
@@ -232,6 +233,7 @@ func (s *Stream) Close() {
 	for _, w := range s.watchers {
 		s.end(w)
 	}
+	s.release()
 }
 
 // ids returns the watchers' ids in order, so that the same calls have the same answers.
@@ -255,7 +257,7 @@ func (s *Stream) Tick() { s.ticked = true }
 func (s *Stream) Next() (Response, bool) {
 	defer s.report()
 	for {
-		if len(s.notices) > 0 {
+		if s.release(); len(s.notices) > 0 {
 			r := s.notices[0]
 			s.notices = s.notices[1:]
 			if r.ID == AllWatchers || s.notify(r) {

@@ -345,7 +345,7 @@ func (w *world) write() {
 		}
 	}
 	apply(w.store, batch...)
-	if _, err := f.Next(func(e *kv.Event) {
+	if _, err := f.Next(nil, func(e *kv.Event) {
 		var c encoder
 		encoded := c.event(e, true)
 		text := func(previous bool) string {

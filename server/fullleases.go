@@ -1,0 +1,98 @@
+package server
+
+import (
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/kv"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The end of a lease deletes all its keys in one command, and nobody can refuse that: see manydeletes.go. So a lease
+// takes no more keys than memory has room to delete. To count them takes long, so that is done only now and then.
+
+const (
+	// putsPerCount is after how many puts with a lease the keys of the last one's lease are counted.
+	putsPerCount = 4096
+	// leaseFullFor is how long a lease counts as full before its keys are counted again.
+	leaseFullFor = 5 * time.Second
+	// fullLeasesMax is how many are remembered. Each has many keys, so there are few.
+	fullLeasesMax = 1024
+)
+
+// fullLeases is the leases that were found full. It is safe for concurrent use.
+type fullLeases struct {
+	mu    sync.Mutex
+	puts  uint64 // with a lease
+	found map[int64]fullLease
+}
+
+type fullLease struct {
+	keys    int64
+	counted time.Time
+}
+
+// mayAttach refuses an operation that may put a key under a lease that is full.
+func (s *member) mayAttach(op kv.Op) error {
+	if op.Put != nil && op.Put.Lease != 0 {
+		return s.mayAttachTo(op.Put.Lease)
+	}
+	if op.Txn == nil {
+		return nil
+	}
+	for _, branch := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range branch {
+			if err := s.mayAttach(op); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *member) mayAttachTo(lease int64) error {
+	keys, count := s.full.look(lease, time.Now())
+	if count {
+		if keys = s.store.CountLeaseKeys(lease); keys <= manyKeys || s.deletedBytes(keys) <= s.budget.room.Load() {
+			keys = 0
+		}
+		s.full.note(lease, keys, time.Now())
+	}
+	if keys == 0 {
+		return nil
+	}
+	s.budget.refused[refusedWrite].Add(1)
+	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
+		"on each member to delete them at once: nothing was written, use another lease for further keys",
+		uint64(lease), keys, s.deletedBytes(keys)>>20+1)
+}
+
+// look returns the keys of a lease that is full, or zero, and whether the caller has to count them anew.
+func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l, full := f.found[lease]
+	if !full {
+		f.puts++
+		return 0, f.puts%putsPerCount == 0
+	}
+	if count = now.Sub(l.counted) > leaseFullFor; count {
+		f.found[lease] = fullLease{l.keys, now} // else all that come meanwhile would count, too
+	}
+	return l.keys, count
+}
+
+// note notes the keys of a lease that is full, or zero for another one.
+func (f *fullLeases) note(lease, keys int64, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if keys == 0 {
+		delete(f.found, lease)
+		return
+	}
+	if f.found == nil || len(f.found) >= fullLeasesMax {
+		f.found = map[int64]fullLease{}
+	}
+	f.found[lease] = fullLease{keys, now}
+}
