@@ -62,7 +62,7 @@
 //
 // Open opens a store whose keys are on a Disk, with all their versions. Package kv/disk has one. Such a store can be
 // much larger than memory, and goes on at a start from what the disk has. Both kinds run the same code but for the
-// files named ondisk, pending.go and lookahead.go, and are tested against each other. Commands change what is pending,
-// which only they see. At the end of a batch all of it is committed to the disk, with the place in the log, and then
-// readers see it. They read the disk without the store's lock.
+// files named ondisk, pending.go, changed.go and lookahead.go, and are tested against each other. Commands change what
+// is pending, which only they see. At the end of a batch all of it is committed to the disk, with the place in the log,
+// and then readers see it. They read the disk without the store's lock.
 package kv
