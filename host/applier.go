@@ -137,7 +137,9 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, offer bool) error {
 		a.host.logger.Warn("no snapshot was taken; the log is kept",
 			"group", uint64(g.id), "index", uint64(i), "error", err)
 		g.notify(NoticeSnapshotTaken, i, err)
-		g.compaction.postpone()
+		if !offer { // those are asked for again and again, and the log would never be compacted
+			g.compaction.postpone()
+		}
 		return err
 	}
 	write = g.sessions.pin().before(write)

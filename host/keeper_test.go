@@ -29,9 +29,11 @@ type keeper struct {
 	snapshots       int  // that were taken
 	wantsWhole      bool // as a soleKeeper
 	stateBytes      int64
-	pinned          int   // snapshots that were taken and not written
-	syncErr         error // of the next Sync
-	wantErr         error // of the next Applied
+	pinned          int        // snapshots that were taken and not written
+	syncErr         error      // of the next Sync
+	wantErr         error      // of the next Applied
+	snapshotErr     error      // of each Snapshot
+	restoredAt      raft.Index // as a soleKeeper
 }
 
 type keeperState struct {
@@ -143,6 +145,9 @@ func (k *keeper) begin(s keeperState) (err error) {
 }
 
 func (k *keeper) Snapshot() (func(io.Writer) error, error) {
+	if k.snapshotErr != nil {
+		return nil, k.snapshotErr
+	}
 	s := keeperState{Index: k.Index, Term: k.Term, Commands: slices.Clone(k.commands)}
 	k.pinned++
 	k.snapshots++

@@ -60,13 +60,14 @@ func (s *Sender) offered(g *Group, peer raft.NodeID, least raft.Index, now time.
 		s.withdraw(o) // who continued from it would need another one
 		o = nil
 	}
-	if o == nil && s.host.offers.Load() == nil {
-		return nil, errNoOffer // this member takes whole snapshots for itself, and the next one will do
-	}
 	if o == nil {
+		work := applyWork{group: g, offer: least}
+		if s.host.offers.Load() == nil { // this member takes whole snapshots for itself, and a new one will do
+			work = applyWork{group: g, damaged: least}
+		}
 		if now >= g.repairAgain {
 			g.repairAgain = now + repairPause
-			s.host.applier.put(applyWork{group: g, offer: least})
+			s.host.applier.put(work)
 		}
 		return nil, errNoOffer
 	}
@@ -117,6 +118,22 @@ func (s *Sender) tookOffer(st *stream, now time.Duration) {
 			s.withdraw(o)
 		}
 	}
+}
+
+// lookAtOffer is look for the stream of an offer. One that is damaged is removed, and the member asks for another.
+func (s *Sender) lookAtOffer(st *stream, now time.Duration) {
+	meta := st.file.Meta()
+	o := s.offerOf(st.group)
+	if o != nil && o.meta.Index == meta.Index {
+		err := s.host.offers.Load().Verify(meta)
+		if err == nil {
+			return
+		}
+		s.host.logger.Error("a snapshot that was made for other members is damaged; another one will be made",
+			"group", uint64(st.group.id), "error", err)
+		s.withdraw(o)
+	}
+	st.giveUp(now)
 }
 
 // dropOffers removes the offers that nobody has wanted for long.

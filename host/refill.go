@@ -125,7 +125,7 @@ func (g *Group) restoreMachine(m snapshot.Meta) error {
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
 	if _, err = ReadSessionTable(state); err == nil {
-		err = g.machine.Restore(state)
+		err = restoreMachine(g.machine, state, m.Index, m.Term)
 		g.placed = false
 	}
 	if err = errors.Join(err, r.Close()); err != nil {

@@ -55,6 +55,7 @@ type stream struct {
 	moved   time.Duration
 	retried time.Duration // when chunks were last sent again
 	looked  bool          // the file was checked for damage
+	offered bool          // the file is an offer
 }
 
 const (
@@ -138,7 +139,8 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	file, err := s.newest(g, least)
-	if errors.Is(err, errSmall) {
+	offered := errors.Is(err, errSmall)
+	if offered {
 		file, err = s.offered(g, peer, least, now)
 	}
 	if errors.Is(err, errNoOffer) {
@@ -163,7 +165,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	s.streams = append(s.streams, &stream{
-		group: g, peer: peer, term: raft.Term(g.term.Load()), file: file, began: now, moved: now,
+		group: g, peer: peer, term: raft.Term(g.term.Load()), file: file, began: now, moved: now, offered: offered,
 	})
 	s.host.logger.Info("a snapshot is being sent", "group", uint64(g.id), "member-id", peer.Hex(),
 		"index", uint64(file.Meta().Index), "bytes", file.Size())
@@ -178,9 +180,9 @@ func (s *Sender) newest(g *Group, least raft.Index) (*snapshot.Stream, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !ok:
+	case !ok && least == 1:
 		return nil, errors.New("there is none")
-	case meta.Small || meta.Index < least:
+	case !ok || meta.Small || meta.Index < least:
 		return nil, errSmall
 	}
 	file, err := s.host.snapshots.Stream(meta)
@@ -194,6 +196,9 @@ func (s *Sender) newest(g *Group, least raft.Index) (*snapshot.Stream, error) {
 }
 
 func (st *stream) size() uint64 { return uint64(st.file.Size()) }
+
+// giveUp has the stream end at its next move.
+func (st *stream) giveUp(now time.Duration) { st.moved = now - streamTimeout - 1 }
 
 // answered takes in how much of the snapshot the member has.
 func (s *Sender) answered(st *stream, r *raft.InstallSnapshotReply, now time.Duration) {
@@ -223,15 +228,18 @@ func (s *Sender) look(st *stream, now time.Duration) {
 	if st.looked {
 		// The open file may be damaged although no damage was found: another one can have been written under its
 		// name since. So the stream ends.
-		st.moved = now - streamTimeout - 1
+		st.giveUp(now)
 		return
 	}
-	st.looked = true
+	if st.looked = true; st.offered {
+		s.lookAtOffer(st, now)
+		return
+	}
 	meta := st.file.Meta()
 	if err := s.host.snapshots.Verify(meta); err != nil {
 		s.host.logger.Error("a snapshot that is being sent is damaged; another one will be written",
 			"group", uint64(st.group.id), "error", err)
-		st.moved = now - streamTimeout - 1
+		st.giveUp(now)
 		s.host.applier.put(applyWork{group: st.group, damaged: meta.Index})
 	}
 }

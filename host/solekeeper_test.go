@@ -1,6 +1,8 @@
 package host
 
 import (
+	"errors"
+	"io"
 	"slices"
 	"testing"
 
@@ -11,6 +13,11 @@ import (
 type soleKeeper struct{ *keeper }
 
 func (k soleKeeper) KeepsAlone() (stateBytes int64, yes bool) { return k.stateBytes, !k.wantsWhole }
+
+func (k soleKeeper) RestoreAt(r io.Reader, i raft.Index, _ raft.Term) error {
+	k.restoredAt = i
+	return k.Restore(r)
+}
 
 // keepingAlone prepares members whose machines want small snapshots.
 func keepingAlone(t *testing.T, n int) *cluster {
@@ -273,4 +280,66 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	}
 	c.pass(20)
 	c.expectNumbered(120)
+}
+
+// TestDamagedOfferIsReplaced: a snapshot that was made for others rots on the leader's disk. The leader makes another.
+func TestDamagedOfferIsReplaced(t *testing.T) {
+	c := keepingAlone(t, 3).startAll()
+	leader, away := c.elect(1), c.member(3)
+	away.kill()
+	c.fill(leader, 0, 200)
+	away.start()
+	away.stalled[PartReceiver] = true
+	c.pass(30)
+	names, err := leader.fs.List("data/offers")
+	if err != nil || len(names) != 1 {
+		t.Fatalf("the offers are %v, %v", names, err)
+	}
+	if err := leader.fs.Flip("data/offers/"+names[0], 1500, 1); err != nil {
+		t.Fatal(err)
+	}
+	away.stalled[PartReceiver] = false
+	c.pass(1500)
+	c.expectNumbered(200)
+	expect(t, "whole snapshots that were taken", leader.keeper.snapshots, 2)
+}
+
+// TestRefusedOfferHoldsNoLog: a leader that can make no offer, again and again, compacts its log all the same.
+func TestRefusedOfferHoldsNoLog(t *testing.T) {
+	c := keepingAlone(t, 1).startAll()
+	m := c.elect(1)
+	m.keeper.snapshotErr = errors.New("no room")
+	for i := range 100 {
+		m.host.applier.put(applyWork{group: m.group, offer: 1})
+		c.fill(m, i, 1)
+	}
+	if m.first() < 50 {
+		t.Errorf("the log begins with %d", m.first())
+	}
+}
+
+// TestLostStateComesFromAnyLeader: the leader takes whole snapshots for itself, and has none that is new enough. It
+// takes one, though nothing is written any more.
+func TestLostStateComesFromAnyLeader(t *testing.T) {
+	for _, logBytes := range []int64{5000, 1 << 20} { // it has an old one, or none
+		c := keepingAlone(t, 3)
+		leader, lost := c.member(1), c.member(3)
+		c.member(2).start()
+		lost.start()
+		small := c.compaction
+		c.alone, c.compaction.LogBytes = false, logBytes
+		leader.start()
+		c.alone, c.compaction = true, small
+		c.fill(c.elect(1), 0, 150)
+		lost.kill()
+		if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+			t.Fatal(err)
+		}
+		lost.start()
+		c.pass(1500)
+		c.expectNumbered(150)
+		if lost.keeper.restoredAt != leader.group.Executed() {
+			t.Errorf("the machine was told that its new state is that of entry %d", lost.keeper.restoredAt)
+		}
+	}
 }
