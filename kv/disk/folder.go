@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -124,13 +125,24 @@ func (f *folder) removeOthers() error {
 	}
 	for _, name := range names {
 		digits, ok := strings.CutPrefix(name, storePrefix)
-		if number, err := strconv.ParseUint(digits, 10, 64); ok && err == nil && number != f.current {
-			if err := f.remove(number); err != nil {
-				return err
-			}
+		number, err := strconv.ParseUint(digits, 10, 64)
+		if !ok || err != nil || number == f.current {
+			continue
+		}
+		if f.current == 0 && f.hasKeys(number) {
+			return &damage{f.Dir, fmt.Sprintf("%s has keys, and the file %q is missing", name, currentFile)}
+		}
+		if err := f.remove(number); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// hasKeys reports whether something was written to a store. The first one gets its name before that.
+func (f *folder) hasKeys(number uint64) bool {
+	names, _ := f.files.List(f.store(number)) // remove fails, too
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") })
 }
 
 const (

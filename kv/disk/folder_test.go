@@ -58,4 +58,9 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 		t.Errorf("after a start there are %s, with %+v", got, d.State())
 	}
 	ok(d.Close())
+	// No crash loses the name of the store in use, but a copy may. The store can be the only one there is.
+	ok(os.Remove(dir + "/current"))
+	if _, err := Open(Options{Dir: dir}); !errors.Is(err, errDamaged) || names() != "lock store-2" {
+		t.Errorf("without its name it opens with %v, and leaves %s", err, names())
+	}
 }
