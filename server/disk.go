@@ -75,6 +75,7 @@ type disk struct {
 	measure func(folder string) (diskSpace, error)
 	next    func() int64 // about how many bytes the next snapshot takes
 	merges  func() int64 // about how much the store writes anew before it gives room back; nil: nothing
+	whole   func() int64 // about how many bytes a snapshot for another member takes; nil: as many as next says
 
 	last atomic.Pointer[room]
 	left atomic.Pointer[leftError] // why this member has left the others; nil if it has not
@@ -161,10 +162,29 @@ func (d *disk) fits(bytes int64) bool {
 
 // maySnapshot is balsa.Config.MaySnapshot. A snapshot never takes the last room on the disk, which is the log's.
 func (d *disk) maySnapshot(written int64) error {
-	if !d.fits(max(d.next()-written, 0)) {
+	next := d.next()
+	if next == 0 && d.whole != nil {
+		return d.mayOffer(max(d.whole()-written, 0))
+	}
+	if !d.fits(max(next-written, 0)) {
 		return errNoRoom
 	}
 	return nil
+}
+
+// mayOffer is maySnapshot for so many more bytes of a snapshot that only another member needs. No room is kept for
+// that, and it gives none back. So it must leave what this member needs, or the alarm would stop all writes.
+func (d *disk) mayOffer(bytes int64) error {
+	if d.measure == nil {
+		return nil
+	}
+	space, err := d.measure(d.dir)
+	needs := bytes + space.reserve() + space.reserve()/4 + d.merges()
+	if err != nil || space.free >= needs {
+		return nil
+	}
+	return fmt.Errorf("%w for another member: %s has %d MiB free, and needs %d MiB. Make room there, or let a member "+
+		"lead that has it", errNoRoom, d.dir, space.free>>20, needs>>20)
 }
 
 // diskGauge is a metric of the disk.

@@ -222,6 +222,27 @@ func TestSnapshotsSpareTheLog(t *testing.T) {
 	}
 }
 
+// TestOffersRaiseNoAlarm: a snapshot for another member is made only if the disk is not short after it.
+func TestOffersRaiseNoAlarm(t *testing.T) {
+	const size, merges = 1 << 30, 1 << 20
+	f := &fakeDisk{}
+	constant := func(n int64) func() int64 { return func() int64 { return n } }
+	d := &disk{dir: "data", measure: f.measure, next: constant(0), whole: constant(size), merges: constant(merges)}
+	for _, written := range []int64{0, size / 2} {
+		f.free.Store(size - written + merges + fakeReserve + fakeReserve/4)
+		if err := d.maySnapshot(written); err != nil {
+			t.Errorf("with room, after %d bytes: %v", written, err)
+		}
+		f.free.Add(-1)
+		if err := d.maySnapshot(written); !errors.Is(err, errNoRoom) {
+			t.Errorf("without room, after %d bytes: %v", written, err)
+		}
+		if f.free.Add(1 - (size - written)); !d.look().isAmple() {
+			t.Errorf("the rest leaves %v", d.look())
+		}
+	}
+}
+
 // TestRealDisk: the system tells how much room there is, also for a folder that is still to be made.
 func TestRealDisk(t *testing.T) {
 	r := newDisk(filepath.Join(t.TempDir(), "not", "there")).shortest(1000)

@@ -72,7 +72,7 @@ func (k *quotaKeeper) keepDisk() {
 // back more than a little. Otherwise nothing would come back after clients have deleted keys: a snapshot waits until
 // the log has grown by as much as the last one has.
 func (k *quotaKeeper) compactLog(r room) {
-	st, next := k.node.Status(), k.store.Size()
+	st, next := k.node.Status(), k.quota.disk.next()
 	switch k.disk.first {
 	case st.FirstIndex:
 	case 0: // the log that was there at the start may all be from after the last snapshot

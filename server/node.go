@@ -84,6 +84,7 @@ func openNode(ctx context.Context, config Config) (node, store, error) {
 	config.disk.next = func() int64 { return nextSnapshot(machine) }
 	if config.OpenStore != nil {
 		config.disk.merges = func() int64 { return min(st.Size(), mergedBytesMax) }
+		config.disk.whole = st.Size
 	}
 	var moved map[balsa.NodeID]string
 	if config.Moved {
