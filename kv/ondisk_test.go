@@ -305,3 +305,17 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 		t.Errorf("%d readers are open", open)
 	}
 }
+
+// TestKeepsAloneOnceTheWayBackIsClosed: the last release has its keys in memory, and starts only from whole snapshots.
+// So the log is cut without them only once the state has something that it cannot read anyway.
+func TestKeepsAloneOnceTheWayBackIsClosed(t *testing.T) {
+	s := openStore(t, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
+	defer s.Close()
+	if _, alone := s.KeepsAlone(); alone {
+		t.Error("with nothing but keys it wants no whole snapshots")
+	}
+	mustApply(s.Store, Command{LeaseGrant: &LeaseGrantRequest{ID: 7, TTL: 60}})
+	if bytes, alone := s.KeepsAlone(); !alone || bytes != s.Size() {
+		t.Errorf("with a lease it says %d bytes, %v", bytes, alone)
+	}
+}

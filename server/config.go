@@ -140,6 +140,8 @@ type Config struct {
 	// MemoryBytes is how much memory the process may take. By default it is what its control group allows, or all that
 	// the machine has. LimitMemory tells the garbage collector.
 	MemoryBytes int64
+	// OutsideBytes is the part of MemoryBytes that is taken outside of Go's heap, as by the cache of the store's disk.
+	OutsideBytes int64
 	// QuotaBackendBytes is how large the store may grow, in the bytes that it reports. By default a store on a disk may
 	// fill it, and one in memory may take two thirds of MemoryBytes. If it is negative, there is no limit.
 	QuotaBackendBytes int64

@@ -16,11 +16,18 @@ func (c Config) memory() int64 {
 	return c.MemoryBytes
 }
 
+// goMemory is what is left of the memory for Go and the program. A store's cache that was made too large leaves it a
+// quarter.
+func (c Config) goMemory() int64 {
+	all := c.memory()
+	return max(all-max(c.OutsideBytes, 0), all/4)
+}
+
 // LimitMemory has the garbage collector keep the process below MemoryBytes, and leave a tenth of it or 80 MiB for what
 // is not Go's. Without it, a process that is far from its limit can reach it with garbage alone. It is for the whole
 // process. GOMEMLIMIT has precedence.
 func (c Config) LimitMemory() error {
 	_, err := memlimit.Set(memlimit.WithRatio(1),
-		memlimit.WithProvider(func() (uint64, error) { return uint64(goLimit(c.memory())), nil }))
+		memlimit.WithProvider(func() (uint64, error) { return uint64(goLimit(c.goMemory())), nil }))
 	return err
 }

@@ -95,7 +95,7 @@ func newServer(config Config, n node, st store) *Server {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
-	memory := newBudget(config.memory())
+	memory := newBudget(config.goMemory())
 	s := &Server{
 		member: &member{
 			config: config, node: n, store: st,

@@ -32,6 +32,7 @@ func keepOnDisk(c *server.Config, cache, memtable int64) {
 		Dir: filepath.Join(c.Dir, storeFolder), Logger: c.Logger,
 		CacheBytes: max(cache/4*3, 1), MemtableBytes: memtable,
 	}
+	c.OutsideBytes = options.OutsideBytes()
 	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
 }
 

@@ -1,0 +1,22 @@
+package server
+
+import (
+	"os"
+	"runtime/debug"
+	"testing"
+)
+
+// TestLimitMemory: the garbage collector gets what the memory has beside the system's part and the store's cache.
+func TestLimitMemory(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	os.Unsetenv("GOMEMLIMIT")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, test := range []struct{ memory, outside, want int64 }{
+		{100e9, 0, 90e9}, {100e9, 10e9, 81e9}, {100e9, 200e9, 22.5e9},
+	} {
+		err := Config{MemoryBytes: test.memory, OutsideBytes: test.outside}.LimitMemory()
+		if got := debug.SetMemoryLimit(-1); err != nil || got != test.want {
+			t.Errorf("%+v: %d, %v", test, got, err)
+		}
+	}
+}
