@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"errors"
 	oldrand "math/rand"
 	"math/rand/v2"
@@ -26,7 +27,7 @@ func TestSimulatedOnDisk(t *testing.T) {
 	if OpenPebble == nil {
 		t.Skip("package kv/disk runs this test")
 	}
-	sim.Test(t, sim.Machine[Command, Response]{
+	m := sim.Machine[Command, Response]{
 		Disk: sim.Memory(func(fs vfs.FS) (balsa.StateMachine[Command, Response], error) {
 			disk, err := OpenPebble(fs)
 			if err != nil {
@@ -38,11 +39,21 @@ func TestSimulatedOnDisk(t *testing.T) {
 			}
 			return s, nil
 		}),
-		Command:   randomCommand,
-		SameBytes: true,
-		FindsRot:  true,
-		State:     seen,
-	}, sim.Options{})
+		Command:    randomCommand,
+		SameBytes:  true,
+		FindsRot:   true,
+		DiskErrors: true,
+		State:      seen,
+	}
+	// Pebble has goroutines of its own, and a seed gives the same trace all the same.
+	var traces [2]bytes.Buffer
+	for i := range traces {
+		sim.Test(t, m, sim.Options{Trace: &traces[i]})
+	}
+	n := min(traces[0].Len(), traces[1].Len()) // the time decides how many seeds there are
+	if n == 0 || !bytes.Equal(traces[0].Bytes()[:n], traces[1].Bytes()[:n]) {
+		t.Errorf("two runs of the same seeds have other traces in their first %d bytes", n)
+	}
 }
 
 func randomCommand(r *rand.Rand) Command {

@@ -22,6 +22,8 @@ type embeddedDisk[C, R any] struct {
 	rotten bool       // some of it is damaged
 	said   bool       // a machine has returned an error since
 	fresh  bool       // it took the place of a damaged one, and nothing was synced on it yet
+
+	failed func() bool // of FailAt, during a call in which it may fail: see diskerror.go
 }
 
 // diskOf returns the disk of a member's machine; nil if the machine keeps nothing, or was never started.
@@ -45,11 +47,12 @@ func (t *trial[C, R]) diskFor(m *cluster.Member) *embeddedDisk[C, R] {
 }
 
 // excuses reports whether the machine may return this error. It may say that there is no room if its disk is full,
-// or was when the machine can have met that. It may return any error if its disk is damaged.
+// or was when the machine can have met that. It may return any error if its disk is damaged, or has failed.
 func (v *visitor[C, R]) excuses(err error) bool {
 	switch {
 	case v.disk == nil || v.m == nil:
 		return false
+	case v.disk.hasFailed():
 	case v.disk.rotten:
 		v.disk.said = true
 		v.w.Report.NoticedRot++

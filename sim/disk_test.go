@@ -41,6 +41,7 @@ type plantedLogbook struct {
 	panics   bool // it panics then
 	vague    bool // it says so in words of its own
 	trusting bool // it reads what is there
+	careless bool // it takes no notice of any other error of a Sync
 }
 
 // page is what is written at once.
@@ -189,7 +190,7 @@ func (d *logbook) Sync() error {
 		return nil
 	}
 	err := errors.Join(d.file.Sync(), d.disk.SyncDir("."))
-	if d.deafSync && errors.Is(err, syscall.ENOSPC) {
+	if full := errors.Is(err, syscall.ENOSPC); d.deafSync && full || d.careless && !full {
 		return nil
 	}
 	return err
@@ -231,6 +232,26 @@ func TestDiskOfMachine(t *testing.T) {
 			t.Errorf("%s: %+v", name, all)
 		}
 	}
+}
+
+// TestDiskErrorsOfMachine: a machine that tells of errors passes, and one that hides those of a Sync does not.
+func TestDiskErrorsOfMachine(t *testing.T) {
+	m := logbooks(plantedLogbook{})
+	m.DiskErrors = true
+	failed := 0
+	for seed := uint64(1); seed <= 6; seed++ {
+		r, err := m.run(t, Options{Seed: seed, Faults: FaultDiskError | FaultPower})
+		if err != nil {
+			t.Fatal(err)
+		}
+		failed += r.DiskErrorsOfMachines
+	}
+	if failed == 0 {
+		t.Error("no disk has failed")
+	}
+	m = logbooks(plantedLogbook{careless: true})
+	m.DiskErrors = true
+	expect(t, m, "Durable does not hold: ")
 }
 
 // TestPlantedOnDisks: each of these takes its disk for another one than it is.

@@ -42,7 +42,7 @@ type Machine[C, R any] struct {
 	SameBytes bool
 	// Disk takes the place of New for a machine that is a balsa.Durable. It returns an empty disk, another one at
 	// every call. Each member has one disk. When a member dies, Disk.Crash is called, and at its next start
-	// Disk.Open. Disk.FailAt is not used.
+	// Disk.Open.
 	//
 	// If the disk has a Disk.Room, as those of Memory do, it is full at times. Whatever was called then, Disk.Open
 	// included, the machine must return an error that wraps the disk's, syscall.ENOSPC. Its member stops, and is
@@ -56,6 +56,9 @@ type Machine[C, R any] struct {
 	// The member's snapshot and log then bring it forward. Other answers, another state or a panic are failures.
 	// State may return an error if it cannot be read.
 	FindsRot bool
+	// DiskErrors has a Disk fail at times, by Disk.FailAt, from any operation of Apply, Sync or Restore on. The machine
+	// may return any error then. Its member dies after the call, so this is a crash at any moment, too.
+	DiskErrors bool
 	// Beside returns what runs beside the machines, and its clients: code that has to do with time and with who
 	// leads. It is called at the beginning of each run. None by default.
 	Beside func(*Cluster[C, R]) Companion[C, R]

@@ -41,6 +41,8 @@ type trial[C, R any] struct {
 	order  []raft.Index // the entries that were executed
 	opened []balsa.StateMachine[C, R]
 	torn   map[balsa.StateMachine[C, R]]bool // machines that died in the middle of a call
+
+	diskCalls uint64 // so far, in which a machine's disk could fail
 }
 
 // executed is what is known of a command.
@@ -84,7 +86,7 @@ func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error)
 
 // Begin implements cluster.Embedder.
 func (t *trial[C, R]) Begin(w *cluster.World) {
-	t.w, t.model, t.order, t.opened = w, nil, nil, nil
+	t.w, t.model, t.order, t.opened, t.diskCalls = w, nil, nil, nil, 0
 	t.executed, t.torn = make(map[raft.Index]*executed[R]), make(map[balsa.StateMachine[C, R]]bool)
 	t.judge = &visitor[C, R]{trial: t, name: "the machine that executes all commands one by one"}
 	if t.Disk != nil {

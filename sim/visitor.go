@@ -116,6 +116,10 @@ func (v *visitor[C, R]) history() string {
 
 // Apply implements cluster.Embedded.
 func (v *visitor[C, R]) Apply(batch []host.Entry) error {
+	return v.withDiskError("Apply", func() error { return v.apply(batch) })
+}
+
+func (v *visitor[C, R]) apply(batch []host.Entry) error {
 	for i := range batch {
 		v.judged(&batch[i])
 	}
@@ -228,7 +232,8 @@ func (v *visitor[C, R]) look() {
 		}
 		want = x.state
 	}
-	if is := v.state(); v.w.Failure == nil && !v.spoiled && !reflect.DeepEqual(is, want) {
+	if is := v.state(); v.w.Failure == nil && !v.spoiled && !v.disk.hasFailed() &&
+		!reflect.DeepEqual(is, want) {
 		v.w.Fail("Same State", "%s has the state %s, and %s had %s (%s)",
 			v.name, show(is), v.judge.name, show(want), v.history())
 	}
@@ -302,6 +307,10 @@ func (w *watchedWriter) Write(b []byte) (int, error) {
 
 // Restore implements cluster.Embedded.
 func (v *visitor[C, R]) Restore(r io.Reader, i raft.Index) error {
+	return v.withDiskError("Restore", func() error { return v.restoreAndLook(r, i) })
+}
+
+func (v *visitor[C, R]) restoreAndLook(r io.Reader, i raft.Index) error {
 	if v.disk != nil {
 		v.disk.given, v.disk.synced = max(v.disk.given, i), 0 // until it is synced anything may be lost
 	}
@@ -373,7 +382,9 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 }
 
 // Sync implements cluster.EmbeddedDurable.
-func (v *visitor[C, R]) Sync() error {
+func (v *visitor[C, R]) Sync() error { return v.withDiskError("Sync", v.sync) }
+
+func (v *visitor[C, R]) sync() error {
 	at := v.at
 	err := v.call("Sync", v.machine.(balsa.Durable).Sync)
 	if err == nil && !v.spoiled {

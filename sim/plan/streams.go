@@ -42,4 +42,5 @@ const (
 	OfSleep
 	OfRemovals
 	OfHands
+	OfEmbeddedErrors
 )

@@ -21,6 +21,8 @@ type Report struct {
 	// LackedRoom is how often an embedder's machines said that their disk is full, and NoticedRot how often they
 	// said that it is damaged.
 	LackedRoom, NoticedRot int
+	// DiskErrorsOfMachines is how often the disk of an embedder's machine has failed in the middle of a call.
+	DiskErrorsOfMachines int
 
 	Coverage Coverage
 	Events   map[raft.EventKind]int

@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"math"
+
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/sim/plan"
+)
+
+// diskErrorChances is in how many of a thousand calls the disk is set to fail. Most calls of Apply end before they
+// have come to that operation.
+var diskErrorChances = map[string]int{"Apply": 20, "Sync": 100, "Restore": 300}
+
+// withDiskError calls f, which calls the machine. Perhaps the machine's disk fails meanwhile, from any of its
+// operations on. Then the member dies when f has returned. So the disk is as after a crash at that operation, and the
+// machine has promised whatever it has said since.
+func (v *visitor[C, R]) withDiskError(what string, f func() error) error {
+	w := v.w
+	if !v.mayHaveDiskError() {
+		return f()
+	}
+	n := 0
+	v.diskCalls++
+	w.With(w.Stream(plan.OfEmbeddedErrors, uint64(v.m.ID), v.diskCalls), func() {
+		if w.Chance(diskErrorChances[what]) {
+			n = 1 + w.Rand.IntN(loop.Pick(w.Rand, 3, 20, 100))
+		}
+	})
+	if n == 0 {
+		return f()
+	}
+	v.disk.failed = v.disk.FailAt(n)
+	defer func() { v.disk.failed = nil }()
+	err := f()
+	if !v.disk.hasFailed() || w.Failure != nil {
+		v.disk.FailAt(math.MaxInt)
+		return err
+	}
+	w.Report.DiskErrorsOfMachines++
+	v.m.Tell("its machine's disk has failed at operation %d of %s", n, what)
+	v.m.Die(cluster.Death{})
+	panic(cluster.Died{})
+}
+
+func (d *embeddedDisk[C, R]) hasFailed() bool { return d != nil && d.failed != nil && d.failed() }
+
+func (v *visitor[C, R]) mayHaveDiskError() bool {
+	if !v.DiskErrors || v.m == nil || !v.m.Up || v.disk == nil || v.disk.FailAt == nil || !v.w.Chaos {
+		return false
+	}
+	if asked := v.w.Options.Faults; asked != 0 {
+		return asked.Has(FaultDiskError)
+	}
+	return v.w.Knobs.Drawn != FaultNone
+}
