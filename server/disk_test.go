@@ -199,6 +199,33 @@ func TestCompactWhenShort(t *testing.T) {
 	}
 }
 
+// TestSmallStoreKeepsLittleLog: a store on disk that still needs whole snapshots gets one long before 64 MiB of log.
+func TestSmallStoreKeepsLittleLog(t *testing.T) {
+	for _, test := range []struct {
+		snapshot int64
+		written  uint64
+		want     int64
+	}{
+		{1000, outgrownLeast, 1}, {1000, outgrownLeast - 1, 0}, {outgrownLeast / 4, outgrownLeast, 0},
+		{0, outgrownLeast, 0}, // its snapshots are small ones, and come by themselves
+	} {
+		f := &fakeDisk{}
+		f.free.Store(512 << 20)
+		prepare := func(m *member) {
+			m.config.OpenStore = func() (kv.Disk, error) { return nil, errors.ErrUnsupported }
+			m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return test.snapshot }}
+		}
+		inQuotaTestOf(t, prepare, func(q *quotaTest) {
+			q.n.log(1000, 0)
+			time.Sleep(2 * quotaEvery)
+			q.n.log(1000+test.written, 0)
+			if time.Sleep(compactAgainAfter / 2); q.n.compacted.Load() != test.want {
+				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
+			}
+		})
+	}
+}
+
 // TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not begun, or is given up.
 func TestSnapshotsSpareTheLog(t *testing.T) {
 	const size = 10 << 20

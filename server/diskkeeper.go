@@ -26,6 +26,9 @@ const (
 	fullFor = time.Second
 	// compactAgainAfter is the pause between two snapshots that are written to make room.
 	compactAgainAfter = 10 * time.Second
+	// A log has outgrown the store at outgrownTimes its size, and from outgrownLeast on. That is more than the tail
+	// which a snapshot leaves: else the snapshot would cut nothing, and be written again and again.
+	outgrownTimes, outgrownLeast = 8, 20 << 20
 	// passAgainAfter is the pause after a failed attempt to hand over the lead.
 	passAgainAfter = 5 * time.Second
 )
@@ -84,11 +87,18 @@ func (k *quotaKeeper) compactLog(r room) {
 	if r.isLow() {
 		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.fullBytes()
 	}
-	if gain < least || time.Now().Before(k.disk.compactAfter) || !k.quota.disk.fits(next) {
+	due := gain >= least || k.outgrows(int64(st.LogWritten)-k.disk.written, next)
+	if !due || time.Now().Before(k.disk.compactAfter) || !k.quota.disk.fits(next) {
 		return
 	}
 	k.disk.compactAfter = time.Now().Add(compactAgainAfter)
 	k.node.CompactSoon()
+}
+
+// outgrows reports whether so much log is far more than the whole snapshot of a store on disk. Without this, a small
+// cluster that has used no lease would keep 80 MiB of log.
+func (k *quotaKeeper) outgrows(logBytes, snapshotBytes int64) bool {
+	return k.config.OpenStore != nil && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
 }
 
 // passLead hands the lead over while the disk is short, to a member that has room. A leader's disk holds up all.

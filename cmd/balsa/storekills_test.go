@@ -35,7 +35,9 @@ func churn(ctx context.Context, c *cluster, lease int64, written *atomic.Int64) 
 	}
 }
 
-func sendsSnapshot(p *process) bool { return strings.Contains(p.log.String(), "a snapshot is being sent") }
+func sendsSnapshot(p *process) bool {
+	return strings.Contains(p.log.String(), "a snapshot is being sent")
+}
 
 // TestKillsWithStoresAlone: the log is cut without whole snapshots, so each store is its member's only copy. Members
 // are killed at random moments, and one stays away until it needs a snapshot. In the end all have the same history.
