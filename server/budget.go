@@ -134,15 +134,9 @@ func (b *budget) drop(bytes int64) {
 // eventsBudget is the budget as a watch.Budget.
 type eventsBudget struct{ *budget }
 
-func (b eventsBudget) Give(bytes int64) { b.give(bytes) }
-
-func (b eventsBudget) Take(bytes int64) bool {
-	if b.take(bytes) {
-		return true
-	}
-	b.refused[refusedAnswer].Add(1)
-	return false
-}
+func (b eventsBudget) Take(bytes int64) bool { return b.take(bytes) }
+func (b eventsBudget) Give(bytes int64)      { b.give(bytes) }
+func (b eventsBudget) Room() int64           { return b.room.Load() }
 
 // tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
 // store grows, and by what cannot be refused, such as events for watchers.

@@ -200,6 +200,7 @@ func TestCompactWhenShort(t *testing.T) {
 }
 
 // TestSmallStoreKeepsLittleLog: a store on disk that still needs whole snapshots gets one long before 64 MiB of log.
+// It gets no other before as much is written again, also if that one has cut nothing.
 func TestSmallStoreKeepsLittleLog(t *testing.T) {
 	for _, test := range []struct {
 		snapshot int64
@@ -219,12 +220,35 @@ func TestSmallStoreKeepsLittleLog(t *testing.T) {
 			q.n.log(1000, 0)
 			time.Sleep(2 * quotaEvery)
 			q.n.log(1000+test.written, 0)
-			if time.Sleep(compactAgainAfter / 2); q.n.compacted.Load() != test.want {
+			if time.Sleep(5 * compactAgainAfter); q.n.compacted.Load() != test.want {
 				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
 			}
 		})
 	}
 }
+
+// TestOfferLeavesNothingToGain: the size of the last whole snapshot is no reason for small ones.
+func TestOfferLeavesNothingToGain(t *testing.T) {
+	f := &fakeDisk{}
+	f.free.Store(512 << 20)
+	prepare := func(m *member) {
+		m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return 0 }}
+		m.store = sizedStore{m.store, fakeReserve}
+	}
+	inQuotaTestOf(t, prepare, func(q *quotaTest) {
+		q.n.log(1000, fakeReserve)
+		if time.Sleep(compactAgainAfter); q.n.compacted.Load() != 0 {
+			q.Errorf("the log was compacted %d times", q.n.compacted.Load())
+		}
+	})
+}
+
+type sizedStore struct {
+	store
+	size int64
+}
+
+func (s sizedStore) Size() int64 { return s.size }
 
 // TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not begun, or is given up.
 func TestSnapshotsSpareTheLog(t *testing.T) {

@@ -26,8 +26,7 @@ const (
 	fullFor = time.Second
 	// compactAgainAfter is the pause between two snapshots that are written to make room.
 	compactAgainAfter = 10 * time.Second
-	// A log has outgrown the store at outgrownTimes its size, and from outgrownLeast on. That is more than the tail
-	// which a snapshot leaves: else the snapshot would cut nothing, and be written again and again.
+	// A log has outgrown the store when outgrownTimes its size were written to it, and at least outgrownLeast.
 	outgrownTimes, outgrownLeast = 8, 20 << 20
 	// passAgainAfter is the pause after a failed attempt to hand over the lead.
 	passAgainAfter = 5 * time.Second
@@ -50,6 +49,7 @@ type diskKeeper struct {
 	warned       bool
 	first        balsa.Index // of the log, which the last snapshot has changed
 	written      int64       // to the log, up to then
+	asked        int64       // the same, up to the last early snapshot, which may have cut nothing
 	compactAfter time.Time
 	passAfter    time.Time
 	fullSince    time.Time
@@ -83,15 +83,16 @@ func (k *quotaKeeper) compactLog(r room) {
 	default:
 		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)
 	}
-	gain, least := st.SnapshotBytes-next, max(r.fullBytes(), st.SnapshotBytes/2)
+	// SnapshotBytes is of the last whole one. With next, which is 0 for small ones, there would be a gain for ever.
+	gain, least := st.SnapshotBytes-k.store.Size(), max(r.fullBytes(), st.SnapshotBytes/2)
 	if r.isLow() {
 		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.fullBytes()
 	}
-	due := gain >= least || k.outgrows(int64(st.LogWritten)-k.disk.written, next)
+	due := gain >= least || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.asked), next)
 	if !due || time.Now().Before(k.disk.compactAfter) || !k.quota.disk.fits(next) {
 		return
 	}
-	k.disk.compactAfter = time.Now().Add(compactAgainAfter)
+	k.disk.compactAfter, k.disk.asked = time.Now().Add(compactAgainAfter), int64(st.LogWritten)
 	k.node.CompactSoon()
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 // takes no more keys than memory has room to delete. To count them takes long, so that is done only now and then.
 
 const (
-	// putsPerCount is after how many puts with a lease the keys of the last one's lease are counted.
+	// putsPerCount is at one of how many puts the keys of its lease are counted. Chance chooses it: a client may write
+	// to its leases by turns.
 	putsPerCount = 4096
 	// leaseFullFor is how long a lease counts as full before its keys are counted again.
 	leaseFullFor = 5 * time.Second
@@ -24,7 +26,6 @@ const (
 // fullLeases is the leases that were found full. It is safe for concurrent use.
 type fullLeases struct {
 	mu    sync.Mutex
-	puts  uint64 // with a lease
 	found map[int64]fullLease
 }
 
@@ -64,7 +65,7 @@ func (s *member) mayAttachTo(lease int64) error {
 	}
 	s.budget.refused[refusedWrite].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
-		"on each member to delete them at once: nothing was written, use another lease for further keys",
+		"on each member to delete them at once: nothing was written, use another lease, or delete keys of this one",
 		uint64(lease), keys, s.deletedBytes(keys)>>20+1)
 }
 
@@ -74,8 +75,7 @@ func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
 	defer f.mu.Unlock()
 	l, full := f.found[lease]
 	if !full {
-		f.puts++
-		return 0, f.puts%putsPerCount == 0
+		return 0, rand.N(putsPerCount) == 0
 	}
 	if count = now.Sub(l.counted) > leaseFullFor; count {
 		f.found[lease] = fullLease{l.keys, now} // else all that come meanwhile would count, too

@@ -16,7 +16,7 @@ import (
 
 // TestLeasesGetFull: a lease takes keys until its end would need more memory than there is, and a few more.
 func TestLeasesGetFull(t *testing.T) {
-	const fitting = 2 * manyKeys
+	const fitting, late = 2 * manyKeys, 25 * putsPerCount // so many puts have no count once in 70 billion times
 	st := kv.New()
 	s := &member{store: st, budget: &budget{}}
 	s.budget.room.Store(fitting * deletedInMemory)
@@ -30,10 +30,10 @@ func TestLeasesGetFull(t *testing.T) {
 	}
 	apply(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 7, TTL: 60}})
 	keys := 0
-	for ; keys < 2*fitting && s.mayAttach(put(7, keys)) == nil; keys++ {
+	for ; keys <= fitting+late && s.mayAttach(put(7, keys)) == nil; keys++ {
 		apply(kv.Command{Put: put(7, keys).Put})
 	}
-	if keys < fitting || keys > fitting+putsPerCount {
+	if keys < fitting || keys > fitting+late {
 		t.Fatalf("the lease takes %d keys, and memory has room to delete %d", keys, fitting)
 	}
 	inner := kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{put(8, 0), put(7, 0)}}}
@@ -43,10 +43,10 @@ func TestLeasesGetFull(t *testing.T) {
 	if s.mayAttach(put(8, 0)) != nil || s.mayAttach(put(0, 0)) != nil {
 		t.Error("a key of another lease, or without one, is refused")
 	}
-	apply(kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("1"), RangeEnd: []byte("2")}})
+	apply(kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("0"), RangeEnd: []byte("9")}})
 	s.full.note(7, int64(keys), time.Now().Add(-2*leaseFullFor))
 	if err := s.mayAttach(put(7, 0)); err != nil {
-		t.Errorf("a while after half of its keys were deleted: %v", err)
+		t.Errorf("a while after most of its keys were deleted: %v", err)
 	}
 }
 

@@ -105,7 +105,7 @@ func (w *watchStream) serve(failed <-chan error) error {
 			// While clients that do not read hold more than there is room for, each stream keeps its place in the
 			// history, and takes no more memory.
 			var again <-chan time.Time
-			if w.budget.tight() {
+			if w.budget.tight() && !w.events.Holds() {
 				again = time.After(measureEvery)
 			} else if response, ok := w.events.Next(); ok {
 				var ended bool
@@ -113,6 +113,8 @@ func (w *watchStream) serve(failed <-chan error) error {
 					err = w.tell(&response)
 				}
 				break
+			} else if w.events.Stalled() {
+				again = time.After(measureEvery)
 			}
 			select {
 			case <-again:
@@ -211,7 +213,10 @@ func (w *watchStream) tell(r *watch.Response) error {
 	revision := r.Revision
 	if r.Compacted != 0 {
 		delete(w.rights.asked, r.ID)
-		revision, _ = w.store.Revision()
+		var compacted int64
+		if revision, compacted = w.store.Revision(); r.Compacted > compacted { // memory has no room for a revision
+			w.budget.refused[refusedAnswer].Add(1)
+		}
 	}
 	response := &pb.WatchResponse{
 		WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted, Fragment: r.Fragment,

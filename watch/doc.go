@@ -15,8 +15,8 @@
 //
 // Each watcher is told every change of its keys from its first revision on, in order and once. All changes of one
 // revision come in one response, unless the watcher has asked for fragments. If a compaction forgets changes that
-// a watcher has not been told, the watcher is cancelled and told so. Progress at revision R says that everything
-// up to R has been told.
+// a watcher has not been told, the watcher is cancelled and told so. It ends in the same way at a revision that memory
+// has no room for: see Budget. Progress at revision R says that everything up to R has been told.
 //
 // # Who calls what
 //

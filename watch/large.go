@@ -8,14 +8,16 @@ import (
 )
 
 // A revision is told as a whole, and one delete can have more previous values than memory has room for. So a stream
-// takes a part of a budget for a large revision. Without that part its watchers end as if the revision were compacted:
-// clients know that they have missed something then, and read their keys anew.
+// takes a part of a budget for a large revision. If that can never be had, its watchers end as if the revision were
+// compacted: clients know that they have missed something then, and read their keys anew.
 
 // Budget is memory that streams share with others. It is safe for concurrent use, and never waits.
 type Budget interface {
 	// Take takes so many bytes, if they are there.
 	Take(bytes int64) bool
 	Give(bytes int64)
+	// Room is how much there is while nobody has taken any.
+	Room() int64
 }
 
 // SetBudget has streams take from the budget what large revisions need. It is called before there is a stream.
@@ -55,15 +57,26 @@ func (s *Stream) release() {
 	}
 }
 
-// shed ends the watchers of a group that wait for an event for which there is no room. The others read its revision
-// again.
-func (s *Stream) shed(g *group, e *kv.Event) {
+// Holds reports whether the stream has a part of the budget. Next gives that back, so it has to be called also while
+// memory is short.
+func (s *Stream) Holds() bool { return s.claimed > 0 }
+
+// Stalled reports whether the last Next has found no room for what there is to tell. Then Wake may get no token, and
+// the caller tries again after a while.
+func (s *Stream) Stalled() bool { return s.stalled }
+
+// shed is called with the event that there is no room for, after so many bytes. If others have most of the budget, the
+// stream waits for them. Otherwise it ends the watchers that wait for the event: those that want previous values, if
+// there are any. The others read its revision again.
+func (s *Stream) shed(g *group, e *kv.Event, bytes int) {
+	if s.stalled = int64(bytes) < s.hub.budget.Room()/2; s.stalled {
+		return
+	}
 	var all []*watcher
-	g.ranges.visit(e.Key, func(w *watcher) {
-		if e.Now.ModRevision >= w.next {
-			all = append(all, w)
-		}
-	})
+	g.waitingFor(e, func(w *watcher) { all = append(all, w) })
+	if slices.ContainsFunc(all, func(w *watcher) bool { return w.previous }) {
+		all = slices.DeleteFunc(all, func(w *watcher) bool { return !w.previous })
+	}
 	slices.SortFunc(all, func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
 	for _, w := range all {
 		s.overtake(w, e.Now.ModRevision+1)

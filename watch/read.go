@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"errors"
+
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -140,8 +142,7 @@ func (s *Stream) readLate() {
 func (s *Stream) readStore(g *group, to int64) {
 	found := s.history[:0]
 	var read window
-	var tooLarge kv.Event // the first that there is no room for
-	last, memory := g.at, 0
+	last, memory, fits := g.at, 0, true
 	err := s.hub.history.Events(g.at, to, g.wantsPrevious, func(e *kv.Event) bool {
 		revision := e.Now.ModRevision
 		if revision != last && read.reaches(s.hub.window) {
@@ -150,24 +151,30 @@ func (s *Stream) readStore(g *group, to int64) {
 		}
 		last = revision
 		read.events++
-		wanted := g.count(e)
+		wanted := 0
+		g.waitingFor(e, func(*watcher) { wanted++ })
 		if wanted == 0 {
 			return true
 		}
 		found = append(found, *e)
+		if e = &found[len(found)-1]; !g.wantsPrevious(e.Key) {
+			e.Before = kv.Version{}
+		}
 		read.told += wanted
 		read.bytes += len(e.Now.Value) + len(e.Before.Value)
-		if memory += memoryOf(e, wanted); !s.claim(memory) {
-			tooLarge = *e
-		}
-		return tooLarge.Key == ""
+		memory += memoryOf(e, wanted)
+		fits = s.claim(memory)
+		return fits
 	})
-	if err != nil || tooLarge.Key != "" {
+	if err != nil || !fits {
 		s.history = nil // otherwise it would keep values alive
-		if err != nil {
+		switch {
+		case errors.Is(err, kv.ErrCompacted):
 			s.overtaken(g)
-		} else {
-			s.shed(g, &tooLarge)
+		case err != nil: // the store's disk has failed, and the member stops
+			s.stalled = true
+		default:
+			s.shed(g, &found[len(found)-1], memory)
 		}
 		return
 	}
@@ -200,14 +207,14 @@ func (s *Stream) overtake(w *watcher, revision int64) {
 	s.notices = append(s.notices, Response{ID: w.id, Compacted: revision})
 }
 
-// count returns how many watchers of the group wait for an event.
-func (g *group) count(e *kv.Event) (n int) {
+// waitingFor calls visit with the watchers of the group that wait for an event.
+func (g *group) waitingFor(e *kv.Event, visit func(*watcher)) {
+	kind := Event{Revision: e.Now.ModRevision, Deleted: e.Now.Version == 0}
 	g.ranges.visit(e.Key, func(w *watcher) {
-		if e.Now.ModRevision >= w.next {
-			n++
+		if w.wants(&kind) {
+			visit(w)
 		}
 	})
-	return n
 }
 
 func (g *group) wantsPrevious(key string) (wanted bool) {

@@ -103,7 +103,8 @@ type Stream struct {
 
 	pending  int   // how many events the watchers have
 	claimed  int64 // bytes of the hub's budget, for these
-	reported load  // what was last reported to the hub
+	stalled  bool
+	reported load // what was last reported to the hub
 
 	fragmentBytes int
 }
@@ -256,7 +257,7 @@ func (s *Stream) Tick() { s.ticked = true }
 // Next returns the next response, or false if there is none for now.
 func (s *Stream) Next() (Response, bool) {
 	defer s.report()
-	for {
+	for s.stalled = false; ; {
 		if s.release(); len(s.notices) > 0 {
 			r := s.notices[0]
 			s.notices = s.notices[1:]
@@ -274,7 +275,7 @@ func (s *Stream) Next() (Response, bool) {
 			s.found = s.found[1:]
 			continue
 		}
-		if !s.read() && !s.tellProgress() {
+		if s.stalled || !s.read() && !s.tellProgress() {
 			return Response{}, false
 		}
 	}
