@@ -313,7 +313,7 @@ var ofServer = []mutant{
 		`s.quota.fits(s.store.Size()+growth) && !s.quota.disk.room().isShort()`, `s.quota.fits(s.store.Size()+growth)`,
 		"while no alarm can be raised, clients fill the disk until the member stops"},
 	{"snapshot-takes-the-last-room", "server/disk.go",
-		`if !d.fits(max(d.next()-written, 0)) {`, `if false {`,
+		`if !d.fits(max(next-written, 0)) {`, `if false {`,
 		"a snapshot fills the disk, and the log finds no room: the member stops"},
 	{"no-room-for-the-next-snapshot", "server/disk.go",
 		`r.needs += next`, `r.needs += 0`,

@@ -13,7 +13,7 @@ var ofWatch = []mutant{
 		`	if w.next > w.entered {`, `	if w.next > 0 {`,
 		"a watcher that begins in the past is told nothing of it"},
 	{"quiet-watcher-is-not-told", "watch/read.go",
-		`			s.notices = append(s.notices, Response{ID: id, Compacted: compacted})
+		`	s.notices = append(s.notices, Response{ID: w.id, Compacted: revision})
 `, ``,
 		"a watcher whose past is compacted waits for ever"},
 	{"window-cuts-a-revision", "watch/read.go",
