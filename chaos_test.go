@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -37,6 +38,7 @@ const (
 //
 // The seed decides the faults, but not the order of goroutines. A failure may take several runs to come again.
 func TestChaos(t *testing.T) {
+	long.Test(t)
 	for seed := *chaosSeed; seed < *chaosSeed+*chaosSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestOddConfigurations: a configuration that looks odd either works, or is refused with the name of the field.
@@ -152,6 +153,7 @@ func TestAFolderBelongsToItsMembers(t *testing.T) {
 // TestMembersThatDisagreeDoNotMeet: two members were told of three members, and three were told of five. Both
 // groups are majorities, and must not write into each other's logs.
 func TestMembersThatDisagreeDoNotMeet(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 5)
 	for i := range c.nodes {
 		c.stop(i)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -30,6 +31,7 @@ func (c *cluster) force(i int, asked bool) (done bool, logged string) {
 // has always had. Two new members join. Then the old ones come back, which were only out of reach: they are not
 // members any more.
 func TestForceNewCluster(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3)
 	for k := 1; k <= 10; k++ {
 		c.add(k%3, k)

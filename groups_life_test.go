@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -77,6 +78,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // TestHostRestarts: after a restart the host knows its groups, and a program that asks it for them needs nothing else.
 func TestHostRestarts(t *testing.T) {
+	long.Test(t)
 	const groups = 50
 	f := newFleet(t, 3)
 	for id := range balsa.GroupID(groups) {

@@ -284,6 +284,7 @@ func TestOverloadIsRefusedEarly(t *testing.T) {
 
 // TestFloodIsRefusedEarly: there are more callers than room, while the disks work well.
 func TestFloodIsRefusedEarly(t *testing.T) {
+	long.Test(t)
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.FS, c.PendingBytesMax = memfs.New(), 50_000 })
 	b.leader()
 	f := &flood{t: t, stalls: watchStalls(t)}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -107,6 +108,7 @@ func TestMembersComeAndGo(t *testing.T) {
 
 // TestRemovedWhileDown: a member is removed while it does not run. It finds out when it is started again.
 func TestRemovedWhileDown(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3)
 	for i := range 3 {
 		c.add(i, 1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/trace"
 )
 
@@ -40,6 +41,7 @@ func (m *meter) times(part trace.Part, peer balsa.NodeID) int {
 // TestMeter: each member tells how long each step of a write takes, and how fast the others answer, whichever
 // member leads.
 func TestMeter(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)
@@ -115,6 +117,7 @@ func TestMeter(t *testing.T) {
 // TestMeterOfSnapshots: a member that was away for long is sent a snapshot, and all three members know how long
 // that took.
 func TestMeterOfSnapshots(t *testing.T) {
+	long.Test(t)
 	c := newCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)

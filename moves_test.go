@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -41,6 +42,7 @@ func addressesOf(members []balsa.Member) (all []string) {
 // TestAllMembersMove: all members come back at other addresses. They find each other by what they were told at the
 // start, serve, and list each other there. This works even if they exchange their addresses.
 func TestAllMembersMove(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	sum := 0
@@ -158,6 +160,7 @@ func TestLoneMemberMoves(t *testing.T) {
 // address stays, and the member is still reached where it is. The member has started before the change, so what it
 // was told is older.
 func TestAddressOfTheNextMove(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -408,6 +409,7 @@ func (s *settings) Restore(r io.Reader) error {
 }
 
 func TestSnapshotsTakeTheLogsPlace(t *testing.T) {
+	long.Test(t)
 	base := newCluster(t, 3)
 	for i := range 3 {
 		base.stop(i)

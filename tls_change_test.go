@@ -129,6 +129,7 @@ func (u *underLoad) end() {
 
 // TestClusterChangesToTLSAndBack takes a cluster from clear to both, to TLS only, and back, member by member.
 func TestClusterChangesToTLSAndBack(t *testing.T) {
+	long.Test(t)
 	ca := papers.NewCA(t)
 	tls := withTLS(papers.New(t, ca))
 	both := *tls

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"math/rand"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestHistoryLoadedOnDisk: a store that is made on a disk from a history is equal to one that is made in memory and
 // comes to the disk by a snapshot, and stays equal. The history may have what its compaction has made superfluous.
 func TestHistoryLoadedOnDisk(t *testing.T) {
+	long.Test(t)
 	for seed := range int64(60) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
 		s := New()

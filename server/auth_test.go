@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
@@ -63,6 +64,7 @@ func fastPasswords(c *Config) { c.BcryptCost = BcryptCostMin }
 // TestUsersAtEveryMember: a token is good at every member, and a right counts there from the moment that it was given
 // or taken away.
 func TestUsersAtEveryMember(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	first := startFounder(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
@@ -36,6 +37,7 @@ func (s *testServer) refusesStrangers(t *testing.T, calls ...string) {
 // TestStrangersAfterAStart: a member that has just started has not read in its log yet that authentication is on.
 // Nobody may use that, and users do not notice it.
 func TestStrangersAfterAStart(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	configs := pairOf(t)
 	var pair [2]*testServer

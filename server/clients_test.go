@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -268,6 +269,7 @@ func TestClientRequestRate(t *testing.T) {
 
 // TestClientAnswers: a client that does not read is refused further reads. Others read, and it can write.
 func TestClientAnswers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = 4 * size })
@@ -379,6 +381,7 @@ func TestSmallReadsBesideALargeAnswer(t *testing.T) {
 
 // TestClientAnswersOverHTTP: a user who does not read answers over HTTP is refused further reads there.
 func TestClientAnswersOverHTTP(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes, c.BcryptCost = size, BcryptCostMin })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -161,6 +162,7 @@ func TestUnknownIsNotTheSame(t *testing.T) {
 // TestComparedAtCompactions: after a compaction, the members are compared at its revision, and again only after
 // the next compaction.
 func TestComparedAtCompactions(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	all := startThree(t, func(c *Config) { c.CompactHashCheckInterval = 20 * time.Millisecond })
 	all[0].put(t)
@@ -177,6 +179,7 @@ func TestComparedAtCompactions(t *testing.T) {
 // TestComparedAtStart: a member that starts with other data than the others does not serve them. If it can ask no
 // other member, it serves.
 func TestComparedAtStart(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	all := startThree(t, func(c *Config) { c.InitialCorruptCheck = true })
 	restart := func(s *testServer) (*Server, error) {
@@ -224,6 +227,7 @@ func TestComparedAtStart(t *testing.T) {
 
 // TestSlowHashesAreCompared: the others have as long for their hashes as this member's own shows to be needed.
 func TestSlowHashesAreCompared(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	all := startThree(t, nil)
 	for i, s := range all {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -134,6 +135,7 @@ func TestStrangers(t *testing.T) {
 
 // TestDoors: what an address can look like, and what the member then answers there and tells others.
 func TestDoors(t *testing.T) {
+	long.Test(t)
 	files, client := testCerts(t)
 	socket := filepath.Join(t.TempDir(), "s")
 	for _, test := range []struct {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/papers"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -12,6 +13,7 @@ import (
 // TestServersSpeakTLS: a server joins by TLS, and the servers call each other. While they may also speak without TLS,
 // clients that ask for the status are told.
 func TestServersSpeakTLS(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, orClear := range []bool{false, true} {
 		p := papers.New(t, papers.NewCA(t))

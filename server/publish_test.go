@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -102,6 +103,7 @@ func TestPublishRetries(t *testing.T) {
 // TestFollowerRemovesItself: a follower that removes itself answers as soon as it is removed. It does not wait for
 // what it can no longer do. The leader deletes what it has published.
 func TestFollowerRemovesItself(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	one := startFounder(t, nil)
 	two := one.join(t, false)

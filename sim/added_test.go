@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim/internal/shrink"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
 // TestShrinkAdded: of the faults that are added those stay that are needed.
 func TestShrinkAdded(t *testing.T) {
+	long.Test(t)
 	o := Options{Seed: 13, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
 	var err error
 	if o.Add, err = ParseAdded("power.n1@1s,kill.n2@2s,disk-error.n3@3s,pause.n1@4s"); err != nil {

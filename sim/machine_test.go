@@ -201,6 +201,7 @@ const ofReference = " does not hold: the machine that executes all commands one 
 
 // TestPlanted: each of these breaks one rule.
 func TestPlanted(t *testing.T) {
+	long.Test(t)
 	for _, test := range []struct {
 		name, want string
 		plant      func(p *planted)
@@ -460,6 +461,7 @@ func keptLedgers(plant func(k *keeper)) Machine[order, string] {
 
 // TestDurableMachine: one that keeps its state passes, too.
 func TestDurableMachine(t *testing.T) {
+	long.Test(t)
 	m := keptLedgers(func(*keeper) {})
 	m.Model = modelLedger
 	pass(t, m, Options{})
@@ -480,6 +482,7 @@ func TestDurableMachine(t *testing.T) {
 
 // TestPlantedDurable: each of these breaks one rule of those that keep their state.
 func TestPlantedDurable(t *testing.T) {
+	long.Test(t)
 	for _, test := range []struct {
 		name, want string
 		plant      func(k *keeper)
@@ -510,6 +513,7 @@ func TestMachineDeterminism(t *testing.T) {
 
 // TestUnsortedSnapshots: snapshots of equal states may have other bytes, and another size, on each member.
 func TestUnsortedSnapshots(t *testing.T) {
+	long.Test(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	pass(t, ledgers(func(p *planted) {
 		p.snapshot = func(l *ledger) (func(io.Writer) error, error) {

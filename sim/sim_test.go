@@ -20,7 +20,7 @@ import (
 
 var (
 	seedFlag     = flag.Uint64("seed", 0, "run this seed alone; with -v, tell its story")
-	seedsFlag    = flag.Int("seeds", 100, "run so many seeds")
+	seedsFlag    = flag.Int("seeds", 40, "run so many seeds")
 	firstFlag    = flag.Uint64("first", 1, "the first of them")
 	membersFlag  = flag.Int("members", 0, "with -seed: so many members")
 	durationFlag = flag.Duration("duration", 0, "with -seed: so much time with faults")

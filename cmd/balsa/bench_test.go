@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
 func TestBench(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	env := []string{"BALSA_ENDPOINTS=" + d.endpoints()}
@@ -100,6 +102,7 @@ func testBenchInterrupted(t *testing.T, env []string) {
 
 // TestBenchTrace: the shares of the steps add up to the whole time, and each format has every step.
 func TestBenchTrace(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	got := try(t, "", strings.Fields("bench --trace --clients 3 --duration 1s -w json")...)
 	var r traceReport

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // three makes three servers of one cluster, which begins with --initial-cluster, and starts them.
@@ -49,6 +51,7 @@ func (p *process) restart(t *testing.T, more ...string) {
 // TestProcessForceNewCluster does what an operator does when two of three servers have lost their disks. Later it
 // turns out that one of them has not.
 func TestProcessForceNewCluster(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}

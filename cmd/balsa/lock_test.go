@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // keys returns the keys that begin with a prefix, in the order in which they were made.
@@ -105,6 +107,7 @@ func TestLocks(t *testing.T) {
 
 // TestLockLost: a command does not go on once others may have its lock.
 func TestLockLost(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	s := startSession(t, d, "lock", "l", "--ttl", "2", "--command-timeout", "1s", "--", "sh", "-c",

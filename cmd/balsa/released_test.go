@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/spf13/cobra"
@@ -91,6 +92,7 @@ func serverFlags(t *testing.T) (flags []string) {
 // TestReleasedSettings: each setting of the server can still be set in the environment, under both names, and in a
 // configuration file.
 func TestReleasedSettings(t *testing.T) {
+	long.Test(t)
 	if released.Recording() != "" {
 		t.Skip("the settings are those of the flags")
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -68,6 +69,7 @@ func (r *roll) gap(from, to time.Time) (longest time.Duration) {
 // again. No call fails that has reached a member. The test logs how long writes stand still, and does not check
 // it: the machine may be busy.
 func TestProcessRollingRestart(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}

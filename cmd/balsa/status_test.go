@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestStatusOfOneAlone: a member that was started alone cannot say which others there are, but can say how it is
 // itself.
 func TestStatusOfOneAlone(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
@@ -57,6 +60,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 // TestStatusWithSilentServers: machines that are gone do not answer at all. Status must still reach the members
 // that are there.
 func TestStatusWithSilentServers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	var endpoints []string

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
@@ -123,6 +124,7 @@ func TestTopFits(t *testing.T) {
 
 // TestTop: a cluster says who uses it, a member that does not answer is named, and typing q ends the screen.
 func TestTop(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 3, nil)
 	for i, endpoint := range strings.Split(d.endpoints(), ",") {

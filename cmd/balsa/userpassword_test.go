@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestPasswordsAtTerminal: a terminal is asked for passwords: twice for a new one, once to log in. Who changes their
@@ -46,6 +48,7 @@ func TestPasswordsAtTerminal(t *testing.T) {
 
 // TestJoinWithUsers: a server joins a cluster where authentication is on, as the user in its environment.
 func TestJoinWithUsers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	for _, args := range []string{"user add root:r", "auth enable"} {

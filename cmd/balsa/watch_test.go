@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // startSession runs a command at a terminal against a cluster, until the test ends.
@@ -50,6 +52,7 @@ func TestWatchTyped(t *testing.T) {
 
 // TestProcessWatch: a watch gets each change once, in order, while each server that may serve it is killed.
 func TestProcessWatch(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -34,6 +35,7 @@ func TestContract(t *testing.T) {
 
 // TestSimulated: whole clusters keep the promises, whatever goes wrong.
 func TestSimulated(t *testing.T) {
+	long.Test(t)
 	sim.Test(t, sim.Machine[command, result]{
 		New: newMachine, Command: randomCommand, SameBytes: true, State: counts,
 		Model: func() func(balsa.Entry[command, result]) result {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -89,6 +90,7 @@ func (p *processes) ask(id int, method, path, body string) string {
 // TestProcesses: three hosts begin, a shard is split, and a fourth host comes. While shards move to it, by themselves
 // and on request, one of the others is killed, and starts again later.
 func TestProcesses(t *testing.T) {
+	long.Test(t)
 	p := newProcesses(t)
 	for id := 1; id <= 3; id++ {
 		p.start(id)

@@ -6,11 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
 // TestReclaim: the room of values that were deleted comes back although nothing is written any more.
 func TestReclaim(t *testing.T) {
+	long.Test(t)
 	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 4 << 20})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -64,6 +65,7 @@ func record(t *testing.T, seed uint64) string {
 
 // TestSteady: the same calls make the same operations and the same files.
 func TestSteady(t *testing.T) {
+	long.Test(t)
 	for seed := range uint64(5) {
 		a, b := record(t, seed), record(t, seed)
 		if a == b {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/papers"
 	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,6 +17,7 @@ import (
 // TestMembersWithTLS: a server finds its place by asking members that speak TLS. A first member that has lost its
 // folder hears them.
 func TestMembersWithTLS(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	p := papers.New(t, papers.NewCA(t))
 	secure := func(c Config) Config {
@@ -45,6 +47,7 @@ func TestMembersWithTLS(t *testing.T) {
 
 // TestServerChangesToTLS: a server whose URLs begin with https from now on is the same member as before.
 func TestServerChangesToTLS(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := testConfig(t, "a")
 	before := start(t, c)
