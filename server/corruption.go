@@ -109,7 +109,8 @@ func (s *member) compare(ctx context.Context, revision int64, patience time.Dura
 		return comparison{}, err
 	}
 	all[0].HashKVResponse = own
-	defer time.AfterFunc(patience+(slowerHash-1)*time.Since(began), cancel).Stop()
+	late := time.AfterFunc(patience+(slowerHash-1)*time.Since(began), cancel)
+	defer late.Stop()
 	asked.Wait()
 	return judge(all), nil
 }

@@ -30,7 +30,7 @@ type member struct {
 	clients *clients
 	turns   *turns
 	hashes  hashes
-	full    fullLeases
+	full    *fullLeases
 	// tokens and passwords prove who a client is.
 	tokens    *tokens
 	passwords *passwords

@@ -109,6 +109,7 @@ func newServer(config Config, n node, st store) *Server {
 			clients:   newClients(config),
 			turns:     newTurns(),
 			hashes:    newHashes(),
+			full:      &fullLeases{},
 			tokens:    newTokens(config.signer, config.AuthTokenTTL),
 			passwords: newPasswords(config.BcryptCost),
 			requests:  &recentKeys{},
