@@ -139,6 +139,11 @@ func (c *cluster) open(width int64, change func(path string, answer []byte) []by
 			r.Out.Header.Del("Origin") // the member would refuse another site's page
 			r.Out.Header.Del("Sec-Fetch-Site")
 			r.Out.Header.Del("Accept-Encoding")
+			// The beginning of an answer closes its request's body. If that is still being read, a watch is cut off.
+			if r.Out.Body != nil {
+				body, _ := io.ReadAll(r.Out.Body) // a part of it fails at the member
+				r.Out.Body = io.NopCloser(bytes.NewReader(body))
+			}
 		},
 		ModifyResponse: func(r *http.Response) error {
 			if r.Request.URL.Path == "/v3/watch" { // it has no end
