@@ -150,7 +150,7 @@ func checkNext(before, v *version, gaps bool) error {
 // Abort ends a loader that makes no store. Until then its disk, if it has one, cannot be closed.
 func (l *Loader) Abort() {
 	if l.onto != nil {
-		_ = l.onto.endReader() // nothing that was read is of any use
+		_ = l.onto.reader.end() // nothing that was read is of any use
 	}
 }
 

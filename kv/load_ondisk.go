@@ -23,7 +23,7 @@ type ontoDisk struct {
 	diskLoader
 	cacheBytes int64
 	newest     map[string]version // of the keys that were changed since the last commit
-	reader     DiskReader         // of what is committed; nil: it was not needed yet
+	reader     keptReader         // of what is committed
 }
 
 // latest returns the newest version of a key, without its value.
@@ -31,15 +31,13 @@ func (o *ontoDisk) latest(key string) (v version, err error) {
 	if v, ok := o.newest[key]; ok {
 		return v, nil
 	}
-	if o.reader == nil {
-		if o.reader, err = o.disk.Read(); err != nil {
-			return v, err
+	err = o.reader.read(o.disk, func(r DiskReader) error {
+		found, ok, err := r.Find(key, math.MaxInt64, false)
+		if ok && err == nil {
+			v = versionOf(&found, false)
 		}
-	}
-	found, ok, err := o.reader.Find(key, math.MaxInt64, false)
-	if ok && err == nil {
-		v = versionOf(&found, false)
-	}
+		return err
+	})
 	return v, err
 }
 
@@ -54,20 +52,12 @@ func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
 		return err
 	}
 	clear(o.newest)
-	return o.endReader()
-}
-
-func (o *ontoDisk) endReader() (err error) {
-	if o.reader != nil {
-		err = o.reader.Close()
-		o.reader = nil
-	}
-	return err
+	return o.reader.end()
 }
 
 // store ends what Loader.Store has begun.
 func (o *ontoDisk) store(l *Loader) (*Store, error) {
-	err := errors.Join(o.endReader(), o.commit(), o.attach(l))
+	err := errors.Join(o.reader.end(), o.commit(), o.attach(l))
 	if err == nil {
 		err = o.write(&l.state)
 	}

@@ -91,7 +91,7 @@ func (d *onDisk) read(v *view, read func(DiskReader) error) {
 	v.unlocked(func() {
 		switch {
 		case v.applying:
-			v.err = d.readApplied(read)
+			v.err = d.reader.read(d.disk, read)
 		case !v.held:
 			v.err = errClosed
 		default:
@@ -109,6 +109,29 @@ func readFrom(disk Disk, read func(DiskReader) error) error {
 		return err
 	}
 	return errors.Join(read(r), r.Close())
+}
+
+// keptReader is a reader that is made when it is first needed, and kept until the next commit: making one takes longer
+// than what most commands read.
+type keptReader struct{ r DiskReader }
+
+func (k *keptReader) isOpen() bool { return k.r != nil }
+
+func (k *keptReader) read(disk Disk, read func(DiskReader) error) (err error) {
+	if k.r == nil {
+		if k.r, err = disk.Read(); err != nil {
+			return err
+		}
+	}
+	return read(k.r)
+}
+
+func (k *keptReader) end() (err error) {
+	if k.r != nil {
+		err = k.r.Close()
+		k.r = nil
+	}
+	return err
 }
 
 // versionOf copies a version from the disk.

@@ -19,7 +19,7 @@ type pending struct {
 	bytes   int        // of the keys and values in made
 	any     bool       // a command was applied, though it may have changed nothing
 	notes   notes      // which have changed
-	reader  DiskReader // reads what was committed last; nil: it was not needed yet
+	reader  keptReader // of what was committed last
 
 	ahead map[string]*chain // the latest version that was committed of some keys, or nil: see lookahead.go
 }
@@ -60,25 +60,6 @@ func (s *Store) beginOnDisk(c *Command) {
 func (d *onDisk) took(index balsa.Index, term balsa.Term) error {
 	d.batch.State.Index, d.batch.State.Term = uint64(index), uint64(term)
 	return d.failed()
-}
-
-// readApplied reads what was committed last. Only a commit ends the reader, because making one takes longer than what
-// most commands read.
-func (d *onDisk) readApplied(read func(DiskReader) error) (err error) {
-	if d.reader == nil {
-		if d.reader, err = d.disk.Read(); err != nil {
-			return err
-		}
-	}
-	return read(d.reader)
-}
-
-func (d *onDisk) endReader() (err error) {
-	if d.reader != nil {
-		err = d.reader.Close()
-		d.reader = nil
-	}
-	return err
 }
 
 // latest is view.latest.
@@ -189,9 +170,9 @@ func (s *Store) commit() error {
 	state.Current, state.Compacted, state.Keys, state.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
 	d.notes.auth = s.shownAuth.Load()
 	d.batch.Notes = s.write(d.notes)
-	d.cached = d.reader == nil
+	d.cached = !d.reader.isOpen()
 	s.mu.Unlock()
-	err := errors.Join(d.disk.Commit(&d.batch), d.endReader())
+	err := errors.Join(d.disk.Commit(&d.batch), d.reader.end())
 	s.mu.Lock()
 	if err != nil {
 		return d.fail(err)

@@ -118,7 +118,7 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	var ended time.Duration // of the last command, since began
 	if s.disk != nil {
 		batch = s.lookingAhead(batch)
-		defer s.disk.endReader() // of a batch that fails; else Close would wait for it
+		defer s.disk.reader.end() // of a batch that fails; else Close would wait for it
 	}
 	for entry := range batch {
 		if s.disk != nil {
