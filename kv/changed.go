@@ -10,8 +10,14 @@ type changedKeys struct {
 	sorted btree.Map[string, *chain] // the first ones of all
 }
 
-func newChangedKeys(room int) changedKeys {
-	return changedKeys{byKey: make(map[string]*chain, room), all: make([]*chain, 0, room)}
+// emptied returns none, with the memory of these.
+func (x *changedKeys) emptied() changedKeys {
+	if x.byKey == nil {
+		return changedKeys{byKey: map[string]*chain{}}
+	}
+	clear(x.byKey)
+	clear(x.all)
+	return changedKeys{byKey: x.byKey, all: x.all[:0]}
 }
 
 func (x *changedKeys) find(key []byte) *chain { return x.byKey[string(key)] }

@@ -24,13 +24,20 @@ type pending struct {
 	ahead map[string]*chain // the latest version that was committed of some keys, or nil: see lookahead.go
 }
 
-// reset begins the next batch. It most likely has as many changes as the last one, unless that was very large.
+// changesReusedMax is how many changes a batch may have for the next one to take over its memory.
+const changesReusedMax = 1024
+
+// reset begins the next batch.
 func (p *pending) reset() {
-	room := min(len(p.made), scanChunk)
+	if len(p.made) > changesReusedMax {
+		*p = pending{batch: DiskBatch{State: p.batch.State}}
+	}
+	clear(p.made)
+	clear(p.batch.Changes)
 	*p = pending{
-		made:    make([]tailEvent, 0, room),
-		changed: newChangedKeys(room),
-		batch:   DiskBatch{Changes: make([]DiskChange, 0, room), State: p.batch.State},
+		made:    p.made[:0],
+		changed: p.changed.emptied(),
+		batch:   DiskBatch{Changes: p.batch.Changes[:0], State: p.batch.State},
 		notes:   notes{leases: map[uint64]struct{}{}},
 	}
 }
@@ -177,7 +184,7 @@ func (s *Store) commit() error {
 	if err != nil {
 		return d.fail(err)
 	}
-	d.tail.add(d.made)
+	d.tail.add(slices.Clone(d.made))
 	d.debt.wrote(len(d.batch.Changes))
 	for _, c := range d.changed.all {
 		d.cache.put(c)
