@@ -15,7 +15,29 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 		return err
 	}
 	defer s.leave()
-	w := writer{b: s.db.NewBatchWithSize(batchBytes(batch))}
+	bytes := batchBytes(batch)
+	s.makeRoom(bytes)
+	if !s.folder.Deterministic {
+		s.pace.rests.wrote(bytes)
+	}
+	if s.backlog.takes(bytes) {
+		if full := s.backlog.add(batch, bytes); full {
+			s.settleBeside()
+		}
+	} else if s.settle() == nil {
+		s.write(batch, bytes)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil {
+		s.state = batch.State
+	}
+	return s.err
+}
+
+// write gives Pebble a batch of about so many bytes. An error stops the store.
+func (s *store) write(batch *kv.DiskBatch, bytes int64) {
+	w := writer{b: s.db.NewBatchWithSize(int(bytes))}
 	defer w.b.Close()
 	// Pebble looks for the place of a key from that of the last one on. So those that are beside each other come after
 	// each other.
@@ -35,18 +57,10 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	}
 	w.key = append(w.key[:0], stateKey...)
 	w.set(appendState(w.val[:0], &batch.State))
-	s.makeRoom(&w)
-	if !s.folder.Deterministic {
-		s.pace.rests.wrote(w.bytes())
+	if s.commitCounted(&w, batch.Changes) == nil {
+		s.numbers.commit(batch.Changes)
+		s.written.Store(batch.State.Current)
 	}
-	if err := s.commitCounted(&w, batch.Changes); err != nil {
-		return err
-	}
-	s.numbers.commit(batch.Changes)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.state = batch.State
-	return nil
 }
 
 // byKey returns changes in the order of their keys.
@@ -100,13 +114,17 @@ func (w *writer) keep(err error) {
 func (w *writer) set(value []byte) { w.keep(w.b.Set(w.key, value, nil)) }
 func (w *writer) delete()          { w.keep(w.b.Delete(w.key, nil)) }
 
-// batchBytes is about how many bytes a batch of Pebble has, so that it need not grow.
-func batchBytes(batch *kv.DiskBatch) int {
-	n := 200
+// batchBytes is about what a batch takes in a memtable.
+func batchBytes(batch *kv.DiskBatch) int64 {
+	const changeBytes = 2*entryBytes + 70 // a version and its event, without the key and the value
+	n := entryBytes + len(stateKey) + stateBytes
 	for i := range batch.Changes {
-		n += 120 + 2*len(batch.Changes[i].Key) + len(batch.Changes[i].Now.Value)
+		n += changeBytes + 2*len(batch.Changes[i].Key) + len(batch.Changes[i].Now.Value)
 	}
-	return n
+	for _, note := range batch.Notes {
+		n += entryBytes + len(note.Name) + len(note.Value)
+	}
+	return int64(n)
 }
 
 func (w *writer) version(c *kv.DiskChange) {

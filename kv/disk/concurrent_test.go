@@ -62,18 +62,14 @@ func TestConcurrent(t *testing.T) {
 			c.Now.ModRevision = state.Current
 			if c.Before.Version.Version == 0 || r.IntN(2) == 0 {
 				c.Now.CreateRevision, c.Now.Version.Version = state.Current, 1
-				c.Now.Value = []byte(key)
+				c.Now.Value, c.Now.Length = []byte(key), len(key)
 			}
 			newest[key] = c.Now
 			b.Changes = append(b.Changes, c)
-			newest[key] = b.Changes[len(b.Changes)-1].Now
 		}
 		b.State = state
 		if err := d.Commit(b); err != nil {
 			t.Fatal(err)
-		}
-		for _, c := range b.Changes {
-			newest[c.Key] = c.Now // with its length
 		}
 	}
 	close(done)

@@ -205,7 +205,7 @@ func (s *store) splitBlock(at int) error {
 	if at+1 < len(c.blocks) {
 		end = c.blocks[at+1].first
 	}
-	r, err := s.Read()
+	r, err := s.readWritten()
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,9 @@ type store struct {
 	logger  *slog.Logger
 	numbers numbers
 
+	backlog backlog
+	written atomic.Int64 // the revision up to which Pebble has all changes
+
 	pace   pace
 	counts counts
 
@@ -134,6 +137,7 @@ func (f *folder) openCurrent() (*store, error) {
 func (f *folder) openStore(number uint64, exists bool) (*store, error) {
 	f.add()
 	s := &store{folder: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
+	s.backlog.bytesMax = f.MemtableBytes / backlogShare
 	s.numbers = newNumbers(f.numbersBytesMax)
 	s.users = 1                              // this call
 	err := f.files.MkdirAll(f.store(number)) // Pebble would not make its name durable
@@ -217,6 +221,7 @@ func (s *store) readState() error {
 	if err := s.readRecord(trimKey, s.trim.parse); err != nil {
 		return err
 	}
+	s.written.Store(s.state.Current)
 	return s.readCounts()
 }
 
@@ -271,6 +276,9 @@ func (s *store) Notes(visit func(name string, value []byte) error) error {
 		return err
 	}
 	defer s.leave()
+	if err := s.settle(); err != nil {
+		return err
+	}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindNote, 0}, UpperBound: []byte{kindNote + 1, 0}})
 	if err != nil {
 		return wrap(err)

@@ -3,7 +3,7 @@
 // It holds each version of each key, which key changed in which revision, and what else is part of the state, as how
 // far the log has been executed. All of that changes in one kv.DiskBatch at a time. So a crash leaves whole batches,
 // from the first on, and the place in the log that belongs to the last of them. Pebble's own log is off: the replicated
-// log is executed again from that place on.
+// log is executed again from that place on. While nobody reads, Pebble gets many batches at once: see backlog.go.
 //
 // # Keys
 //

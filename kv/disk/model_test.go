@@ -166,8 +166,29 @@ func (p *play) batch() {
 	}
 	p.m.Index, p.m.Term = p.m.Index+1, 1
 	b.State = p.m.DiskState
-	p.must(p.d.Commit(b))
+	p.commit(b)
 	p.states = append(p.states, p.m)
+}
+
+// commit commits a copy of a batch, and spoils that: its memory is the caller's again.
+func (p *play) commit(b *kv.DiskBatch) {
+	lent := kv.DiskBatch{Changes: slices.Clone(b.Changes), Notes: slices.Clone(b.Notes), State: b.State}
+	var values []*[]byte
+	for i := range lent.Changes {
+		values = append(values, &lent.Changes[i].Now.Value)
+	}
+	for i := range lent.Notes {
+		values = append(values, &lent.Notes[i].Value)
+	}
+	for _, v := range values {
+		*v = bytes.Clone(*v)
+	}
+	p.must(p.d.Commit(&lent))
+	for _, v := range values {
+		clear(*v)
+	}
+	clear(lent.Changes)
+	clear(lent.Notes)
 }
 
 // trim goes on to the last compaction.
@@ -424,8 +445,11 @@ func TestModel(t *testing.T) {
 			default:
 				p.batch()
 			}
-			p.check()
+			if seed%2 == 0 || p.r.IntN(10) == 0 { // without reads there is a backlog
+				p.check()
+			}
 		}
+		p.check()
 		p.must(p.d.Close())
 	}
 }

@@ -66,9 +66,9 @@ func (p *pace) poke() {
 func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*entryBytes }
 
 // makeRoom waits until there is memory for a batch, or the store has failed.
-func (s *store) makeRoom(w *writer) {
+func (s *store) makeRoom(bytes int64) {
 	o := &s.folder.Options
-	if s.pace.written.Add(w.bytes()) < o.MemtableBytes/4 {
+	if s.pace.written.Add(bytes) < o.MemtableBytes/4 {
 		return
 	}
 	s.pace.written.Store(0)
@@ -97,6 +97,9 @@ func (s *store) crowded() bool {
 // flush writes to files what is in memory. It returns when that is done, or the store has failed.
 func (s *store) flush() {
 	s.awaitFlush()
+	if s.settle() != nil {
+		return
+	}
 	flushed, err := s.db.AsyncFlush()
 	if err != nil {
 		s.fail(err)

@@ -23,7 +23,20 @@ func (s *store) Read() (kv.DiskReader, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	current := s.State().Current
+	defer s.leave()
+	s.backlog.read.Store(true)
+	if err := s.settle(); err != nil {
+		return nil, err
+	}
+	return s.readWritten()
+}
+
+// readWritten returns a reader of what Pebble has.
+func (s *store) readWritten() (kv.DiskReader, error) {
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	current := s.written.Load()
 	it, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: []byte{kindVersion, 0}, UpperBound: []byte{kindVersion + 1, 0},
 	})

@@ -54,6 +54,9 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 		if t.walked() {
 			return false, nil
 		}
+		if err := s.settle(); err != nil { // else the walk would miss changes before the floor
+			return false, err
+		}
 		s.trimmer = &t
 	}
 	t := s.trimmer
@@ -124,7 +127,7 @@ func (s *store) remove(keys [][]byte, state trimState) error {
 	}
 	w.key = trimKey
 	w.set(state.append(nil))
-	s.makeRoom(&w)
+	s.makeRoom(w.bytes())
 	if err := s.commit(&w); err != nil {
 		return err
 	}
