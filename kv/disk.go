@@ -17,7 +17,8 @@ type Disk interface {
 	Read() (DiskReader, error)
 
 	// Commit makes all of a batch part of the state at once. A crash takes back whole batches, the newest first, and
-	// none that a Sync has made durable. The disk keeps nothing of the batch's memory.
+	// none that a Sync has made durable. The disk keeps nothing of the batch's memory. It may write the batch later,
+	// and then an error is that of a later call.
 	Commit(b *DiskBatch) error
 	// Sync makes durable what has been committed by now. It fails if the disk is full or broken, and does not wait
 	// for that to end.

@@ -22,6 +22,7 @@ var noRow = []string{
 	"host.foundersBytesMax",   // the size of a small file: members and addresses are bounded
 	"host.yieldsMax",          // rounds of a loop
 	"kv.LevelMax",             // the newest kind of commands
+	"kv.changesReusedMax",     // when a buffer is used again
 	"kv.leaseTTLMax",          // a time, in seconds
 	"kv.numberMax",            // the largest revision
 	"server.BcryptCostMax",    // a setting's

@@ -25,8 +25,8 @@ type backlog struct {
 	waiting joined
 }
 
-// A backlog is full with backlogBatches, or with one in backlogShare of a memtable's bytes. A read may have to wait
-// until that much is written: under a light load, whose batches are small, for well under a millisecond.
+// A backlog is full with backlogBatches, or with one in backlogShare of a memtable's bytes. A read that follows
+// a time without any may wait until two are written. The number keeps that short where batches are small.
 const backlogBatches, backlogShare = 64, 16
 
 // joined is several batches as one.

@@ -1,10 +1,14 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -89,25 +93,71 @@ func TestNoBacklogForReaders(t *testing.T) {
 // all that was committed. Large batches do not pass those that wait.
 func TestReadersFindTheBacklog(t *testing.T) {
 	d, r := openBacklogged(t, memfs.New()), rand.New(rand.NewPCG(1, 1))
-	const rounds = 40
-	found := make(chan error, rounds)
-	for range rounds {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	for range 40 {
 		for range backlogBatches - 2 + r.IntN(5) {
 			d.put(10)
 		}
 		if r.IntN(4) == 0 {
 			d.put(int(d.backlog.bytesMax))
 		}
-		go func() { found <- hasAll(d.store) }()
+		readers.Go(func() {
+			if err := hasAll(d.store); err != nil {
+				t.Error(err)
+			}
+		})
 		if r.IntN(2) == 0 {
-			found <- <-found // the next round begins without a reader
+			readers.Wait() // the next round begins without a reader
 		}
 	}
-	for range rounds {
-		if err := <-found; err != nil {
-			t.Error(err)
+}
+
+// TestAllWaitForTheBacklog: while batches are being written in the background, nothing goes on without them. Close
+// would take Pebble from under them.
+func TestAllWaitForTheBacklog(t *testing.T) {
+	for name, call := range map[string]func(d *store) error{
+		"Read":  func(d *store) error { return closeRead(d.Read()) },
+		"Notes": func(d *store) error { return d.Notes(func(string, []byte) error { return nil }) },
+		"Trim":  func(d *store) error { _, err := d.Trim(2, 1); return err },
+		"Sync":  (*store).Sync,
+		"Close": (*store).Close,
+	} {
+		d, err := Open(Options{Dir: "d", FS: memfs.New(), CacheBytes: 1 << 20, MemtableBytes: 1 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := &backlogged{d.(*store), t, d.State()}
+		b.counts.mu.RLock() // the write stops here
+		for range backlogBatches {
+			b.put(10)
+		}
+		for b.counts.mu.TryRLock() { // until it has
+			b.counts.mu.RUnlock()
+			runtime.Gosched()
+		}
+		done := make(chan error, 1)
+		go func() { done <- call(b.store) }()
+		select {
+		case err := <-done:
+			t.Fatalf("%s has not waited: %v", name, err)
+		case <-time.After(20 * time.Millisecond):
+		}
+		b.counts.mu.RUnlock()
+		if err = <-done; name != "Close" {
+			err = errors.Join(err, hasAll(d), d.Close())
+		}
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func closeRead(r kv.DiskReader, err error) error {
+	if err != nil {
+		return err
+	}
+	return r.Close()
 }
 
 // TestCrashTakesTheNewestOfTheBacklog: what is left is all batches up to some, and all that were synced.
@@ -124,7 +174,8 @@ func TestCrashTakesTheNewestOfTheBacklog(t *testing.T) {
 			}
 			synced = d.state.Current
 		}
-		after := openBacklogged(t, fs.CrashClone(memfs.CrashConfig{Probability: r.Float64(), Rand: r}))
+		crash := memfs.CrashConfig{Probability: r.Float64(), Rand: rand.New(rand.NewPCG(r.Uint64(), 0))}
+		after := openBacklogged(t, fs.CrashClone(crash))
 		if err := hasAll(after); err != nil || after.state.Current < synced {
 			t.Fatalf("revision %d is left, and %d was synced: %v", after.state.Current, synced, err)
 		}

@@ -15,6 +15,10 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 		return err
 	}
 	defer s.leave()
+	for i := range batch.Changes {
+		now := &batch.Changes[i].Now
+		now.Length = len(now.Value) // with any other length the version would be read as damaged
+	}
 	bytes := batchBytes(batch)
 	s.makeRoom(bytes)
 	if !s.folder.Deterministic {
@@ -119,7 +123,10 @@ func batchBytes(batch *kv.DiskBatch) int64 {
 	const changeBytes = 2*entryBytes + 70 // a version and its event, without the key and the value
 	n := entryBytes + len(stateKey) + stateBytes
 	for i := range batch.Changes {
-		n += changeBytes + 2*len(batch.Changes[i].Key) + len(batch.Changes[i].Now.Value)
+		c := &batch.Changes[i]
+		if n += changeBytes + 2*len(c.Key) + len(c.Now.Value); c.Before.Lease != c.Now.Lease {
+			n += entryBytes + len(c.Key)
+		}
 	}
 	for _, note := range batch.Notes {
 		n += entryBytes + len(note.Name) + len(note.Value)
@@ -134,7 +141,6 @@ func (w *writer) version(c *kv.DiskChange) {
 
 // event adds what finds the version by its revision and by its lease.
 func (w *writer) event(c *kv.DiskChange) {
-	c.Now.Length = len(c.Now.Value)
 	w.key = appendEvent(w.key[:0], moment{c.Now.ModRevision, c.Now.Sub})
 	w.val = appendChange(w.val[:0], c)
 	w.set(w.val)

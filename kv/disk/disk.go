@@ -30,6 +30,7 @@ type Options struct {
 	Logger *slog.Logger // nil: slog.Default
 
 	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
+	// Calls of Read and Notes count, too: they decide which batches are joined.
 	Deterministic bool
 
 	// For tests with few keys. Zero: the constants of the same names, and half a memtable.

@@ -78,6 +78,8 @@ type play struct {
 	synced int      // which of them is durable
 	floor  int64    // of the last trim; there may be more to trim
 	more   bool
+
+	beside bool // the disk works in the background
 }
 
 var playKeys = func() (keys []string) {
@@ -104,7 +106,7 @@ func (p *play) must(err error) {
 
 func (p *play) open() {
 	d, err := Open(Options{
-		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: true,
+		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: !p.beside,
 		blockKeys: 1 + p.r.Int64N(3), recentBytesMax: 1 + p.r.Int64N(1000), numbersBytesMax: 1 + p.r.Int64N(2000),
 		bulkBytes: 1 + p.r.Int64N(5000),
 	})
@@ -448,6 +450,33 @@ func TestModel(t *testing.T) {
 			if seed%2 == 0 || p.r.IntN(10) == 0 { // without reads there is a backlog
 				p.check()
 			}
+		}
+		p.check()
+		p.must(p.d.Close())
+	}
+}
+
+// TestModelWithBacklog: keys are overwritten, deleted, leased and trimmed while a backlog is written in the background.
+func TestModelWithBacklog(t *testing.T) {
+	for seed := range uint64(10) {
+		p := newPlay(t, seed)
+		p.must(p.d.Close())
+		p.beside = true
+		p.open()
+		for range 8 {
+			for range p.r.IntN(30) {
+				if p.batch(); p.more { // a trim that has begun does not wait for the backlog
+					p.trim(1)
+				}
+			}
+			if p.r.IntN(2) == 0 {
+				p.trim(1)
+			} else {
+				p.check()
+			}
+		}
+		for p.trim(1 << 30); p.more; {
+			p.trim(1 << 30)
 		}
 		p.check()
 		p.must(p.d.Close())

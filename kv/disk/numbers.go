@@ -20,7 +20,7 @@ const numbersBytesMax = 80 << 20
 
 func newNumbers(bytesMax int64) numbers { return numbers{table: newNumberTable(bytesMax)} }
 
-// commit is called after a batch was committed, and before anybody is told of its revision.
+// commit is called once Pebble has a batch, and before a reader is made at its revision.
 func (n *numbers) commit(changes []kv.DiskChange) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
