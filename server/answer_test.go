@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -89,6 +90,7 @@ func TestLargeRanges(t *testing.T) {
 // TestAnswersAreRefusedEarly: without room for a large answer, each way to ask for it is refused, and small requests go
 // on.
 func TestAnswersAreRefusedEarly(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := start(t, nil)
 	fill(t, s, 3000, 100)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -30,6 +31,7 @@ func (s *testServer) mustKeepWayBack(t *testing.T) {
 // TestDowngradeToTheLastRelease: while a downgrade is enabled, the members are replaced by the last release, one
 // after another. No client can close the way back at any of them, whichever member has been restarted meanwhile.
 func TestDowngradeToTheLastRelease(t *testing.T) {
+	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
