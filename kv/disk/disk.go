@@ -113,6 +113,11 @@ func (o *Options) fitDisk() {
 	}
 }
 
+// pebbleCacheBytes is the size of Pebble's cache. Pebble takes the memtables out of it.
+func (o *Options) pebbleCacheBytes() int64 {
+	return orDefault(o.CacheBytes, cacheBytes) + memtablesMax*orDefault(o.MemtableBytes, memtableBytes)
+}
+
 func orDefault(n, otherwise int64) int64 {
 	if n > 0 {
 		return n

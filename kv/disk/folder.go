@@ -61,7 +61,7 @@ func openFolder(o Options) (*folder, error) {
 		return nil, err
 	}
 	f.last = f.current
-	f.cache = pebble.NewCache(f.CacheBytes + memtablesMax*f.MemtableBytes) // memtables are taken out of it
+	f.cache = pebble.NewCache(f.pebbleCacheBytes())
 	return f, nil
 }
 
