@@ -164,9 +164,19 @@ func open(t testing.TB, config Config) *testServer {
 	return openOver(t, config, func(st store) store { return st })
 }
 
+// KeepOnDisk, if it is not nil, has each member keep its keys on disk. No file of this package may import Pebble, so
+// TestServer of package kv/disk sets it.
+var KeepOnDisk func(*Config)
+
+// StartedIn starts a member for that test, and returns its data folder.
+func StartedIn(t testing.TB) string { return start(t, nil).config.Dir }
+
 // openOver is open with another store between the member and its own.
 func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 	t.Helper()
+	if KeepOnDisk != nil && config.OpenStore == nil {
+		KeepOnDisk(&config)
+	}
 	config, err := config.withDefaults()
 	if err != nil {
 		t.Fatal(err)
