@@ -122,6 +122,7 @@ func (f failing) Write([]byte) (int, error) { return 0, f.err }
 
 // TestBackupWithoutALeader: a backup that must be fresh waits for a leader, and one that need not does not.
 func TestBackupWithoutALeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2)
 	c.add(0, 7)
 	c.read(1)
@@ -168,6 +169,7 @@ func TestRestoreRefuses(t *testing.T) {
 // TestGroupIsRestored: a backup of a group becomes another group, on one host. Others join it, and have its state, and
 // so has the host after a restart. The group that the backup is of goes on.
 func TestGroupIsRestored(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	old := f.joinAll(7)
 	old[0].add(t, 5, 5)

@@ -93,6 +93,7 @@ func TestOddConfigurations(t *testing.T) {
 
 // TestMembersInAnyOrder: each of four members lists the members in another order, and with its own slice.
 func TestMembersInAnyOrder(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 4)
 	for i := range c.nodes {
 		c.stop(i)
@@ -126,6 +127,7 @@ func TestMembersInAnyOrder(t *testing.T) {
 // TestAFolderBelongsToItsMembers: a member of three is started again as the only one. It must be refused: it would
 // be a majority by itself, without what the other two have acknowledged.
 func TestAFolderBelongsToItsMembers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	c.stop(0)

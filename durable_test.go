@@ -104,6 +104,7 @@ func (d *diary) Restore(r io.Reader) error {
 // TestDurable: members go on from what their machines have kept. Each restart loses a part of that, while the logs
 // are compacted.
 func TestDurable(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)

@@ -14,6 +14,7 @@ import (
 // TestEvents: each member of a cluster tells who leads and who the members are, from its first event on, and at last
 // that it has stopped. The status that comes with an event is never behind the event or an earlier status.
 func TestEvents(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

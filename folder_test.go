@@ -105,6 +105,7 @@ func TestForceNewCluster(t *testing.T) {
 
 // TestForceNewClusterIsRefused: a new cluster is refused if it would do harm, or nothing.
 func TestForceNewClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	if _, err := balsa.ForceNewCluster(t.Context(), c.config(0), true); !errors.Is(err, balsa.ErrLocked) {
@@ -153,6 +154,7 @@ func (c *cluster) folder(i int) balsa.Folder {
 
 // TestReadFolder: an operator can compare the survivors before choosing one of them.
 func TestReadFolder(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	begin := time.Now()
 	c.add(0, 1)

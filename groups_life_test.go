@@ -17,6 +17,7 @@ import (
 
 // TestGroupsComeAndGo: groups are joined, closed, joined again and removed while others are written to.
 func TestGroupsComeAndGo(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	steady := f.joinAll(1000)
 	stop, stopped := make(chan struct{}), make(chan int)
@@ -129,6 +130,7 @@ func TestOneGroupBlocks(t *testing.T) {
 
 // TestGroupMovesToANewHost: a fourth host comes, and takes the place of another one in a group.
 func TestGroupMovesToANewHost(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	group := f.joinAll(42)
 	group[0].add(t, 7, 7)
@@ -166,6 +168,7 @@ func TestGroupMovesToANewHost(t *testing.T) {
 // TestGroupMovesAwayAndBack: a group moves from host 1 to host 4 and back, again and again, while another member takes
 // commands. In the end all members have them all.
 func TestGroupMovesAwayAndBack(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 4)
 	config := balsa.GroupConfig{ID: 42, Members: f.members[:3]}
 	group := []member{f.join(0, config), f.join(1, config), f.join(2, config), {}}
@@ -205,6 +208,7 @@ func TestGroupMovesAwayAndBack(t *testing.T) {
 // TestGroupRemovedByMistake: a host removes a group of which it is still a member. When it joins again, it is sent
 // everything, whichever way it is told which group it is.
 func TestGroupRemovedByMistake(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	group := f.joinAll(42)
 	group[0].add(t, 7, 7)
@@ -256,6 +260,7 @@ func TestOverloadOfManyGroups(t *testing.T) {
 // TestGroupOfOtherMembers: a host that is added to a group, and is told today's members instead of the first ones,
 // would wait for ever. Its program is told so. The group itself goes on.
 func TestGroupOfOtherMembers(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 3)
 	config := balsa.GroupConfig{ID: 1, Members: f.members[:2]}
 	group := []member{f.join(0, config), f.join(1, config)}

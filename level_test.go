@@ -13,6 +13,7 @@ import (
 // TestLevels: what reads of each level see, on every member of a cluster with leases, and on a member whose peers
 // have stopped.
 func TestLevels(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for i := range c.nodes {
 		c.stop(i)

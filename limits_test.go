@@ -120,6 +120,7 @@ func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 // TestTheLimitIsInTheError: a command over the limit is refused at once, on any member and by any call, with or
 // without a leader.
 func TestTheLimitIsInTheError(t *testing.T) {
+	t.Parallel()
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.CommandBytesMax = 1000 })
 	refused := func(i int, propose func(context.Context, []byte) (balsa.Result[struct{}], error)) {
 		t.Helper()

@@ -29,6 +29,7 @@ func (p *sharedLog) Write(b []byte) (int, error) {
 // TestLogsNameMembers: logs, errors and the status write the ID of a member in one way, which is etcd's: the operators
 // of a cluster look for a member everywhere with the same word.
 func TestLogsNameMembers(t *testing.T) {
+	t.Parallel()
 	logs := &sharedLog{}
 	first := balsa.NodeID(0xcba48311f94c89ab)
 	c := newCluster(t, 0, func(config *balsa.Config) {
@@ -78,6 +79,7 @@ func TestLogsNameMembers(t *testing.T) {
 // TestLogOfAMemberThatWaits: a server that was started with Config.Join, and that nobody has added, says what it waits
 // for.
 func TestLogOfAMemberThatWaits(t *testing.T) {
+	t.Parallel()
 	logs := &lockedLog{}
 	node, err := balsa.Open(t.Context(), balsa.Config{
 		Dir: t.TempDir(), ID: 4, Join: 7, Listen: loopback.Address(t),

@@ -68,6 +68,7 @@ func ids(members []balsa.Member) (ids []balsa.NodeID) {
 // TestMembersComeAndGo: the cluster grows from three members to five, and changes to three others. Any member can
 // be asked.
 func TestMembersComeAndGo(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	four, five := c.newMember(), balsa.Member{}
@@ -130,6 +131,7 @@ func TestRemovedWhileDown(t *testing.T) {
 
 // TestM10_WipedMember: a member with a new, empty folder under its old ID is refused. The error says what to do.
 func TestM10_WipedMember(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for i := range 3 {
 		c.add(i, 1)
@@ -180,6 +182,7 @@ func TestM10_WipedMember(t *testing.T) {
 // TestChangeDecidedOnTheFirstMembers: two changes are based on the same members, here the first ones. The second
 // is refused, because it would undo the first.
 func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	base := c.nodes[0].Status().MembersVersion
@@ -197,6 +200,7 @@ func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
 // TestChangesAtOneMemberAfterAnother: a caller that does not say what its change is based on means the members as
 // they are. So a call sees what earlier calls did at other members.
 func TestChangesAtOneMemberAfterAnother(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	four := c.newMember()
@@ -210,6 +214,7 @@ func TestChangesAtOneMemberAfterAnother(t *testing.T) {
 
 // TestChangeReady: the change does not wait for a member that has not caught up.
 func TestChangeReady(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	four := c.newMember()
@@ -263,6 +268,7 @@ func (c *cluster) awaitSilence(of balsa.NodeID) {
 
 // TestUnreachableMajorityIsRefused: the change would leave two voters, and one of them is down.
 func TestUnreachableMajorityIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	down, up := (leader+1)%3, (leader+2)%3
@@ -277,6 +283,7 @@ func TestUnreachableMajorityIsRefused(t *testing.T) {
 
 // TestFindPlace: a server that knows only addresses finds out what Open needs to know.
 func TestFindPlace(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	four := c.newMember()
 	c.mustChange(0, append(slices.Clone(c.members), balsa.Member{ID: four.ID, Address: four.Address, Learner: true})...)

@@ -22,6 +22,7 @@ func (s sink) Value(m trace.Metric, label string, value float64) {
 
 // TestMetrics: every metric that is announced has a value on a leader, and says what the cluster does.
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	before, got := sink{}, sink{}

@@ -12,6 +12,7 @@ import (
 // TestMonotonic: a member that is started alone knows less than it has shown before. Local reads see that, and
 // Monotonic reads wait for another member.
 func TestMonotonic(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()

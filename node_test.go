@@ -176,6 +176,7 @@ func (c *cluster) awaitNoLeader(i int) {
 }
 
 func TestEveryMemberProposesAndReads(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	sum := 0
 	for k := range 30 {
@@ -190,6 +191,7 @@ func TestEveryMemberProposesAndReads(t *testing.T) {
 }
 
 func TestAcknowledgedCommandsSurviveARestartOfAll(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for k := 1; k <= 50; k++ {
 		c.add(k%3, k)
@@ -225,6 +227,7 @@ func TestWritesResumeWithoutTheLeader(t *testing.T) {
 }
 
 func TestALeaderThatIsClosedHandsOver(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for try := 1; ; try++ {
 		leader := c.leader()
@@ -244,6 +247,7 @@ func TestALeaderThatIsClosedHandsOver(t *testing.T) {
 }
 
 func TestConcurrentProposalsAreAllAppliedOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	const workers, each = 32, 50
 	var wg sync.WaitGroup
@@ -263,6 +267,7 @@ func TestConcurrentProposalsAreAllAppliedOnce(t *testing.T) {
 }
 
 func TestProposeSaysThatThereIsNoLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.add(0, 1)
 	c.stop(1)

@@ -74,6 +74,7 @@ func openSpeech(t testing.TB, s *speech, changes ...func(*balsa.Config)) *balsa.
 // TestPipeline: one goroutine proposes on each member, and waits afterwards. Each member's commands are executed in its
 // order, and each has its own result.
 func TestPipeline(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -151,6 +152,7 @@ func TestPipelineEnds(t *testing.T) {
 // TestPipelineWithoutLeader: commands that wait for a leader can be given up, and those after them end, too. Propose
 // waits for room no longer than its context.
 func TestPipelineWithoutLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.stop(1)
 	c.stop(2)

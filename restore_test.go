@@ -43,6 +43,7 @@ func (c *cluster) restore(i int, s balsa.State) {
 // TestRestoreFolder: a cluster is gone, and its state is taken from one member's folder. A new cluster of three
 // begins with this state, with the old configuration, and goes on after its last entry.
 func TestRestoreFolder(t *testing.T) {
+	t.Parallel()
 	old := newCluster(t, 3)
 	for k := 1; k <= 10; k++ {
 		old.add(k%3, k)
@@ -88,6 +89,7 @@ func TestRestoreFolder(t *testing.T) {
 
 // TestRestoreFolderForOne: one member begins with a state, and others join and get it.
 func TestRestoreFolderForOne(t *testing.T) {
+	t.Parallel()
 	c := unstarted(t, 1)
 	c.restore(0, adding("41"))
 	c.start(0)

@@ -59,6 +59,7 @@ func (c *cluster) expectResult(ticket *balsa.Ticket[int, int], want int) balsa.R
 // TestSessionGoesOnElsewhere: a client did not hear the outcome of a command. It is proposed again at another
 // member, and by another process.
 func TestSessionGoesOnElsewhere(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	s := c.session(0)
 	first, err := s.Ticket(5)
@@ -116,6 +117,7 @@ func (c *cluster) loseMajority(s *balsa.Session[int, int]) (
 // TestTicketIsTriedAgain: a context ends while there is no majority. The ticket does not know what has become of
 // the command, and finds out later.
 func TestTicketIsTriedAgain(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	s := c.session(0)
 	leader, ticket, ctx, err := c.loseMajority(s)
@@ -145,6 +147,7 @@ func TestTicketIsTriedAgain(t *testing.T) {
 // TestSessionsCountOnce: many clients propose at all members, with contexts that are too short, while members
 // restart. Each command is executed once.
 func TestSessionsCountOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	const clients, commands = 6, 30
 	var mu sync.Mutex // of c.nodes

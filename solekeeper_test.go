@@ -198,6 +198,7 @@ func TestSoleKeeperAlone(t *testing.T) {
 // TestSoleKeeperFolder: what reads a data folder says that the state is not in it, and goes on from a copy of the
 // machine's files.
 func TestSoleKeeperFolder(t *testing.T) {
+	t.Parallel()
 	c := newSoleDiaries(t)
 	c.write(0, 200)
 	c.expectAll(1)

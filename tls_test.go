@@ -16,6 +16,7 @@ func withTLS(p papers.Papers) *balsa.TLS {
 }
 
 func TestMembersSpeakTLS(t *testing.T) {
+	t.Parallel()
 	ca := papers.NewCA(t)
 	c := newCluster(t, 3, func(config *balsa.Config) { config.TLS = withTLS(papers.New(t, ca)) })
 	sum := 0
@@ -58,6 +59,7 @@ func TestMembersSpeakTLS(t *testing.T) {
 
 // TestUnverifiedMembers: members that take every certificate speak with each other, and say what that means.
 func TestUnverifiedMembers(t *testing.T) {
+	t.Parallel()
 	files, err := certs.Load(certs.Config{
 		SelfSigned: &certs.Request{CommonName: "anybody", Valid: time.Hour}, TrustAnybody: true, DemandCert: true,
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // crew is a companion of the ledgers. On each member it sets a value again and again, reads it, and asks another
@@ -122,6 +123,7 @@ func TestCompanion(t *testing.T) { pass(t, crews(""), Options{}) }
 
 // TestCompanionPlanted: what it finds, and what it waits for in vain, is a failure.
 func TestCompanionPlanted(t *testing.T) {
+	long.Test(t)
 	expect(t, crews("fails"), "Companion does not hold: it has had enough")
 	expect(t, crews("lacks"), "and a companion lacks nothing that it could name")
 }

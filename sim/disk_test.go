@@ -211,6 +211,7 @@ func logbooks(planted plantedLogbook) Machine[order, string] {
 
 // TestDiskOfMachine: a machine that says what is wrong with its disk passes, and its disk has been full and had rot.
 func TestDiskOfMachine(t *testing.T) {
+	long.Test(t)
 	balsatest.Durable(t, logbooks(plantedLogbook{}).Disk, randomOrder, balsatest.Options[order, string]{Commands: 50})
 	for name, m := range map[string]Machine[order, string]{
 		"logbook": logbooks(plantedLogbook{}),
@@ -236,6 +237,7 @@ func TestDiskOfMachine(t *testing.T) {
 
 // TestDiskErrorsOfMachine: a machine that tells of errors passes, and one that hides those of a Sync does not.
 func TestDiskErrorsOfMachine(t *testing.T) {
+	long.Test(t)
 	m := logbooks(plantedLogbook{})
 	m.DiskErrors = true
 	failed := 0

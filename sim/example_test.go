@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -132,6 +133,7 @@ func TestHarbourPlanted(t *testing.T) {
 
 // TestFlags: a failure names the flags that show it again.
 func TestFlags(t *testing.T) {
+	long.Test(t)
 	if os.Getenv("HARBOUR_FAILS") != "" {
 		sim.Test(t, harbours(anyOrder), sim.Options{})
 		return

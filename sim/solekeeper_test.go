@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -40,6 +41,7 @@ func soleLogbooks(planted plantedLogbook, from int, stateBytes int64) Machine[or
 // TestSoleKeeperMachine: machines that keep the only copy of their state pass, from the beginning or from some moment
 // on. Their disks are full at times, and have rot.
 func TestSoleKeeperMachine(t *testing.T) {
+	long.Test(t)
 	balsatest.Durable(t, soleLogbooks(plantedLogbook{}, 0, 0).Disk, randomOrder,
 		balsatest.Options[order, string]{Commands: 50})
 	for _, m := range []Machine[order, string]{

@@ -249,6 +249,7 @@ func TestDevRemoved(t *testing.T) {
 
 // TestDevInterrupted: the first start ended when only one member had its data. The next one has all members.
 func TestDevInterrupted(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	d := &devCluster{dir: filepath.Join(t.TempDir(), "d"), nodes: 3, clientPort: freePorts(t, 3)}
 	if err := d.prepare(); err != nil {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -93,6 +94,7 @@ var built = sync.OnceValues(func() (path string, err error) {
 
 func TestMain(m *testing.M) {
 	os.Unsetenv("NOTIFY_SOCKET") // if a service manager has started the tests, it must hear nothing of their servers
+	long.Overlap()
 	code := m.Run()
 	if buildDir != "" {
 		os.RemoveAll(buildDir)

@@ -104,6 +104,7 @@ func startUnder(t *testing.T, m *manager, others string, environ ...string) *exe
 // TestSystemd: a service of Type=notify reports that it is ready once it serves, then that it lives, and at the
 // end that it stops.
 func TestSystemd(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	m := newManager(t, fileSocket(t))
 	c := startUnder(t, m, "", "WATCHDOG_USEC=200000")

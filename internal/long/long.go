@@ -3,14 +3,27 @@
 package long
 
 import (
+	"flag"
 	"os"
+	"runtime"
+	"strconv"
 	"testing"
 )
 
 // Test skips a test unless the longest ones are wanted.
 func Test(t testing.TB) {
 	t.Helper()
-	if os.Getenv("LONG_TESTS") == "" {
+	if !wanted() {
 		t.Skip("takes long, and runs with LONG_TESTS=1")
 	}
 }
+
+// Overlap is for the TestMain of a package whose tests mostly wait. It lets two of them share a processor, unless
+// -parallel says otherwise, or the longest ones run.
+func Overlap() {
+	if !wanted() {
+		_ = flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))) // it is a number
+	}
+}
+
+func wanted() bool { return os.Getenv("LONG_TESTS") != "" }
