@@ -96,11 +96,21 @@ func TestMetricsAreTrue(t *testing.T) {
 	}
 }
 
+// valuesOnceApplied waits until the node has heard that all is applied. A caller gets its answer before that.
+func (s *testServer) valuesOnceApplied(t *testing.T) (now values) {
+	t.Helper()
+	eventually(t, "all to be applied", func() bool {
+		now = s.values(t)
+		return now["etcd_server_proposals_applied_total"] == now["etcd_server_proposals_committed_total"]
+	})
+	return now
+}
+
 // countPuts puts keys, and looks for everything that counts them.
 func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 	const puts = putsCounted
 	kv := pb.NewKVClient(s.conn)
-	before := s.values(t)
+	before := s.valuesOnceApplied(t)
 	received, sent := 0, 0
 	for i := range puts {
 		request := &pb.PutRequest{Key: fmt.Appendf(nil, "p%02d", i), Value: make([]byte, 100)}
@@ -110,7 +120,7 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 		}
 		received, sent = received+proto.Size(request), sent+proto.Size(response)
 	}
-	after := s.values(t)
+	after := s.valuesOnceApplied(t)
 	const put = `{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}`
 	checkRises(t, before, after, map[string]float64{
 		"etcd_mvcc_put_total":                             puts,
