@@ -66,9 +66,10 @@ type store struct {
 	counts counts
 
 	reclaiming atomic.Bool
+	merged     atomic.Int64 // what Trim had removed when all files were last merged
 	// Only Trim uses these.
-	reclaimed int64    // what it had removed at the last reclaim
-	trimmer   *trimmer // nil: it has come to its floor
+	weighed int64    // what it had removed when reclaim last looked whether the store is bloated
+	trimmer *trimmer // nil: it has come to its floor
 
 	life               // its mutex guards these, too:
 	state kv.DiskState // of the last Commit

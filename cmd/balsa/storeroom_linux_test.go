@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// filler puts values that cannot be compressed.
+type filler struct {
+	t      *testing.T
+	kv     pb.KVClient
+	random *rand.ChaCha8
+	value  []byte
+}
+
+// newFiller uses a lease first if it is told to. From then on the log is cut without whole snapshots.
+func newFiller(t *testing.T, c *cluster, lease bool, valueBytes int) *filler {
+	if lease {
+		_, err := pb.NewLeaseClient(c.conn(0)).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 3600})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &filler{t, pb.NewKVClient(c.conn(0)), rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)}
+}
+
+// put returns the revision, or 0 if there is no room.
+func (f *filler) put(key string) int64 {
+	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	defer cancel()
+	f.random.Read(f.value)
+	r, err := f.kv.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: f.value})
+	if err != nil && err.Error() != rpctypes.ErrGRPCNoSpace.Error() {
+		f.t.Fatal(err)
+	}
+	return r.GetHeader().GetRevision()
+}
+
+func (f *filler) compact(revision int64) {
+	if _, err := f.kv.Compact(f.t.Context(), &pb.CompactionRequest{Revision: revision}); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// TestPartOfAFullDiskComesBack: clients have filled a disk, and delete less than half of their keys. They get most of
+// that room back, though nothing can be written meanwhile.
+func TestPartOfAFullDiskComesBack(t *testing.T) {
+	long.Test(t)
+	program, ok := ownMounts(t)
+	if !ok {
+		return
+	}
+	dir := t.TempDir()
+	// On a smaller one, the room that is kept for merges shrinks with the store, and is enough for the new keys.
+	smallDisk(t, filepath.Join(dir, "m2"), 1536)
+	c := startClusterIn(t, dir, program)
+	f := newFiller(t, c, true, 256<<10)
+	n := 0
+	for f.put(fmt.Sprint(n%5, "/", n)) > 0 {
+		n++
+	}
+	r, err := f.kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("0"), RangeEnd: []byte("2")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.compact(r.Header.Revision)
+	again := int64(0)
+	defer func() { t.Logf("%d values have fitted, %d were deleted, and %d put again", n, r.Deleted, again) }()
+	await(t, "the room of what was deleted", func() bool {
+		for again < r.Deleted*3/4 && f.put(fmt.Sprint("again/", again)) > 0 {
+			again++
+		}
+		return again == r.Deleted*3/4
+	})
+}
+
+// TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data folders small.
+func TestSmallClusterTakesLittleDisk(t *testing.T) {
+	long.Test(t)
+	for _, lease := range []bool{true, false} {
+		t.Run(fmt.Sprint("lease=", lease), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			f := newFiller(t, startClusterIn(t, dir, binary(t)), lease, 200)
+			for i := range 14_000 { // each takes a block of the log: 55 MiB
+				if revision := f.put(fmt.Sprint(i % 100)); i%500 == 499 {
+					f.compact(revision)
+					if n := bytesIn(filepath.Join(dir, "m1")); n > 48<<20 {
+						t.Fatalf("after %d puts a data folder has %d MiB", i, n>>20)
+					}
+				}
+			}
+		})
+	}
+}
+
+// bytesIn adds up the files below a folder. They may come and go meanwhile.
+func bytesIn(dir string) (n int64) {
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if err == nil {
+			if info, err := entry.Info(); err == nil {
+				n += info.Size()
+			}
+		}
+		return nil
+	})
+	return n
+}
