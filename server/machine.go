@@ -10,22 +10,16 @@ import (
 
 // memoryBytes returns how much memory this process may use: all of the machine's, or what its control groups
 // allow. If neither is known it is the largest number.
-func memoryBytes() int64 {
+func memoryBytes() int64 { return leastMemory(memlimit.FromCgroup, memlimit.FromSystem) }
+
+func leastMemory(limits ...memlimit.Provider) int64 {
 	least := uint64(math.MaxInt64)
-	for _, from := range []memlimit.Provider{memlimit.FromCgroup, memlimit.FromSystem} {
+	for _, from := range limits {
 		if n, err := from(); err == nil && n > 0 {
 			least = min(least, n)
 		}
 	}
 	return int64(least)
-}
-
-// LimitMemory lets the garbage collector run more often when the memory gets short. It is for the whole process.
-// Without it, a store that is still far from its default quota can take more memory, with its garbage, than there
-// is. GOMEMLIMIT has precedence.
-func LimitMemory() error {
-	_, err := memlimit.Set(memlimit.WithProvider(func() (uint64, error) { return uint64(memoryBytes()), nil }))
-	return err
 }
 
 // openFiles returns how many files and connections the process has open, if the system tells.

@@ -77,6 +77,9 @@ func (c *stored) open() {
 
 func (c *stored) start(config server.Config) {
 	c.t.Helper()
+	if server.KeepOnDisk != nil {
+		server.KeepOnDisk(&config)
+	}
 	s, err := server.Open(c.t.Context(), config)
 	if err != nil {
 		c.t.Fatalf("%s: %v", config.Name, err)
