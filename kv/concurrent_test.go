@@ -31,6 +31,12 @@ func readersDuringApply(t *testing.T, s *Store) {
 			}
 		})
 	}
+	running.Go(func() {
+		for !done.Load() {
+			s.Trim() // on a disk, Apply leaves most of that
+			runtime.Gosched()
+		}
+	})
 	var all TxnRequest
 	for i := range keys {
 		all.Success = append(all.Success, putOp(fmt.Sprintf("k%06d", i), ""))

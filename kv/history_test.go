@@ -92,29 +92,56 @@ func TestNotify(t *testing.T) {
 // TestFollower: a follower is told every change once, whatever is compacted meanwhile.
 func TestFollower(t *testing.T) {
 	for seed := range int64(30) {
-		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		s, m := New(), newModel()
-		f, at := s.Follow(), int64(1)
-		for range 300 {
-			g.current, _ = s.Revision()
-			c := g.command()
-			if c.Check(Limits{}) != nil {
-				continue
+		follow(t, seed, New(), func() {})
+	}
+}
+
+// TestFollowerOnDisk: the same if the changes are in memory no more, and all is trimmed that may be.
+func TestFollowerOnDisk(t *testing.T) {
+	for seed := range int64(10) {
+		disk, err := anyDisk().open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(disk, 1000)
+		if err != nil {
+			t.Fatal(err)
+		}
+		follow(t, seed, s.Store, func() {
+			for s.Trim() {
 			}
-			applyOne(s, c)
-			m.apply(c)
-			if !g.chance(10) {
-				continue
-			}
-			var got, want []Event
-			if now, err := f.Next(nil, func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
-				t.Fatalf("seed %d: at %d, %v, want %d", seed, now, err, m.current)
-			}
-			everything := &model{disk: m.changes, changes: m.changes, compacted: -1}
-			want = everything.events(at+1, m.current)
-			if at = m.current; !reflect.DeepEqual(got, want) {
-				t.Fatalf("seed %d, revision %d\n got %s\nwant %s", seed, at, show(got), show(want))
-			}
+			s.disk.tail = tail{from: s.current + 1}
+		})
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// follow applies random commands, and now and then calls meanwhile and asks a follower.
+func follow(t *testing.T, seed int64, s *Store, meanwhile func()) {
+	g, m := &generator{Rand: rand.New(rand.NewSource(seed))}, newModel()
+	f, at := s.Follow(), int64(1)
+	for range 300 {
+		g.current, _ = s.Revision()
+		c := g.command()
+		if c.Check(Limits{}) != nil {
+			continue
+		}
+		applyOne(s, c)
+		m.apply(c)
+		if !g.chance(10) {
+			continue
+		}
+		meanwhile()
+		var got, want []Event
+		if now, err := f.Next(nil, func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
+			t.Fatalf("seed %d: at %d, %v, want %d", seed, now, err, m.current)
+		}
+		everything := &model{disk: m.changes, changes: m.changes, compacted: -1}
+		want = everything.events(at+1, m.current)
+		if at = m.current; !reflect.DeepEqual(got, want) {
+			t.Fatalf("seed %d, revision %d\n got %s\nwant %s", seed, at, show(got), show(want))
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // the model of a store.
 func TestStore(t *testing.T) {
 	long.Test(t)
-	args := []string{"-run", "OnDisk|DuringApply"}
+	args := []string{"-run", "OnDisk|DuringApply|RightsComeFirst", "-sim.seeds=50"}
 	want := []string{"TestOnDisk", "TestSimulatedOnDisk", "TestReadersDuringApply"}
 	if raced { // only what has several goroutines: the others take minutes then, and nothing is found in them
 		args = append(args, "-race", "-skip", "^(TestOnDisk|TestSimulatedOnDisk)$")
@@ -32,7 +32,7 @@ func TestServer(t *testing.T) {
 	}
 	// That one needs a member that knows nothing at its start.
 	args := []string{"-parallel", "4", "-skip", "^TestStrangersAfterAStart$"}
-	testWithPebble(t, "server", args, []string{"TestKeysAreOnDisk", "TestLargeRanges"})
+	testWithPebble(t, "server", args, []string{"TestKeysAreOnDisk", "TestLargeRanges", "TestReleasedFolders"})
 }
 
 // testWithPebble runs the tests of a package that may not import this one. They are given the disk by a file of
