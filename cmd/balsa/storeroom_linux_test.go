@@ -74,12 +74,9 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	f.compact(r.Header.Revision)
 	again := int64(0)
 	defer func() { t.Logf("%d values have fitted, %d were deleted, and %d put again", n, r.Deleted, again) }()
-	await(t, "the room of what was deleted", func() bool {
-		for again < r.Deleted*3/4 && f.put(fmt.Sprint("again/", again)) > 0 {
-			again++
-		}
-		return again == r.Deleted*3/4
-	})
+	for ; again < r.Deleted*3/4; again++ {
+		await(t, "the room of what was deleted", func() bool { return f.put(fmt.Sprint("again/", again)) > 0 })
+	}
 }
 
 // TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data folders small.
