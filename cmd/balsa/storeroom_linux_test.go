@@ -50,8 +50,8 @@ func (f *filler) compact(revision int64) {
 	}
 }
 
-// TestPartOfAFullDiskComesBack: clients have filled a disk, and delete less than half of their keys. They get most of
-// that room back, though nothing can be written meanwhile.
+// TestPartOfAFullDiskComesBack: clients have filled a disk, and delete every fourth key. They get most of that
+// room back, though nothing can be written meanwhile.
 func TestPartOfAFullDiskComesBack(t *testing.T) {
 	long.Test(t)
 	program, ok := ownMounts(t)
@@ -64,17 +64,22 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	c := startClusterIn(t, dir, program)
 	f := newFiller(t, c, true, 256<<10)
 	n := 0
-	for f.put(fmt.Sprint(n%5, "/", n)) > 0 {
+	key := func(i int) string { return fmt.Sprintf("%06d", i) }
+	for f.put(key(n)) > 0 {
 		n++
 	}
-	r, err := f.kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("0"), RangeEnd: []byte("2")})
-	if err != nil {
-		t.Fatal(err)
+	deleted, revision := 0, int64(0)
+	for i := 0; i < n; i += 4 { // no file has only these
+		r, err := f.kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte(key(i))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		deleted, revision = deleted+1, r.Header.Revision
 	}
-	f.compact(r.Header.Revision)
-	again := int64(0)
-	defer func() { t.Logf("%d values have fitted, %d were deleted, and %d put again", n, r.Deleted, again) }()
-	for ; again < r.Deleted*3/4; again++ {
+	f.compact(revision)
+	again := 0
+	defer func() { t.Logf("%d values have fitted, %d were deleted, and %d put again", n, deleted, again) }()
+	for ; again < deleted*2/3; again++ {
 		await(t, "the room of what was deleted", func() bool { return f.put(fmt.Sprint("again/", again)) > 0 })
 	}
 }

@@ -66,9 +66,10 @@ type store struct {
 	counts counts
 
 	reclaiming atomic.Bool
+	tight      atomic.Bool  // the disk has little room
 	merged     atomic.Int64 // what Trim had removed when all files were last merged
 	// Only Trim uses these.
-	weighed int64    // what it had removed when reclaim last looked whether the store is bloated
+	weighed int64    // what it had removed when reclaim last looked at the size of the files
 	trimmer *trimmer // nil: it has come to its floor
 
 	life               // its mutex guards these, too:
@@ -198,7 +199,7 @@ func (s *store) options() *pebble.Options {
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: true, MinimumSize: valueInFileBytes, MaxBlobReferenceDepth: valueFilesMax,
-			RewriteMinimumAge: 5 * time.Second, TargetGarbageRatio: 0.3,
+			RewriteMinimumAge: 5 * time.Second, TargetGarbageRatio: s.garbageAllowed(),
 		}
 	}
 	for i := range p.Levels {

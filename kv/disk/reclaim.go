@@ -17,27 +17,33 @@ const (
 	reclaimShare = 2
 	// reclaimLeast is what is not worth it.
 	reclaimLeast = 32 << 20
-	// A disk is tight if less is free than the store takes, and tightBytes more. Then files are merged once one in
-	// tightShare of what is left has gone.
-	tightBytes, tightShare = 512 << 20, 10
+	// A disk is tight with less than tightBytes free. That is before a server stops taking writes. Then all files are
+	// merged once one in tightShare of what is left has gone, or pieceBytes.
+	tightBytes, tightShare = 768 << 20, 10
 	// pieceBytes is about how much a merge of one file of the lowest level writes before it gives anything back.
-	pieceBytes = 128 << 20
+	pieceBytes = 256 << 20
+	// A file of values is written anew while so much of all values is garbage. A merge only finds that out.
+	garbageShare, garbageShareTight = 0.3, 0.03
 )
 
-// reclaim merges all files, beside everything else, if that gives much room back. It is called at the end of a trim,
-// and again and again after that: the disk may fill later, or have had no room for the merge.
-func (s *store) reclaim(trimHasEnded bool) {
-	trimmed := s.Trimmed()
-	if s.folder.Deterministic || trimmed-s.merged.Load() < reclaimLeast/2 || s.reclaiming.Load() {
+// garbageAllowed is the share of garbage that files of values may have.
+func (s *store) garbageAllowed() float64 {
+	if s.tight.Load() {
+		return garbageShareTight
+	}
+	return garbageShare
+}
+
+// reclaim merges all files, beside everything else, if that gives much room back. It is called again and again while
+// there is nothing to trim: the disk may fill later, or have had no room for the merge.
+func (s *store) reclaim() {
+	if s.folder.Deterministic {
 		return
 	}
-	live, used, free := s.State().Bytes-trimmed, int64(s.db.Metrics().DiskSpaceUsage()), s.freeBytes()
-	bloated := false
-	if trimHasEnded && trimmed-s.weighed >= reclaimLeast/2 {
-		s.weighed, bloated = trimmed, used >= reclaimShare*live+reclaimLeast
-	}
-	tight := free < used+tightBytes && min(trimmed-s.merged.Load(), used-live) >= live/tightShare
-	if !bloated && !tight || free <= min(2*live, pieceBytes) || s.enter() != nil {
+	trimmed, free := s.Trimmed(), s.freeBytes()
+	live := s.State().Bytes - trimmed
+	s.tight.Store(free < tightBytes)
+	if s.reclaiming.Load() || !mergeFits(free, live) || !s.isWorthMerging(trimmed, live) || s.enter() != nil {
 		return
 	}
 	s.reclaiming.Store(true)
@@ -53,6 +59,22 @@ func (s *store) reclaim(trimHasEnded bool) {
 		}
 	}()
 }
+
+// isWorthMerging reports whether a merge gives enough back. So many bytes of versions were trimmed, and are left.
+func (s *store) isWorthMerging(trimmed, live int64) bool {
+	// The size of the files says nothing here: values may be compressed.
+	if s.tight.Load() && trimmed-s.merged.Load() >= min(max(live/tightShare, reclaimLeast/2), pieceBytes) {
+		return true
+	}
+	if trimmed-s.weighed < reclaimLeast/2 {
+		return false
+	}
+	s.weighed = trimmed
+	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimLeast
+}
+
+// mergeFits reports whether a piece of a merge leaves room on the disk.
+func mergeFits(free, live int64) bool { return free > min(live, pieceBytes)+reclaimLeast/2 }
 
 var errNoRoomToMerge = errors.New("no room")
 
@@ -82,7 +104,7 @@ func (s *store) mergeAll(live int64) error {
 	}
 	bounds = append(bounds, []byte{kindTrim + 1, 0})
 	for i := 1; i < len(bounds); i++ {
-		if s.freeBytes() <= min(2*live, pieceBytes) {
+		if !mergeFits(s.freeBytes(), live) {
 			return errNoRoomToMerge
 		}
 		if err := s.db.Compact(ctx, bounds[i-1], bounds[i], false); err != nil {

@@ -52,7 +52,7 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	if s.trimmer == nil {
 		t := trimmer{trimState: s.trimState(), floor: floor}
 		if t.walked() {
-			s.reclaim(false)
+			s.reclaim()
 			return false, nil
 		}
 		if err := s.settle(); err != nil { // else the walk would miss changes before the floor
@@ -75,7 +75,7 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 	if t.floor < floor {
 		return true, nil
 	}
-	s.reclaim(true)
+	s.reclaim()
 	return false, nil
 }
 
