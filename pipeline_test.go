@@ -98,12 +98,19 @@ func TestPipeline(t *testing.T) {
 		})
 	}
 	callers.Wait()
+	// The others may have their answers before this member has executed their commands.
+	if _, err := c.nodes[0].Read(ctx, balsa.Linearizable); err != nil {
+		t.Fatal(err)
+	}
 	next := [3]int{1, 1, 1}
 	for _, command := range c.machines[0].seen {
 		if member := command % 10; command/10 != next[member] {
 			t.Fatalf("member %d's command %d comes when %d is due", member, command/10, next[member])
 		}
 		next[command%10]++
+	}
+	if next != [3]int{each + 1, each + 1, each + 1} {
+		t.Errorf("the commands %v of the members are missing", next)
 	}
 }
 
