@@ -12,7 +12,7 @@ import (
 type pace struct {
 	written atomic.Int64  // bytes, since somebody has looked how much is in memory
 	ended   chan struct{} // has a token after the end of a flush or a compaction
-	flushes int           // in a deterministic store
+	flushes atomic.Int64  // in a deterministic store
 
 	rests    *rests
 	flushing atomic.Pointer[chan struct{}] // is closed at the end of the flush that is under way; nil: none is
@@ -117,7 +117,7 @@ func (s *store) flush() {
 
 // tidy does what Pebble would do in the background, at a time of its own.
 func (s *store) tidy() {
-	if s.pace.flushes++; s.pace.flushes%flushesPerCompaction == 0 {
+	if s.pace.flushes.Add(1)%flushesPerCompaction == 0 {
 		if err := s.db.Compact(context.Background(), []byte{0}, []byte{0xff, 0}, false); err != nil {
 			s.fail(err)
 			return
