@@ -99,14 +99,7 @@ func TestFollower(t *testing.T) {
 // TestFollowerOnDisk: the same if the changes are in memory no more, and all is trimmed that may be.
 func TestFollowerOnDisk(t *testing.T) {
 	for seed := range int64(10) {
-		disk, err := anyDisk().open()
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, err := Open(disk, 1000)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openEmpty(t, 1000)
 		follow(t, seed, s.Store, func() {
 			for s.Trim() {
 			}

@@ -273,6 +273,20 @@ func anyDisk() testDisk {
 	}
 }
 
+// openEmpty returns an empty store on anyDisk.
+func openEmpty(t *testing.T, cacheBytes int64) DurableStore {
+	t.Helper()
+	disk, err := anyDisk().open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(disk, cacheBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 // eachStore runs a test with a store in memory, or with one on a disk if package kv/disk runs the tests.
 func eachStore(t *testing.T, test func(t *testing.T, s *Store)) {
 	if OpenPebble == nil {
@@ -280,14 +294,7 @@ func eachStore(t *testing.T, test func(t *testing.T, s *Store)) {
 		return
 	}
 	t.Run("on a disk", func(t *testing.T) {
-		disk, err := anyDisk().open()
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, err := Open(disk, 1<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := openEmpty(t, 1<<20)
 		test(t, s.Store)
 	})
 }

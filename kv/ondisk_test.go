@@ -188,14 +188,7 @@ func playOnDisk(t *testing.T, disk testDisk, seed int64) {
 // openStore returns a store on a disk with the state of a snapshot.
 func openStore(t *testing.T, snapshot []byte) DurableStore {
 	t.Helper()
-	disk, err := anyDisk().open()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := Open(disk, 100_000)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openEmpty(t, 100_000)
 	if err := s.Restore(bytes.NewReader(snapshot)); err != nil {
 		t.Fatal(err)
 	}
