@@ -81,7 +81,7 @@ func (p *process) isForeign(m transport.Meeting) (bool, error) {
 		return false, nil // it is new
 	}
 	about, old := fmt.Sprintf("%s%x", byID, uint64(self.Member)), who.Member == 0
-	if old { // the first release knows members by their addresses only
+	if old { // 0.1.0 knows members by their addresses only
 		listed, _ := own.Member(self.Member)
 		about = listed.Address
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// ErrNoConversation is wrapped by the error of Node.Dial if the other member runs the first release of Balsa,
+// ErrNoConversation is wrapped by the error of Node.Dial if the other member runs Balsa 0.1.0,
 // which does not know conversations. Upgrade that member first.
 var ErrNoConversation = transport.ErrNoConversation
 

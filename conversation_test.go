@@ -85,7 +85,7 @@ func TestConversations(t *testing.T) {
 	both("after a restart")
 }
 
-// TestConversationWithAReleasedMember: a member of the first release is recognised, whichever of the two has
+// TestConversationWithAReleasedMember: a member of 0.1.0 is recognised, whichever of the two has
 // started first. It connects, and refuses no connection.
 func TestConversationWithAReleasedMember(t *testing.T) {
 	long.Test(t)
@@ -95,7 +95,7 @@ func TestConversationWithAReleasedMember(t *testing.T) {
 	t.Parallel()
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	old := &process{t: t, args: append([]string{"1", filepath.Join(dir, "1")}, addresses...)}
-	old.start(released.All(t)[0].Build(t, released.Member))
+	old.start(released.Named(t, "0.1.0").Build(t, released.Member))
 	defer func() { old.cmd.Process.Kill() }()
 	config := balsa.Config{Dir: filepath.Join(dir, "2"), ID: 2, Logger: slog.New(slog.DiscardHandler)}
 	for i, address := range addresses {

@@ -63,7 +63,7 @@ func (p *process) ask(format string, args ...any) (numbers [3]int) {
 	return numbers
 }
 
-// TestUpgradedLibrary: the members of a program were built with the last release. One by one they are replaced by
+// TestUpgradedLibrary: the members of a program were built with a release. One by one they are replaced by
 // members that are built with today's code, and two of them go back for a while. Each is away until the others
 // have compacted the log that it has. So members of both versions send it a snapshot.
 func TestUpgradedLibrary(t *testing.T) {
@@ -72,8 +72,16 @@ func TestUpgradedLibrary(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	old, today := released.Latest(t).Build(t, released.Member), released.BuildToday(t, released.Member)
+	today := released.BuildToday(t, released.Member)
+	for _, r := range released.All(t) {
+		t.Run(r.Name, func(t *testing.T) {
+			t.Parallel()
+			upgradeLibrary(t, r.Build(t, released.Member), today)
+		})
+	}
+}
 
+func upgradeLibrary(t *testing.T, old, today string) {
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	var members []*process
 	for i := range addresses {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// kindLevels is the level of each kind of commands, from 1 on. Members of the last release cannot read a kind that came
+// kindLevels is the level of each kind of commands, from 1 on. Members of a release cannot read a kind that came
 // after it, and would stop at its entry. So a new kind has a level that no release has, and Command.Level says it.
 var kindLevels = []int{1, 1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3}
 

@@ -299,7 +299,7 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 	}
 }
 
-// TestKeepsAloneOnceTheWayBackIsClosed: the last release has its keys in memory, and starts only from whole snapshots.
+// TestKeepsAloneOnceTheWayBackIsClosed: 0.1.0 has its keys in memory, and starts only from whole snapshots.
 // So the log is cut without them only once the state has something that it cannot read anyway.
 func TestKeepsAloneOnceTheWayBackIsClosed(t *testing.T) {
 	s := openStore(t, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))

@@ -51,7 +51,7 @@ func alarmsOf(st store, of pb.AlarmType) (found []*pb.AlarmMember) {
 
 // setAlarm raises or ends an alarm for the whole cluster, unless that is so already. Its errors are the client's.
 //
-// While a member runs the last release, no alarm can be raised, because that release cannot read it in the log.
+// While a member runs 0.1.0, no alarm can be raised, because 0.1.0 cannot read it in the log.
 // Then there is no alarm to end, either.
 func (s *member) setAlarm(ctx context.Context, r kv.AlarmRequest) error {
 	if err := r.Check(); err != nil {

@@ -114,7 +114,7 @@
 //	corruption.go   compares the data of the members
 //	snapshot.go     snapshots for clients
 //	levels.go       new commands wait until every member understands them
-//	downgrade.go    keeps the way back to the last release open
+//	downgrade.go    keeps the way back to 0.1.0 open
 //
 // Users:
 //

@@ -14,23 +14,23 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// A cluster can go back to the last release as long as its store has level 1 (see levels). A downgrade that is
+// A cluster can go back to 0.1.0 as long as its store has level 1 (see levels). A downgrade that is
 // enabled keeps it at that level: each member then says that it understands no more, and so no client can use what
 // is new.
 //
-// The members keep this promise in memory, and not in the store, where the last release could not read it. One
-// member that keeps it is enough. The first member that runs the last release keeps it, too, because it
+// The members keep this promise in memory, and not in the store, where 0.1.0 could not read it. One
+// member that keeps it is enough. The first member that runs 0.1.0 keeps it, too, because it
 // understands no more than level 1.
 
 const (
-	// DowngradeVersion is what etcd's tools call the last release: the version of etcd before EtcdVersion.
+	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
 	DowngradeVersion = "3.6"
 	// shortClusterVersion is the cluster's version in the answers to Downgrade.
 	shortClusterVersion = "3.7"
 )
 
 var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
-	`and the last release does not understand this: end it with "balsa downgrade cancel"`)
+	`and 0.1.0 does not understand this: end it with "balsa downgrade cancel"`)
 
 // versionText is how etcd reads a version.
 var versionText = regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?)?$`)
@@ -82,13 +82,13 @@ func (s *member) mayDowngrade(ctx, waiting context.Context, version string) erro
 	return s.checkWayBack(ctx, waiting)
 }
 
-// checkWayBack fails if the last release cannot read the store.
+// checkWayBack fails if 0.1.0 cannot read the store.
 func (s *member) checkWayBack(ctx, waiting context.Context) error {
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
 		return readError(ctx, err)
 	}
 	if level := s.store.Level(); level > 1 {
-		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to the last release: "+
+		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: "+
 			"the data hold what it cannot read (%s)", Brings(level))
 	}
 	return nil
@@ -96,7 +96,7 @@ func (s *member) checkWayBack(ctx, waiting context.Context) error {
 
 // capLevels has each member say that it understands no more than level 1, or again all that it does.
 //
-// A member that cannot be told is no danger. It runs the last release, or it does not run, or it is cut off; then
+// A member that cannot be told is no danger. It runs 0.1.0, or it does not run, or it is cut off; then
 // it asks the others before it uses anything new.
 func (s *member) capLevels(ctx context.Context, capped bool) {
 	var told sync.WaitGroup
@@ -118,7 +118,7 @@ func (s *member) capLevels(ctx context.Context, capped bool) {
 		})
 	}
 	told.Wait()
-	s.config.Logger.Info("a client has changed whether the cluster is kept so that it can go back to the last release",
+	s.config.Logger.Info("a client has changed whether the cluster is kept so that it can go back to 0.1.0",
 		"enabled", capped)
 }
 

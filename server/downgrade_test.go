@@ -19,7 +19,7 @@ func (s *testServer) downgrade(t *testing.T, action pb.DowngradeRequest_Downgrad
 	return err
 }
 
-// mustKeepWayBack checks that a downgrade keeps clients from what the last release cannot read.
+// mustKeepWayBack checks that a downgrade keeps clients from what 0.1.0 cannot read.
 func (s *testServer) mustKeepWayBack(t *testing.T) {
 	t.Helper()
 	if err := s.grant(t, 1); status.Code(err) != codes.FailedPrecondition || s.store.Level() != 1 {
@@ -28,15 +28,15 @@ func (s *testServer) mustKeepWayBack(t *testing.T) {
 	}
 }
 
-// TestDowngradeToTheLastRelease: while a downgrade is enabled, the members are replaced by the last release, one
+// TestDowngradeToOldRelease: while a downgrade is enabled, the members are replaced by 0.1.0, one
 // after another. No client can close the way back at any of them, whichever member has been restarted meanwhile.
-func TestDowngradeToTheLastRelease(t *testing.T) {
+func TestDowngradeToOldRelease(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	old := released.Latest(t).Build(t, "./cmd/balsa")
+	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	all := startThree(t, nil)
 	if err := all[1].downgrade(t, pb.DowngradeRequest_ENABLE); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ import (
 
 // A member that cannot read a command of the log stops. So a command of a new kind enters the log only when every
 // member can read its level (kv.Command.Level). Before that, and as long as no client uses anything new, each
-// member may run the last release or go back to it.
+// member may run 0.1.0 or go back to it.
 //
 // Members are asked when there is such a command to propose, and not earlier: an earlier answer says nothing about
 // the process that runs now. Once the store has had a command of the level, no member of a lower level can be
@@ -72,8 +72,8 @@ func (l *levels) cap(ctx context.Context, capped bool) error {
 func nothingToDo() {}
 
 // mayPropose returns an error, which tells the client what has to be done, unless every member can read the
-// command. If there is no error, the caller calls proposed when the proposal has ended. Commands that the first
-// release reads cost nothing here.
+// command. If there is no error, the caller calls proposed when the proposal has ended. Commands that 0.1.0
+// reads cost nothing here.
 func (s *member) mayPropose(ctx context.Context, command kv.Command) (proposed func(), err error) {
 	level := command.Level()
 	if level == 1 || level <= s.store.Level() {

@@ -90,7 +90,7 @@ func TestFirstUseWaitsForAllMembers(t *testing.T) {
 	}
 }
 
-// oldPeer is a node with an empty store and another member that runs the first release.
+// oldPeer is a node with an empty store and another member that runs 0.1.0.
 type oldPeer struct {
 	node
 	store
@@ -141,7 +141,7 @@ type inUse struct{ store }
 
 func (inUse) Level() int { return 2 }
 
-// TestKnownCommandsAskNobody: what the first release can read, and what is already in use, is proposed without
+// TestKnownCommandsAskNobody: what 0.1.0 can read, and what is already in use, is proposed without
 // asking. There is no member to ask here.
 func TestKnownCommandsAskNobody(t *testing.T) {
 	for command, m := range map[*kv.Command]*member{
@@ -156,7 +156,7 @@ func TestKnownCommandsAskNobody(t *testing.T) {
 	}
 }
 
-// releasedServer is a member that runs the program of the last release, in a process of its own.
+// releasedServer is a member that runs the program of 0.1.0, in a process of its own.
 type releasedServer struct {
 	t    *testing.T
 	cmd  *exec.Cmd
@@ -221,8 +221,8 @@ func (r *releasedServer) stop() {
 	}
 }
 
-// TestFirstUseWaitsForTheUpgrade: while one member runs the last release, the cluster takes no command that this
-// release cannot read, and each member can go back. When all members are upgraded, it takes such commands. After
+// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, the cluster takes no command that
+// 0.1.0 cannot read, and each member can go back. When all members are upgraded, it takes such commands. After
 // the first one, the released program does not run on the folders.
 func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	long.Test(t)
@@ -230,7 +230,7 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	old := released.Latest(t).Build(t, "./cmd/balsa")
+	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	configs := foundersOf(t, 3)
 	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
 	one, two := open(t, configs[0]), open(t, configs[1])

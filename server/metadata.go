@@ -38,7 +38,7 @@ const (
 	// for.
 	MetadataPending = "balsa-pending"
 	// MetadataLevel, in the headers of Status, is the highest level that the member understands: see Brings. Servers of
-	// the first release do not send it, and understand level 1.
+	// 0.1.0 do not send it, and understand level 1.
 	MetadataLevel = "balsa-level"
 	// MetadataLevelInUse, in the headers of Status, is the lowest level that a member must understand to read what
 	// the cluster holds.
@@ -101,7 +101,7 @@ func (s *member) tellReason(ctx context.Context, reason string) {
 	grpc.SetTrailer(ctx, metadata.Pairs(MetadataReason, s.named(reason)))
 }
 
-// memberInText is how the library names a member: in hexadecimal. Leaders of the first release write n and the decimal
+// memberInText is how the library names a member: in hexadecimal. Leaders of 0.1.0 write n and the decimal
 // number instead.
 var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b|\bn\d+\b`)
 

@@ -15,7 +15,7 @@ import (
 // Each member has a limit for its store, and one for its disk (disk.go), and judges by itself. It refuses what does
 // not fit before that is
 // proposed, and raises the alarm NOSPACE. Then no member takes writes that make the store grow; otherwise members
-// with more room would fill this store all the same. While a member of the last release keeps the alarm from being
+// with more room would fill this store all the same. While a member of 0.1.0 keeps the alarm from being
 // raised, each member goes by its own limit alone.
 //
 // The member ends its alarm when there is room again. If the member is gone, the leader ends it.

@@ -11,7 +11,7 @@ import (
 // leases. The member that keeps the leases knows better: it answers after a linearizable read. So those that pass
 // renewals on tell it while they take authentication to be off. If it is on, they have to ask again, until they know.
 
-// offKey is in the metadata of such a stream. A member of an earlier release neither sends nor reads it.
+// offKey is in the metadata of such a stream. A member of 0.1.0 neither sends nor reads it.
 const offKey = "balsa-authentication-off"
 
 func sayOff(ctx context.Context) context.Context {

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// ErrNoConversation is wrapped by the error of Dial if the other member is of the first release, which knows no
+// ErrNoConversation is wrapped by the error of Dial if the other member is of 0.1.0, which knows no
 // conversations. It has to be upgraded first.
 var ErrNoConversation = errors.New("its version knows no conversations between members; upgrade it")
 

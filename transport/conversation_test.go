@@ -117,7 +117,7 @@ func TestNoListener(t *testing.T) {
 	})
 }
 
-// A member of the first release answers the question as any other, and is not asked for more.
+// A member of 0.1.0 answers the question as any other, and is not asked for more.
 func TestConversationWithTheFirstRelease(t *testing.T) {
 	old := newFakePeer(t)
 	one := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: old.address()} })

@@ -41,7 +41,7 @@
 //
 // The programs of two members can speak a protocol of their own, on connections that one of them opens with Dial
 // and the other one accepts from its Listener. They are admitted as those for packets, and are the program's from
-// then on. Members of the first release would call their hello malformed, so each begins with a question that
+// then on. Members of 0.1.0 would call their hello malformed, so each begins with a question that
 // those answer too:
 //
 //	dialler                               acceptor

@@ -76,7 +76,7 @@ func (in *inbound) pong() error {
 	return in.show(now, pongSign)
 }
 
-// What an acceptor writes. Diallers of the first release take either for a sign of life.
+// What an acceptor writes. Diallers of 0.1.0 take either for a sign of life.
 const (
 	pongSign   = 0
 	pongAnswer = 1 // to a frame of no packets, at once

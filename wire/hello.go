@@ -64,8 +64,8 @@ const (
 // frame is on it. There can be many.
 const Conversation Class = 2
 
-// AboutConversations is the Address of a question before a hello of the class Conversation, which members of the
-// first release take for malformed. They find nobody at this address, and the connection ends as after any
+// AboutConversations is the Address of a question before a hello of the class Conversation, which members of
+// 0.1.0 take for malformed. They find nobody at this address, and the connection ends as after any
 // question. A member that knows conversations answers with its own id, and reads the hello on the same connection.
 const AboutConversations = "+conversation"
 

@@ -95,7 +95,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = uvarints(b, uint64(m.Term), m.Stream, m.Seq)
 		return appendCommands(b, m.Commands)
 	case raft.Beat:
-		// In the form of a ForwardReply to group 0, which nobody has: members of the first release drop it.
+		// In the form of a ForwardReply to group 0, which nobody has: members of 0.1.0 drop it.
 		must.Be1(p.Group == 0, "a beat is of no group, not of %d", uint64(p.Group))
 		b = uvarints(head(b, kindForwardReply, 0), m.Boot, m.At, m.Heard)
 		return append(b, bit(m.Wants, flagWants))

@@ -12,14 +12,14 @@ import (
 
 func (a *app) downgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "downgrade", Short: "Keep the way back to the last release open",
-		Long: `A cluster can go back to the last release of Balsa until a client has used what
+		Use: "downgrade", Short: "Keep the way back to 0.1.0 open",
+		Long: `A cluster can go back to Balsa 0.1.0 until a client has used what
 that cannot read. "validate" says whether it can. "enable" keeps it so while you
 replace its members one by one: clients are refused what is new. "cancel" ends
 that; so does a start of all members.
 
 The commands write what etcdctl writes, and take the version that it needs: ` + server.DowngradeVersion + `
-is the last release.`,
+is 0.1.0.`,
 		Args: noSuchCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

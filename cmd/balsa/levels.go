@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// setLevels takes in what a member says of its levels, in the headers of its status. Servers of the first release
+// setLevels takes in what a member says of its levels, in the headers of its status. Servers of 0.1.0
 // say only their version, and other programs not even that.
 func (m *memberStatus) setLevels(header metadata.MD) {
 	number := func(name string) int {
@@ -51,9 +51,9 @@ func levelText(all []*memberStatus) string {
 	})
 	switch {
 	case downgrade && news != "":
-		return fmt.Sprintf("A downgrade is enabled: clients are refused %s, which the last release does not "+
+		return fmt.Sprintf("A downgrade is enabled: clients are refused %s, which 0.1.0 does not "+
 			"understand. \"balsa downgrade cancel\" ends that.", news)
-	case server.Brings(highest) == "": // the first release's, or one that this program does not know
+	case server.Brings(highest) == "": // that of 0.1.0, or one that this program does not know
 		return ""
 	case len(old) > 0:
 		return fmt.Sprintf("There are no %s yet: %s of an older version, which does not understand them.",
@@ -63,8 +63,8 @@ func levelText(all []*memberStatus) string {
 	case silent:
 		return ""
 	}
-	return fmt.Sprintf("All members understand %s. Until a client uses them the cluster can go back to the last "+
-		"release.", news)
+	return fmt.Sprintf("All members understand %s. Until a client uses them the cluster can go back to 0.1.0.",
+		news)
 }
 
 // brought says what members of one level understand and those of another one do not.

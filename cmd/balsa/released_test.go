@@ -40,7 +40,7 @@ func TestReleasedCommands(t *testing.T) {
 	released.Hold(t, "commands.txt", lines)
 }
 
-// ignoredAtFirst are settings that the first release accepted, and ignored.
+// ignoredAtFirst are settings that 0.1.0 accepted, and ignored.
 var ignoredAtFirst = []string{
 	"watch-progress-notify-interval", "auto-compaction-mode", "auto-compaction-retention", "corrupt-check-time",
 	"compact-hash-check-time",

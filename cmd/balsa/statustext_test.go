@@ -35,7 +35,7 @@ func atLevel(m *memberStatus, level, inUse int) *memberStatus {
 // cluster can go back.
 func TestLevelText(t *testing.T) {
 	const backUntil = "All members understand leases and alarms. Until a client uses them the cluster can go back to " +
-		"the last release."
+		"0.1.0."
 	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
 	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(answeringMember(id, 1), level, inUse) }
 	back := m(2, 2, 1)
@@ -46,7 +46,7 @@ func TestLevelText(t *testing.T) {
 		want string
 	}{
 		{"etcd", []*memberStatus{m(1, 0, 0)}, ""},
-		{"the first release", []*memberStatus{m(1, 1, 1), m(2, 1, 1)}, ""},
+		{"0.1.0", []*memberStatus{m(1, 1, 1), m(2, 1, 1)}, ""},
 		{"one upgraded", []*memberStatus{m(1, 1, 1), m(2, 2, 1), m(3, 1, 1)},
 			"There are no leases and alarms yet: n1, n3 are of an older version, which does not understand them."},
 		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
@@ -56,7 +56,7 @@ func TestLevelText(t *testing.T) {
 		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")},
 			"All members understand leases and alarms, which are in use."},
 		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
-			`A downgrade is enabled: clients are refused leases and alarms, which the last release does not ` +
+			`A downgrade is enabled: clients are refused leases and alarms, which 0.1.0 does not ` +
 				`understand. "balsa downgrade cancel" ends that.`},
 		{"a newer server", []*memberStatus{m(1, 99, 99)}, ""},
 	} {

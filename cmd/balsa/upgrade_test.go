@@ -91,7 +91,7 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(began))
 }
 
-// TestUpgrade: a cluster of the last release, one of whose members has joined it, is upgraded. One by one its
+// TestUpgrade: a cluster of each release, one of whose members has joined it, is upgraded. One by one its
 // members become members of today's version, on the same folders and with the same flags, while clients write and
 // read. Two of them go back to the release for a while, and two are killed without warning. In the end every
 // acknowledged write is on all members.
@@ -101,7 +101,16 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	old, today := released.Latest(t).Build(t, "./cmd/balsa"), binary(t)
+	for _, r := range released.All(t) {
+		t.Run(r.Name, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, r)
+		})
+	}
+}
+
+func upgradeFrom(t *testing.T, r released.Release) {
+	old, today := r.Build(t, "./cmd/balsa"), binary(t)
 	u := &upgrade{t: t, c: startClusterOf(t, old)}
 	joined := u.join(old)
 	u.load = startLoad(u.c, 4)
@@ -130,9 +139,11 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 	u.change(a, syscall.SIGTERM, today)
-	status("There are no leases and alarms, users and roles yet: joined, m1, m2 are of an older version")
-	if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
-		t.Errorf("a lease beside members that cannot read it: %v", err)
+	if r.Name == "0.1.0" {
+		status("There are no leases and alarms, users and roles yet: joined, m1, m2 are of an older version")
+		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
+			t.Errorf("a lease beside members that cannot read it: %v", err)
+		}
 	}
 	u.change(b, syscall.SIGKILL, today)
 	u.change(joined, syscall.SIGTERM, today)
@@ -149,7 +160,7 @@ func TestUpgrade(t *testing.T) {
 		}
 	}
 	status("All members understand leases and alarms, users and roles. Until a client uses them the cluster can go " +
-		"back to the last release.")
+		"back to 0.1.0.")
 	await(t, "a lease", func() bool { return grant() == nil })
 	status("All members understand leases and alarms, which are in use.")
 	stop()

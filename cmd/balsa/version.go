@@ -10,7 +10,7 @@ import (
 )
 
 // version is Balsa's own; a release is built with -ldflags "-X main.version=...".
-var version = "0.1.0-dev"
+var version = "0.3.0-dev"
 
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{

@@ -104,7 +104,7 @@ var ofKV = []mutant{
 		"writes that somebody has stopped go on by themselves"},
 	{"alarm-that-is-over-never-was", "kv/level.go",
 		`s.leases.empty() && s.alarms.requests == 0`, `s.leases.empty() && len(s.alarms.on) == 0`,
-		"a member of the last release joins, and stops at the command that raised the alarm"},
+		"a member of 0.1.0 joins, and stops at the command that raised the alarm"},
 	{"long-history-at-once", "kv/chain.go",
 		`n < block && versions < enough`, `n < block`,
 		"after a compaction everybody waits until all versions of a key are freed"},

@@ -225,7 +225,7 @@ var ofServer = []mutant{
 		"the first lease stops every member that is not upgraded yet"},
 	{"who-does-not-answer-understands", "server/levels.go",
 		`case err != nil && m.Incarnation != 0:`, `case err != nil && m.Incarnation == 0:`,
-		"a member that was down comes back as the last release, and stops for good"},
+		"a member that was down comes back as 0.1.0, and stops for good"},
 	{"everybody-is-asked-for-ever", "server/levels.go",
 		`if level == 1 || level <= s.store.Level() {`, `if level == 1 {`,
 		"each lease costs a round trip more"},

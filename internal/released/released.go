@@ -46,11 +46,28 @@ func All(t testing.TB) (all []Release) {
 	return all
 }
 
-// Latest returns the newest release.
+// Latest returns the newest release. The script "add" compiles the tests of 0.2.0, which call it, with this package.
 func Latest(t testing.TB) Release {
 	t.Helper()
 	all := All(t)
 	return all[len(all)-1]
+}
+
+// Since returns the release of that name and all later ones, for tests of what earlier releases did not have.
+func Since(t testing.TB, name string) []Release {
+	t.Helper()
+	all := All(t)
+	i := slices.IndexFunc(all, func(r Release) bool { return r.Name == name })
+	if i < 0 {
+		t.Fatalf("testdata/releases.txt has no release %s", name)
+	}
+	return all[i:]
+}
+
+// Named returns the release of that name.
+func Named(t testing.TB, name string) Release {
+	t.Helper()
+	return Since(t, name)[0]
 }
 
 // Text returns the text of that name that the release has left.
