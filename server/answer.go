@@ -95,7 +95,7 @@ func (s *kvService) encode(ctx context.Context, p *parts) (*encodedRange, error)
 		case err != nil:
 		case claimed >= held:
 			claimed -= held
-		case !s.budget.take(held): // the later keys are larger than the first ones
+		case !s.budget.Take(held): // the later keys are larger than the first ones
 			err = s.budget.answerTooLarge(int64(out.kvs.Len()) + held)
 		default:
 			client.held[ofAnswers].Add(held)
@@ -130,7 +130,7 @@ func (s *member) claim(ctx context.Context, c *client, bytes int64) (int64, erro
 	if err := s.awaitRead(ctx, c, bytes*copies); err != nil {
 		return 0, err
 	}
-	if s.budget.await(ctx, bytes*copies) {
+	if s.budget.Await(ctx, bytes*copies) {
 		s.release(c, bytes*(copies-1)) // see countOverHTTP
 		return bytes, nil
 	}

@@ -146,7 +146,7 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 			return nil
 		},
 	}
-	s.budget.held.Add(1 << 50)
+	s.budget.Force(1 << 50)
 	for name, call := range large {
 		if err := call(); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "balsa: ") {
 			t.Errorf("%s: %v", name, err)
@@ -162,7 +162,7 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 		len(got.Kvs) != 20 {
 		t.Errorf("a page: %v", err)
 	}
-	s.budget.give(1 << 50)
+	s.budget.Give(1 << 50)
 	for name, call := range large {
 		if err := call(); err != nil {
 			t.Errorf("%s, with room: %v", name, err)
@@ -181,7 +181,7 @@ func TestManyDeletesAreRefusedEarly(t *testing.T) {
 	all := &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	inTxn := &pb.TxnRequest{Success: []*pb.RequestOp{
 		{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: all}}}}
-	s.budget.held.Add(1 << 50)
+	s.budget.Force(1 << 50)
 	if _, err := client.DeleteRange(ctx, all); status.Code(err) != codes.ResourceExhausted ||
 		!strings.Contains(err.Error(), "delete 10001 keys") {
 		t.Errorf("a delete: %v", err)
@@ -192,7 +192,7 @@ func TestManyDeletesAreRefusedEarly(t *testing.T) {
 	if _, err := client.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("no such")}); err != nil {
 		t.Errorf("a delete of one key: %v", err)
 	}
-	s.budget.give(1 << 50)
+	s.budget.Give(1 << 50)
 	if got, err := client.Txn(ctx, inTxn); err != nil ||
 		got.Responses[0].GetResponseDeleteRange().Deleted != manyKeys+1 {
 		t.Errorf("with room: %v, %v", got, err)
@@ -272,10 +272,10 @@ func TestLargeRequests(t *testing.T) {
 // expectNothingHeld waits until gRPC has given back what it has sent.
 func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
-	for began := time.Now(); s.budget.held.Load() != 0 || s.budget.made.Load() != 0; time.Sleep(time.Millisecond) {
+	for began := time.Now(); s.budget.Held() != 0 || s.budget.Allocated() != 0; time.Sleep(time.Millisecond) {
 		runtime.GC() // what gRPC forgets comes back with a collection
 		if time.Since(began) > patience {
-			t.Fatalf("%d bytes are held", s.budget.held.Load())
+			t.Fatalf("%d bytes are held", s.budget.Held())
 		}
 	}
 }
@@ -295,9 +295,9 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	stream.CloseSend()
-	for began := time.Now(); s.budget.held.Load() < 2<<20; time.Sleep(time.Millisecond) {
+	for began := time.Now(); s.budget.Held() < 2<<20; time.Sleep(time.Millisecond) {
 		if time.Since(began) > patience {
-			t.Fatalf("%d bytes are held for an answer of 3 MB", s.budget.held.Load())
+			t.Fatalf("%d bytes are held for an answer of 3 MB", s.budget.Held())
 		}
 	}
 	conn.Close()

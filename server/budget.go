@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -25,10 +27,8 @@ import (
 
 // budget is the memory that requests and answers under way may take. It is safe for concurrent use.
 type budget struct {
+	memory.Budget
 	limit   int64        // in bytes, for Go's part of the process: see goLimit
-	held    atomic.Int64 // what requests and answers under way take, or will take
-	made    atomic.Int64 // the part of held that is certain to be in memory already
-	room    atomic.Int64 // how much they may take at most
 	refuses atomic.Int32 // a shedding
 	refused [refusals]atomic.Int64
 
@@ -62,16 +62,12 @@ const (
 	collectAfter = time.Second
 	// collectShare is how much longer than such a collection the pause before the next one is. A large heap takes long.
 	collectShare = 20
-	// waitForRoom is how long a call waits for memory that others will soon give back.
-	waitForRoom = time.Second
-	// askForRoom is how often it looks meanwhile.
-	askForRoom = 20 * time.Millisecond
 	// memoryLogEvery is the shortest time between two lines of the log about refused calls.
 	memoryLogEvery = 10 * time.Second
 )
 
-func newBudget(memory int64) *budget {
-	b := &budget{limit: min(goLimit(memory), debug.SetMemoryLimit(-1)), read: readHeap, collect: runtime.GC}
+func newBudget(bytes int64) *budget {
+	b := &budget{limit: min(goLimit(bytes), debug.SetMemoryLimit(-1)), read: readHeap, collect: runtime.GC}
 	b.measured(b.read())
 	return b
 }
@@ -85,69 +81,41 @@ func goLimit(memory int64) int64 {
 // besidesGoBytes is the least that is left for that, but for half of a small memory.
 const besidesGoBytes = 80 << 20
 
-// take takes a part of the budget if it is there. The caller gives it back.
-func (b *budget) take(bytes int64) bool {
-	for {
-		held := b.held.Load()
-		if held+bytes > b.room.Load() {
-			return false
-		}
-		if b.held.CompareAndSwap(held, held+bytes) {
-			return true
-		}
-	}
-}
-
-func (b *budget) give(bytes int64) { b.held.Add(-bytes) }
-
-// await is take, but it waits for others to give back what they have. It does not wait for more than there ever is.
-func (b *budget) await(ctx context.Context, bytes int64) bool {
-	if b.take(bytes) {
-		return true
-	}
-	began, again := time.Now(), time.NewTicker(askForRoom)
-	defer again.Stop()
-	for bytes <= b.room.Load() && time.Since(began) < waitForRoom {
-		select {
-		case <-again.C:
-			if b.take(bytes) {
-				return true
-			}
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return false
-}
-
 // hold counts what is in memory already, and cannot be refused. The caller calls drop at the end.
 func (b *budget) hold(bytes int64) {
-	b.held.Add(bytes)
-	b.made.Add(bytes)
+	b.Force(bytes)
+	b.MarkAllocated(bytes)
 }
 
 func (b *budget) drop(bytes int64) {
-	b.made.Add(-bytes)
-	b.held.Add(-bytes)
+	b.MarkAllocated(-bytes)
+	b.Give(bytes)
 }
-
-// eventsBudget is the budget as a watch.Budget.
-type eventsBudget struct{ *budget }
-
-func (b eventsBudget) Take(bytes int64) bool { return b.take(bytes) }
-func (b eventsBudget) Give(bytes int64)      { b.give(bytes) }
-func (b eventsBudget) Room() int64           { return b.room.Load() }
 
 // tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
 // store grows, and by what cannot be refused, such as events for watchers.
-func (b *budget) tight() bool { return b.held.Load() > 2*b.room.Load() }
+func (b *budget) tight() bool { return b.Held() > 2*b.Room() }
+
+// explain turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
+func (b *budget) explain(err error) error {
+	short, ok := errors.AsType[*memory.Error](err)
+	if !ok {
+		return err
+	}
+	b.refused[refusedAnswer].Add(1)
+	advice := "ask for less at a time, or raise --memory"
+	if short.Temporary() {
+		advice = "try again later, or raise --memory"
+	}
+	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: %v: %s", err, advice)
+}
 
 // answerTooLarge refuses an answer of about so many bytes.
 func (b *budget) answerTooLarge(bytes int64) error {
 	b.refused[refusedAnswer].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: the answer would take %d MiB of memory, and this member has "+
 		"%d MiB left for answers: ask for fewer keys at a time, with a limit, or call RangeStream",
-		bytes>>20+1, max(0, b.room.Load()-b.held.Load())>>20)
+		bytes>>20+1, max(0, b.Room()-b.Held())>>20)
 }
 
 // streamRefused refuses a streamed range.
@@ -166,7 +134,7 @@ func (b *budget) receive(request any, size int) bool {
 		return true
 	}
 	bytes := int64(size) * requestCopies
-	if !b.await(context.Background(), bytes) {
+	if !b.Await(context.Background(), bytes) {
 		b.refused[refusedRequest].Add(1)
 		bytes = 0
 	}
@@ -188,7 +156,7 @@ func (b *budget) begin(request any) (end func(), err error) {
 	if bytes == int64(0) {
 		return nothingHeld, errRequestsShed
 	}
-	return func() { b.give(bytes.(int64)) }, nil
+	return func() { b.Give(bytes.(int64)) }, nil
 }
 
 func nothingHeld() {}
@@ -235,8 +203,8 @@ func readHeap() heap {
 // measured is called after a collection. Half of what is free may be held. The other half is for garbage: the less
 // there is of it, the more often the collector has to run.
 func (b *budget) measured(h heap) {
-	rest := max(0, h.live-b.made.Load()) // the store, and all that is in no budget
-	b.room.Store(max(0, b.limit-rest) / 2)
+	rest := max(0, h.live-b.Allocated()) // the store, and all that is in no budget
+	b.SetRoom(max(0, b.limit-rest) / 2)
 	b.refuses.Store(int32(sheddingAt(h.live, b.limit)))
 }
 
@@ -266,8 +234,8 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 		}
 		if all > told && time.Since(logged) >= memoryLogEvery {
 			log.Warn(fmt.Sprintf("%d calls were refused, because the memory is short", all-told),
-				"limit-bytes", b.limit, "live-bytes", now.live, "held-bytes", b.held.Load(),
-				"room-bytes", b.room.Load(), "refuses", shedding(b.refuses.Load()).String())
+				"limit-bytes", b.limit, "live-bytes", now.live, "held-bytes", b.Held(),
+				"room-bytes", b.Room(), "refuses", shedding(b.refuses.Load()).String())
 			told, logged = all, time.Now()
 		}
 	}

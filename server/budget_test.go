@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,36 +25,36 @@ func fakeBudget(now *heap) *budget {
 // TestBudget: half of what the rest of the process leaves free can be held, and no more.
 func TestBudget(t *testing.T) {
 	b := fakeBudget(&heap{live: 600})
-	if !b.take(150) || !b.take(50) || b.take(1) {
-		t.Errorf("%d of %d are held", b.held.Load(), b.room.Load())
+	if !b.Take(150) || !b.Take(50) || b.Take(1) {
+		t.Errorf("%d of %d are held", b.Held(), b.Room())
 	}
 	b.measured(heap{live: 600}) // what is held will be in memory, and is not yet
-	if b.take(1) {
-		t.Errorf("what is to come makes room: %d", b.room.Load())
+	if b.Take(1) {
+		t.Errorf("what is to come makes room: %d", b.Room())
 	}
-	b.made.Add(200)
+	b.MarkAllocated(200)
 	b.measured(heap{live: 800})
-	if b.room.Load() != 200 || b.tight() {
-		t.Errorf("what is held counts twice: there is room for %d", b.room.Load())
+	if b.Room() != 200 || b.tight() {
+		t.Errorf("what is held counts twice: there is room for %d", b.Room())
 	}
 	b.measured(heap{live: 1050})
 	if !b.tight() {
-		t.Errorf("the process has grown, and there is room for %d", b.room.Load())
+		t.Errorf("the process has grown, and there is room for %d", b.Room())
 	}
 	b.drop(200)
-	if b.held.Load() != 0 || b.made.Load() != 0 || !b.take(75) || b.take(1) {
-		t.Errorf("%d of %d are held", b.held.Load(), b.room.Load())
+	if b.Held() != 0 || b.Allocated() != 0 || !b.Take(75) || b.Take(1) {
+		t.Errorf("%d of %d are held", b.Held(), b.Room())
 	}
 }
 
 // TestForgottenBytes: gRPC does not give back the buffers of every connection that fails. They come back all the same.
 func TestForgottenBytes(t *testing.T) {
 	b := fakeBudget(&heap{})
-	b.held.Add(100)
+	b.Force(100)
 	b.lend(make([]byte, 5000), 100, nil)
-	for began := time.Now(); b.held.Load() != 0 || b.made.Load() != 0; runtime.GC() {
+	for began := time.Now(); b.Held() != 0 || b.Allocated() != 0; runtime.GC() {
 		if time.Since(began) > patience {
-			t.Fatalf("%d bytes are held", b.held.Load())
+			t.Fatalf("%d bytes are held", b.Held())
 		}
 	}
 }
@@ -62,18 +63,18 @@ func TestForgottenBytes(t *testing.T) {
 func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := fakeBudget(&heap{live: 600})
-		b.take(200)
-		time.AfterFunc(waitForRoom/2, func() { b.give(200) })
+		b.Take(200)
+		time.AfterFunc(memory.Wait/2, func() { b.Give(200) })
 		began := time.Now()
-		if !b.await(t.Context(), 200) || time.Since(began) > waitForRoom/2+askForRoom {
+		if !b.Await(t.Context(), 200) || time.Since(began) > memory.Wait/2+memory.Retry {
 			t.Errorf("200 bytes were there after %v", time.Since(began))
 		}
 		began = time.Now()
-		if b.await(t.Context(), 1) || time.Since(began) < waitForRoom {
+		if b.Await(t.Context(), 1) || time.Since(began) < memory.Wait {
 			t.Errorf("waited %v for others", time.Since(began))
 		}
 		began = time.Now()
-		if b.await(t.Context(), 201) || time.Since(began) > 0 {
+		if b.Await(t.Context(), 201) || time.Since(began) > 0 {
 			t.Errorf("waited %v for more than there is", time.Since(began))
 		}
 	})

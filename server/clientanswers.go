@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 )
@@ -17,7 +18,7 @@ func (s *member) answersMax() int64 {
 	if limit := s.clients.limits[ofAnswers]; limit != 0 {
 		return limit
 	}
-	return s.budget.room.Load() / 2
+	return s.budget.Room() / 2
 }
 
 // mayRead returns the error for a read of a client that has too much to read already.
@@ -43,7 +44,7 @@ func (s *member) besides(request any) int64 {
 	case r.CountOnly:
 		return math.MaxInt64
 	case len(r.RangeEnd) == 0:
-		return s.budget.room.Load()
+		return s.budget.Room()
 	}
 	return 0
 }
@@ -71,11 +72,11 @@ func (s *member) awaitRead(ctx context.Context, c *client, bytes int64) error {
 			}
 			continue
 		}
-		if time.Since(began) >= waitForRoom {
+		if time.Since(began) >= memory.Wait {
 			return s.clients.refuse(c.name, ofAnswers, limit)
 		}
 		select {
-		case <-time.After(askForRoom):
+		case <-time.After(memory.Retry):
 		case <-ctx.Done():
 			return contextError(ctx)
 		}
@@ -84,7 +85,7 @@ func (s *member) awaitRead(ctx context.Context, c *client, bytes int64) error {
 
 // release gives back what claim has taken.
 func (s *member) release(c *client, bytes int64) {
-	s.budget.give(bytes)
+	s.budget.Give(bytes)
 	c.held[ofAnswers].Add(-bytes)
 }
 

@@ -55,7 +55,7 @@ func (s *member) mayAttach(op kv.Op) error {
 func (s *member) mayAttachTo(lease int64) error {
 	keys, count := s.full.look(lease, time.Now())
 	if count {
-		if keys = s.store.CountLeaseKeys(lease); keys <= manyKeys || s.deletedBytes(keys) <= s.budget.room.Load() {
+		if keys = s.store.CountLeaseKeys(lease); keys <= manyKeys || s.deletedBytes(keys) <= s.budget.Room() {
 			keys = 0
 		}
 		s.full.note(lease, keys, time.Now())

@@ -19,7 +19,7 @@ func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * manyKeys, 25 * putsPerCount // so many puts have no count once in 70 billion times
 	st := kv.New()
 	s := &member{store: st, budget: &budget{}, full: &fullLeases{}}
-	s.budget.room.Store(fitting * deletedInMemory)
+	s.budget.SetRoom(fitting * deletedInMemory)
 	apply := func(c kv.Command) {
 		if err := st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}})); err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -85,12 +86,16 @@ type callContext struct {
 	agreed   time.Duration // how long a read waited until this member was fresh enough; 0 for writes
 	// encoded is a large answer to a range. It takes the place of the handler's response.
 	encoded *encodedRange
+	account memory.Account
 }
 
 // Value implements context.Context. It has the identity for userOf.
 func (c *callContext) Value(key any) any {
 	if key == (identityKey{}) && c.identity != nil {
 		return c.identity
+	}
+	if key == (memory.Key{}) {
+		return &c.account
 	}
 	return c.Context.Value(key)
 }
@@ -101,6 +106,8 @@ func (s *member) answerCall(
 ) (any, error) {
 	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
 	of := &callContext{Context: ctx, began: began, term: s.view.term.Load()}
+	of.account.Open(&s.budget.Budget)
+	defer of.account.Close()
 	var response any
 	end, err := s.budget.begin(request)
 	defer end()
@@ -126,7 +133,7 @@ func (s *member) answerCall(
 		response = of.encoded
 	}
 	s.ended(&call{of, info.FullMethod, request, response, time.Since(began), err, counted})
-	return client.own(response), err
+	return client.own(response), s.budget.explain(err)
 }
 
 // answerStream runs around the handler of every call that lasts.
@@ -144,7 +151,10 @@ func (s *member) answerStream(
 	client, err := s.beginCall(stream.Context(), info.FullMethod, nil, err)
 	defer endCall(client)
 	if err == nil {
-		err = handle(srv, stream)
+		var account memory.Account
+		account.Open(&s.budget.Budget)
+		defer account.Close()
+		err = s.budget.explain(handle(srv, &accountedStream{stream, memory.With(stream.Context(), &account)}))
 	}
 	s.ended(&call{ctx: stream.Context(), method: info.FullMethod, took: time.Since(began), err: err, counted: counted})
 	return err
@@ -186,3 +196,10 @@ func unimplemented(_ any, stream grpc.ServerStream) error {
 	return status.Errorf(codes.Unimplemented, "balsa: %s is not implemented in this version of Balsa",
 		strings.TrimPrefix(method, "/"))
 }
+
+type accountedStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s *accountedStream) Context() context.Context { return s.ctx }

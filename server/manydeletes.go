@@ -43,8 +43,8 @@ func (s *member) claimDeletes(ctx context.Context, keys int64) (done func(), err
 		return nothingHeld, nil
 	}
 	bytes := s.deletedBytes(keys)
-	if s.budget.await(ctx, bytes) {
-		return func() { s.budget.give(bytes) }, nil
+	if s.budget.Await(ctx, bytes) {
+		return func() { s.budget.Give(bytes) }, nil
 	}
 	if err := contextError(ctx); err != nil {
 		return nothingHeld, err
@@ -52,7 +52,7 @@ func (s *member) claimDeletes(ctx context.Context, keys int64) (done func(), err
 	s.budget.refused[refusedWrite].Add(1)
 	return nothingHeld, status.Errorf(codes.ResourceExhausted, "balsa: to delete %d keys at once takes %d MiB of "+
 		"memory on each member, and this one has %d MiB left for that: nothing was deleted, delete the range in parts",
-		keys, bytes>>20+1, max(0, s.budget.room.Load()-s.budget.held.Load())>>20)
+		keys, bytes>>20+1, max(0, s.budget.Room()-s.budget.Held())>>20)
 }
 
 func (s *member) deletedBytes(keys int64) int64 {

@@ -229,9 +229,9 @@ var readings = []reading{
 	gauge("balsa_memory_limit_bytes", "The bytes of memory that this process keeps to.",
 		func(s *state) float64 { return float64(s.budget.limit) }),
 	gauge("balsa_memory_held_bytes", "The bytes of memory that requests and answers under way take.",
-		func(s *state) float64 { return float64(s.budget.held.Load()) }),
+		func(s *state) float64 { return float64(s.budget.Held()) }),
 	gauge("balsa_memory_room_bytes", "The bytes of memory that requests and answers under way may take.",
-		func(s *state) float64 { return float64(s.budget.room.Load()) }),
+		func(s *state) float64 { return float64(s.budget.Room()) }),
 	readEach(prometheus.CounterValue, "balsa_memory_refused_total",
 		"The calls that were refused because the memory is short, by what it would have been needed for.",
 		func(s *state, emit sink) {

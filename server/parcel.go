@@ -38,7 +38,7 @@ func (b *budget) lend(data []byte, held int64, back func()) mem.Buffer {
 func (b *budget) lendTo(c *client, data []byte, held int64, back func()) mem.Buffer {
 	d := &debt{budget: b, client: c}
 	d.bytes.Store(held)
-	b.made.Add(held)
+	b.MarkAllocated(held)
 	p := &parcel{back, d}
 	// gRPC forgets the buffers of a connection that has failed, without Put. The budget would shrink each time.
 	runtime.AddCleanup(p, (*debt).settle, d)
@@ -66,7 +66,7 @@ const countedFrom = 32 << 10
 func (b *budget) count(message mem.BufferSlice, c *client) mem.BufferSlice {
 	for i, part := range message {
 		if n := int64(part.Len()); n >= countedFrom {
-			b.held.Add(n) // even if there is no room: the message is there
+			b.Force(n) // even if there is no room: the message is there
 			if c != nil {
 				c.held[ofAnswers].Add(n)
 			}

@@ -66,13 +66,13 @@ func (s *kvService) sendParts(
 		return err
 	}
 	defer client.held[ofAnswers].Add(-streamBytes)
-	if !s.budget.await(stream.Context(), streamBytes) {
+	if !s.budget.Await(stream.Context(), streamBytes) {
 		if err := contextError(stream.Context()); err != nil {
 			return err
 		}
 		return s.budget.streamRefused()
 	}
-	defer s.budget.give(streamBytes)
+	defer s.budget.Give(streamBytes)
 	s.metrics.pagedRanges.Add(1)
 	pages := newPager(s.store, request)
 	kvs, err := pages.next(pageBytes)

@@ -95,7 +95,7 @@ func newServer(config Config, n node, st store) *Server {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
-	memory := newBudget(config.goMemory())
+	budget := newBudget(config.goMemory())
 	s := &Server{
 		member: &member{
 			config: config, node: n, store: st,
@@ -105,7 +105,7 @@ func newServer(config Config, n node, st store) *Server {
 			streams:   newStreams(),
 			levels:    newLevels(),
 			quota:     config.quota(),
-			budget:    memory,
+			budget:    budget,
 			clients:   newClients(config),
 			turns:     newTurns(),
 			hashes:    newHashes(),
@@ -117,12 +117,12 @@ func newServer(config Config, n node, st store) *Server {
 			timeout:   5*time.Second + 2*config.ElectionTimeout,
 		},
 		health:    health.NewServer(),
-		gateway:   newGateway(memory),
+		gateway:   newGateway(budget),
 		strangers: &strangers{logger: config.Logger, all: config.metrics.strangers},
 		ready:     make(chan struct{}),
 	}
-	memory.clients = s.clients
-	s.watches.SetBudget(eventsBudget{memory})
+	budget.clients = s.clients
+	s.watches.SetBudget(budget)
 	s.between = newBetween(s.member)
 	s.peers = s.between
 	s.tokens.elsewhere = s.leftElsewhere

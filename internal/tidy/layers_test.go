@@ -32,6 +32,7 @@ var layers = []layer{
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
+	{path: "internal/memory", only: []string{}},
 	{path: "internal/mutants", only: []string{}}, // breaks copies of the rooms
 	{path: "internal/pages", only: []string{}},
 	{path: "internal/released", only: []string{}},
@@ -77,12 +78,13 @@ var layers = []layer{
 	{path: "page", only: []string{}},
 	{path: "page/live", only: []string{"page"}},
 	{path: "auth", only: []string{}},
-	{path: "kv", only: []string{root, "auth"}, // an embedder like any other
+	{path: "kv", only: []string{root, "auth", "internal/memory"}, // an embedder like any other
 		thirdParty: []string{"github.com/tidwall/btree"}, tests: []string{"vfs"}},
 	{path: "internal/requests", only: []string{"kv"}, thirdParty: []string{etcdAPI}}, // etcd's, as kv has them
 	{path: "backup", only: []string{"vfs", root, "auth", "kv", "internal/requests"}, // data in and out
 		thirdParty: []string{grpc, etcdAPI, protobuf, "go.etcd.io/bbolt"}},
-	{path: "watch", only: []string{root, "kv"}, thirdParty: []string{etcdAPI, protobuf}}, // its tests decode
+	{path: "watch", only: []string{root, "kv", "internal/memory"},
+		thirdParty: []string{etcdAPI, protobuf}}, // its tests decode
 	{path: "lease", only: []string{root, "kv"}},
 	{path: "internal/concurrency", only: []string{}, thirdParty: []string{etcdAPI}}, // etcd's recipe for locks
 	{path: "server/concurrencypb", only: []string{}, thirdParty: []string{protobuf}},

@@ -1,0 +1,138 @@
+package memory
+
+import (
+	"context"
+	"errors"
+	"sync"
+)
+
+// An account that holds at most smallBytes may exceed the capacity by a quarter, and by smallRoomMin at least.
+// Otherwise a few large calls would starve health checks, lease renewals and the deletes that free memory.
+const (
+	smallBytes   = 96 << 10
+	smallRoomMin = 8 << 20
+)
+
+// ErrClosed is returned by a charge after Close. The call has ended, so nobody needs the memory.
+var ErrClosed = errors.New("memory: the call has ended")
+
+// Account is the memory that one call holds. It is safe for concurrent use. A nil Account has no limit.
+type Account struct {
+	budget *Budget
+
+	mu     sync.Mutex
+	taken  int64 // from the budget
+	used   int64 // at most taken; the difference is reserved for later charges
+	closed bool
+}
+
+// Open binds a zero account to its budget. The caller must call Close.
+func (a *Account) Open(b *Budget) { a.budget = b }
+
+// Close returns all that the account holds. It may be called again.
+func (a *Account) Close() {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.budget.Give(a.taken)
+	a.taken, a.used, a.closed = 0, 0, true
+}
+
+// Take charges bytes, first to the reservation and then to the budget. It never waits, so it may be called with locks
+// held. It fails with an *Error or ErrClosed, and then charges nothing.
+func (a *Account) Take(bytes int64) error {
+	if a == nil {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.cover(bytes); err != nil {
+		return err
+	}
+	a.used += bytes
+	return nil
+}
+
+// cover makes sure that bytes are reserved. The caller holds the mutex.
+func (a *Account) cover(bytes int64) error {
+	need := a.used + bytes
+	switch {
+	case a.closed:
+		return ErrClosed
+	case need <= a.taken:
+		return nil
+	}
+	room := a.budget.Room()
+	if need <= smallBytes {
+		room += max(room/4, smallRoomMin)
+	}
+	if !a.budget.take(need-a.taken, room) {
+		return &Error{Need: need, Free: max(0, room-a.budget.Held()+a.taken), Room: room}
+	}
+	a.taken = need
+	return nil
+}
+
+// Reserve makes sure that later charges of bytes in all succeed. It waits up to Wait for other calls to release
+// memory, but not for more than the budget's capacity.
+func (a *Account) Reserve(ctx context.Context, bytes int64) (err error) {
+	if a == nil {
+		return nil
+	}
+	retry(ctx, func() (done, hopeless bool) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		err = a.cover(bytes)
+		short, _ := err.(*Error)
+		return err == nil, short == nil || !short.Temporary()
+	})
+	return err
+}
+
+// Await is Take, but it waits as Reserve does.
+func (a *Account) Await(ctx context.Context, bytes int64) error {
+	if a.Take(bytes) == nil {
+		return nil
+	}
+	if err := a.Reserve(ctx, bytes); err != nil {
+		return err
+	}
+	return a.Take(bytes)
+}
+
+// Give returns charged bytes to the budget before the call ends.
+func (a *Account) Give(bytes int64) {
+	if a == nil {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	bytes = min(bytes, a.used) // Close may have returned them
+	a.used -= bytes
+	a.taken -= bytes
+	a.budget.Give(bytes)
+}
+
+// Used is how many bytes are charged.
+func (a *Account) Used() int64 {
+	if a == nil {
+		return 0
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.used
+}
+
+// Key is the key under which a context has its *Account.
+type Key struct{}
+
+// With returns a context that has the account.
+func With(ctx context.Context, a *Account) context.Context { return context.WithValue(ctx, Key{}, a) }
+
+// Of returns the account of a context, or nil if it has none.
+func Of(ctx context.Context) *Account {
+	a, _ := ctx.Value(Key{}).(*Account)
+	return a
+}
