@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"reflect"
@@ -56,7 +57,8 @@ type waiter[R any] struct {
 	host.Proposal
 	value   R
 	replied bool
-	reply   func(R) // of NewEntry
+	reply   func(R)         // of NewEntry
+	ctx     context.Context // of Node.Propose; nil in a session, whose replies must be equal on all members
 }
 
 // Apply implements host.Machine.

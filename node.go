@@ -142,7 +142,7 @@ func (n *Node[C, R]) Propose(ctx context.Context, command C) (Result[R], error) 
 	if err != nil {
 		return Result[R]{}, err
 	}
-	w := &waiter[R]{}
+	w := &waiter[R]{ctx: ctx}
 	w.Owner, w.Data = w, data
 	index, err := n.propose(ctx, &w.Proposal)
 	if err != nil {

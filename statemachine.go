@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"context"
 	"io"
 	"iter"
 )
@@ -59,8 +60,21 @@ func (e Entry[C, R]) Reply(r R) {
 	}
 }
 
+// Awaited reports whether anybody receives the reply. If not, as on other members and when the log is replayed, the
+// state machine may skip work that only the reply needs. It must make the same changes either way.
+//
+// ctx is what the caller of Node.Propose on this member has passed, for its values. For all other entries it is
+// context.Background. The command of a Session is awaited on every member, because each keeps the reply. An entry
+// stays awaited when ctx ends: its caller may still receive the reply.
+func (e Entry[C, R]) Awaited() (ctx context.Context, ok bool) {
+	if e.waiter == nil || e.waiter.ctx == nil {
+		return context.Background(), e.waiter != nil
+	}
+	return e.waiter.ctx, true
+}
+
 // NewEntry returns an entry as Apply gets it, for tests of a state machine by itself: see package balsatest.
-// Entry.Reply calls reply, which may be nil.
+// Entry.Reply calls reply. If that is nil, the entry is not awaited.
 func NewEntry[C, R any](i Index, t Term, command C, reply func(R)) Entry[C, R] {
 	e := Entry[C, R]{Index: i, Term: t, Command: command}
 	if reply != nil {
