@@ -19,6 +19,9 @@ type version struct {
 
 func (v *version) tombstone() bool { return v.number == 0 }
 
+// length is that of the value, whether it was read or not.
+func (v *version) length() int { return len(v.value) + int(v.elsewhere) }
+
 // moment says when a version was made: at which revision, and by which change of that revision. No two versions
 // have the same moment.
 type moment struct {

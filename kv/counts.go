@@ -37,12 +37,11 @@ func (s *Store) Counts() Counts {
 // the command.
 func (s *Store) Observe(f func(c Command, refused error, took time.Duration)) { s.observer = f }
 
-// observed applies a command for an observer. The times are counted from began, the beginning of the batch. The command
-// before this one ended at previous, and this one ends at the time that observed returns. So the clock is read once for
+// observe reports a command to the observer. The times are counted from began, the beginning of the batch. The command
+// before this one ended at previous, and this one ends at the time that observe returns. So the clock is read once for
 // each command, and only the monotonic clock: time.Now would read the wall clock too. The clock decides nothing here.
-func (s *Store) observed(c Command, began time.Time, previous time.Duration) (Response, time.Duration) {
-	response := s.apply(c)
+func (s *Store) observe(c Command, refused error, began time.Time, previous time.Duration) time.Duration {
 	ended := time.Since(began)
-	s.observer(c, response.Err, ended-previous)
-	return response, ended
+	s.observer(c, refused, ended-previous)
+	return ended
 }

@@ -147,7 +147,7 @@ func versionOf(s *Stored, value bool) version {
 
 // stored is the opposite of versionOf.
 func (v *version) stored() Stored {
-	return Stored{Version: v.told(), Sub: v.sub, Length: len(v.value) + int(v.elsewhere)}
+	return Stored{Version: v.told(), Sub: v.sub, Length: v.length()}
 }
 
 // changeTo returns the change that makes a version of a key whose latest version is known.
@@ -172,8 +172,12 @@ func (d *onDisk) find(v *view, key []byte, revision int64, value bool) *chain {
 			return c
 		}
 	}
-	if c := d.cache.find(key); c != nil && c.answers(revision, value) {
+	switch c := d.cache.find(key); {
+	case c == nil:
+	case c.answers(revision, value):
 		return c
+	case value && !v.applying && c.latest.mod <= revision && !v.meter.fits(int64(c.latest.elsewhere)):
+		return nil // otherwise each of many concurrent reads would have a large value before it is rejected
 	}
 	var c *chain
 	d.read(v, func(r DiskReader) error {

@@ -22,6 +22,12 @@ func applyOne(s *Store, c Command) (r Response) {
 	return r
 }
 
+// apply applies a command whose response is awaited. The caller holds the lock.
+func (s *Store) apply(c Command) Response {
+	response, _ := s.applyCommand(c, meter{})
+	return response
+}
+
 // generator makes random commands over a few keys, so that many commands concern the same key.
 type generator struct {
 	*rand.Rand

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"slices"
 )
 
@@ -10,13 +11,23 @@ import (
 // The values in the response belong to the store and must not be changed. Errors are ErrEmptyKey,
 // ErrInvalidSortOption, ErrCompacted and ErrFutureRevision.
 func (s *Store) Range(r RangeRequest) (RangeResponse, error) {
+	return s.RangeContext(context.Background(), r)
+}
+
+// RangeContext is Range for a call of a server. If package server has made ctx, the response is charged to the call's
+// memory as it is built, and the read fails when that is exhausted.
+func (s *Store) RangeContext(ctx context.Context, r RangeRequest) (RangeResponse, error) {
 	v, err := s.beginRange(&r)
 	if err != nil {
 		return RangeResponse{}, err
 	}
 	defer v.end()
+	v.meter.ctx = ctx
 	response := v.rangeKeys(&r)
-	return response, v.err
+	if err := cmp.Or(v.err, v.meter.err); err != nil {
+		return RangeResponse{}, err
+	}
+	return response, nil
 }
 
 // beginRange begins the view that answers a request, or fails if the request cannot be answered. The caller ends
@@ -85,17 +96,23 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 		return
 	}
 	var arena keyArena
-	values := !r.KeysOnly || r.SortTarget == SortByValue
-	v.scan(r.Key, r.RangeEnd, revision, values, func(c *chain, ver *version) bool {
+	held := r.kvsToHold()
+	v.scan(r.Key, r.RangeEnd, revision, r.readsValues(), func(c *chain, ver *version) bool {
 		response.Count++
-		if r.accepts(ver) {
-			response.KVs = append(response.KVs, ver.keyValue(arena.copy(c.key)))
+		if !r.accepts(ver) {
+			return true
 		}
-		if int64(len(response.KVs)) >= keep {
+		if !v.holdKey(c, ver) {
 			return false
 		}
-		response.KVs = r.thin(response.KVs)
-		return true
+		if held < keep {
+			arena = keyArena{} // a key that stays would keep a block of dropped ones alive
+		}
+		response.KVs = append(response.KVs, ver.keyValue(arena.copy(c.key)))
+		if held < keep && int64(len(response.KVs)) == held {
+			response.KVs = v.thin(r, response.KVs)
+		}
+		return int64(len(response.KVs)) < keep
 	})
 	if int64(len(response.KVs)) == keep && len(r.RangeEnd) > 0 {
 		last := response.KVs[keep-1].Key
@@ -103,15 +120,26 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 	}
 }
 
-// thin drops keys that cannot be among the first ones, once there are twice as many as the limit asks for. From a disk
-// each has a copy of its value, and a range can be larger than memory.
-func (r *RangeRequest) thin(kvs []KeyValue) []KeyValue {
-	if r.Limit <= 0 || int64(len(kvs)/2-1) <= r.Limit {
-		return kvs
-	}
+func (r *RangeRequest) readsValues() bool { return !r.KeysOnly || r.SortTarget == SortByValue }
+
+// thin drops the keys that cannot be among the first ones. From a disk each has a copy of its value, and a range can be
+// larger than memory.
+func (v *view) thin(r *RangeRequest, kvs []KeyValue) []KeyValue {
 	r.sort(kvs)
-	clear(kvs[r.Limit+1:])
+	dropped := kvs[r.Limit+1:]
+	for i := range dropped {
+		v.meter.held -= v.keyCost(len(dropped[i].Key), len(dropped[i].Value))
+	}
+	clear(dropped)
 	return kvs[:r.Limit+1]
+}
+
+// kvsToHold is how many of the collected keys are in memory at a time: about twice the limit.
+func (r *RangeRequest) kvsToHold() int64 {
+	if r.Limit <= 0 || r.Limit > 1<<60 {
+		return r.kvsToCollect()
+	}
+	return min(r.kvsToCollect(), 2*r.Limit+4)
 }
 
 // kvsToCollect is how many of the first keys that pass the filters are needed. Without another order and filters it is

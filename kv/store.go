@@ -106,6 +106,8 @@ func newState() state {
 
 // Apply executes committed commands. A command that makes no sense is answered with an error, and changes nothing, on
 // every member. Apply fails only if the store is on a disk that does.
+//
+// For an entry that is not awaited (balsa.Entry.Awaited) it runs no ranges and reads no previous values.
 func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,11 +128,13 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 				return err
 			}
 		}
-		var response Response
-		if s.observer == nil {
-			response = s.apply(entry.Command)
-		} else {
-			response, ended = s.observed(entry.Command, began, ended)
+		ctx, awaited := entry.Awaited()
+		response, dropped := s.applyCommand(entry.Command, meter{ctx: ctx, unread: !awaited})
+		if s.observer != nil {
+			ended = s.observe(entry.Command, response.Err, began, ended)
+		}
+		if dropped != nil {
+			response = Response{Err: dropped}
 		}
 		if s.disk != nil {
 			if err := s.disk.took(entry.Index, entry.Term); err != nil {
@@ -165,24 +169,25 @@ func (s *Store) yield() {
 	s.mu.Lock()
 }
 
-// apply executes one command. The caller holds mu.
-func (s *Store) apply(c Command) Response {
+// applyCommand applies one command. The caller holds mu. If the meter has failed, dropped says why: the command has had
+// its whole effect, but the response is incomplete.
+func (s *Store) applyCommand(c Command, m meter) (response Response, dropped error) {
 	if s.disk != nil {
 		s.beginOnDisk(&c)
 	}
 	if err := c.checkKind(); err != nil {
-		return Response{Err: err}
+		return Response{Err: err}, nil
 	}
 	if err := s.alarms.refuse(&c); err != nil {
-		return Response{Err: err}
+		return Response{Err: err}, nil
 	}
-	v := view{s: s, keys: s.keys, disk: s.disk, revisions: revisions{s.current, s.compacted}, applying: true}
+	v := view{s: s, keys: s.keys, disk: s.disk, revisions: revisions{s.current, s.compacted}, applying: true, meter: m}
 	if s.auth != nil || c.Auth != nil || c.Caller != nil {
 		if err := v.permits(&c); err != nil {
-			return Response{Err: err}
+			return Response{Err: err}, nil
 		}
 	}
-	response := v.command(&c)
+	response = v.command(&c)
 	// What the command wrote becomes visible here, all at once.
 	s.current, s.sub = v.current, 0
 	if s.disk == nil {
@@ -192,7 +197,7 @@ func (s *Store) apply(c Command) Response {
 	if len(s.leases.left) > 0 {
 		s.forgetLeft()
 	}
-	return response
+	return response, v.meter.err
 }
 
 func (v *view) command(c *Command) (r Response) {

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"cmp"
+	"context"
 )
 
 // ReadTxn runs a transaction that is read-only (TxnRequest.ReadOnly). For any other it fails with ErrNotReadOnly.
@@ -10,6 +11,11 @@ import (
 // The values in the response belong to the store and must not be changed. Other errors are those of Range and of
 // Compare.
 func (s *Store) ReadTxn(r TxnRequest) (TxnResponse, error) {
+	return s.ReadTxnContext(context.Background(), r)
+}
+
+// ReadTxnContext is ReadTxn for a call of a server: see RangeContext. It also fails if ctx ends between two operations.
+func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, error) {
 	if !r.ReadOnly() {
 		return TxnResponse{}, ErrNotReadOnly
 	}
@@ -18,8 +24,9 @@ func (s *Store) ReadTxn(r TxnRequest) (TxnResponse, error) {
 	}
 	v := s.begin()
 	defer v.end()
+	v.meter.ctx = ctx
 	response, err := v.txn(&r)
-	if err = cmp.Or(err, v.err); err != nil {
+	if err = cmp.Or(v.err, v.meter.err, err); err != nil {
 		return TxnResponse{}, err
 	}
 	return *response, nil
@@ -57,7 +64,7 @@ func (r *TxnRequest) branch(succeeded bool) []Op {
 func (v *view) choose(r *TxnRequest, path []bool) []bool {
 	succeeded := true
 	for i := range r.Compare {
-		if !v.holds(&r.Compare[i]) {
+		if v.abandoned() || !v.holds(&r.Compare[i]) {
 			succeeded = false
 			break
 		}
@@ -138,12 +145,14 @@ func (v *view) checkOps(r *TxnRequest, path []bool) (rest []bool, err error) {
 func (v *view) execute(r *TxnRequest, path []bool) (response *TxnResponse, rest []bool) {
 	ops, rest := r.branch(path[0]), path[1:]
 	response = &TxnResponse{Succeeded: path[0]}
-	if len(ops) > 0 {
+	if len(ops) > 0 && v.meter.hold(int64(len(ops))*opBytes) {
 		response.Responses = make([]OpResponse, len(ops))
 	}
-	for i := range ops {
-		answer := &response.Responses[i]
+	for i := 0; i < len(ops) && !v.abandoned(); i++ {
+		var answer OpResponse
 		switch {
+		case ops[i].Range != nil && !v.meter.building():
+			v.ops++
 		case ops[i].Range != nil:
 			found := v.rangeKeys(ops[i].Range)
 			answer.Range = &found
@@ -153,6 +162,9 @@ func (v *view) execute(r *TxnRequest, path []bool) (response *TxnResponse, rest 
 			answer.DeleteRange = v.deleteRange(ops[i].DeleteRange)
 		default:
 			answer.Txn, rest = v.execute(ops[i].Txn, rest)
+		}
+		if v.meter.building() {
+			response.Responses[i] = answer
 		}
 	}
 	return response, rest

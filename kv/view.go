@@ -21,6 +21,7 @@ type view struct {
 	held      bool  // the disk is open until the view ends
 	ops       int   // how many operations were done
 	err       error // of the disk: what was read is of no use
+	meter     meter // of the response
 }
 
 // scanChunk is how many keys a scan visits before it lets others have the lock: about 50 us.

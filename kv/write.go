@@ -15,13 +15,13 @@ func (v *view) checkPut(r *PutRequest) error {
 	return nil
 }
 
-// put runs a put that has passed checkPut.
+// put runs a put that has passed checkPut. It returns nil if the response is not wanted.
 func (v *view) put(r *PutRequest) *PutResponse {
 	s := v.s
 	v.ops++
 	s.counters.puts.Add(1)
 	s.counters.putBytes.Add(uint64(len(r.Key) + len(r.Value)))
-	c := v.latest(r.Key, r.PrevKV || r.IgnoreValue)
+	c := v.latest(r.Key, r.PrevKV && v.meter.building() || r.IgnoreValue)
 	next := version{create: s.current + 1, number: 1, lease: r.Lease}
 	var previous version // a tombstone if the key is not there
 	if c.latest.mod != 0 {
@@ -41,13 +41,15 @@ func (v *view) put(r *PutRequest) *PutResponse {
 		// A copy: the command's bytes are part of a larger buffer, which must not live as long as the value.
 		next.value = bytes.Clone(r.Value)
 	}
-	response := &PutResponse{}
-	if r.PrevKV && !previous.tombstone() {
+	v.record(c, next)
+	if !v.meter.building() {
+		return nil
+	}
+	response := &PutResponse{Revision: v.current}
+	if r.PrevKV && !previous.tombstone() && v.holdKey(c, &previous) {
 		kv := previous.keyValue([]byte(c.key))
 		response.PrevKV = &kv
 	}
-	v.record(c, next)
-	response.Revision = v.current
 	return response
 }
 
@@ -71,9 +73,9 @@ func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 	v.s.counters.deletes.Add(1)
 	response := &DeleteRangeResponse{}
 	var arena keyArena
-	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV, func(c *chain, ver *version) bool {
+	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV && v.meter.building(), func(c *chain, ver *version) bool {
 		response.Deleted++
-		if r.PrevKV {
+		if r.PrevKV && v.holdKey(c, ver) {
 			response.PrevKVs = append(response.PrevKVs, ver.keyValue(arena.copy(c.key)))
 		}
 		v.record(c, version{})

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"math"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
 
@@ -22,16 +24,22 @@ func (s *kvService) rangeInOrder(c *callContext, r kv.RangeRequest) (*pb.RangeRe
 	}
 }
 
-// clientError is what the client sees of an error that is the store's or the client's already.
+// clientError is what the client sees of an error of a read. A failed charge passes, for budget.explain.
 func clientError(err error) error {
-	if _, isClients := status.FromError(err); isClients {
+	if _, isClients := status.FromError(err); isClients || shortOfMemory(err) {
 		return err
+	}
+	switch err {
+	case context.Canceled, memory.ErrClosed:
+		return rpctypes.ErrGRPCCanceled
+	case context.DeadlineExceeded:
+		return rpctypes.ErrGRPCDeadlineExceeded
 	}
 	return storeError(err)
 }
 
 func (s *kvService) rangeOnce(c *callContext, r kv.RangeRequest) (*pb.RangeResponse, error) {
-	pages := newPager(s.store, r)
+	pages := newPager(c, s.store, r)
 	kvs, err := pages.next(pageBytes)
 	if err != nil {
 		return nil, err
@@ -116,17 +124,14 @@ func (s *member) expectedBytes(ctx context.Context, p *parts) (int64, error) {
 		return 2 * partBytes, nil // nobody knows how many keys pass
 	}
 	wanted := min(p.pages.wanted, math.MaxInt-int64(len(p.kvs))) + int64(len(p.kvs))
-	size, err := s.turns.measure(ctx, s.store, &p.pages.request, p.kvs, int(wanted), false)
+	size, err := s.turns.measure(ctx, s.store, &p.pages.request, p.kvs, int(wanted))
 	return int64(size.bytes*partBytes/(partBytes-pageBytes)) + partBytes, err
 }
 
 // claim takes a part of the budget for an answer, and of what its client may have, or returns the client's error. The
 // caller calls release.
 func (s *member) claim(ctx context.Context, c *client, bytes int64) (int64, error) {
-	copies := int64(1)
-	if overHTTP(ctx) {
-		copies = copiesOverHTTP
-	}
+	copies := encodedCopies(ctx)
 	if err := s.awaitRead(ctx, c, bytes*copies); err != nil {
 		return 0, err
 	}
@@ -141,67 +146,10 @@ func (s *member) claim(ctx context.Context, c *client, bytes int64) (int64, erro
 	return 0, s.budget.answerTooLarge(bytes * copies)
 }
 
-// claimWhole takes a part of the budget for operations that are answered as a whole: transactions that only read, and
-// ranges in an order for which all keys are needed at once. The caller calls done at the end.
-func (s *member) claimWhole(ctx context.Context, op kv.Op) (done func(), err error) {
-	d, err := s.demandOf(ctx, op)
-	if err != nil {
-		return nothingHeld, err
+// encodedCopies is how many times the encoded response to a call is in memory.
+func encodedCopies(ctx context.Context) int64 {
+	if overHTTP(ctx) {
+		return copiesOverHTTP
 	}
-	return s.claimAnswer(ctx, d)
-}
-
-func (s *member) claimAnswer(ctx context.Context, d demand) (done func(), err error) {
-	if d.answerBytes == 0 {
-		return nothingHeld, nil
-	}
-	client := s.clients.reader(ctx)
-	claimed, err := s.claim(ctx, client, d.answerBytes)
-	return func() { s.release(client, claimed) }, err
-}
-
-// A key of an answer takes this much in the store's form and as a message, besides its own bytes.
-const (
-	keyInStoreBytes  = 160 // twice the size of a kv.KeyValue: a slice that grows has room for more
-	keyInAnswerBytes = 144
-)
-
-// demandOfRange estimates what it takes to answer a range as a whole, or to delete it and answer what was there.
-func (s *member) demandOfRange(ctx context.Context, r kv.RangeRequest, deletes bool) (d demand, err error) {
-	if len(r.RangeEnd) == 0 || r.CountOnly {
-		return demand{}, nil
-	}
-	limit := r.Limit
-	r.Limit, r.KeysOnly = 0, r.KeysOnly && r.SortTarget != kv.SortByValue
-	sample, err := s.store.Page(r, pageBytes)
-	if err != nil {
-		return demand{}, nil // it comes again
-	}
-	if deletes {
-		d.deletedKeys = int64(len(sample.KVs))
-	}
-	if !sample.More {
-		return d, nil
-	}
-	size, err := s.turns.measure(ctx, s.store, &r, sample.KVs, math.MaxInt, deletes)
-	if err != nil {
-		return demand{}, err
-	}
-	found, answered := size.keys, size.keys
-	if limit > 0 {
-		answered = min(answered, float64(limit))
-		found = min(found, 2*answered) // the store drops the others on its way
-	}
-	if r.SortOrder == kv.SortNone && !filters(&r) {
-		found = answered
-	}
-	each, inStore := size.bytes/size.keys, float64(keyInStoreBytes)
-	if s.config.OpenStore != nil {
-		inStore += each // from a disk each value is a copy
-	}
-	d.answerBytes = int64(found*inStore + answered*(keyInAnswerBytes+each))
-	if deletes {
-		d.deletedKeys = int64(size.keys)
-	}
-	return d, nil
+	return 1
 }

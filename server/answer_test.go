@@ -146,7 +146,8 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 			return nil
 		},
 	}
-	s.budget.Force(1 << 50)
+	taken := s.budget.Room() + s.budget.Room()/8 // small calls may exceed the capacity by a quarter
+	s.budget.Force(taken)
 	for name, call := range large {
 		if err := call(); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "balsa: ") {
 			t.Errorf("%s: %v", name, err)
@@ -162,7 +163,7 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 		len(got.Kvs) != 20 {
 		t.Errorf("a page: %v", err)
 	}
-	s.budget.Give(1 << 50)
+	s.budget.Give(taken)
 	for name, call := range large {
 		if err := call(); err != nil {
 			t.Errorf("%s, with room: %v", name, err)
@@ -176,6 +177,9 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 func TestManyDeletesAreRefusedEarly(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
+	if s.config.OpenStore != nil {
+		t.Skip("a store on disk deletes any number of keys")
+	}
 	fill(t, s, manyKeys+1, 1)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
 	all := &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
@@ -198,45 +202,6 @@ func TestManyDeletesAreRefusedEarly(t *testing.T) {
 		t.Errorf("with room: %v, %v", got, err)
 	}
 	s.expectNothingHeld(t)
-}
-
-// scans counts how often a store is asked about whole ranges.
-type scans struct {
-	store
-	n int
-}
-
-func (s *scans) Range(r kv.RangeRequest) (kv.RangeResponse, error) {
-	s.n++
-	return s.store.Range(r)
-}
-
-func (s *scans) Weigh(from, end string, most int, visit func(kv.Weight)) string {
-	s.n++
-	return s.store.Weigh(from, end, most, visit)
-}
-
-// TestDeletesAreCountedOnce: a range that is deleted is looked at once, whether its keys are returned or not, and each
-// time anew.
-func TestDeletesAreCountedOnce(t *testing.T) {
-	t.Parallel()
-	s := start(t, nil)
-	counting := &scans{store: s.store}
-	m := *s.member
-	m.store = counting
-	few := &kv.DeleteRangeRequest{Key: []byte("/"), RangeEnd: []byte("/k/000000004"), PrevKV: true}
-	for _, keys := range []int{5_000, 6_000} {
-		fill(t, s, keys, 1)
-		for _, withKeys := range []bool{true, false} {
-			all := &kv.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKV: withKeys}
-			op := kv.Op{Txn: &kv.TxnRequest{Success: []kv.Op{{DeleteRange: all}, {DeleteRange: few}}}}
-			counting.n = 0
-			d, err := m.demandOf(t.Context(), op)
-			if err != nil || counting.n != 1 || d.deletedKeys != int64(keys+4) || (d.answerBytes > 0) != withKeys {
-				t.Errorf("%d keys, returned: %v. %d scans, %+v, %v", keys, withKeys, counting.n, d, err)
-			}
-		}
-	}
 }
 
 // TestLargeRequests: what a large request takes is given back when its call has ended, also on a stream, and when it
@@ -328,9 +293,11 @@ func TestCompactionDuringAnswer(t *testing.T) {
 		st := &overtaken{store: s.store}
 		m.store = st
 		c := &callContext{Context: t.Context()}
+		c.account.Open(&s.budget.Budget)
 		r := everything()
 		r.Revision = revision
 		response, err := (&kvService{member: &m}).Range(c, r)
+		c.account.Close()
 		if st.compactions != 1 {
 			t.Fatalf("%d compactions", st.compactions)
 		}
@@ -361,7 +328,7 @@ func TestExpectedBytes(t *testing.T) {
 		}
 	}
 	for _, limit := range []int64{0, 5000} {
-		pages := newPager(s.store, kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
+		pages := newPager(t.Context(), s.store, kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
 		kvs, err := pages.next(pageBytes)
 		if err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -11,6 +12,9 @@ import (
 
 // Range is kvService.Range for the user of the lock or the election.
 func (q *queues) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	// An observer of an election reads for as long as it is connected, so the charges would add up.
+	account := memory.Of(ctx)
+	defer func(used int64) { account.Give(max(0, account.Used()-used)) }(account.Used())
 	before := q.store.Auth()
 	if err := q.mayDo(ctx, r); err != nil {
 		return nil, err

@@ -76,9 +76,11 @@
 //	memory.go       how much memory there is
 //	budget.go       how much of it requests and answers under way may take
 //	shed.go         which calls are refused when the memory gets short despite the budget
-//	manydeletes.go  deletes of very many keys take a part of the budget, too
-//	fullleases.go   a lease takes no more keys than its end can delete
-//	answer.go       answers to ranges take a part of the budget first
+//	reserve.go      memory for a response is reserved before a read or a write
+//	rescans.go      transactions that scan the same keys too many times are rejected
+//	manydeletes.go  with the store in memory, the tombstones of a large delete are charged, too
+//	fullleases.go   with the store in memory, a lease takes no more keys than its end can delete
+//	answer.go       ranges in the order of keys, which are read in pages
 //	pager.go        reads a range by pages
 //	parts.go        encodes such an answer in parts, while it is read
 //	parcel.go       counts what gRPC has been given until it is sent

@@ -10,8 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The end of a lease deletes all its keys in one command, and nobody can refuse that: see manydeletes.go. So a lease
-// takes no more keys than memory has room to delete. To count them takes long, so that is done only now and then.
+// The end of a lease deletes all its keys in one command, and nobody can reject that: see manydeletes.go. So with the
+// store in memory, a lease takes no more keys than there is memory for their tombstones. To count them takes long, so
+// that is done only now and then.
 
 const (
 	// putsPerCount is at one of how many puts the keys of its lease are counted. Chance chooses it: a client may write
@@ -36,6 +37,9 @@ type fullLease struct {
 
 // mayAttach refuses an operation that may put a key under a lease that is full.
 func (s *member) mayAttach(op kv.Op) error {
+	if s.config.OpenStore != nil {
+		return nil
+	}
 	if op.Put != nil && op.Put.Lease != 0 {
 		return s.mayAttachTo(op.Put.Lease)
 	}
@@ -55,7 +59,7 @@ func (s *member) mayAttach(op kv.Op) error {
 func (s *member) mayAttachTo(lease int64) error {
 	keys, count := s.full.look(lease, time.Now())
 	if count {
-		if keys = s.store.CountLeaseKeys(lease); keys <= manyKeys || s.deletedBytes(keys) <= s.budget.Room() {
+		if keys = s.store.CountLeaseKeys(lease); keys <= manyKeys || keys*tombstoneBytes <= s.budget.Room() {
 			keys = 0
 		}
 		s.full.note(lease, keys, time.Now())
@@ -66,7 +70,7 @@ func (s *member) mayAttachTo(lease int64) error {
 	s.budget.refused[refusedWrite].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
 		"on each member to delete them at once: nothing was written, use another lease, or delete keys of this one",
-		uint64(lease), keys, s.deletedBytes(keys)>>20+1)
+		uint64(lease), keys, keys*tombstoneBytes>>20+1)
 }
 
 // look returns the keys of a lease that is full, or zero, and whether the caller has to count them anew.

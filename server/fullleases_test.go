@@ -19,7 +19,7 @@ func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * manyKeys, 25 * putsPerCount // so many puts have no count once in 70 billion times
 	st := kv.New()
 	s := &member{store: st, budget: &budget{}, full: &fullLeases{}}
-	s.budget.SetRoom(fitting * deletedInMemory)
+	s.budget.SetRoom(fitting * tombstoneBytes)
 	apply := func(c kv.Command) {
 		if err := st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}})); err != nil {
 			t.Fatal(err)
@@ -54,6 +54,9 @@ func TestLeasesGetFull(t *testing.T) {
 func TestFullLeaseIsRefused(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
+	if s.config.OpenStore != nil {
+		t.Skip("a store on disk ends a lease with any number of keys")
+	}
 	if err := s.grant(t, 7); err != nil {
 		t.Fatal(err)
 	}

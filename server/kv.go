@@ -30,16 +30,12 @@ func (s *kvService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRes
 		s.metrics.rangeTook(began, err)
 		return response, err
 	}
-	done, err := s.claimWhole(ctx, kv.Op{Range: &request})
+	got, done, err := s.rangeWhole(ctx, request)
+	s.metrics.rangeTook(began, err)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	got, err := s.store.Range(request)
-	s.metrics.rangeTook(began, err)
-	if err != nil {
-		return nil, storeError(err)
-	}
 	block := &struct {
 		response pb.RangeResponse
 		header   pb.ResponseHeader
@@ -105,14 +101,14 @@ func (s *kvService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnRespon
 	if err := s.ready(ctx, serializable(r)); err != nil {
 		return nil, err
 	}
-	done, err := s.claimWhole(ctx, kv.Op{Txn: request})
+	done, err := s.reserve(ctx, kv.Op{Txn: request})
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	got, err := s.store.ReadTxn(*request)
+	got, err := s.store.ReadTxnContext(ctx, *request)
 	if err != nil {
-		return nil, storeError(err)
+		return nil, clientError(err)
 	}
 	return &got, nil
 }

@@ -174,13 +174,13 @@ func TestPromotedOnlyWhenReady(t *testing.T) {
 	}
 }
 
-// Range and ReadTxn count the members.
-func (l *lagging) Range(kv.RangeRequest) (kv.RangeResponse, error) {
+// RangeContext and ReadTxnContext count the members.
+func (l *lagging) RangeContext(context.Context, kv.RangeRequest) (kv.RangeResponse, error) {
 	return kv.RangeResponse{Count: int64(len(l.world().members))}, nil
 }
 
-func (l *lagging) ReadTxn(kv.TxnRequest) (kv.TxnResponse, error) {
-	r, err := l.Range(kv.RangeRequest{})
+func (l *lagging) ReadTxnContext(ctx context.Context, _ kv.TxnRequest) (kv.TxnResponse, error) {
+	r, err := l.RangeContext(ctx, kv.RangeRequest{})
 	return kv.TxnResponse{Responses: []kv.OpResponse{{Range: &r}}}, err
 }
 

@@ -31,6 +31,7 @@ type member struct {
 	turns   *turns
 	hashes  hashes
 	full    *fullLeases
+	drops   *fewLines // about responses that were dropped
 	// tokens and passwords prove who a client is.
 	tokens    *tokens
 	passwords *passwords
@@ -51,7 +52,7 @@ func (s *member) propose(ctx context.Context, request proto.Message, command kv.
 		s.tellReason(ctx, fmt.Sprintf(TooLarge, strconv.Itoa(size), strconv.Itoa(s.config.MaxRequestBytes)))
 		return nil, rpctypes.ErrGRPCRequestTooLarge
 	}
-	done, err := s.claimWrite(ctx, kv.Op{DeleteRange: command.DeleteRange, Txn: command.Txn})
+	done, err := s.admit(ctx, kv.Op{Put: command.Put, DeleteRange: command.DeleteRange, Txn: command.Txn})
 	if err != nil {
 		return nil, err
 	}
@@ -79,10 +80,25 @@ func (s *member) propose(ctx context.Context, request proto.Message, command kv.
 		s.metrics.failed.Add(1)
 		return nil, proposeError(ctx, err)
 	}
+	if dropped(result.Value.Err) {
+		return nil, s.responseDropped(ctx, result.Value.Err)
+	}
 	if result.Value.Err != nil {
 		return nil, storeError(result.Value.Err)
 	}
 	return &result.Value, nil
+}
+
+// admit rejects a write that this member has no memory or time for, before it has any effect. The caller calls done at
+// the end.
+func (s *member) admit(ctx context.Context, op kv.Op) (done func(), err error) {
+	if err := s.checkRescans(ctx, op.Txn); err != nil {
+		return nil, err
+	}
+	if err := s.chargeTombstones(ctx, op); err != nil {
+		return nil, err
+	}
+	return s.reserve(ctx, op)
 }
 
 func (s *member) limits() kv.Limits { return kv.Limits{TxnOpsMax: s.config.MaxTxnOps} }

@@ -37,7 +37,10 @@ type node interface {
 // store is what the services need of a *kv.Store: reads of what this member has applied.
 type store interface {
 	Range(r kv.RangeRequest) (kv.RangeResponse, error)
-	ReadTxn(r kv.TxnRequest) (kv.TxnResponse, error)
+	// RangeContext and ReadTxnContext charge the response to the call's account, and Measure says how much that is.
+	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
+	ReadTxnContext(ctx context.Context, r kv.TxnRequest) (kv.TxnResponse, error)
+	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
 	// Auth returns the users and their rights: see kv.Store.Auth.
 	Auth() *auth.State
 	// Members returns what the members have published, in no particular order.

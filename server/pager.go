@@ -1,15 +1,19 @@
 package server
 
 import (
+	"context"
 	"math"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 )
 
 // pager reads a range part by part, as of one revision. All parts together have what Range has, if the answer is in the
 // order of the keys.
 type pager struct {
+	ctx     context.Context // of the call
+	charged int64           // to the call's account, for the pages that are in memory
 	store   store
 	request kv.RangeRequest // what is left of the range
 	wanted  int64           // how many more keys the client wants
@@ -27,8 +31,8 @@ func inOrder(r *kv.RangeRequest) bool {
 }
 
 // newPager returns a pager for a request that is inOrder.
-func newPager(s store, r kv.RangeRequest) *pager {
-	p := &pager{store: s, request: r, wanted: r.Limit}
+func newPager(ctx context.Context, s store, r kv.RangeRequest) *pager {
+	p := &pager{ctx: ctx, store: s, request: r, wanted: r.Limit}
 	if r.Limit <= 0 {
 		p.wanted = math.MaxInt64
 	}
@@ -50,7 +54,7 @@ func (p *pager) page(bytesMax int) ([]kv.KeyValue, error) {
 	if !filters(&p.request) { // with filters, more keys have to be seen than are wanted
 		p.request.Limit = p.wanted
 	}
-	page, err := p.store.Page(p.request, bytesMax)
+	page, err := p.read(bytesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +83,33 @@ func (p *pager) page(bytesMax int) ([]kv.KeyValue, error) {
 	p.wanted -= int64(len(kvs))
 	return kvs, nil
 }
+
+// read reads the next page, and charges it if it is larger than those before.
+func (p *pager) read(bytesMax int) (kv.RangeResponse, error) {
+	for {
+		page, err := p.store.Page(p.request, bytesMax)
+		need := int64(spaceFor(page.KVs) + len(page.KVs)*keyInPageBytes)
+		if err != nil || need <= max(p.charged, smallResponseBytes) {
+			return page, err
+		}
+		if page.More {
+			need *= 2 // the next page is read while this one is in memory
+		}
+		account, due := memory.Of(p.ctx), need-p.charged
+		if account.Take(due) == nil {
+			p.charged = need
+			return page, nil
+		}
+		// The page is read again, because many calls that wait with one each would hold what the budget has denied.
+		if err := account.Await(p.ctx, due); err != nil {
+			return kv.RangeResponse{}, err
+		}
+		p.charged = need
+	}
+}
+
+// keyInPageBytes is what a key of a page takes as a kv.KeyValue and as a message, besides what spaceFor counts.
+const keyInPageBytes = 240
 
 func filters(r *kv.RangeRequest) bool {
 	return r.MinModRevision != 0 || r.MaxModRevision != 0 || r.MinCreateRevision != 0 || r.MaxCreateRevision != 0

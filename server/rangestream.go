@@ -28,15 +28,11 @@ func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 	// A range with a sort target other than the key is sorted even if no order is asked for. So it is read as a
 	// whole.
 	if request.CountOnly || request.SortTarget != kv.SortByKey {
-		done, err := s.claimWhole(ctx, kv.Op{Range: &request})
+		got, done, err := s.rangeWhole(ctx, request)
 		if err != nil {
 			return err
 		}
 		defer done()
-		got, err := s.store.Range(request)
-		if err != nil {
-			return storeError(err)
-		}
 		whole := &pb.RangeResponse{Kvs: keyValues(got.KVs), More: got.More, Count: got.Count}
 		whole.Header = s.view.fill(&pb.ResponseHeader{}, got.Revision)
 		return stream.Send(&pb.RangeStreamResponse{RangeResponse: whole})
@@ -74,10 +70,10 @@ func (s *kvService) sendParts(
 	}
 	defer s.budget.Give(streamBytes)
 	s.metrics.pagedRanges.Add(1)
-	pages := newPager(s.store, request)
+	pages := newPager(stream.Context(), s.store, request)
 	kvs, err := pages.next(pageBytes)
 	if err != nil {
-		return storeError(err)
+		return clientError(err)
 	}
 	p := &parts{pages: pages, kvs: kvs}
 	for {

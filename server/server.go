@@ -110,6 +110,7 @@ func newServer(config Config, n node, st store) *Server {
 			turns:     newTurns(),
 			hashes:    newHashes(),
 			full:      &fullLeases{},
+			drops:     &fewLines{},
 			tokens:    newTokens(config.signer, config.AuthTokenTTL),
 			passwords: newPasswords(config.BcryptCost),
 			requests:  &recentKeys{},

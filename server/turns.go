@@ -59,9 +59,8 @@ func inTurn(ctx context.Context, turn chan struct{}, f func() error) error {
 const fewKeys = 10_000
 
 // measure returns the size of what is left of a range, but of so many keys at most. It begins with the keys of first.
-// anew says that a remembered size will not do.
 func (t *turns) measure(
-	ctx context.Context, s store, r *kv.RangeRequest, first []kv.KeyValue, most int, anew bool,
+	ctx context.Context, s store, r *kv.RangeRequest, first []kv.KeyValue, most int,
 ) (size rangeSize, err error) {
 	from, end := string(first[0].Key), string(r.RangeEnd)
 	if most <= fewKeys {
@@ -69,7 +68,7 @@ func (t *turns) measure(
 	}
 	err = inTurn(ctx, t.measuring, func() error {
 		m, now := t.last.Load(), time.Now()
-		if m == nil || anew || now.After(m.until) || m.from != from || m.end != end || m.keysOnly != r.KeysOnly ||
+		if m == nil || now.After(m.until) || m.from != from || m.end != end || m.keysOnly != r.KeysOnly ||
 			m.most != most {
 			m = &measured{from: from, end: end, keysOnly: r.KeysOnly, most: most}
 			m.size = weigh(s, from, end, r.KeysOnly, first, most)

@@ -1,0 +1,192 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"math/bits"
+
+	"github.com/tidwall/btree"
+)
+
+// Measure is a dry run of an operation, for a server that reserves memory before it reads or proposes. It returns how
+// many bytes the response takes at most in the current state: while it is built, and encoded. It reads no values, and
+// no keys if the operation returns none. Of a transaction it measures the larger branch, because the compares may have
+// another outcome by the time it is applied. It stops when the sum exceeds bytesMax, or when ctx ends.
+func (s *Store) Measure(ctx context.Context, op Op, bytesMax int64) (built, encoded int64) {
+	if op.Range == nil && op.Txn == nil && (op.Put == nil || !op.Put.PrevKV) &&
+		(op.DeleteRange == nil || !op.DeleteRange.PrevKV) {
+		return 0, 0 // without an allocation
+	}
+	m := dryRun{ctx: ctx, s: s, bytesMax: bytesMax}
+	m.op(&op)
+	if m.view.s != nil {
+		m.view.end()
+	}
+	return m.built, m.encoded
+}
+
+// encodedKeyBytes is the most that a key, or an operation, takes in a protocol buffer besides its bytes and its value.
+const encodedKeyBytes = 64
+
+// dryRun adds up a response without building it.
+type dryRun struct {
+	ctx      context.Context
+	s        *Store
+	view     view // begun by the first read, so that a plain write takes no lock
+	bytesMax int64
+	responseSize
+
+	// Later reads of a transaction return the values that it has put.
+	puts  []*PutRequest
+	byKey btree.Map[string, int] // the length of the longest value of each key, for the puts before these
+}
+
+type responseSize struct{ built, encoded int64 }
+
+func (m *dryRun) over() bool { return m.built+m.encoded > m.bytesMax }
+
+func (m *dryRun) op(o *Op) {
+	switch {
+	case o.Range != nil:
+		m.rangeKeys(o.Range)
+	case o.Put != nil && o.Put.PrevKV:
+		m.rangeKeys(&RangeRequest{Key: o.Put.Key})
+	case o.DeleteRange != nil && o.DeleteRange.PrevKV:
+		m.rangeKeys(&RangeRequest{Key: o.DeleteRange.Key, RangeEnd: o.DeleteRange.RangeEnd})
+	case o.Txn != nil:
+		before := m.responseSize
+		m.ops(o.Txn.Success)
+		success := m.responseSize
+		m.responseSize = before
+		m.ops(o.Txn.Failure)
+		m.responseSize = responseSize{max(success.built, m.built), max(success.encoded, m.encoded)}
+	}
+}
+
+func (m *dryRun) ops(ops []Op) {
+	for i := 0; i < len(ops) && !m.over(); i++ {
+		m.built, m.encoded = m.built+opBytes, m.encoded+encodedKeyBytes
+		if m.op(&ops[i]); ops[i].Put != nil {
+			m.puts = append(m.puts, ops[i].Put)
+		}
+	}
+}
+
+// rangeKeys follows view.collect.
+func (m *dryRun) rangeKeys(r *RangeRequest) {
+	if r.CountOnly || m.ctx.Err() != nil {
+		return
+	}
+	v := &m.view
+	if v.s == nil {
+		*v = m.s.begin()
+	} else {
+		v.pause()
+	}
+	switch {
+	case v.checkRevision(r) != nil: // the operation itself fails
+	case len(r.RangeEnd) > 0:
+		sizes := m.scan(*r)
+		m.add(r, sizes.top(r.kvsToHold()), sizes.top(cmp.Or(max(r.Limit, 0), math.MaxInt64)))
+	default:
+		one := keySizes{n: 1, keys: int64(len(r.Key))}
+		if _, ver := v.at(r.Key, v.revisionOf(r), false); ver != nil {
+			one.values = int64(ver.length())
+		}
+		one.values = max(one.values, int64(m.longestPut(r.Key)))
+		m.add(r, one, one)
+	}
+}
+
+// add adds a range: the keys that it holds at a time, and those that it returns.
+func (m *dryRun) add(r *RangeRequest, held, returned keySizes) {
+	if m.built += held.n*keyValueBytes + held.keys; m.view.disk != nil && r.readsValues() {
+		m.built += held.values
+	}
+	if m.encoded += returned.n*encodedKeyBytes + returned.keys; !r.KeysOnly {
+		m.encoded += returned.values
+	}
+}
+
+// scan returns the sizes of the keys that a range collects, and of those that the transaction has put into it.
+func (m *dryRun) scan(r RangeRequest) *largest {
+	sizes, held, left := &largest{}, r.kvsToHold(), r.kvsToCollect()
+	add := func(key, value int) bool {
+		if !r.readsValues() {
+			value = 0
+		}
+		sizes.add(key, value)
+		left--
+		// Keys beyond those that are held take the place of others, so the sum no longer says what is needed.
+		return left > 0 && (sizes.n > held || sizes.bytes+sizes.n*keyValueBytes <= m.bytesMax-m.built-m.encoded)
+	}
+	m.view.scan(r.Key, r.RangeEnd, m.view.revisionOf(&r), false, func(c *chain, ver *version) bool {
+		return !r.accepts(ver) || add(len(c.key), ver.length())
+	})
+	if end, ok := endOf(r.Key, r.RangeEnd); ok {
+		left = r.kvsToCollect()
+		m.sortPuts()
+		m.byKey.Ascend(string(r.Key), func(key string, value int) bool {
+			return (end == "" || key < end) && add(len(key), value)
+		})
+	}
+	return sizes
+}
+
+// putsSearched is up to how many puts are searched one by one, which allocates nothing.
+const putsSearched = 8
+
+// longestPut returns the length of the longest value that the transaction has put under a key.
+func (m *dryRun) longestPut(key []byte) (longest int) {
+	if len(m.puts) > putsSearched {
+		m.sortPuts()
+	}
+	longest, _ = m.byKey.Get(string(key))
+	for _, p := range m.puts {
+		if string(p.Key) == string(key) {
+			longest = max(longest, len(p.Value))
+		}
+	}
+	return longest
+}
+
+// sortPuts moves puts into byKey.
+func (m *dryRun) sortPuts() {
+	for _, p := range m.puts {
+		longest, _ := m.byKey.Get(string(p.Key))
+		m.byKey.Set(string(p.Key), max(longest, len(p.Value)))
+	}
+	m.puts = m.puts[:0]
+}
+
+// keySizes is a number of keys, and the bytes of their keys and of their values.
+type keySizes struct{ n, keys, values int64 }
+
+// largest is a histogram of the sizes of keys with their values, by powers of two. It bounds what the n largest take.
+type largest struct {
+	n, bytes int64
+	classes  [33]sizeClass
+}
+
+type sizeClass struct {
+	keySizes
+	keyMax, valueMax int64
+}
+
+func (l *largest) add(key, value int) {
+	c := &l.classes[bits.Len32(uint32(min(key+value, math.MaxInt32)))]
+	c.n, c.keys, c.values = c.n+1, c.keys+int64(key), c.values+int64(value)
+	c.keyMax, c.valueMax = max(c.keyMax, int64(key)), max(c.valueMax, int64(value))
+	l.n, l.bytes = l.n+1, l.bytes+int64(key+value)
+}
+
+// top returns how many there are, up to most, and an upper bound of their bytes.
+func (l *largest) top(most int64) (t keySizes) {
+	for i := len(l.classes) - 1; i >= 0 && t.n < most; i-- {
+		c := &l.classes[i]
+		n := min(c.n, most-t.n)
+		t = keySizes{t.n + n, t.keys + min(c.keys, n*c.keyMax), t.values + min(c.values, n*c.valueMax)}
+	}
+	return t
+}
