@@ -1,14 +1,12 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 )
 
 // fill puts n keys with values of the given size below "/k/".
@@ -32,19 +30,17 @@ func BenchmarkLargeRange(b *testing.B) {
 		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {
 			s := start(b, nil)
 			fill(b, s, 100_000, valueBytes)
-			service, codec := &kvService{member: s.member}, newCountingCodec(s.metrics.calls, s.budget)
-			handle := func(ctx context.Context, r any) (any, error) { return service.Range(ctx, r.(*pb.RangeRequest)) }
-			info := &grpc.UnaryServerInfo{FullMethod: pb.KV_Range_FullMethodName}
+			service := &kvService{member: s.member}
 			request := &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0"), Serializable: true}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			answered, calls := 0, 0
 			for b.Loop() {
-				response, err := s.answerCall(context.Background(), request, info, handle)
-				if err != nil {
+				c := &callContext{Context: b.Context()}
+				if _, err := service.Range(c, request); err != nil {
 					b.Fatal(err)
 				}
-				encoded, err := codec.Marshal(response)
+				encoded, err := c.encoded.marshal()
 				if err != nil {
 					b.Fatal(err)
 				}

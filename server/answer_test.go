@@ -16,9 +16,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // everything is a request for everything that the server has.
@@ -213,7 +213,9 @@ func TestLargeRequests(t *testing.T) {
 	if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: large}); err != nil {
 		t.Fatal(err)
 	}
-	watch, err := pb.NewWatchClient(s.conn).Watch(t.Context())
+	watching, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	watch, err := pb.NewWatchClient(s.conn).Watch(watching)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,20 +226,21 @@ func TestLargeRequests(t *testing.T) {
 	if _, err := watch.Recv(); err != nil {
 		t.Fatal(err)
 	}
-	codec := newCountingCodec(s.metrics.calls, s.budget)
-	if err := codec.Unmarshal(mem.BufferSlice{mem.SliceBuffer(large)}, &pb.PutRequest{}); err == nil {
-		t.Error("zeros were decoded")
+	cancel()
+	zeros := &wrapperspb.BytesValue{}
+	zeros.ProtoReflect().SetUnknown(large)
+	err = s.conn.Invoke(t.Context(), pb.KV_Put_FullMethodName, zeros, &pb.PutResponse{})
+	if status.Code(err) != codes.Internal {
+		t.Errorf("zeros were decoded: %v", err)
 	}
 	s.expectNothingHeld(t)
-	if n := s.budget.large.Load(); n != 0 {
-		t.Errorf("%d requests are remembered", n)
-	}
 }
 
 // expectNothingHeld waits until gRPC has given back what it has sent.
 func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
-	for began := time.Now(); s.budget.Held() != 0 || s.budget.Allocated() != 0; time.Sleep(time.Millisecond) {
+	for began := time.Now(); s.budget.Held()|s.budget.Allocated()|s.budget.meter.Streams.Held() != 0; {
+		time.Sleep(time.Millisecond)
 		runtime.GC() // what gRPC forgets comes back with a collection
 		if time.Since(began) > patience {
 			t.Fatalf("%d bytes are held", s.budget.Held())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/peer"
@@ -27,21 +28,22 @@ func (s *member) certificateName(ctx context.Context) string {
 // gets only those connections whose first bytes are its own.
 type seenCertificates struct {
 	credentials.TransportCredentials
+	meter *grpcmem.Meter
 }
 
-func newSeenCertificates() credentials.TransportCredentials {
-	return seenCertificates{insecure.NewCredentials()}
+func newSeenCertificates(m *grpcmem.Meter) credentials.TransportCredentials {
+	return seenCertificates{insecure.NewCredentials(), m}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (c seenCertificates) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if state := tlsOf(conn); state != nil {
-		return conn, credentials.TLSInfo{
+		return c.meter.Wrap(conn), credentials.TLSInfo{
 			State:          *state,
 			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
 		}, nil
 	}
-	return c.TransportCredentials.ServerHandshake(conn)
+	return c.TransportCredentials.ServerHandshake(c.meter.Wrap(conn))
 }
 
 // Clone implements credentials.TransportCredentials.

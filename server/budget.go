@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,34 +9,33 @@ import (
 	"runtime"
 	"runtime/debug"
 	runtimemetrics "runtime/metrics"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
-// A member stays below its limit of memory in two ways.
+// A member stays below its memory limit in two ways.
 //
-// What a request or an answer will take is known before it is there, or soon after it has begun. So it takes its part
-// of the budget first, and is refused if the part is not there. This never stops small requests, which take nothing.
+// Each call charges what it allocates to its memory.Account, and is rejected if a charge does not fit into the budget.
+// Package grpcmem charges headers, requests and responses; the store, the watches and the gateway charge the rest.
 //
-// All else that grows is measured: the store, and thousands of small calls at once. When that comes near the limit,
-// the member takes no new calls that need much memory: see shed.
+// Everything else is measured after each garbage collection: caches, connections, and a store in memory. It shrinks the
+// budget, and near the limit the member admits no calls that need much memory: see shed.go.
 
-// budget is the memory that requests and answers under way may take. It is safe for concurrent use.
+// budget is the memory that calls may hold. It is safe for concurrent use.
 type budget struct {
 	memory.Budget
-	limit   int64        // in bytes, for Go's part of the process: see goLimit
+	meter   grpcmem.Meter
+	total   int64        // bytes that the process may use: the setting
+	limit   int64        // bytes for Go's part of the process: see goLimit
+	roomMax atomic.Int64 // unless zero, a bound of the capacity; tests share their heap, and need one
 	refuses atomic.Int32 // a shedding
 	refused [refusals]atomic.Int64
-
-	requests sync.Map     // large requests that were received, and whose calls have not begun: what they take, or 0
-	large    atomic.Int64 // how many these are
-
-	clients *clients // nil: their parts are not counted
 
 	read    func() heap
 	collect func()
@@ -62,12 +62,23 @@ const (
 	collectAfter = time.Second
 	// collectShare is how much longer than such a collection the pause before the next one is. A large heap takes long.
 	collectShare = 20
+	// stalledAfter is for how long a client may hold memory without progress while other calls lack it.
+	stalledAfter = 3 * time.Second
+	// streamsShare is the part of the limit for the fixed cost of streaming calls: a third.
+	streamsShare = 3
 	// memoryLogEvery is the shortest time between two lines of the log about refused calls.
 	memoryLogEvery = 10 * time.Second
 )
 
-func newBudget(bytes int64) *budget {
-	b := &budget{limit: min(goLimit(bytes), debug.SetMemoryLimit(-1)), read: readHeap, collect: runtime.GC}
+func newBudget(c Config) *budget {
+	b := &budget{
+		total: c.memory(), limit: min(goLimit(c.goMemory()), debug.SetMemoryLimit(-1)),
+		read: readHeap, collect: runtime.GC,
+	}
+	b.meter.Budget, b.meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+grpcOverheadBytes
+	b.meter.Streams.SetRoom(b.limit / streamsShare)
+	b.meter.Received = func(n int) { c.metrics.calls.receivedBytes.Add(float64(n)) }
+	b.meter.Sent = func(n int) { c.metrics.calls.sentBytes.Add(float64(n)) }
 	b.measured(b.read())
 	return b
 }
@@ -81,12 +92,6 @@ func goLimit(memory int64) int64 {
 // besidesGoBytes is the least that is left for that, but for half of a small memory.
 const besidesGoBytes = 80 << 20
 
-// hold counts what is in memory already, and cannot be refused. The caller calls drop at the end.
-func (b *budget) hold(bytes int64) {
-	b.Force(bytes)
-	b.MarkAllocated(bytes)
-}
-
 func (b *budget) drop(bytes int64) {
 	b.MarkAllocated(-bytes)
 	b.Give(bytes)
@@ -97,17 +102,30 @@ func (b *budget) drop(bytes int64) {
 func (b *budget) tight() bool { return b.Held() > 2*b.Room() }
 
 // explain turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
-func (b *budget) explain(err error) error {
+func (b *budget) explain(err error) error { return b.explainAs(refusedAnswer, err) }
+
+func (b *budget) explainAs(what refusal, err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, memory.ErrClosed) {
+		return rpctypes.ErrGRPCCanceled
+	}
 	short, ok := errors.AsType[*memory.Error](err)
 	if !ok {
 		return err
 	}
-	b.refused[refusedAnswer].Add(1)
-	advice := "ask for less at a time, or raise --memory"
-	if short.Temporary() {
-		advice = "try again later, or raise --memory"
+	b.refused[what].Add(1)
+	advice := "try again later"
+	switch {
+	case short.Temporary():
+	case what == refusedRequest:
+		advice = "send a smaller request"
+	default:
+		advice = "ask for fewer keys at a time, with a limit, or call RangeStream"
 	}
-	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: %v: %s", err, advice)
+	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit of %s: %v: %s, or raise --memory",
+		memory.Text(b.total), short, advice)
 }
 
 // answerTooLarge refuses an answer of about so many bytes.
@@ -125,52 +143,7 @@ func (b *budget) streamRefused() error {
 		"streamed range: try again later, or ask another member")
 }
 
-// A large request takes a part of the budget after gRPC has received it, and before it is decoded: see receive. If the
-// part is not there, the request stays empty, and answerCall refuses it.
-
-// receive reports whether a message of so many bytes may be decoded into request.
-func (b *budget) receive(request any, size int) bool {
-	if size < largeRequestBytes {
-		return true
-	}
-	bytes := int64(size) * requestCopies
-	if !b.Await(context.Background(), bytes) {
-		b.refused[refusedRequest].Add(1)
-		bytes = 0
-	}
-	b.requests.Store(request, bytes)
-	b.large.Add(1)
-	return bytes > 0
-}
-
-// begin returns the error for a request that was not decoded. The caller calls end when the call has ended.
-func (b *budget) begin(request any) (end func(), err error) {
-	if b.large.Load() == 0 {
-		return nothingHeld, nil
-	}
-	bytes, ok := b.requests.LoadAndDelete(request)
-	if !ok {
-		return nothingHeld, nil
-	}
-	b.large.Add(-1)
-	if bytes == int64(0) {
-		return nothingHeld, errRequestsShed
-	}
-	return func() { b.Give(bytes.(int64)) }, nil
-}
-
 func nothingHeld() {}
-
-var errRequestsShed = status.Error(codes.ResourceExhausted, "balsa: requests and answers under way leave this member "+
-	"no memory for a request of this size: try again later")
-
-const (
-	// largeRequestBytes is from which size on a request takes a part of the budget.
-	largeRequestBytes = 64 << 10
-	// requestCopies is how much memory a write takes on its way for each of its bytes: as a request, as a command, in
-	// the log, in what is written to the disk and to the other members, and in buffers that have grown for it.
-	requestCopies = 8
-)
 
 // heap is what the runtime says about the memory of the process.
 type heap struct {
@@ -204,7 +177,7 @@ func readHeap() heap {
 // there is of it, the more often the collector has to run.
 func (b *budget) measured(h heap) {
 	rest := max(0, h.live-b.Allocated()) // the store, and all that is in no budget
-	b.SetRoom(max(0, b.limit-rest) / 2)
+	b.SetRoom(min(max(0, b.limit-rest)/2, cmp.Or(b.roomMax.Load(), b.limit)))
 	b.refuses.Store(int32(sheddingAt(h.live, b.limit)))
 }
 
@@ -213,7 +186,7 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	var last heap
-	var collected, logged time.Time
+	var collected, logged, evicted time.Time
 	pause := collectAfter
 	var told, seen int64
 	for {
@@ -231,6 +204,13 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 			began := time.Now()
 			b.collect()
 			pause = max(collectAfter, collectShare*time.Since(began))
+		}
+		if time.Since(evicted) >= stalledAfter {
+			if clients := b.EvictStalled(); len(clients) > 0 {
+				log.Warn("closed connections of stalled clients that held memory which other calls need",
+					"connections", len(clients), "first-client", clients[0])
+			}
+			evicted = time.Now()
 		}
 		if all > told && time.Since(logged) >= memoryLogEvery {
 			log.Warn(fmt.Sprintf("%d calls were refused, because the memory is short", all-told),

@@ -66,7 +66,7 @@ func TestAwait(t *testing.T) {
 		b.Take(200)
 		time.AfterFunc(memory.Wait/2, func() { b.Give(200) })
 		began := time.Now()
-		if !b.Await(t.Context(), 200) || time.Since(began) > memory.Wait/2+memory.Retry {
+		if !b.Await(t.Context(), 200) || time.Since(began) > memory.Wait*6/10 {
 			t.Errorf("200 bytes were there after %v", time.Since(began))
 		}
 		began = time.Now()

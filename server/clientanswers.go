@@ -5,9 +5,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/metadata"
 )
 
 // A client that asks for much and reads slowly fills the memory for answers: see budget. So what is on its way to one
@@ -49,7 +49,7 @@ func (s *member) besides(request any) int64 {
 	return 0
 }
 
-// reader returns the client for whom the answer to a call counts. Over HTTP that is the address alone: holdOverHTTP,
+// reader returns the client for whom the answer to a call counts. Over HTTP that is the address alone: httpCall,
 // which counts most of the answer, does not know the user.
 func (s *clients) reader(ctx context.Context) *client {
 	if !overHTTP(ctx) {
@@ -89,30 +89,9 @@ func (s *member) release(c *client, bytes int64) {
 	c.held[ofAnswers].Add(-bytes)
 }
 
-// owned is an answer, and the client for whom it is.
-type owned struct {
-	answer any
-	client *client
-}
-
-// own returns the answer as countingCodec wants it.
-func (c *client) own(answer any) any {
-	if c == nil {
-		return answer
-	}
-	return &owned{answer, c}
-}
-
-// holdOverHTTP counts what an answer over HTTP takes until its request has ended.
-func (s *clients) holdOverHTTP(ctx context.Context, bytes int64) {
-	if s == nil {
-		return // a test has a budget alone
-	}
-	md, _ := metadata.FromOutgoingContext(ctx)
-	if at := md.Get(metadataAddress); len(at) > 0 {
-		c := s.get(clientName{address: hostOf(at[len(at)-1])}, ofStreams)
-		c.held[ofAnswers].Add(bytes)
-		endCall(c)
-		context.AfterFunc(ctx, func() { c.held[ofAnswers].Add(-bytes) })
+// countUnsent counts the responses of a call for the client until they are written. The client may be nil.
+func (c *client) countUnsent(call *grpcmem.Call) {
+	if c != nil {
+		call.CountUnsent(&c.held[ofAnswers])
 	}
 }

@@ -74,7 +74,8 @@
 // Memory, and large answers:
 //
 //	memory.go       how much memory there is
-//	budget.go       how much of it requests and answers under way may take
+//	budget.go       how much of it calls may hold
+//	metered.go      charges the requests and responses of all methods
 //	shed.go         which calls are refused when the memory gets short despite the budget
 //	reserve.go      memory for a response is reserved before a read or a write
 //	rescans.go      transactions that scan the same keys too many times are rejected
@@ -85,7 +86,8 @@
 //	parts.go        encodes such an answer in parts, while it is read
 //	parcel.go       counts what gRPC has been given until it is sent
 //	turns.go        large ranges leave processors to small requests
-//	overhttp.go     what answers over HTTP take besides
+//	overhttp.go     charges what the gateway holds of a call
+//	httpbody.go     bounds and charges requests in JSON
 //
 // Lease, Lock and Election:
 //

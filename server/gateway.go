@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -24,36 +25,40 @@ import (
 // gateway answers etcd's API in JSON, below /v3/. It calls this member's own gRPC server over a connection in
 // memory. So a call over HTTP is checked, counted and ended like any other.
 type gateway struct {
-	calls *lane // where the gRPC server accepts the connection
-	conn  *grpc.ClientConn
-	mux   *runtime.ServeMux
+	calls   *lane // where the gRPC server accepts the connection
+	conn    *grpc.ClientConn
+	handler http.Handler
 
 	websockets sync.WaitGroup // those that are open: an http.Server does not wait for them
 }
 
-func newGateway(b *budget) *gateway {
+func newGateway(s *member) *gateway {
 	g := &gateway{calls: newLane(inMemory{})}
 	var err error
 	if g.conn, err = grpc.NewClient("passthrough:///"+inMemory{}.String(),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(g.dial), grpc.WithUnaryInterceptor(b.countOverHTTP),
+		grpc.WithContextDialer(g.dial),
+		grpc.WithUnaryInterceptor(invokeCharged), grpc.WithStreamInterceptor(streamCharged),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-		grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes),
+		grpc.WithStaticStreamWindowSize(grpcmem.StreamWindowBytes),
+		grpc.WithStaticConnWindowSize(grpcmem.ConnWindowBytes),
 	); err != nil {
 		panic(err) // nothing here depends on the configuration
 	}
 	// These are etcd's options. They choose the names of the fields, and leave out fields that are zero.
-	marshaler := &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
+	marshaler := &runtime.HTTPBodyMarshaler{Marshaler: chargedJSON{&runtime.JSONPb{
 		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
-	}}
-	g.mux = runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, marshaler),
-		runtime.WithMetadata(tellCaller))
+	}}}
+	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, marshaler),
+		runtime.WithMetadata(tellCaller),
+		runtime.WithErrorHandler(writeHTTPError), runtime.WithStreamErrorHandler(streamHTTPError))
+	g.handler = s.chargeHTTP(mux)
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		gw.RegisterKVHandler, gw.RegisterWatchHandler, gw.RegisterLeaseHandler, gw.RegisterClusterHandler,
 		gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler, registerQueues,
 	} {
-		if err := register(context.Background(), g.mux, g.conn); err != nil {
+		if err := register(context.Background(), mux, g.conn); err != nil {
 			panic(err) // as above
 		}
 	}

@@ -160,7 +160,7 @@ func TestSlowBodies(t *testing.T) {
 	t.Parallel()
 	const timeout = 100 * time.Millisecond
 	read := make(chan error, 1)
-	s := httptest.NewServer(boundBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewServer(timeBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, err := io.ReadAll(r.Body)
 		read <- err
 		if err == nil {
@@ -170,7 +170,7 @@ func TestSlowBodies(t *testing.T) {
 			case <-time.After(3 * timeout):
 			}
 		}
-	}), 100, timeout))
+	}), timeout))
 	defer s.Close()
 	for body, whole := range map[string]bool{"{}": true, "{": false} {
 		conn, err := net.Dial("tcp", s.Listener.Addr().String())

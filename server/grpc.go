@@ -5,8 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	_ "google.golang.org/grpc/encoding/gzip" // calls that are compressed would be refused
@@ -17,20 +18,14 @@ import (
 
 func (s *Server) newGRPC() *grpc.Server {
 	c := s.config
-	options := []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(c.MaxRequestBytes + grpcOverheadBytes),
+	options := append(s.budget.meter.Options(),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: c.KeepAliveMinTime}),
 		grpc.UnknownServiceHandler(unimplemented),
-		grpc.UnaryInterceptor(s.answerCall), grpc.StreamInterceptor(s.answerStream),
-		grpc.ForceServerCodecV2(newCountingCodec(s.metrics.calls, s.budget)), grpc.InTapHandle(s.tapped),
-		grpc.ConnectionTimeout(sniffTimeout), grpc.Creds(newSeenCertificates()),
+		grpc.StreamInterceptor(s.answerStream), grpc.InTapHandle(s.tapped),
+		grpc.ConnectionTimeout(sniffTimeout), grpc.Creds(newSeenCertificates(&s.budget.meter)),
 		// A new goroutine for each call would have to grow its stack each time. These have grown theirs already.
 		grpc.NumStreamWorkers(streamWorkers),
-		// Without fixed windows, gRPC measures the bandwidth of each connection. Where few requests are under way,
-		// that is a ping after each of them.
-		grpc.StaticStreamWindowSize(windowBytes),
-		grpc.StaticConnWindowSize(windowBytes),
-	}
+	)
 	if c.KeepAliveInterval > 0 {
 		pings := keepalive.ServerParameters{Time: c.KeepAliveInterval, Timeout: c.KeepAliveTimeout}
 		options = append(options, grpc.KeepaliveParams(pings))
@@ -39,12 +34,12 @@ func (s *Server) newGRPC() *grpc.Server {
 		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
 	}
 	g := grpc.NewServer(options...)
-	s.registerServices(g)
+	s.registerServices(meteredRegistrar{g, s.member})
 	s.metrics.calls.serve(g)
 	return g
 }
 
-func (s *Server) registerServices(g *grpc.Server) {
+func (s *Server) registerServices(g grpc.ServiceRegistrar) {
 	g.RegisterService(&pb.KV_ServiceDesc, &kvService{member: s.member})
 	g.RegisterService(&pb.Watch_ServiceDesc, &watchService{member: s.member})
 	g.RegisterService(&pb.Lease_ServiceDesc, &leaseService{member: s.member})
@@ -59,9 +54,6 @@ func (s *Server) registerServices(g *grpc.Server) {
 	g.RegisterService(recorderService{s.member}.description(), nil)
 	grpc_health_v1.RegisterHealthServer(g, s.health)
 }
-
-// windowBytes is how much a client may send on a connection before it is read.
-const windowBytes = 1 << 20
 
 // streamWorkers is how many goroutines serve calls. A call beyond them gets a goroutine of its own. A call that
 // waits for the cluster keeps its worker, so there are as many workers as calls are often open.
@@ -85,17 +77,15 @@ type callContext struct {
 	identity *identity     // nil while authentication is off
 	agreed   time.Duration // how long a read waited until this member was fresh enough; 0 for writes
 	// encoded is a large answer to a range. It takes the place of the handler's response.
-	encoded *encodedRange
-	account memory.Account
+	encoded  *encodedRange
+	memory   *grpcmem.Call
+	rejected error // why the request was not decoded
 }
 
 // Value implements context.Context. It has the identity for userOf.
 func (c *callContext) Value(key any) any {
 	if key == (identityKey{}) && c.identity != nil {
 		return c.identity
-	}
-	if key == (memory.Key{}) {
-		return &c.account
 	}
 	return c.Context.Value(key)
 }
@@ -104,13 +94,10 @@ func (c *callContext) Value(key any) any {
 func (s *member) answerCall(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
-	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
-	of := &callContext{Context: ctx, began: began, term: s.view.term.Load()}
-	of.account.Open(&s.budget.Budget)
-	defer of.account.Close()
+	of := ctx.(*callContext)
+	ctx, of.began, of.term = of.Context, time.Now(), s.view.term.Load()
+	counted, err := s.metrics.calls.begun(info.FullMethod), of.rejected
 	var response any
-	end, err := s.budget.begin(request)
-	defer end()
 	if err == nil {
 		err = s.mayAnswer(of, counted.method, request)
 	}
@@ -121,7 +108,9 @@ func (s *member) answerCall(
 	client, err := s.beginCall(of, info.FullMethod, request, err)
 	defer endCall(client)
 	if err == nil {
+		client.countUnsent(of.memory)
 		response, err = handle(of, request)
+		err = s.budget.explain(err)
 	}
 	if err == nil {
 		if err = s.stillMay(ctx, counted.method, request, rights, nil); err != nil {
@@ -132,18 +121,28 @@ func (s *member) answerCall(
 	if of.encoded != nil {
 		response = of.encoded
 	}
-	s.ended(&call{of, info.FullMethod, request, response, time.Since(began), err, counted})
-	return client.own(response), s.budget.explain(err)
+	var encoded *grpcmem.Encoded
+	if err == nil {
+		encoded, err = s.encodeResponse(of, counted.method, request, response)
+	}
+	s.ended(&call{of, info.FullMethod, request, response, time.Since(of.began), err, counted})
+	return encoded, err
 }
 
 // answerStream runs around the handler of every call that lasts.
 func (s *member) answerStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
+	metered := grpcmem.Of(stream.Context())
+	if !metered.Enter(stream) {
+		return rpctypes.ErrGRPCCanceled
+	}
+	defer metered.Leave()
+	stream = &meteredStream{stream, s, metered}
 	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
 	var err error
 	if counted != nil {
-		stream = &countedStream{stream, counted, s.metrics.calls.streamFailures, s.budget}
+		stream = &countedStream{stream, counted, s.metrics.calls.streamFailures}
 		stream = s.newUserStream(stream, counted.method)
 		err = s.mayAnswer(stream.Context(), counted.method, nil)
 	}
@@ -151,10 +150,8 @@ func (s *member) answerStream(
 	client, err := s.beginCall(stream.Context(), info.FullMethod, nil, err)
 	defer endCall(client)
 	if err == nil {
-		var account memory.Account
-		account.Open(&s.budget.Budget)
-		defer account.Close()
-		err = s.budget.explain(handle(srv, &accountedStream{stream, memory.With(stream.Context(), &account)}))
+		client.countUnsent(metered)
+		err = s.budget.explain(handle(srv, stream))
 	}
 	s.ended(&call{ctx: stream.Context(), method: info.FullMethod, took: time.Since(began), err: err, counted: counted})
 	return err
@@ -196,10 +193,3 @@ func unimplemented(_ any, stream grpc.ServerStream) error {
 	return status.Errorf(codes.Unimplemented, "balsa: %s is not implemented in this version of Balsa",
 		strings.TrimPrefix(method, "/"))
 }
-
-type accountedStream struct {
-	grpc.ServerStream
-	ctx context.Context
-}
-
-func (s *accountedStream) Context() context.Context { return s.ctx }

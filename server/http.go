@@ -2,9 +2,7 @@ package server
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -13,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // clientHandler answers what etcd answers over HTTP.
@@ -22,9 +19,9 @@ func (s *Server) clientHandler(probes *http.ServeMux) http.Handler {
 	mux.Handle("/", s.orPage(probes))
 	bytesMax := s.config.bodyBytesMax()
 	if !s.config.NoGateway {
-		mux.Handle("/v3/", overWebsocket(s.gateway.mux, bytesMax, &s.gateway.websockets))
+		mux.Handle("/v3/", overWebsocket(s.gateway.handler, bytesMax, &s.gateway.websockets))
 	}
-	return newAccess(s.config).guard(boundBodies(mux, bytesMax, bodyTimeout))
+	return newAccess(s.config).guard(timeBodies(mux, bodyTimeout))
 }
 
 // orPage answers with the page, if there is one, what probes has no path for.
@@ -32,7 +29,7 @@ func (s *Server) orPage(probes *http.ServeMux) http.Handler {
 	if s.config.Page == nil {
 		return probes
 	}
-	page := s.config.Page(s.gateway.mux)
+	page := s.config.Page(s.gateway.handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := probes.Handler(r); pattern != "" {
 			probes.ServeHTTP(w, r)
@@ -44,7 +41,7 @@ func (s *Server) orPage(probes *http.ServeMux) http.Handler {
 
 // Calls answers the calls below /v3/ as the clients' port does, for pages that a program serves elsewhere.
 func (s *Server) Calls() http.Handler {
-	return boundBodies(s.gateway.mux, s.config.bodyBytesMax(), bodyTimeout)
+	return timeBodies(s.gateway.handler, bodyTimeout)
 }
 
 // bodyBytesMax is how long a request over HTTP may be. It is longer in JSON than over gRPC: bytes take four thirds of
@@ -198,33 +195,13 @@ func allowOrigin(w http.ResponseWriter, origin string) {
 // bodyTimeout is how long the body of a request may take to come.
 const bodyTimeout = 2 * time.Minute
 
-var errBodyTooLarge = errors.New(rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooLarge))
-
-// boundBodies keeps clients from sending h more than it can use, and from sending it too slowly.
-func boundBodies(h http.Handler, bytesMax int, timeout time.Duration) http.Handler {
+// timeBodies keeps clients from sending bodies to h too slowly. chargedBody bounds their size.
+func timeBodies(h http.Handler, timeout time.Duration) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 {
 			// net/http removes the deadline at the end of the body. The call itself may last longer.
 			http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout))
-			r.Body = &boundBody{r.Body, bytesMax}
 		}
 		h.ServeHTTP(w, r)
 	})
-}
-
-// boundBody is the body of a request, up to its bound.
-type boundBody struct {
-	io.ReadCloser
-	left int // bytes; negative once the body was too large
-}
-
-func (b *boundBody) Read(p []byte) (int, error) {
-	if b.left < 0 {
-		return 0, errBodyTooLarge
-	}
-	n, err := b.ReadCloser.Read(p[:min(len(p), b.left+1)])
-	if b.left -= n; b.left < 0 {
-		return 0, errBodyTooLarge
-	}
-	return n, err
 }

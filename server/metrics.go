@@ -26,6 +26,7 @@ import (
 type metrics struct {
 	start    time.Time
 	registry *prometheus.Registry
+	scrapes  chan struct{}          // holds an element for each scrape in progress
 	own      []prometheus.Collector // the member's own in the registry, without those of the process
 
 	pending atomic.Int64  // proposals whose outcome is awaited
@@ -80,7 +81,7 @@ var waitSteps = map[trace.Part]string{
 // newMetrics returns the metrics of a member that is about to start. With extensive set, it times calls by method,
 // as etcd can.
 func newMetrics(extensive bool) *metrics {
-	m := &metrics{start: time.Now(), registry: prometheus.NewRegistry()}
+	m := &metrics{start: time.Now(), registry: prometheus.NewRegistry(), scrapes: make(chan struct{}, scrapesMax)}
 	m.registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.absent()
@@ -321,8 +322,27 @@ func (m *metrics) readFailed(err error) {
 
 // handler serves /metrics.
 func (m *metrics) handler() http.Handler {
-	return promhttp.InstrumentMetricHandler(m.registry, promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{}))
+	h := promhttp.InstrumentMetricHandler(m.registry, promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{}))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case m.scrapes <- struct{}{}:
+			defer func() { <-m.scrapes }()
+		case <-r.Context().Done():
+			return
+		}
+		control := http.NewResponseController(w)
+		control.SetWriteDeadline(time.Now().Add(scrapeTimeout))
+		defer control.SetWriteDeadline(time.Time{})
+		h.ServeHTTP(w, r)
+	})
 }
+
+// A scrape takes about 2 MB. It is not charged to the budget, because the metrics are needed most when that is used
+// up. So at most scrapesMax run at a time, and a client that does not read loses its turn after scrapeTimeout.
+const (
+	scrapesMax    = 4
+	scrapeTimeout = 5 * time.Second
+)
 
 // lazyObserver is a histogram that appears in /metrics only after something was observed. Many are never used, and
 // each would take twenty lines.

@@ -17,9 +17,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/encoding/proto"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 )
@@ -64,6 +61,9 @@ type clientVersion struct {
 
 // clientVersionsMax bounds how many versions are counted by themselves. The others are counted together.
 const clientVersionsMax = 32
+
+// clientVersionBytesMax bounds the label of a version. A longer one is counted with the others.
+const clientVersionBytesMax = 64
 
 func newCallMetrics(m *metrics, extensive bool) *callMetrics {
 	method := []string{"grpc_type", "grpc_service", "grpc_method"}
@@ -178,7 +178,9 @@ func (c *callMetrics) requestsOf(kind string) (by [2]*lazyObserver) {
 func (c *callMetrics) tapped(ctx context.Context, call *tap.Info) (context.Context, error) {
 	said := "unknown"
 	if version := call.Header[rpctypes.MetadataClientAPIVersionKey]; len(version) > 0 {
-		said = version[0]
+		if said = version[0]; len(said) > clientVersionBytesMax {
+			said = "other"
+		}
 	}
 	version := c.lastVersion.Load()
 	if version == nil || version.said != said {
@@ -219,10 +221,12 @@ func (c *callMetrics) version(said string) *clientVersion {
 		return known.(*clientVersion)
 	}
 	label := strings.ToValidUTF8(said, "?")
-	select {
-	case c.versionsKnown <- struct{}{}:
-	default:
-		label = "other"
+	if label != "other" { // that one is never stored, so each call would take another place
+		select {
+		case c.versionsKnown <- struct{}{}:
+		default:
+			label = "other"
+		}
 	}
 	fresh := &clientVersion{
 		said:  strings.Clone(said),
@@ -294,7 +298,6 @@ type countedStream struct {
 	grpc.ServerStream
 	of       *methodMetrics
 	failures *prometheus.CounterVec
-	budget   *budget
 }
 
 // SendMsg implements grpc.ServerStream.
@@ -307,11 +310,6 @@ func (s *countedStream) SendMsg(m any) error {
 // RecvMsg implements grpc.ServerStream.
 func (s *countedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
-	if err == nil {
-		var end func()
-		end, err = s.budget.begin(m)
-		end() // what a stream does with a request takes little
-	}
 	s.count(s.of.received, "receive", err)
 	return err
 }
@@ -324,49 +322,6 @@ func (s *countedStream) count(messages prometheus.Counter, way string, err error
 	case s.of.label != "" && !errors.Is(err, io.EOF) && s.Context().Err() == nil:
 		s.failures.WithLabelValues(way, s.of.label).Inc()
 	}
-}
-
-// countingCodec is gRPC's own codec. It also counts the bytes of messages, as etcd does, and large answers in the
-// budget.
-type countingCodec struct {
-	encoding.CodecV2
-	calls  *callMetrics
-	budget *budget
-}
-
-func newCountingCodec(c *callMetrics, b *budget) encoding.CodecV2 {
-	return &countingCodec{CodecV2: encoding.GetCodecV2(proto.Name), calls: c, budget: b}
-}
-
-// Marshal implements encoding.CodecV2.
-func (c *countingCodec) Marshal(v any) (mem.BufferSlice, error) {
-	var to *client
-	if o, ok := v.(*owned); ok {
-		v, to = o.answer, o.client
-	}
-	if r, ok := v.(*encodedRange); ok {
-		b, err := r.marshal()
-		c.calls.sentBytes.Add(float64(b.Len()))
-		return b, err
-	}
-	b, err := c.CodecV2.Marshal(v)
-	c.calls.sentBytes.Add(float64(b.Len()))
-	return c.budget.count(b, to), err
-}
-
-// Unmarshal implements encoding.CodecV2.
-func (c *countingCodec) Unmarshal(b mem.BufferSlice, v any) error {
-	size := b.Len()
-	c.calls.receivedBytes.Add(float64(size))
-	if !c.budget.receive(v, size) {
-		return nil
-	}
-	err := c.CodecV2.Unmarshal(b, v)
-	if err != nil { // no call begins
-		end, _ := c.budget.begin(v)
-		end()
-	}
-	return err
 }
 
 // rangeTook notes how long the store took to answer a read, and whether it could.

@@ -1,15 +1,39 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
-// copiesOverHTTP is how often an answer over HTTP is in memory: as bytes, as messages, and in JSON.
-const copiesOverHTTP = 8
+// A call over HTTP has two accounts. The gRPC call that the gateway makes has one, like any other. httpCall has the
+// one for what the gateway holds: the body and the response, in JSON and as messages.
+
+const (
+	// copiesOverHTTP is how often a response over HTTP is in memory: as bytes, as messages, and in JSON.
+	copiesOverHTTP = 8
+	// httpCallBytes is the fixed cost of a unary call in the gateway.
+	httpCallBytes = 24 << 10
+	// httpStreamBytes is that of a streaming call, whose responses may fill a window before the gateway reads them.
+	httpStreamBytes = 32<<10 + grpcmem.StreamWindowBytes
+	// httpFreeBytes of a response are covered by the fixed cost.
+	httpFreeBytes = 16 << 10
+	// httpWriteBytes is how much is written at a time, so that a slow client can be told from a stalled one.
+	httpWriteBytes = 64 << 10
+)
 
 // overHTTP reports whether a call comes from the gateway: only its connection is a net.Pipe.
 func overHTTP(ctx context.Context) bool {
@@ -17,22 +41,227 @@ func overHTTP(ctx context.Context) bool {
 	return ok && p.Addr.Network() == "pipe"
 }
 
-// countOverHTTP runs around each call of the gateway. It counts a large answer in the budget until the HTTP request has
-// ended. A call that lasts holds one response at a time.
-func (b *budget) countOverHTTP(
+// awaitHeadroom waits until a later step of the call, which has the other account, would find bytes free. Without it,
+// calls could fill the budget with first steps, and none could take its second.
+func awaitHeadroom(ctx context.Context, bytes int64) error {
+	if bytes <= httpFreeBytes {
+		return nil
+	}
+	account := memory.Of(ctx)
+	err := account.Await(ctx, bytes)
+	if err == nil {
+		account.Give(bytes)
+	}
+	return err
+}
+
+// httpCall is a request to the gateway. It is the ResponseWriter, and the codec of the gRPC call.
+type httpCall struct {
+	http.ResponseWriter
+	member  *member
+	ctx     context.Context
+	cancel  context.CancelCauseFunc // the cause is a rejection
+	account memory.Account
+	address string
+	client  *client
+
+	stream   bool  // httpStreamBytes are taken instead of httpCallBytes
+	response int64 // charged for the response that is being written
+
+	waiting atomic.Int32 // reads and writes that wait for the client
+	moved   atomic.Int64 // bytes since the last EvictIfStalled
+	waited  bool         // owned by EvictIfStalled
+
+	mu    sync.Mutex
+	ended bool // the ResponseWriter must not be used any more
+}
+
+type httpCallKey struct{}
+
+func httpCallOf(ctx context.Context) *httpCall { return ctx.Value(httpCallKey{}).(*httpCall) }
+
+// rejection is the cause with which a call's context ends. The client gets err instead of what the gateway makes of it.
+type rejection struct{ err error }
+
+func (r rejection) Error() string { return r.err.Error() }
+
+// chargeHTTP gives each request to the gateway an account.
+func (s *member) chargeHTTP(mux *runtime.ServeMux) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := &httpCall{ResponseWriter: w, member: s, address: r.RemoteAddr}
+		c.account.Open(&s.budget.Budget)
+		c.ctx, c.cancel = context.WithCancelCause(context.WithValue(r.Context(), httpCallKey{}, c))
+		c.client = s.clients.get(clientName{address: hostOf(r.RemoteAddr)}, ofStreams)
+		endCall(c.client) // its connection keeps it known
+		s.budget.Register(c)
+		defer c.end()
+		r = r.WithContext(c.ctx)
+		body := cmp.Or[io.ReadCloser](r.Body, http.NoBody)
+		r.Body = &chargedBody{ReadCloser: body, call: c, announced: r.ContentLength}
+		if err := c.account.Take(httpCallBytes + httpHeaderBytes(r.Header)); err != nil {
+			_, out := runtime.MarshalerForRequest(mux, r)
+			runtime.HTTPError(c.ctx, mux, out, w, r, s.budget.explainAs(refusedRequest, err))
+			return
+		}
+		mux.ServeHTTP(c, r)
+	})
+}
+
+// httpHeaderBytes is what the gateway's copies of unusually large headers take.
+func httpHeaderBytes(h http.Header) (bytes int64) {
+	for name, values := range h {
+		for _, v := range values {
+			bytes += int64(4*(len(name)+len(v)) + 256)
+		}
+	}
+	return max(0, bytes-httpFreeBytes)
+}
+
+func (c *httpCall) end() {
+	c.mu.Lock()
+	c.ended = true
+	c.mu.Unlock()
+	c.member.budget.Unregister(c)
+	c.cancel(nil)
+	c.releaseResponse()
+	c.account.Close()
+	if c.stream {
+		c.member.budget.meter.Streams.Give(httpStreamBytes)
+	}
+}
+
+// reject ends the call with the client's error. A stream would otherwise go on as if the client had sent nothing.
+func (c *httpCall) reject(err error) error {
+	c.cancel(rejection{err})
+	return err
+}
+
+func rejectionOr(ctx context.Context, err error) error {
+	if r, ok := context.Cause(ctx).(rejection); ok {
+		return r.err
+	}
+	return err
+}
+
+func writeHTTPError(
+	ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error,
+) {
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, rejectionOr(ctx, err))
+}
+
+func streamHTTPError(ctx context.Context, err error) *status.Status {
+	return runtime.DefaultStreamErrorHandler(ctx, rejectionOr(ctx, err))
+}
+
+// Write implements http.ResponseWriter.
+func (c *httpCall) Write(b []byte) (n int, err error) {
+	c.waiting.Add(1)
+	defer c.waiting.Add(-1)
+	for n < len(b) && err == nil {
+		var more int
+		more, err = c.ResponseWriter.Write(b[n:min(len(b), n+httpWriteBytes)])
+		n += more
+		c.moved.Add(int64(more))
+	}
+	return n, err
+}
+
+// FlushError is for http.ResponseController. The gateway flushes after each response of a stream.
+func (c *httpCall) FlushError() error {
+	c.releaseResponse()
+	return http.NewResponseController(c.ResponseWriter).Flush()
+}
+
+// EvictIfStalled implements memory.Holder.
+func (c *httpCall) EvictIfStalled() string {
+	waits := c.waiting.Load() > 0 && c.account.Used() >= memory.StalledBytesMin
+	stalled := c.moved.Swap(0) < memory.ProgressBytesMin && waits && c.waited
+	c.waited = waits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !stalled || c.ended {
+		return ""
+	}
+	control := http.NewResponseController(c.ResponseWriter)
+	control.SetReadDeadline(time.Unix(1, 0))
+	control.SetWriteDeadline(time.Unix(1, 0))
+	return c.address
+}
+
+// invokeCharged and streamCharged run around each call that the gateway makes.
+func invokeCharged(
 	ctx context.Context, method string, request, response any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption,
 ) error {
-	if err := invoke(ctx, method, request, response, conn, options...); err != nil {
-		return err
-	}
-	if m, ok := response.(proto.Message); ok {
-		if n := int64(proto.Size(m)); n >= countedFrom {
-			n *= copiesOverHTTP - 1
-			b.hold(n)
-			b.clients.holdOverHTTP(ctx, n)
-			context.AfterFunc(ctx, func() { b.drop(n) })
+	c := httpCallOf(ctx)
+	if classes[method] != grpcmem.Short {
+		if err := c.beginStream(method); err != nil {
+			return err
 		}
 	}
+	codec := &httpCodec{httpCall: c, writes: !methods[method].onlyReads(request)}
+	return invoke(ctx, method, request, response, conn, append(options, grpc.ForceCodecV2(codec))...)
+}
+
+func streamCharged(
+	ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer,
+	options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	c := httpCallOf(ctx)
+	if err := c.beginStream(method); err != nil {
+		return nil, err
+	}
+	return open(ctx, d, conn, method, append(options, grpc.ForceCodecV2(&httpCodec{httpCall: c, streams: true}))...)
+}
+
+// beginStream moves the fixed cost of a call that may last out of the budget for short calls.
+func (c *httpCall) beginStream(method string) error {
+	if err := c.member.budget.meter.TakeStream(classes[method], httpStreamBytes); err != nil {
+		return c.member.budget.explainAs(refusedRequest, err)
+	}
+	c.account.Give(httpCallBytes)
+	c.stream = true
 	return nil
+}
+
+func (c *httpCall) releaseResponse() {
+	c.account.Give(c.response)
+	c.client.held[ofAnswers].Add(-c.response)
+	c.response = 0
+}
+
+// httpCodec charges each response that the gateway receives, before it is decoded and turned into JSON.
+type httpCodec struct {
+	*httpCall
+	writes, streams bool
+}
+
+// Name is empty, or it would be in the content type, which clients see in a header.
+func (*httpCodec) Name() string { return "" }
+
+// Marshal implements encoding.CodecV2. chargedBody has charged the copy.
+func (*httpCodec) Marshal(v any) (mem.BufferSlice, error) {
+	b, err := proto.Marshal(v.(proto.Message))
+	return mem.BufferSlice{mem.SliceBuffer(b)}, err
+}
+
+// Unmarshal implements encoding.CodecV2.
+func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
+	m, b := v.(proto.Message), data.Materialize()
+	bytes := copiesOverHTTP*int64(len(b)) + grpcmem.DecodedBytes(m, b)
+	if bytes <= httpFreeBytes {
+		return proto.Unmarshal(b, m)
+	}
+	arrived := 2 * int64(len(b))
+	c.account.Force(arrived)
+	err := awaitResponse(c.ctx, c.streams, func() error { return c.account.Await(c.ctx, bytes-arrived) })
+	if err != nil {
+		if err = c.member.budget.explain(err); c.writes {
+			err = responseDroppedError(err)
+		}
+		return c.reject(err)
+	}
+	c.response += bytes
+	c.client.held[ofAnswers].Add(bytes)
+	return proto.Unmarshal(b, m)
 }

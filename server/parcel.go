@@ -58,20 +58,3 @@ func (p *parcel) Get(n int) *[]byte {
 	b := make([]byte, n)
 	return &b
 }
-
-// countedFrom is from which size on an encoded message counts in the budget.
-const countedFrom = 32 << 10
-
-// count counts a large message in the budget until it is sent, and for its client, if that is known.
-func (b *budget) count(message mem.BufferSlice, c *client) mem.BufferSlice {
-	for i, part := range message {
-		if n := int64(part.Len()); n >= countedFrom {
-			b.Force(n) // even if there is no room: the message is there
-			if c != nil {
-				c.held[ofAnswers].Add(n)
-			}
-			message[i] = b.lendTo(c, part.ReadOnlyData(), n, part.Free)
-		}
-	}
-	return message
-}

@@ -95,7 +95,7 @@ func newServer(config Config, n node, st store) *Server {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
-	budget := newBudget(config.goMemory())
+	budget := newBudget(config)
 	s := &Server{
 		member: &member{
 			config: config, node: n, store: st,
@@ -118,11 +118,10 @@ func newServer(config Config, n node, st store) *Server {
 			timeout:   5*time.Second + 2*config.ElectionTimeout,
 		},
 		health:    health.NewServer(),
-		gateway:   newGateway(budget),
 		strangers: &strangers{logger: config.Logger, all: config.metrics.strangers},
 		ready:     make(chan struct{}),
 	}
-	budget.clients = s.clients
+	s.gateway = newGateway(s.member)
 	s.watches.SetBudget(budget)
 	s.between = newBetween(s.member)
 	s.peers = s.between

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/grpcmem"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -49,9 +50,9 @@ var largeReads = map[string]bool{
 
 var (
 	errReadsShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, and it "+
-		"takes no reads for now: try again later, or ask another member")
+		"takes no reads for now: try again later, ask another member, or raise --memory")
 	errWritesShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, and it takes "+
-		"nothing that makes the store grow for now: delete keys and compact, or give the member more memory")
+		"nothing that makes the store grow for now: delete keys and compact, or raise --memory")
 )
 
 // mayBegin returns the error for a method that is refused for now.
@@ -74,5 +75,9 @@ func (s *member) tapped(ctx context.Context, call *tap.Info) (context.Context, e
 	if err := s.budget.mayBegin(call.FullMethodName); err != nil {
 		return ctx, err
 	}
-	return s.metrics.calls.tapped(ctx, call)
+	metered, err := grpcmem.ConnOf(ctx).Begin(ctx, call, classes[call.FullMethodName])
+	if err != nil {
+		return ctx, s.budget.explainAs(refusedRequest, err)
+	}
+	return s.metrics.calls.tapped(metered, call)
 }

@@ -60,13 +60,19 @@ func serveWebsocket(conn *websocket.Conn, r *http.Request, h http.Handler) {
 
 // receiveLines writes each message as a line until there are no more.
 func receiveLines(conn *websocket.Conn, lines io.Writer) error {
+	buffer := make([]byte, 4<<10) // a whole message would be in memory before the call has charged it
 	for {
-		_, message, err := conn.ReadMessage()
+		_, message, err := conn.NextReader()
+		if err == nil {
+			if _, err = io.CopyBuffer(lines, message, buffer); err == nil {
+				_, err = io.WriteString(lines, "\n")
+			}
+			if err == io.ErrClosedPipe { // the call reads no more, and only reading on shows when the client leaves
+				_, err = io.Copy(io.Discard, message)
+			}
+		}
 		if err != nil {
 			return io.EOF // the client has gone, and nobody would see another error
-		}
-		if _, err := lines.Write(append(message, '\n')); err != nil {
-			return err
 		}
 	}
 }
@@ -105,6 +111,9 @@ func (m *messageWriter) WriteHeader(int) {}
 // Flush does nothing: each line is sent at once.
 func (m *messageWriter) Flush() {}
 
+// SetWriteDeadline is for http.ResponseController. It also ends a read that waits.
+func (m *messageWriter) SetWriteDeadline(t time.Time) error { return m.conn.NetConn().SetDeadline(t) }
+
 func (m *messageWriter) Write(b []byte) (int, error) {
 	n := len(b)
 	for {
@@ -125,7 +134,7 @@ func (m *messageWriter) send() error {
 		return nil
 	}
 	err := m.conn.WriteMessage(websocket.TextMessage, m.line)
-	m.line = m.line[:0]
+	m.line = nil // an idle connection must not keep the buffer of a large message
 	return err
 }
 

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/long"
@@ -20,18 +18,7 @@ import (
 // back before it kills.
 func peakBytes(t *testing.T, p *process) int64 {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	field := func(name string) (kib int64) {
-		if _, line, _ := strings.Cut(string(b), name); err == nil {
-			_, err = fmt.Sscan(line, &kib)
-		}
-		return kib << 10
-	}
-	peak := field("VmHWM:") - field("RssFile:")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return peak
+	return statusBytes(t, p, "VmHWM:") - statusBytes(t, p, "RssFile:")
 }
 
 // TestProcessStaysInItsMemory: a server has twice as much data as memory, and is asked for all of it in many ways.

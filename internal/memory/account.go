@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// An account that holds at most smallBytes may exceed the capacity by a quarter, and by smallRoomMin at least.
-// Otherwise a few large calls would starve health checks, lease renewals and the deletes that free memory.
+// Accounts that hold at most smallBytes may together overdraw the budget by a quarter, and by overdraftMin at least.
+// Otherwise a few large calls would starve all small ones, among them the deletes that free memory.
 const (
 	smallBytes   = 96 << 10
-	smallRoomMin = 8 << 20
+	overdraftMin = 8 << 20
 )
 
 // ErrClosed is returned by a charge after Close. The call has ended, so nobody needs the memory.
@@ -20,10 +20,11 @@ var ErrClosed = errors.New("memory: the call has ended")
 type Account struct {
 	budget *Budget
 
-	mu     sync.Mutex
-	taken  int64 // from the budget
-	used   int64 // at most taken; the difference is reserved for later charges
-	closed bool
+	mu        sync.Mutex
+	taken     int64 // from the budget
+	used      int64 // at most taken; the difference is reserved for later charges
+	overdraft int64 // the part of taken that counts in Budget.overdraft
+	closed    bool
 }
 
 // Open binds a zero account to its budget. The caller must call Close.
@@ -36,8 +37,18 @@ func (a *Account) Close() {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.budget.Give(a.taken)
-	a.taken, a.used, a.closed = 0, 0, true
+	a.shrink(a.taken)
+	a.used, a.closed = 0, true
+}
+
+// shrink returns bytes to the budget. The caller holds the mutex.
+func (a *Account) shrink(bytes int64) {
+	if repaid := min(bytes, a.overdraft); repaid > 0 {
+		a.overdraft -= repaid
+		a.budget.overdraft.Add(-repaid)
+	}
+	a.taken -= bytes
+	a.budget.Give(bytes)
 }
 
 // Take charges bytes, first to the reservation and then to the budget. It never waits, so it may be called with locks
@@ -64,42 +75,46 @@ func (a *Account) cover(bytes int64) error {
 	case need <= a.taken:
 		return nil
 	}
-	room := a.budget.Room()
-	if need <= smallBytes {
-		room += max(room/4, smallRoomMin)
-	}
-	if !a.budget.take(need-a.taken, room) {
+	if more := need - a.taken; !a.budget.Take(more) && (need > smallBytes || !a.overdraw(more)) {
+		room := a.budget.Room()
+		if need <= smallBytes {
+			room += overdraftMax(room)
+		}
 		return &Error{Need: need, Free: max(0, room-a.budget.Held()+a.taken), Room: room}
 	}
 	a.taken = need
 	return nil
 }
 
+func overdraftMax(room int64) int64 { return max(room/4, overdraftMin) }
+
+func (a *Account) overdraw(bytes int64) bool {
+	if a.budget.overdraft.Add(bytes) > overdraftMax(a.budget.Room()) {
+		a.budget.overdraft.Add(-bytes)
+		a.budget.shortages.Add(1)
+		return false
+	}
+	a.overdraft += bytes
+	a.budget.Force(bytes)
+	return true
+}
+
 // Reserve makes sure that later charges of bytes in all succeed. It waits up to Wait for other calls to release
 // memory, but not for more than the budget's capacity.
-func (a *Account) Reserve(ctx context.Context, bytes int64) (err error) {
+func (a *Account) Reserve(ctx context.Context, bytes int64) error {
 	if a == nil {
 		return nil
 	}
-	retry(ctx, func() (done, hopeless bool) {
+	return Await(ctx, func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		err = a.cover(bytes)
-		short, _ := err.(*Error)
-		return err == nil, short == nil || !short.Temporary()
+		return a.cover(bytes)
 	})
-	return err
 }
 
 // Await is Take, but it waits as Reserve does.
 func (a *Account) Await(ctx context.Context, bytes int64) error {
-	if a.Take(bytes) == nil {
-		return nil
-	}
-	if err := a.Reserve(ctx, bytes); err != nil {
-		return err
-	}
-	return a.Take(bytes)
+	return Await(ctx, func() error { return a.Take(bytes) })
 }
 
 // Give returns charged bytes to the budget before the call ends.
@@ -111,8 +126,32 @@ func (a *Account) Give(bytes int64) {
 	defer a.mu.Unlock()
 	bytes = min(bytes, a.used) // Close may have returned them
 	a.used -= bytes
-	a.taken -= bytes
-	a.budget.Give(bytes)
+	a.shrink(bytes)
+}
+
+// Force charges bytes even if they are not free. It is for memory that is allocated already, and for amounts that
+// something else bounds.
+func (a *Account) Force(bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return
+	}
+	if a.used += bytes; a.used > a.taken {
+		a.budget.Force(a.used - a.taken)
+		a.taken = a.used
+	}
+}
+
+// Keep makes the account hold exactly bytes, without a reservation, even if they are not free. It is for what is
+// allocated already and outlives the rest of a call.
+func (a *Account) Keep(bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed && (bytes != a.taken || bytes != a.used) {
+		a.shrink(a.taken - bytes)
+		a.used = bytes
+	}
 }
 
 // Used is how many bytes are charged.

@@ -15,8 +15,10 @@ import (
 const (
 	// Wait is how long a call waits for memory that other calls will release.
 	Wait = time.Second
-	// Retry is how often it tries again meanwhile.
-	Retry = 5 * time.Millisecond
+	// Retry is the first pause between its attempts. The pause doubles up to retryMax, or thousands of waiting calls
+	// would take the CPU from those that they wait for.
+	Retry    = 2 * time.Millisecond
+	retryMax = 32 * time.Millisecond
 )
 
 // Budget is a weighted semaphore whose capacity follows the free memory. It is safe for concurrent use. The zero value
@@ -25,6 +27,10 @@ type Budget struct {
 	held      atomic.Int64
 	allocated atomic.Int64 // the part of held that is certain to be on the heap already
 	room      atomic.Int64
+	overdraft atomic.Int64 // the part of held that small accounts have taken beyond the capacity
+	shortages atomic.Int64 // charges that failed only because of what others held
+
+	holders holders
 }
 
 // SetRoom sets the capacity in bytes. It may be less than what is held.
@@ -37,12 +43,16 @@ func (b *Budget) Room() int64 { return b.room.Load() }
 func (b *Budget) Held() int64 { return b.held.Load() }
 
 // Take takes bytes if they are free. The caller returns them with Give.
-func (b *Budget) Take(bytes int64) bool { return b.take(bytes, b.Room()) }
+func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, b.Room()) }
 
-func (b *Budget) take(bytes, room int64) bool {
+// TakeWithin is Take with another capacity.
+func (b *Budget) TakeWithin(bytes, room int64) bool {
 	for {
 		held := b.held.Load()
 		if bytes > room-held {
+			if bytes <= room {
+				b.shortages.Add(1)
+			}
 			return false
 		}
 		if b.held.CompareAndSwap(held, held+bytes) {
@@ -66,25 +76,37 @@ func (b *Budget) Allocated() int64 { return b.allocated.Load() }
 
 // Await is Take, but it waits up to Wait for others to release memory. It does not wait for more than the capacity.
 func (b *Budget) Await(ctx context.Context, bytes int64) bool {
-	return retry(ctx, func() (done, hopeless bool) { return b.Take(bytes), bytes > b.Room() })
+	return nil == Await(ctx, func() error {
+		if b.Take(bytes) {
+			return nil
+		}
+		return &Error{Need: bytes, Room: b.Room()}
+	})
 }
 
-func retry(ctx context.Context, try func() (done, hopeless bool)) bool {
-	done, hopeless := try()
-	if done || hopeless {
-		return done
+// Await calls charge until it succeeds or fails for good, for up to Wait. It returns the last error of charge.
+func Await(ctx context.Context, charge func() error) error {
+	err := charge()
+	if !Temporary(err) {
+		return err
 	}
-	began, again := time.Now(), time.NewTicker(Retry)
-	defer again.Stop()
-	for !done && !hopeless && time.Since(began) < Wait {
+	began, timer := time.Now(), time.NewTimer(Retry)
+	defer timer.Stop()
+	for pause := Retry; Temporary(err) && time.Since(began) < Wait; timer.Reset(pause) {
 		select {
-		case <-again.C:
-			done, hopeless = try()
+		case <-timer.C:
+			err, pause = charge(), min(2*pause, retryMax)
 		case <-ctx.Done():
-			return false
+			return err
 		}
 	}
-	return done
+	return err
+}
+
+// Temporary reports whether err is that of a charge that can succeed once other calls have ended.
+func Temporary(err error) bool {
+	short, ok := err.(*Error)
+	return ok && short.Temporary()
 }
 
 // Error reports a charge that did not fit. All numbers are bytes.

@@ -33,6 +33,7 @@ var layers = []layer{
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
 	{path: "internal/memory", only: []string{}},
+	{path: "internal/grpcmem", only: []string{"internal/memory"}, thirdParty: []string{grpc, protobuf, etcdAPI}},
 	{path: "internal/mutants", only: []string{}}, // breaks copies of the rooms
 	{path: "internal/pages", only: []string{}},
 	{path: "internal/released", only: []string{}},
@@ -89,6 +90,8 @@ var layers = []layer{
 	{path: "internal/concurrency", only: []string{}, thirdParty: []string{etcdAPI}}, // etcd's recipe for locks
 	{path: "server/concurrencypb", only: []string{}, thirdParty: []string{protobuf}},
 	{path: "internal/rights", only: []string{"server/concurrencypb"}, thirdParty: []string{grpc, etcdAPI, protobuf}},
+	{path: "internal/randomcalls", only: []string{},
+		thirdParty: []string{grpc, etcdAPI, protobuf, "github.com/gorilla/websocket"}},
 	{path: "server/usagepb", only: []string{}, thirdParty: []string{protobuf}},
 	{path: "server/audit", only: []string{}},
 	{path: "server", thirdParty: []string{grpc, etcdAPI, protobuf, "github.com/grpc-ecosystem/grpc-gateway",
@@ -112,7 +115,7 @@ var layers = []layer{
 // Tests may import, beside what their package may: the transcripts, the simulator, and these.
 var (
 	testPackages = []string{"internal/loopback", "internal/papers", "internal/released", "internal/rights",
-		"internal/long", "internal/script", "vfs/vfstest", "vfs/memfs", "sim", "balsatest"}
+		"internal/long", "internal/randomcalls", "internal/script", "vfs/vfstest", "vfs/memfs", "sim", "balsatest"}
 	testThirdParty = []string{"github.com/anishathalye/porcupine", "pgregory.net/rapid"}
 )
 

@@ -1,0 +1,28 @@
+package grpcmem
+
+import (
+	"fmt"
+
+	"google.golang.org/grpc/mem"
+)
+
+// codec takes only what Receive and Send give to grpc-go. So no message can pass a stream without its charge.
+type codec struct{}
+
+func (codec) Name() string { return "proto" }
+
+func (codec) Marshal(v any) (mem.BufferSlice, error) {
+	e, ok := v.(*Encoded)
+	if !ok {
+		return nil, fmt.Errorf("grpcmem: a %T was not sent through Call.Send", v)
+	}
+	return e.data, nil
+}
+
+func (codec) Unmarshal(data mem.BufferSlice, v any) error {
+	c, ok := v.(*Call)
+	if !ok {
+		return fmt.Errorf("grpcmem: a %T was not received through Call.Receive", v)
+	}
+	return c.decode(data)
+}

@@ -1,0 +1,77 @@
+package grpcmem
+
+import "encoding/binary"
+
+// What is needed of RFC 9113.
+const (
+	prefaceBytes     = 24
+	frameHeaderBytes = 9
+	frameBytesMax    = 16 << 10 // grpc-go accepts no larger payload
+
+	frameData         = 0
+	frameHeaders      = 1
+	frameReset        = 3
+	frameContinuation = 9
+
+	flagEndStream  = 0x1
+	flagEndHeaders = 0x4
+	flagPadded     = 0x8
+)
+
+// frame is the header of an HTTP/2 frame.
+type frame struct {
+	length      int
+	kind, flags byte
+	stream      uint32
+}
+
+func parseFrame(b []byte) frame {
+	return frame{
+		length: int(b[0])<<16 | int(b[1])<<8 | int(b[2]), kind: b[3], flags: b[4],
+		stream: binary.BigEndian.Uint32(b[5:]) &^ (1 << 31),
+	}
+}
+
+// unpadded returns the data in the payload of a DATA frame.
+func (f frame) unpadded(payload []byte) []byte {
+	if f.flags&flagPadded == 0 {
+		return payload
+	}
+	if len(payload) == 0 || int(payload[0]) >= len(payload) {
+		return nil // grpc-go closes the connection
+	}
+	return payload[1 : len(payload)-int(payload[0])]
+}
+
+// discard makes grpc-go drop a DATA frame, by addressing it to a stream that no client can open. If the frame were left
+// out, the client would never get its connection window back.
+func discard(header []byte) { binary.BigEndian.PutUint32(header[5:], 2) }
+
+// splitter finds the gRPC messages in the data of a stream. Each has a prefix of a flag and a length.
+type splitter struct {
+	prefix [5]byte
+	have   uint8  // bytes of the prefix
+	left   uint32 // bytes of the message, once the prefix is whole
+}
+
+// next consumes data up to the end of a prefix or of a message. It reports which of them it has reached.
+func (s *splitter) next(data []byte) (rest []byte, prefix, end bool) {
+	if int(s.have) < len(s.prefix) {
+		n := copy(s.prefix[s.have:], data)
+		if s.have, data = s.have+uint8(n), data[n:]; int(s.have) < len(s.prefix) {
+			return data, false, false
+		}
+		s.left, prefix = s.length(), true
+	} else {
+		n := min(s.left, uint32(len(data)))
+		s.left, data = s.left-n, data[n:]
+	}
+	if s.left == 0 {
+		s.have = 0
+	}
+	return data, prefix, s.left == 0
+}
+
+// length and compressed describe the message whose prefix was read last.
+func (s *splitter) length() uint32   { return binary.BigEndian.Uint32(s.prefix[1:]) }
+func (s *splitter) compressed() bool { return s.prefix[0] != 0 }
