@@ -171,7 +171,7 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 			}
 		},
 		"responses": func(t *testing.T, s *testServer) {
-			conn, desc := dial(t, s.address()), &grpc.StreamDesc{ServerStreams: true}
+			conn, desc := dialLazy(t, s), &grpc.StreamDesc{ServerStreams: true}
 			for range 5 {
 				if stream, err := conn.NewStream(t.Context(), desc, pb.KV_Range_FullMethodName); err == nil {
 					stream.SendMsg(&pb.RangeRequest{Key: large.Key})
