@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 )
 
@@ -78,44 +79,42 @@ func (s *member) countKeys(r kv.RangeRequest) (int64, error) {
 	return counted.Count, err
 }
 
-// encode encodes the keys of an answer. It takes a part of the budget for all of them first, so that an answer that is
-// too large is refused early.
+// encode encodes the keys of a response. It reserves memory for all of them first, so that a response that is too
+// large is rejected early.
 func (s *kvService) encode(ctx context.Context, p *parts) (*encodedRange, error) {
 	expected, err := s.expectedBytes(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	client := s.clients.reader(ctx)
-	claimed, err := s.claim(ctx, client, expected)
+	done, err := s.reserveResponse(ctx, 0, expected)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { s.release(client, claimed) }()
+	defer done()
 	out := &encodedRange{}
 	for len(p.kvs) > 0 {
-		var data []byte
-		err := s.turns.encode(ctx, func() (err error) {
-			data, err = p.next()
-			return err
-		})
-		held := int64(cap(data))
-		switch {
-		case err != nil:
-		case claimed >= held:
-			claimed -= held
-		case !s.budget.Take(held): // the later keys are larger than the first ones
-			err = s.budget.answerTooLarge(int64(out.kvs.Len()) + held)
-		default:
-			client.held[ofAnswers].Add(held)
-		}
-		if err != nil {
+		if err := s.encodePart(ctx, p, out); err != nil {
 			out.free()
 			return nil, err
 		}
-		out.kvs = append(out.kvs, s.budget.lendTo(client, data, held, func() { reuse(data) }))
 	}
-	out.keys = p.keys
 	return out, nil
+}
+
+// encodePart charges the next part of a response, and adds it to out.
+func (s *member) encodePart(ctx context.Context, p *parts, out *encodedRange) error {
+	bytes := int64(max(partBytes, spaceFor(p.kvs)))
+	if err := memory.Of(ctx).Await(ctx, bytes); err != nil {
+		return err
+	}
+	out.charged += bytes
+	return s.turns.encode(ctx, func() error {
+		data, err := p.next()
+		if len(data) > 0 {
+			out.kvs, out.keys = append(out.kvs, mem.NewBuffer(&data, partPool{})), p.keys
+		}
+		return err
+	})
 }
 
 // expectedBytes is about how much memory the parts of an answer will take.
@@ -126,24 +125,6 @@ func (s *member) expectedBytes(ctx context.Context, p *parts) (int64, error) {
 	wanted := min(p.pages.wanted, math.MaxInt-int64(len(p.kvs))) + int64(len(p.kvs))
 	size, err := s.turns.measure(ctx, s.store, &p.pages.request, p.kvs, int(wanted))
 	return int64(size.bytes*partBytes/(partBytes-pageBytes)) + partBytes, err
-}
-
-// claim takes a part of the budget for an answer, and of what its client may have, or returns the client's error. The
-// caller calls release.
-func (s *member) claim(ctx context.Context, c *client, bytes int64) (int64, error) {
-	copies := encodedCopies(ctx)
-	if err := s.awaitRead(ctx, c, bytes*copies); err != nil {
-		return 0, err
-	}
-	if s.budget.Await(ctx, bytes*copies) {
-		s.release(c, bytes*(copies-1)) // see countOverHTTP
-		return bytes, nil
-	}
-	c.held[ofAnswers].Add(-bytes * copies)
-	if err := contextError(ctx); err != nil {
-		return 0, err
-	}
-	return 0, s.budget.answerTooLarge(bytes * copies)
 }
 
 // encodedCopies is how many times the encoded response to a call is in memory.

@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -241,7 +240,6 @@ func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
 	for began := time.Now(); s.budget.Held()|s.budget.Allocated()|s.budget.meter.Streams.Held() != 0; {
 		time.Sleep(time.Millisecond)
-		runtime.GC() // what gRPC forgets comes back with a collection
 		if time.Since(began) > patience {
 			t.Fatalf("%d bytes are held", s.budget.Held())
 		}
@@ -296,11 +294,9 @@ func TestCompactionDuringAnswer(t *testing.T) {
 		st := &overtaken{store: s.store}
 		m.store = st
 		c := &callContext{Context: t.Context()}
-		c.account.Open(&s.budget.Budget)
 		r := everything()
 		r.Revision = revision
 		response, err := (&kvService{member: &m}).Range(c, r)
-		c.account.Close()
 		if st.compactions != 1 {
 			t.Fatalf("%d compactions", st.compactions)
 		}

@@ -92,11 +92,6 @@ func goLimit(memory int64) int64 {
 // besidesGoBytes is the least that is left for that, but for half of a small memory.
 const besidesGoBytes = 80 << 20
 
-func (b *budget) drop(bytes int64) {
-	b.MarkAllocated(-bytes)
-	b.Give(bytes)
-}
-
 // tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
 // store grows, and by what cannot be refused, such as events for watchers.
 func (b *budget) tight() bool { return b.Held() > 2*b.Room() }
@@ -126,21 +121,6 @@ func (b *budget) explainAs(what refusal, err error) error {
 	}
 	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit of %s: %v: %s, or raise --memory",
 		memory.Text(b.total), short, advice)
-}
-
-// answerTooLarge refuses an answer of about so many bytes.
-func (b *budget) answerTooLarge(bytes int64) error {
-	b.refused[refusedAnswer].Add(1)
-	return status.Errorf(codes.ResourceExhausted, "balsa: the answer would take %d MiB of memory, and this member has "+
-		"%d MiB left for answers: ask for fewer keys at a time, with a limit, or call RangeStream",
-		bytes>>20+1, max(0, b.Room()-b.Held())>>20)
-}
-
-// streamRefused refuses a streamed range.
-func (b *budget) streamRefused() error {
-	b.refused[refusedAnswer].Add(1)
-	return status.Error(codes.ResourceExhausted, "balsa: answers under way leave this member no memory for another "+
-		"streamed range: try again later, or ask another member")
 }
 
 func nothingHeld() {}

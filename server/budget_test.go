@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"log/slog"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -41,21 +40,10 @@ func TestBudget(t *testing.T) {
 	if !b.tight() {
 		t.Errorf("the process has grown, and there is room for %d", b.Room())
 	}
-	b.drop(200)
+	b.MarkAllocated(-200)
+	b.Give(200)
 	if b.Held() != 0 || b.Allocated() != 0 || !b.Take(75) || b.Take(1) {
 		t.Errorf("%d of %d are held", b.Held(), b.Room())
-	}
-}
-
-// TestForgottenBytes: gRPC does not give back the buffers of every connection that fails. They come back all the same.
-func TestForgottenBytes(t *testing.T) {
-	b := fakeBudget(&heap{})
-	b.Force(100)
-	b.lend(make([]byte, 5000), 100, nil)
-	for began := time.Now(); b.Held() != 0 || b.Allocated() != 0; runtime.GC() {
-		if time.Since(began) > patience {
-			t.Fatalf("%d bytes are held", b.Held())
-		}
 	}
 }
 
@@ -125,7 +113,7 @@ func TestSheddingEnds(t *testing.T) {
 			t.Errorf("after %d collections: %v", now.collections, err)
 		}
 		for range 2 * memoryLogEvery / time.Second {
-			b.answerTooLarge(1)
+			b.explain(&memory.Error{})
 			time.Sleep(time.Second)
 		}
 		stop()

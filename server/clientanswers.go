@@ -83,12 +83,6 @@ func (s *member) awaitRead(ctx context.Context, c *client, bytes int64) error {
 	}
 }
 
-// release gives back what claim has taken.
-func (s *member) release(c *client, bytes int64) {
-	s.budget.Give(bytes)
-	c.held[ofAnswers].Add(-bytes)
-}
-
 // countUnsent counts the responses of a call for the client until they are written. The client may be nil.
 func (c *client) countUnsent(call *grpcmem.Call) {
 	if c != nil {

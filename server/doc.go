@@ -84,7 +84,6 @@
 //	answer.go       ranges in the order of keys, which are read in pages
 //	pager.go        reads a range by pages
 //	parts.go        encodes such an answer in parts, while it is read
-//	parcel.go       counts what gRPC has been given until it is sent
 //	turns.go        large ranges leave processors to small requests
 //	overhttp.go     charges what the gateway holds of a call
 //	httpbody.go     bounds and charges requests in JSON

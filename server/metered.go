@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"strings"
 
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
@@ -55,7 +54,7 @@ func (s *member) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 		defer of.memory.Leave()
 		response, err := handle(service, of, func(request any) error {
 			err := of.memory.Receive(stream, request.(proto.Message))
-			if _, rejected := err.(*memory.Error); rejected {
+			if shortOfMemory(err) {
 				of.rejected, err = s.budget.explainAs(refusedRequest, err), nil // answerCall counts and audits it
 			}
 			return s.budget.explain(err)
@@ -70,17 +69,10 @@ func (s *member) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 // encodeResponse charges and encodes the response to a unary call, or returns the client's error.
 func (s *member) encodeResponse(of *callContext, m *method, request, response any) (*grpcmem.Encoded, error) {
 	encoded, err := s.encodeMessage(of, of.memory, response)
-	if _, short := err.(*memory.Error); short && !m.onlyReads(request) {
-		return nil, responseDroppedError(s.budget.explain(err))
+	if shortOfMemory(err) && !m.onlyReads(request) {
+		return nil, s.responseDropped(of, err)
 	}
 	return encoded, s.budget.explain(err)
-}
-
-// responseDroppedError is the error for a write whose response does not fit. It has the code of a timeout: any other
-// would tell the client that the write had no effect.
-func responseDroppedError(why error) error {
-	return status.Errorf(status.Code(rpctypes.ErrGRPCTimeout), "balsa: the request was applied, but its response was "+
-		"dropped: %s", strings.TrimPrefix(status.Convert(why).Message(), "balsa: "))
 }
 
 func (m *method) onlyReads(request any) bool {
@@ -94,7 +86,7 @@ func (s *member) encodeMessage(ctx context.Context, call *grpcmem.Call, response
 		if err != nil {
 			return nil, err
 		}
-		return call.Adopt(data, 0)
+		return call.Adopt(data, r.charged)
 	}
 	m := response.(proto.Message)
 	if overHTTP(ctx) {

@@ -245,8 +245,8 @@ func TestStreamsAreBounded(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestDroppedResponse: a write whose response does not fit is not reported as if it had no effect.
-func TestDroppedResponse(t *testing.T) {
+// TestDroppedResponseOverHTTP: a write whose response does not fit is not reported as if it had no effect.
+func TestDroppedResponseOverHTTP(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	client := pb.NewKVClient(s.conn)

@@ -12,7 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
@@ -256,8 +258,9 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	c.account.Force(arrived)
 	err := awaitResponse(c.ctx, c.streams, func() error { return c.account.Await(c.ctx, bytes-arrived) })
 	if err != nil {
-		if err = c.member.budget.explain(err); c.writes {
-			err = responseDroppedError(err)
+		if err = c.member.budget.explain(err); c.writes { // see responseDropped
+			err = status.Errorf(codes.Unavailable, "%s: the write was applied, but its response was dropped: %s",
+				rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout), status.Convert(err).Message())
 		}
 		return c.reject(err)
 	}

@@ -86,20 +86,26 @@ func appendKeys(data []byte, kvs []kv.KeyValue) []byte {
 	return data
 }
 
-// reuse keeps the memory of a part that was sent.
-func reuse(data []byte) {
-	if cap(data) == partBytes {
-		data = data[:0]
-		partBuffers.Put(&data)
+// partPool takes the parts that gRPC has sent.
+type partPool struct{}
+
+// Get implements mem.BufferPool. Nobody calls it, because each part is one buffer.
+func (partPool) Get(n int) *[]byte { return new(make([]byte, n)) }
+
+// Put implements mem.BufferPool.
+func (partPool) Put(data *[]byte) {
+	if cap(*data) == partBytes {
+		partBuffers.Put(data)
 	}
 }
 
-// encodedRange is a RangeResponse whose keys are encoded already. The codec sends it as a RangeResponse, or as a part
+// encodedRange is a RangeResponse whose keys are encoded already. encodeMessage sends it as a RangeResponse, or as a part
 // of a stream.
 type encodedRange struct {
 	rest     *pb.RangeResponse // without keys
 	keys     int64
 	kvs      mem.BufferSlice
+	charged  int64 // to the call's account, for kvs
 	inStream bool
 }
 

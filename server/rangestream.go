@@ -1,12 +1,12 @@
 package server
 
 import (
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/requests"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 )
 
@@ -57,36 +57,29 @@ const streamBytes = 2 * partBytes
 func (s *kvService) sendParts(
 	request kv.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse],
 ) error {
-	client := s.clients.reader(stream.Context())
-	if err := s.awaitRead(stream.Context(), client, streamBytes); err != nil {
+	ctx := stream.Context()
+	done, err := s.reserveResponse(ctx, 0, streamBytes)
+	if err != nil {
 		return err
 	}
-	defer client.held[ofAnswers].Add(-streamBytes)
-	if !s.budget.Await(stream.Context(), streamBytes) {
-		if err := contextError(stream.Context()); err != nil {
-			return err
-		}
-		return s.budget.streamRefused()
-	}
-	defer s.budget.Give(streamBytes)
+	done() // each part counts for the client until it is sent
 	s.metrics.pagedRanges.Add(1)
-	pages := newPager(stream.Context(), s.store, request)
+	pages := newPager(ctx, s.store, request)
 	kvs, err := pages.next(pageBytes)
 	if err != nil {
 		return clientError(err)
 	}
 	p := &parts{pages: pages, kvs: kvs}
 	for {
-		var data []byte
-		if err := s.turns.encode(stream.Context(), func() (err error) {
-			data, err = p.next()
-			return err
-		}); err != nil {
-			return clientError(err)
-		}
 		part := &encodedRange{rest: &pb.RangeResponse{}, inStream: true}
-		if len(data) > 0 {
-			part.kvs = mem.BufferSlice{s.budget.lend(data, 0, func() { reuse(data) })}
+		// A stream that has begun waits longer for memory than a new call.
+		need := int64(max(partBytes, spaceFor(p.kvs)))
+		err := awaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, need) })
+		if err == nil {
+			err = s.encodePart(ctx, p, part)
+		}
+		if err != nil {
+			return clientError(err)
 		}
 		if len(p.kvs) > 0 {
 			if err := stream.SendMsg(part); err != nil {
@@ -94,7 +87,6 @@ func (s *kvService) sendParts(
 			}
 			continue
 		}
-		var err error
 		if part.rest.Count, err = s.countAll(pages); err != nil {
 			return storeError(err)
 		}

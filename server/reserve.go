@@ -20,15 +20,19 @@ const smallResponseBytes = 4 << 10
 // reserve reserves the memory for the response to an operation and for its encoding, and takes the client's share of
 // unread responses. It waits briefly for both. The caller calls done at the end.
 func (s *member) reserve(ctx context.Context, op kv.Op) (done func(), err error) {
-	room := s.budget.Room()
-	built, encoded := s.store.Measure(ctx, op, max(room, pageBytes))
+	built, encoded := s.store.Measure(ctx, op, max(s.budget.Room(), pageBytes))
+	return s.reserveResponse(ctx, built, encoded)
+}
+
+// reserveResponse is reserve for a response whose sizes are known.
+func (s *member) reserveResponse(ctx context.Context, built, encoded int64) (done func(), err error) {
 	if built+encoded <= smallResponseBytes {
 		return nothingHeld, nil
 	}
 	done = nothingHeld
 	if encoded > pageBytes {
 		encoded *= encodedCopies(ctx)
-		if built+encoded <= room { // otherwise waiting for the client would only delay the rejection
+		if built+encoded <= s.budget.Room() { // otherwise waiting for the client would only delay the rejection
 			client := s.clients.reader(ctx)
 			if err := s.awaitRead(ctx, client, encoded); err != nil {
 				return nil, err
