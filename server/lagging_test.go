@@ -185,6 +185,8 @@ func (l *lagging) ReadTxnContext(ctx context.Context, _ kv.TxnRequest) (kv.TxnRe
 	return kv.TxnResponse{Responses: []kv.OpResponse{{Range: &r}}}, err
 }
 
+func (*lagging) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
+
 // TestReadsAtAServerThatLags: a linearizable read sees what was written elsewhere before it, whatever this server
 // has applied.
 func TestReadsAtAServerThatLags(t *testing.T) {

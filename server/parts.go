@@ -99,8 +99,7 @@ func (partPool) Put(data *[]byte) {
 	}
 }
 
-// encodedRange is a RangeResponse whose keys are encoded already. encodeMessage sends it as a RangeResponse, or as a part
-// of a stream.
+// encodedRange is a RangeResponse whose keys are encoded already. It is sent as that, or as a part of a stream.
 type encodedRange struct {
 	rest     *pb.RangeResponse // without keys
 	keys     int64
