@@ -161,29 +161,38 @@ var methods = map[string]*method{
 	"/grpc.health.v1.Health/Watch": {"grpc.go", anyMember, nothing, reads, everybody, ""},
 }
 
-// routes are the paths that are answered over HTTP/1, but for the calls below /v3/. Every member answers them, in any
-// state, and they change nothing.
-func (s *member) routes() map[string]http.HandlerFunc {
+// probeRoutes are the paths of the metrics listeners: etcd's, and no more. Those listeners often lack TLS and client
+// certificates.
+func (s *member) probeRoutes() map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
-		"/health":     get(s.serveHealth),
-		"/livez":      get(s.livez().serveAll), // each check has a path, too: see below
-		"/readyz":     get(s.readyz().serveAll),
-		"/version":    get(s.serveVersion),
-		"/metrics":    get(s.metrics.handler().ServeHTTP),
-		"/debug/vars": get(expvar.Handler().ServeHTTP),
+		"/health":  get(s.serveHealth),
+		"/livez":   get(s.livez().serveAll), // each check has a path, too: see below
+		"/readyz":  get(s.readyz().serveAll),
+		"/metrics": get(s.metrics.handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {
 		for _, c := range checks {
 			all[path+c.name] = get(healthChecks{c}.serve)
 		}
 	}
+	return all
+}
+
+// routes are the HTTP/1 paths of the client listeners, except the calls below /v3/. Every member serves them, in any
+// state, and they change nothing. httpOnly are the listeners of Config.ListenClientHTTP.
+func (s *member) routes(httpOnly []door) map[string]http.HandlerFunc {
+	all := map[string]http.HandlerFunc{
+		"/version":    get(s.serveVersion),
+		"/debug/vars": onlyAt(httpOnly, get(expvar.Handler().ServeHTTP)),
+	}
+	maps.Copy(all, s.probeRoutes())
 	if s.config.Pprof {
 		maps.Copy(all, map[string]http.HandlerFunc{
-			"/debug/pprof/":        pprof.Index,
-			"/debug/pprof/cmdline": pprof.Cmdline,
-			"/debug/pprof/profile": pprof.Profile,
-			"/debug/pprof/symbol":  pprof.Symbol,
-			"/debug/pprof/trace":   pprof.Trace,
+			"/debug/pprof/":        onlyAt(httpOnly, pprof.Index),
+			"/debug/pprof/cmdline": onlyAt(httpOnly, pprof.Cmdline),
+			"/debug/pprof/profile": onlyAt(httpOnly, pprof.Profile),
+			"/debug/pprof/symbol":  onlyAt(httpOnly, pprof.Symbol),
+			"/debug/pprof/trace":   onlyAt(httpOnly, pprof.Trace),
 		})
 	}
 	return all

@@ -81,7 +81,8 @@ type Config struct {
 	// ListenHTTP are addresses that answer only probes such as /health and /metrics, and no calls;
 	// none by default.
 	ListenHTTP []string
-	// ListenClientHTTP are further addresses for clients, with HTTP but without gRPC; none by default.
+	// ListenClientHTTP are further addresses for clients, with HTTP but without gRPC; none by default. If there are
+	// any, only they serve /debug/.
 	ListenClientHTTP []string
 	// ClientTLS has the certificate for the addresses with TLS, and says whose certificates clients need. Package certs
 	// makes it from files.

@@ -48,10 +48,9 @@ func (s *Server) Calls() http.Handler {
 // their length, and each field has a name.
 func (c Config) bodyBytesMax() int { return 2 * (c.MaxRequestBytes + grpcOverheadBytes) }
 
-// httpHandler answers the same, but for the calls below /v3/.
-func (s *member) httpHandler() *http.ServeMux {
+func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
 	mux := http.NewServeMux()
-	for path, answer := range s.routes() {
+	for path, answer := range routes {
 		mux.HandleFunc(path, answer)
 	}
 	return mux

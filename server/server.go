@@ -144,8 +144,8 @@ func (n closedOnce) Close() error { return n.close() }
 // serve starts the services for clients. It owns the doors from here on.
 func (s *Server) serve(ds doors) *Server {
 	s.grpc = s.newGRPC()
-	probes := s.httpHandler()
-	s.http, s.probes = newHTTP(s.clientHandler(probes), s.strangers), newHTTP(probes, s.strangers)
+	clients, probes := newMux(s.routes(ds.clientHTTP)), newMux(s.probeRoutes())
+	s.http, s.probes = newHTTP(s.clientHandler(clients), s.strangers), newHTTP(probes, s.strangers)
 	s.start(func() { s.grpc.Serve(s.gateway.calls) })
 	s.start(s.clients.serveRefused)
 	for _, d := range ds.clients {
