@@ -122,6 +122,10 @@ func (s *authService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			}
 			return nil, clientError(err)
 		}
+		if password == "" {
+			s.passwords.empty.tell(s.config.Logger.Warn, "a user logged in with an empty password",
+				"remote-addr", callerAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
+		}
 		if s.tokens.signer.ofCluster() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd
 			root := &identity{caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
 			if err := s.makeTokenKey(context.WithValue(ctx, identityKey{}, root)); err != nil {
@@ -145,7 +149,7 @@ func (s *authService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	}
 	if !c.NoPassword {
 		var err error
-		if c.Hash, err = s.hash(ctx, &r.Password); err != nil {
+		if c.Hash, err = s.hash(ctx, &r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}
 	}
@@ -153,9 +157,16 @@ func (s *authService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	return &pb.AuthUserAddResponse{Header: header}, err
 }
 
-// hash returns the hash of a new password, and removes the password from the request: nobody who logs that is to have
-// it.
-func (s *authService) hash(ctx context.Context, password *string) ([]byte, error) {
+// hash returns the hash of a new password, or without a password the hash that the client has sent. It removes the
+// password from the request: nobody who logs that is to have it.
+func (s *authService) hash(ctx context.Context, password *string, hashed string) ([]byte, error) {
+	if *password == "" && hashed != "" {
+		hash, err := base64.StdEncoding.DecodeString(hashed)
+		if _, bad := bcrypt.Cost(hash); err != nil || bad != nil {
+			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not bcrypt's hash of a password")
+		}
+		return hash, nil
+	}
 	defer func() { *password = "" }()
 	hash, err := s.passwords.hash(ctx, *password)
 	if err == bcrypt.ErrPasswordTooLong {
@@ -164,18 +175,15 @@ func (s *authService) hash(ctx context.Context, password *string) ([]byte, error
 	return hash, clientError(err)
 }
 
-// UserChangePassword also takes the hash of a password, as etcd does.
+// UserChangePassword with neither a password nor a hash stores no hash, so no password matches, as in etcd.
 func (s *authService) UserChangePassword(
 	ctx context.Context, r *pb.AuthUserChangePasswordRequest,
 ) (_ *pb.AuthUserChangePasswordResponse, err error) {
 	c := auth.Change{Op: auth.UserChangePassword, User: r.Name}
-	if r.Password == "" && r.HashedPassword != "" {
-		c.Hash, err = base64.StdEncoding.DecodeString(r.HashedPassword)
-		if _, bad := bcrypt.Cost(c.Hash); err != nil || bad != nil {
-			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not bcrypt's hash of a password")
+	if r.Password != "" || r.HashedPassword != "" {
+		if c.Hash, err = s.hash(ctx, &r.Password, r.HashedPassword); err != nil {
+			return nil, err
 		}
-	} else if c.Hash, err = s.hash(ctx, &r.Password); err != nil {
-		return nil, err
 	}
 	header, err := s.change(ctx, r, c)
 	return &pb.AuthUserChangePasswordResponse{Header: header}, err

@@ -22,6 +22,7 @@ type passwords struct {
 	// answer does not tell who does.
 	unknown func() []byte
 	failed  failedLogins
+	empty   fewLines // logins with an empty password
 
 	secret []byte // of this process
 
