@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"strconv"
 	"time"
 	"unicode"
@@ -22,7 +24,7 @@ type Entry struct {
 
 	Method string
 	Range
-	Operations []Operation // of a transaction
+	Operations []Operation // of a transaction, or the deletes of a lease revocation
 
 	About      string // the user or member that is changed
 	Role       string // the role that is changed or given
@@ -58,14 +60,19 @@ const (
 const (
 	// textBytesMax is how many bytes of a key, a name or an error are in a line.
 	textBytesMax = 1 << 10
-	// lineBytesMax is how long a line gets before further operations of a transaction are only counted.
+	// lineBytesMax is how long a line gets before further operations go to the next one.
 	lineBytesMax = 32 << 10
+	// entryBytesMax is how long the lines of one entry get before further operations are only counted. A transaction
+	// of the default maximum size fits.
+	entryBytesMax = 16 << 20
 )
 
-// appendLine appends the line of an entry.
-func (e *Entry) appendLine(b []byte, member string) []byte {
+// appendLine appends a line of an entry with as many of the operations as fit, and returns the others. part is 0 for
+// the first line.
+func (e *Entry) appendLine(b []byte, member string, part int64, operations []Operation) ([]byte, []Operation) {
 	first := len(b)
 	b = appendTime(b, e.Time, member)
+	b = appendNumber(b, "continued", part)
 	b = appendField(b, "event", e.Event)
 	b = appendNumber(b, "stream", e.Stream)
 	if e.Watch != nil {
@@ -76,7 +83,7 @@ func (e *Entry) appendLine(b []byte, member string) []byte {
 	b = appendField(b, "certificate", e.Certificate)
 	b = appendField(b, "method", e.Method)
 	b = e.Range.appendFields(b)
-	b = appendOperations(b, e.Operations, first+lineBytesMax)
+	b, operations = appendOperations(b, operations, first+lineBytesMax)
 	b = appendField(b, "about", e.About)
 	b = appendField(b, "role", e.Role)
 	b = appendField(b, "permission", e.Permission)
@@ -87,7 +94,7 @@ func (e *Entry) appendLine(b []byte, member string) []byte {
 		b = append(b, `,"ms":`...)
 		b = strconv.AppendFloat(b, float64(e.Took.Microseconds())/1000, 'f', -1, 64)
 	}
-	return append(b, "}\n"...)
+	return append(b, "}\n"...), operations
 }
 
 // appendMissing appends the line that says how many are missing.
@@ -103,13 +110,23 @@ func appendTime(b []byte, t time.Time, member string) []byte {
 }
 
 func (r Range) appendFields(b []byte) []byte {
-	return appendField(appendField(b, "key", r.Key), "end", r.End)
+	b = appendField(appendField(b, "key", r.Key), "end", r.End)
+	return appendDigest(appendDigest(b, "key_sha256", r.Key), "end_sha256", r.End)
 }
 
-func appendOperations(b []byte, all []Operation, most int) []byte {
+// appendDigest identifies a key that is truncated. Without it, long keys with a common prefix look the same.
+func appendDigest(b []byte, name string, key []byte) []byte {
+	if len(key) <= textBytesMax {
+		return b
+	}
+	sum := sha256.Sum256(key)
+	return appendField(b, name, hex.EncodeToString(sum[:]))
+}
+
+func appendOperations(b []byte, all []Operation, most int) (_ []byte, rest []Operation) {
 	for i, o := range all {
-		if len(b) >= most {
-			return appendNumber(append(b, ']'), "more_operations", int64(len(all)-i))
+		if i > 0 && len(b) >= most {
+			return appendNumber(append(b, ']'), "more_operations", int64(len(all)-i)), all[i:]
 		}
 		if i == 0 {
 			b = append(b, `,"operations":[{`...)
@@ -123,7 +140,7 @@ func appendOperations(b []byte, all []Operation, most int) []byte {
 	if len(all) > 0 {
 		b = append(b, ']')
 	}
-	return b
+	return b, nil
 }
 
 func appendNumber(b []byte, name string, n int64) []byte {

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -33,9 +34,24 @@ func TestLine(t *testing.T) {
 			`"permission":"READ","outcome":"refused","code":"PermissionDenied","error":"no"}`},
 	} {
 		test.entry.Time = noon
-		if got := string(test.entry.appendLine(nil, "8e9e")); got != start+test.want+"\n" {
+		if got := string(test.entry.firstLine("8e9e")); got != start+test.want+"\n" {
 			t.Errorf("got  %swant %s", got, start+test.want)
 		}
+	}
+}
+
+func (e *Entry) firstLine(member string) []byte {
+	line, _ := e.appendLine(nil, member, 0, e.Operations)
+	return line
+}
+
+// TestLongKeysDiffer: keys that are truncated to the same text are told apart.
+func TestLongKeysDiffer(t *testing.T) {
+	t.Parallel()
+	key := []byte(strings.Repeat("k", textBytesMax) + "1")
+	line := (&Entry{Range: Range{Key: key}}).firstLine("")
+	if want := fmt.Sprintf(`"key_sha256":"%x"`, sha256.Sum256(key)); !strings.Contains(string(line), want) {
+		t.Errorf("no %s in %s", want, line)
 	}
 }
 
@@ -48,7 +64,7 @@ func TestLinesAreBounded(t *testing.T) {
 	for range 1000 {
 		e.Operations = append(e.Operations, Operation{"put", all})
 	}
-	line := e.appendLine(nil, "")
+	line := e.firstLine("")
 	if len(line) > 2*lineBytesMax {
 		t.Errorf("a line of %d bytes: wholeLines looks for its beginning in the last %d", len(line), 2*lineBytesMax)
 	}
@@ -66,7 +82,7 @@ func FuzzText(f *testing.F) {
 		f.Add([]byte(key))
 	}
 	f.Fuzz(func(t *testing.T, key []byte) {
-		line := (&Entry{Range: Range{Key: key}}).appendLine(nil, "m")
+		line := (&Entry{Range: Range{Key: key}}).firstLine("m")
 		if bytes.Count(line, []byte("\n")) != 1 || line[len(line)-1] != '\n' {
 			t.Fatalf("%q is no line", line)
 		}

@@ -1,9 +1,11 @@
 package audit
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -37,6 +39,8 @@ const (
 type Log struct {
 	config Config
 	files  *files // owned by run
+	// dropped counts the lines that a closed pipe did not take, until a line reports them. It is owned by run.
+	dropped int64
 
 	wake    chan struct{} // gets a token with the first line in an empty queue
 	half    chan struct{} // gets a token when the queue is half full
@@ -70,7 +74,7 @@ func Open(config Config) (*Log, error) {
 // Add logs an entry. It waits for nothing.
 func (l *Log) Add(e *Entry) {
 	var space [512]byte
-	line := e.appendLine(space[:0], l.config.Member)
+	line, rest := e.appendLine(space[:0], l.config.Member, 0, e.Operations)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := len(l.queue)
@@ -81,6 +85,12 @@ func (l *Log) Add(e *Entry) {
 	}
 	l.queue = append(l.queue, line...)
 	l.lines++
+	// Continuation lines may exceed queueBytesMax, or a client could pad a transaction until its last writes go
+	// missing. A rejected call had no effect and gets none: anybody can send one.
+	for part := int64(1); len(rest) > 0 && e.Outcome != Refused && len(l.queue)-before < entryBytesMax; part++ {
+		l.queue, rest = e.appendLine(l.queue, l.config.Member, part, rest)
+		l.lines++
+	}
 	if before == 0 {
 		notify(l.wake)
 	}
@@ -124,6 +134,9 @@ func (l *Log) run() {
 		var lines int64
 		batch, lines = l.take(batch[:0], !open)
 		l.write(batch, lines)
+		if cap(batch) > 2*queueBytesMax { // one large entry must not keep its memory for ever
+			batch = nil
+		}
 	}
 }
 
@@ -152,6 +165,9 @@ func (l *Log) take(empty []byte, last bool) (batch []byte, lines int64) {
 
 // write writes whole lines. While the disk is full it tries again, and the queue fills.
 func (l *Log) write(batch []byte, lines int64) {
+	if l.dropped > 0 && len(batch) > 0 {
+		batch = append(appendMissing(nil, time.Now(), l.config.Member, l.dropped), batch...)
+	}
 	for failed := false; len(batch) > 0; {
 		n, err := l.files.write(batch)
 		batch = batch[n:]
@@ -161,6 +177,13 @@ func (l *Log) write(batch []byte, lines int64) {
 				l.config.Logger.Info("the audit log is written again", "file", l.config.File)
 			}
 			continue
+		case errors.Is(err, syscall.EPIPE): // its reader may never return, so the lines do not wait
+			if l.dropped == 0 {
+				l.config.Logger.Warn("failed to write the audit log; its lines are dropped until the pipe has a reader",
+					"file", l.config.File, "error", err)
+			}
+			l.dropped += l.giveUp(batch, lines)
+			return
 		case !failed:
 			failed = true
 			l.config.Logger.Warn("the audit log cannot be written; calls go on, and lines that find no place in "+
@@ -169,13 +192,19 @@ func (l *Log) write(batch []byte, lines int64) {
 		select {
 		case <-time.After(againAfter):
 		case <-l.closing:
-			left := countLines(batch)
-			l.missing.Add(left)
-			l.written.Add(lines - min(left, lines))
 			l.config.Logger.Error("the end of the audit log could not be written", "file", l.config.File,
-				"missing", left, "error", err)
+				"missing", l.giveUp(batch, lines), "error", err)
 			return
 		}
 	}
+	l.dropped = 0
 	l.written.Add(lines)
+}
+
+// giveUp counts the unwritten rest of a batch of lines as missing, and returns how many that are.
+func (l *Log) giveUp(rest []byte, lines int64) int64 {
+	left := min(countLines(rest), lines) // a line that reports missing ones is not among lines
+	l.missing.Add(left)
+	l.written.Add(lines - left)
+	return left
 }

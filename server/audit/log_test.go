@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -270,5 +271,57 @@ func TestLogsThatCannotBe(t *testing.T) {
 		} else {
 			t.Log(err)
 		}
+	}
+}
+
+// TestLargeEntries: operations continue on further lines, beyond the queue's bound but within the entry's own. A
+// rejected call gets one line.
+func TestLargeEntries(t *testing.T) {
+	t.Parallel()
+	o := Operation{"put", Range{Key: make([]byte, textBytesMax)}} // 5 KiB in the log
+	for _, test := range []struct {
+		outcome     Outcome
+		operations  int
+		least, most int // bytes
+		whole       bool
+	}{
+		{OK, 1000, queueBytesMax, entryBytesMax, true},
+		{Failed, 4000, entryBytesMax, entryBytesMax + 2*lineBytesMax, false},
+		{Refused, 1000, 1, 2 * lineBytesMax, false},
+	} {
+		l := &Log{}
+		l.Add(&Entry{Outcome: test.outcome, Operations: slices.Repeat([]Operation{o}, test.operations)})
+		n := bytes.Count(l.queue, []byte(`"operation":`))
+		if size := len(l.queue); size < test.least || size > test.most || (n == test.operations) != test.whole ||
+			countLines(l.queue) != l.lines {
+			t.Errorf("%s: %d of %d operations in %d bytes", test.outcome, n, test.operations, size)
+		}
+	}
+}
+
+// TestClosedPipe: lines count as missing at once, and the next reader is told how many.
+func TestClosedPipe(t *testing.T) {
+	t.Parallel()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+	l := &Log{config: Config{Logger: slog.New(slog.DiscardHandler)}, files: &files{file: w}}
+	l.closing = make(chan struct{})
+	close(l.closing) // a write that waits for the pipe ends
+	l.write([]byte("1\n2\n"), 2)
+	l.write([]byte("3\n"), 1)
+	path := filepath.Join(t.TempDir(), "reader")
+	if l.files.file, err = os.Create(path); err != nil {
+		t.Fatal(err)
+	}
+	defer l.files.close()
+	l.write([]byte("4\n"), 1)
+	l.write([]byte("5\n"), 1)
+	got, _ := os.ReadFile(path)
+	if written, missing := l.Lines(); written != 2 || missing != 3 || !bytes.HasSuffix(got, []byte(":3}\n4\n5\n")) {
+		t.Errorf("%d written, %d missing: %q", written, missing, got)
 	}
 }
