@@ -165,12 +165,16 @@ func (a *auditing) ended(c *call) {
 	} else {
 		describeRequest(&e, request, c.response)
 	}
+	auditNoteOf(c.ctx).complete(&e)
 	a.log.Add(&e)
 }
 
 func newEntry(ctx context.Context, method string) audit.Entry {
+	if methods[method] != nil { // otherwise /any.Service/Put would pass for a put
+		method = path.Base(method)
+	}
 	return audit.Entry{
-		Time: time.Now(), Method: path.Base(method),
+		Time: time.Now(), Method: method,
 		From: callerAddress(ctx), User: userOf(ctx), Certificate: callerCertificate(ctx),
 	}
 }

@@ -17,15 +17,22 @@ import (
 // startAudited starts a member that logs calls of these kinds. The function closes it, and returns the log without what
 // differs from run to run.
 func startAudited(t *testing.T, kinds ...string) (s *testServer, close func() string) {
-	file := filepath.Join(t.TempDir(), "audit.log")
-	s = start(t, func(c *Config) {
-		c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, newDisk(c.Dir)
-		if err := c.openAudit(); err != nil {
-			t.Fatal(err)
-		}
-	})
+	var read func() string
+	s = start(t, func(c *Config) { read = auditTo(t, c, kinds...) })
 	return s, func() string {
 		s.Close()
+		return read()
+	}
+}
+
+// auditTo opens an audit log for the configuration. Call read after the member is closed.
+func auditTo(t *testing.T, c *Config, kinds ...string) (read func() string) {
+	file := filepath.Join(t.TempDir(), "audit.log")
+	c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, newDisk(c.Dir)
+	if err := c.openAudit(); err != nil {
+		t.Fatal(err)
+	}
+	return func() string {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -92,7 +99,8 @@ func TestAuditLog(t *testing.T) {
 		`"method":"Lock","key":"l","outcome":"ok"`,
 		`"method":"Unlock","key":"l","outcome":"ok"`,
 		`"method":"Campaign","key":"e","outcome":"ok"`,
-		`"method":"LeaseRevoke","outcome":"ok"`,
+		`"method":"LeaseRevoke","operations":[{"operation":"delete","key":"/a\\x0a\\xff"},` +
+			`{"operation":"unlock","key":"e"}],"outcome":"ok"`,
 		`"method":"UserAdd","about":"ann","outcome":`,
 		`"method":"Authenticate","about":"ann","outcome":`,
 		`"method":"RoleGrantPermission","key":"a","end":"b","role":"r","permission":"WRITE","outcome":`,

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"bytes"
-
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -23,23 +21,20 @@ func describeRequest(e *audit.Entry, request, response any) {
 		e.Operations = appendOperations(nil, r, answer)
 	case *concurrencypb.LockRequest:
 		e.Key = r.Name
-	case *concurrencypb.UnlockRequest:
-		e.Key = withoutLease(r.Key)
 	case *concurrencypb.CampaignRequest:
 		e.Key = r.Name
-	case *concurrencypb.ProclaimRequest:
-		e.Key = r.Leader.GetName()
-	case *concurrencypb.ResignRequest:
-		e.Key = r.Leader.GetName()
+	case *concurrencypb.UnlockRequest, *concurrencypb.ProclaimRequest, *concurrencypb.ResignRequest:
+		// Only a call that was rejected before its handler keeps this key: see noteQueueKey.
+		e.Key = queueKeyOf(r)
+		if name, _, ok := splitLockKey(e.Key); ok {
+			e.Key = name
+		}
 	case *concurrencypb.LeaderRequest:
 		e.Key = r.Name
 	default:
 		describeChange(e, request, response)
 	}
 }
-
-// withoutLease returns the name of a lock from the key that holds it: NAME/ID, with the lease's id.
-func withoutLease(key []byte) []byte { return key[:max(0, bytes.LastIndexByte(key, '/'))] }
 
 // describeChange says which user, role or member is changed.
 func describeChange(e *audit.Entry, request, response any) {

@@ -8,7 +8,7 @@ import (
 )
 
 // A lock or an election reads and writes keys in the name of its user. It does not go through the gRPC server for that,
-// so its reads are checked here. What it writes is checked on the way into the log.
+// so its permissions are checked here. Apply checks writes again, but by then they are in the Raft log.
 
 // Range is kvService.Range for the user of the lock or the election.
 func (q *queues) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -27,4 +27,25 @@ func (q *queues) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 		return nil, err
 	}
 	return response, nil
+}
+
+// Txn is kvService.Txn for the user of the lock or the election.
+func (q *queues) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	if err := q.mayDo(ctx, r); err != nil {
+		return nil, err
+	}
+	return q.kvService.Txn(ctx, r)
+}
+
+// DeleteRange is kvService.DeleteRange for the user of the lock.
+func (q *queues) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	if err := q.mayDo(ctx, r); err != nil {
+		return nil, err
+	}
+	return q.kvService.DeleteRange(ctx, r)
+}
+
+// mayReadWrite returns an error unless the user may read and write a key, or with end a range.
+func (q *queues) mayReadWrite(ctx context.Context, key, end []byte) error {
+	return q.mayDo(ctx, &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true}) // this request needs both
 }

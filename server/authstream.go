@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/auth"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
@@ -38,17 +39,30 @@ func (u *userStream) RecvMsg(m any) error {
 	if err := u.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	who := identityOf(u.ctx)
-	if who != nil {
-		u.member.tokens.used(who.token)
+	if err := u.checkToken(m); err != nil {
+		return err
 	}
 	rights := u.member.store.Auth()
-	who, err := u.member.mayCall(u.ctx, u.method, m, who)
+	who, err := u.member.mayCall(u.ctx, u.method, m, identityOf(u.ctx))
 	switch m.(type) {
 	case *pb.RangeRequest, *pb.SnapshotRequest:
 		u.asked, u.rights, u.who = m, rights, who
 	}
 	return err
+}
+
+// checkToken ends the stream if a request arrives after its token has expired.
+func (u *userStream) checkToken(request any) error {
+	if r, ok := request.(*pb.WatchRequest); ok {
+		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
+		// that the client has: its watchers stay, and mayWatch rejects new ones.
+		if r.GetCreateRequest() != nil && u.member.tokens.signer.ofCluster() && u.member.tokenExpired(u.ctx) {
+			return errWatchExpired
+		}
+	} else if u.method.right != everybody && u.member.tokenExpired(u.ctx) {
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return nil
 }
 
 // SendMsg implements grpc.ServerStream.

@@ -122,13 +122,16 @@ func (t *tokens) used(seen *seenToken) {
 	}
 }
 
-// read checks the signature, and returns what the token says.
+// read verifies the signature and nbf, and returns what the token says. Like etcd, it ignores iat.
 func (t *tokens) read(a *auth.State, token string) (*seenToken, error) {
 	var says claims
 	_, err := jwt.ParseWithClaims(token, &says, func(*jwt.Token) (any, error) { return t.signer.checkingKey(a) },
 		jwt.WithValidMethods([]string{t.signer.method.Alg()}), jwt.WithoutClaimsValidation())
 	if err != nil {
 		return nil, err
+	}
+	if says.NotBefore != nil && time.Now().Before(says.NotBefore.Time) {
+		return nil, jwt.ErrTokenNotValidYet
 	}
 	seen := &seenToken{
 		caller: auth.Caller{User: says.User, Revision: uint64(max(0, says.Revision))}, key: t.signer.clusterKey(a),

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
@@ -59,7 +61,7 @@ func (s *member) proposeForCaller(ctx context.Context, c kv.Command) (balsa.Resu
 	if who.caller.User == "" {
 		return result, nil
 	}
-	c.Caller = &who.caller
+	c.Caller, auditNoteOf(ctx).user = &who.caller, who.caller.User
 	return s.node.Propose(ctx, c)
 }
 
@@ -88,6 +90,21 @@ func (s *member) identify(ctx context.Context, a *auth.State) *identity {
 		return &identity{caller: auth.Caller{User: name, Revision: a.Revision()}}
 	}
 	return &identity{}
+}
+
+// tokenExpired reports whether the token with which a stream was opened is no longer valid. If it is still valid, this
+// counts as a use.
+func (s *member) tokenExpired(ctx context.Context) bool {
+	who, a := identityOf(ctx), s.store.Auth()
+	if who == nil || who.token == nil || !a.Enabled() {
+		return false
+	}
+	if who.token.counts(time.Now()) && bytes.Equal(who.token.key, s.tokens.signer.clusterKey(a)) {
+		s.tokens.used(who.token)
+		return false
+	}
+	_, err := s.tokens.check(ctx, a, tokenOf(ctx)) // it may have been used at another member
+	return err != nil
 }
 
 // tokenOf returns the token that a client has sent. Over HTTP it comes in the header "Authorization".

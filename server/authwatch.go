@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/balsa-raft/balsa/auth"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -18,8 +19,14 @@ type watchRights struct {
 var errWatchAgain = status.Error(codes.Unavailable,
 	"balsa: the user or the password has changed, or authentication is on now: watch again")
 
+// errWatchExpired has the same code, for the same reason.
+var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
+
 // mayWatch returns an error unless the client may have a watcher.
 func (w *watchStream) mayWatch(r *pb.WatchCreateRequest) error {
+	if w.tokenExpired(w.grpc.Context()) {
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
 	return w.mayDo(w.grpc.Context(), r)
 }
 

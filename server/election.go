@@ -69,7 +69,7 @@ func (s *electionService) placeOf(
 	if k == nil {
 		return nil, nil, errNoLeaderKey
 	}
-	lease, err := s.lease(ctx, k.Lease)
+	lease, err := s.lease(ctx, k.Lease, k.Key, nil)
 	place := &concurrency.Place{Key: k.Key, Revision: k.Rev, Lease: lease}
 	return concurrency.NewQueue(s.queues, string(k.Name)), place, err
 }

@@ -80,12 +80,16 @@ type callContext struct {
 	encoded  *encodedRange
 	memory   *grpcmem.Call
 	rejected error // why the request was not decoded
+	audit    auditNote
 }
 
 // Value implements context.Context. It has the identity for userOf.
 func (c *callContext) Value(key any) any {
 	if key == (identityKey{}) && c.identity != nil {
 		return c.identity
+	}
+	if key == (auditNoteKey{}) {
+		return &c.audit
 	}
 	return c.Context.Value(key)
 }

@@ -49,6 +49,9 @@ func (s *member) ttlMin() int64 {
 
 // LeaseRevoke ends a lease, and deletes its keys.
 func (s *leaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+	if err := s.noteLeaseKeys(ctx, r.ID); err != nil {
+		return nil, err
+	}
 	got, err := s.propose(ctx, r, kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: r.ID}})
 	if err != nil {
 		return nil, err

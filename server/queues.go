@@ -71,10 +71,13 @@ func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
 // queueTTL is the time to live, in seconds, of a lease for a request that names none. It is etcd's.
 const queueTTL = 60
 
-// lease returns the lease of a request, or makes one if the request names none.
-func (q *queues) lease(ctx context.Context, id int64) (int64, error) {
+// lease returns the lease of a request. If the request names none, it grants one for a key in [key, end).
+func (q *queues) lease(ctx context.Context, id int64, key, end []byte) (int64, error) {
 	if id != 0 {
 		return id, nil
+	}
+	if err := q.mayReadWrite(ctx, key, end); err != nil {
+		return 0, err
 	}
 	r, err := q.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: queueTTL})
 	return r.GetID(), err
@@ -84,7 +87,8 @@ func (q *queues) lease(ctx context.Context, id int64) (int64, error) {
 func (q *queues) enter(
 	ctx context.Context, queue *concurrency.Queue, lease int64, value []byte,
 ) (*concurrency.Place, error) {
-	lease, err := q.lease(ctx, lease)
+	prefix, end := queue.Keys()
+	lease, err := q.lease(ctx, lease, prefix, end)
 	if err != nil {
 		return nil, err
 	}
@@ -131,6 +135,7 @@ func inQueue[Request, Response any](
 		return nil, err
 	}
 	defer done()
+	s.noteQueueKey(ctx, r)
 	response, err := handle(ctx, r)
 	return response, queueError(ctx, err)
 }

@@ -39,6 +39,9 @@ type Queue struct {
 // NewQueue returns the queue of a name.
 func NewQueue(c Cluster, name string) *Queue { return &Queue{c, name + "/"} }
 
+// Keys returns the range that holds the keys of the queue.
+func (q *Queue) Keys() (prefix, end []byte) { return []byte(q.prefix), q.end() }
+
 // Place is a key in a queue.
 type Place struct {
 	Key      []byte
