@@ -122,6 +122,7 @@ type statefulSet struct {
 			Spec struct {
 				Containers []struct {
 					Args           []string
+					Resources      struct{ Requests, Limits struct{ Memory string } }
 					StartupProbe   probe `yaml:"startupProbe"`
 					LivenessProbe  probe `yaml:"livenessProbe"`
 					ReadinessProbe probe `yaml:"readinessProbe"`
@@ -231,5 +232,13 @@ func TestUnitExitCodes(t *testing.T) {
 	want := fmt.Sprintf("%d %d", exitRemoved, exitReplaced)
 	if got := find(t, "systemd/balsa.service", `^RestartPreventExitStatus=(.*)$`); got != want {
 		t.Errorf("RestartPreventExitStatus is %s, and the codes are %s", got, want)
+	}
+}
+
+// TestPodMemoryLimit: without a limit a member plans with all memory of its node. Above its request it may be evicted.
+func TestPodMemoryLimit(t *testing.T) {
+	r := readStatefulSet(t).Spec.Template.Spec.Containers[0].Resources
+	if r.Limits.Memory == "" || r.Limits != r.Requests {
+		t.Errorf("%+v", r)
 	}
 }

@@ -89,7 +89,10 @@ spec:
             timeoutSeconds: 5
           resources:
             # The data are on disk. This is for what was used lately, and for requests and answers under way.
+            # The member reads the limit from its cgroup, sizes its caches by it, and rejects requests that do not fit.
+            # Without a limit it would plan with all memory of the node. Raise both values together.
             requests: {cpu: 250m, memory: 512Mi}
+            limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
