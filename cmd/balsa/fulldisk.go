@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"runtime/debug"
@@ -40,7 +41,7 @@ func (f *fullDisk) awaitRoom(ctx context.Context, cause error) bool {
 	debug.FreeOSMemory() // the data of the member that has ended
 	f.manager.follow(waitingForRoom{})
 	err := server.AwaitRoom(ctx, f.settings.config, cause, f.pause)
-	f.manager.stop()
+	f.manager.follow(reopening{manager: f.manager})
 	f.last = time.Now()
 	return err == nil
 }
@@ -82,3 +83,22 @@ func (waitingForRoom) Ready() <-chan struct{} {
 }
 func (waitingForRoom) Err() error           { return nil }
 func (waitingForRoom) Status() balsa.Status { return balsa.Status{} }
+
+// reopenPatience is how long a member may reopen without progress. It is the TimeoutStartSec of the unit.
+const reopenPatience = 5 * time.Minute
+
+// reopening is the member as systemd sees it while it opens again. The service counts as started by then, so the
+// watchdog applies instead of the start timeout, and would kill a start that takes longer than WatchdogSec.
+type reopening struct {
+	waitingForRoom
+	manager *systemd
+}
+
+func (r reopening) Err() error {
+	r.manager.mu.Lock()
+	defer r.manager.mu.Unlock()
+	if time.Since(r.manager.moved) > reopenPatience {
+		return errors.New("the start makes no progress")
+	}
+	return nil
+}

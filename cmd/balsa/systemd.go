@@ -105,11 +105,12 @@ type member interface {
 	Status() balsa.Status
 }
 
-// follow keeps systemd informed of a running member, until stopping is called.
+// follow keeps systemd informed of a running member, until follow or stopping is called.
 func (s *systemd) follow(m member) {
 	if s.socket == "" {
 		return
 	}
+	s.stop()
 	s.mu.Lock()
 	s.moved = time.Now() // from now on the member waits for the others
 	s.mu.Unlock()
@@ -158,8 +159,11 @@ func (s *systemd) report(ctx context.Context, m member) {
 
 // doing says what a member does.
 func doing(m member) string {
-	if m == (waitingForRoom{}) {
+	switch m.(type) {
+	case waitingForRoom:
 		return "waits for room on its disk, which is full"
+	case reopening:
+		return "reopens after its disk was full"
 	}
 	s := m.Status()
 	switch s.Leader {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -196,5 +197,27 @@ func TestSystemdWaitsForAStart(t *testing.T) {
 	if s.stopping(errors.New("no room\nREADY=1")); !slices.Equal(m.next(patience),
 		[]string{"STOPPING=1", "STATUS=no room READY=1"}) {
 		t.Error("it does not say why it stops")
+	}
+}
+
+// TestWatchdogWhileReopening: after a full disk the watchdog is fed until the member is open, unless the start hangs.
+func TestWatchdogWhileReopening(t *testing.T) {
+	t.Parallel()
+	m, log := newManager(t, fileSocket(t)), slog.New(slog.DiscardHandler)
+	s := testApp([]string{"NOTIFY_SOCKET=" + m.socket, "WATCHDOG_USEC=100000"}).systemd(log)
+	full := fullDisk{settings: &serverSettings{}, manager: s}
+	full.settings.config.Dir, full.settings.config.Logger = t.TempDir(), log
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // the wait ends at once, however full this machine's disk is
+	full.awaitRoom(ctx, syscall.ENOSPC)
+	defer s.stop()
+	m.await("STATUS=reopens")
+	m.await("WATCHDOG=1")
+	m.await("WATCHDOG=1")
+	s.mu.Lock()
+	s.moved = s.moved.Add(-reopenPatience)
+	s.mu.Unlock()
+	if (reopening{manager: s}).Err() == nil {
+		t.Error("a start without progress counts as alive")
 	}
 }
