@@ -61,7 +61,9 @@ func (r *reading) checkFolder() {
 	if len(r.errs) > 0 {
 		return // the settings are wrong, and may lead to another folder
 	}
-	r.fail(checkDataDir(c.config.Dir))
+	warnings, err := c.checkEtcdData()
+	r.warnings = append(r.warnings, warnings...)
+	r.fail(err)
 	if c.forceNew && !c.hasFolder() {
 		r.fail(inputError("--force-new-cluster goes on with the data of a member that has survived, and there is "+
 			"none in %s", c.config.Dir))

@@ -1,11 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"os/signal"
+	"path"
 	"strings"
+	"syscall"
 )
 
 // logLevels are the levels by etcd's names. Balsa has no level above error.
@@ -20,10 +24,11 @@ func newLogger(w io.Writer, level slog.Leveler, format string) *slog.Logger {
 	if format == "console" {
 		return slog.New(slog.NewTextHandler(w, options))
 	}
+	options.AddSource = true
 	return slog.New(slog.NewJSONHandler(w, options))
 }
 
-// etcdKeys gives time and level the keys that etcd uses, because programs that read etcd's log look for them.
+// etcdKeys gives time, level and caller the keys that etcd uses, because programs that read etcd's log look for them.
 func etcdKeys(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) > 0 {
 		return a
@@ -33,6 +38,11 @@ func etcdKeys(groups []string, a slog.Attr) slog.Attr {
 		return slog.String("ts", a.Value.Time().Format("2006-01-02T15:04:05.000000Z0700"))
 	case slog.LevelKey:
 		return slog.String("level", strings.ToLower(a.Value.String()))
+	case slog.SourceKey:
+		if s, ok := a.Value.Any().(*slog.Source); ok && s.File != "" {
+			dir, file := path.Split(s.File)
+			return slog.String("caller", fmt.Sprintf("%s/%s:%d", path.Base(dir), file, s.Line))
+		}
 	}
 	return a
 }
@@ -64,8 +74,23 @@ func (a *app) openLogs(outputs []string) (io.Writer, error) {
 	if len(ws) == 1 {
 		return ws[0], nil
 	}
-	return io.MultiWriter(ws...), nil
+	return logOutputs(ws), nil
 }
+
+// logOutputs writes each line to all outputs. io.MultiWriter would stop at the first one that fails.
+type logOutputs []io.Writer
+
+func (all logOutputs) Write(line []byte) (_ int, err error) {
+	for _, w := range all {
+		_, failed := w.Write(line)
+		err = errors.Join(err, failed)
+	}
+	return len(line), err
+}
+
+// surviveClosedPipes makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go ends the
+// process with SIGPIPE, so a log collector that restarts would take the member down.
+func surviveClosedPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
 // isTerminal reports whether w is a terminal, where a person reads.
 func isTerminal(w io.Writer) bool {

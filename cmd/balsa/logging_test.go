@@ -2,17 +2,58 @@ package main
 
 import (
 	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
-// TestLogKeys: programs that read etcd's log find the time and the level where etcd has them.
+// TestLogKeys: programs that read etcd's log find the time, the level and the caller where etcd has them.
 func TestLogKeys(t *testing.T) {
 	var out strings.Builder
 	newLogger(&out, slog.LevelInfo, "json").Warn("connected to peer", "member-id", "cba48311f94c89ab")
-	for _, want := range []string{`{"ts":"20`, `"level":"warn"`, `"member-id":"cba48311f94c89ab"`} {
+	for _, want := range []string{
+		`{"ts":"20`, `"level":"warn"`, `"caller":"balsa/logging_test.go:`, `"member-id":"cba48311f94c89ab"`,
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %s in %s", want, &out)
 		}
+	}
+}
+
+// TestClosedPipes: the member keeps serving when the readers of its log and audit log have gone, and the other log
+// outputs still get every line.
+func TestClosedPipes(t *testing.T) {
+	t.Parallel()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	r.Close()
+	dir, client, peer := t.TempDir(), "http://"+loopback.Address(t), "http://"+loopback.Address(t)
+	m, file := newManager(t, fileSocket(t)), filepath.Join(dir, "log")
+	c := exec.Command(binary(t), "server", "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", client,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--audit-log", "-",
+		"--log-outputs", "stderr,stdout,"+file)
+	c.Env, c.Stdout, c.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+m.socket), w, w
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Process.Kill()
+	m.await("READY=1")
+	if got := try(t, "", "put", "--endpoints", client, "a", "b"); got.code != exitOK {
+		t.Errorf("%+v", got)
+	}
+	c.Process.Signal(syscall.SIGTERM)
+	if err := c.Wait(); err != nil {
+		t.Error(err)
+	}
+	if log, _ := os.ReadFile(file); !strings.Contains(string(log), "broken pipe") {
+		t.Errorf("the log does not report the audit log's pipe: %s", log)
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,8 +25,9 @@ func (a *app) serverCommand() *cobra.Command {
 		Short: "Run one member of a cluster",
 		Long: `Run one member of a cluster. The flags are etcd's; each can also be given as
 BALSA_NAME or ETCD_NAME in the environment, or in a configuration file under
-its own name. A flag wins over the environment, that over the file. "balsa
-config check" shows what comes out, docs/settings.md has all of it.
+its own name. A flag wins over the environment, that over the file, but neither
+a flag nor an ETCD_ variable may weaken the file. "balsa config check" shows
+what comes out, docs/settings.md has all of it.
 
 --initial-cluster begins a cluster; all its members are started with the same.
 --join adds this server to a cluster that runs. To start a server again, give
@@ -100,7 +99,8 @@ func (a *app) read(fs *pflag.FlagSet, path string) *reading {
 		file, err = readConfigFile(path, known)
 		r.fail(err)
 	}
-	r.values, r.warnings = resolve(fs, a.environ(), file)
+	r.resolve(fs, a.environ(), file, path != "")
+	r.settings.etcdDirs = findEtcdDirs(r.values, file, a.getenv, path != "")
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // an export that has failed leaves such a file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
@@ -275,9 +275,11 @@ func (c *serverSettings) doubtful(urls []string) (all []string) {
 
 // runServer runs the member until ctx ends, or until the member stops by itself.
 func (a *app) runServer(ctx context.Context, c *serverSettings, warnings []string) error {
-	if err := checkDataDir(c.config.Dir); err != nil {
+	unused, err := c.checkEtcdData()
+	if err != nil {
 		return err
 	}
+	surviveClosedPipes()
 	out, err := a.openLogs(c.logOutputs)
 	if err != nil {
 		return err
@@ -288,7 +290,7 @@ func (a *app) runServer(ctx context.Context, c *serverSettings, warnings []strin
 	c.config.Logger = newLogger(out, c.logLevel, c.logFormat)
 	c.chooseStore()
 	c.announce()
-	for _, w := range warnings {
+	for _, w := range append(warnings, unused...) {
 		c.config.Logger.Warn(w)
 	}
 	if err := c.secure(); err != nil {
@@ -348,13 +350,4 @@ func startError(err error) error {
 		bootstrap.FolderLost: exitReplaced,
 	}
 	return &exitCodeError{codes[known.Reason], err}
-}
-
-// checkDataDir refuses the data folder of an etcd, which would otherwise be taken for an empty folder.
-func checkDataDir(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
-		return inputError("%s is the data folder of an etcd: make one for Balsa of it, with balsa snapshot restore "+
-			"%[1]s --data-dir NEW-FOLDER and the flags of this server", dir)
-	}
-	return nil
 }

@@ -60,37 +60,47 @@ func addText(fs *pflag.FlagSet, name, value, kind, usage string) {
 	}
 }
 
-// resolve finds the value of each setting: a flag wins over the environment, the environment over the file, and
-// the file over the default. file has its values by name. The warnings name values that are not used.
-func resolve(fs *pflag.FlagSet, environ []string, file map[string]given) (values map[string]given, warnings []string) {
-	values = map[string]given{}
+// defaults returns the default of each setting.
+func defaults() map[string]given {
+	values := map[string]given{}
 	for _, s := range settings {
 		values[s.name] = given{s.value, fromDefault, "--" + s.name}
 	}
+	return values
+}
+
+// resolve finds the value of each setting: a flag wins over the environment, the environment over the file, and
+// the file over the default, as far as guardFile allows. file has its values by name. The warnings name values that
+// are not used.
+func (r *reading) resolve(fs *pflag.FlagSet, environ []string, file map[string]given, hasFile bool) {
+	values := defaults()
 	known := func(name string) bool { return values[name].where != "" || name == "config-file" }
+	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
 	maps.Copy(values, file)
 	env, unknown := environment(environ, known)
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if g, ok := file[name]; ok && g.value != env[name].value && fs.Lookup(name) != nil && !fs.Changed(name) {
-			warnings = append(warnings, fmt.Sprintf("%s in the environment is used, %s is not",
-				env[name].where, g.where))
-		}
-		values[name] = env[name]
-	}
-	for _, name := range unknown {
-		warnings = append(warnings, fmt.Sprintf("%s is set, and no setting has that name: ignored", name))
-	}
+	maps.Copy(values, env)
 	fs.Visit(func(f *pflag.Flag) {
-		if _, isEtcds := etcdFlags[f.Name]; !isEtcds && !known(f.Name) {
-			return // a flag that belongs to the command itself, and is no setting
+		if _, isEtcds := etcdFlags[f.Name]; isEtcds || known(f.Name) { // other flags belong to the command itself
+			values[f.Name] = given{f.Value.String(), fromFlag, "--" + f.Name}
 		}
-		if g, ok := env[f.Name]; ok && g.value != f.Value.String() {
-			warnings = append(warnings, fmt.Sprintf("--%s on the command line is used, %s is not", f.Name, g.where))
-		}
-		values[f.Name] = given{f.Value.String(), fromFlag, "--" + f.Name}
 	})
 	rename(values)
-	return values, warnings
+	if hasFile {
+		warnings, errs := guardFile(values, file)
+		r.warnings, r.errs = append(r.warnings, warnings...), append(r.errs, errs...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		used := values[name]
+		if g, ok := file[name]; ok && used.origin == fromEnvironment && g.value != used.value {
+			warn("%s in the environment is used, %s is not", used.where, g.where)
+		} else if used.origin == fromFlag && env[name].value != used.value {
+			warn("--%s on the command line is used, %s is not", name, env[name].where)
+		}
+	}
+	for _, name := range unknown {
+		warn("%s is set, and no setting has that name: ignored", name)
+	}
+	r.values = values
 }
 
 // environment returns the settings that ETCD_* and BALSA_* variables set; BALSA_* wins. unknown are the BALSA_*

@@ -56,9 +56,9 @@ var groups = []group{
 				c.peerURLs, err = parsePeerURLs(v)
 				return err
 			}},
-		urlsSetting("listen-metrics-urls", "", "where to answer /metrics and /health as well",
+		urlsSetting("listen-metrics-urls", "", "where to serve /metrics and the health checks as well",
 			func(c *serverSettings) *[]string { return &c.listenProbes }),
-		urlsSetting("listen-client-http-urls", "", "where to answer HTTP as well",
+		urlsSetting("listen-client-http-urls", "", "where to serve HTTP as well; /debug/ is then served only there",
 			func(c *serverSettings) *[]string { return &c.clientHTTP }),
 	}},
 	clientTLS, peerTLS, bothTLS,
@@ -372,6 +372,7 @@ type serverSettings struct {
 	logFormat      string
 	logOutputs     []string
 
+	etcdDirs         etcdDirs
 	compactionMode   string
 	compactHashCheck time.Duration // how often, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed

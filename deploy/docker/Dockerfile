@@ -22,7 +22,7 @@ USER 65532:65532
 WORKDIR /var/lib/balsa
 VOLUME /var/lib/balsa
 # These are defaults for flags. They have etcd's names, so that users can change them with BALSA_DATA_DIR and the like:
-# these win.
+# these win. Beside a configuration file they never turn off TLS or widen a listener: name the listen URLs in the file.
 ENV ETCD_DATA_DIR=/var/lib/balsa \
     ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 \
     ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380
