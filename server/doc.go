@@ -52,6 +52,7 @@
 //	certends.go     the log and metrics say when certificates end
 //	grpc.go         the gRPC server, and what happens around each call
 //	http.go         the HTTP/1 server, and which hosts, pages and bodies it lets in
+//	debugroutes.go  which listeners serve /debug/
 //	gateway.go      etcd's API in JSON, over HTTP
 //	websocket.go    the same over websockets
 //	caller.go       where a call's client is
@@ -126,7 +127,7 @@
 //	authrights.go    what the user may do
 //	authstream.go    the same for calls that last
 //	authwatch.go     watches whose user loses a right
-//	authqueues.go    what locks and elections read for a user
+//	authqueues.go    what locks and elections read and write for a user
 //	authlogin.go     passwords, which take long to check
 //	authturns.go     clients take turns with them
 //	authfailed.go    what operators are told of wrong passwords

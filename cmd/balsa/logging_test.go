@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
@@ -28,6 +29,7 @@ func TestLogKeys(t *testing.T) {
 // TestClosedPipes: the member keeps serving when the readers of its log and audit log have gone, and the other log
 // outputs still get every line.
 func TestClosedPipes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	r, w, err := os.Pipe()
 	if err != nil {
