@@ -161,13 +161,13 @@ var methods = map[string]*method{
 	"/grpc.health.v1.Health/Watch": {"grpc.go", anyMember, nothing, reads, everybody, ""},
 }
 
-// probeRoutes are the paths of the metrics listeners: etcd's, and no more. Those listeners often lack TLS and client
-// certificates.
+// probeRoutes are the paths of the metrics listeners, which often lack TLS and client certificates.
 func (s *member) probeRoutes() map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
 		"/health":  get(s.serveHealth),
 		"/livez":   get(s.livez().serveAll), // each check has a path, too: see below
 		"/readyz":  get(s.readyz().serveAll),
+		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics tells the same
 		"/metrics": get(s.metrics.handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {
@@ -182,7 +182,6 @@ func (s *member) probeRoutes() map[string]http.HandlerFunc {
 // state, and they change nothing. httpOnly are the listeners of Config.ListenClientHTTP.
 func (s *member) routes(httpOnly []door) map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
-		"/version":    get(s.serveVersion),
 		"/debug/vars": onlyAt(httpOnly, get(expvar.Handler().ServeHTTP)),
 	}
 	maps.Copy(all, s.probeRoutes())
