@@ -9,7 +9,7 @@
 // that stops reading takes no memory for what it misses, and holds up no other client.
 //
 // The hub keeps the newest events for which a client waits, encoded once for all. A stream that lags further reads
-// the store.
+// the store. The watchers of a stream share the events that it has read.
 //
 // # What is promised
 //
@@ -20,6 +20,7 @@
 //
 // # Who calls what
 //
-// Nothing in this package starts a goroutine, waits, or reads a clock. All goroutines may use a Hub. A Stream
-// belongs to one goroutine, which calls Next until there is nothing more, and then waits for Wake.
+// Nothing in this package starts a goroutine, reads a clock, or waits for anything but a lock or its turn to read the
+// store. All goroutines may use a Hub. A Stream belongs to one goroutine, which calls Next until there is nothing more,
+// and then waits for Wake.
 package watch

@@ -41,44 +41,43 @@ func (e *Event) fieldBytes(previous bool) int {
 // lengthDelimited is the wire type of protocol buffers for strings, bytes and messages.
 const lengthDelimited = 2
 
-// encoder makes events. Their bytes share large blocks.
-type encoder struct{ block []byte }
-
-const encoderBlockBytes = 64 << 10
-
-// room makes sure that n bytes can be appended to the block without moving it.
-func (c *encoder) room(n int) {
-	if cap(c.block)-len(c.block) < n {
-		c.block = make([]byte, 0, max(n, encoderBlockBytes))
-	}
-}
-
-// event encodes e, with the previous version if previous is set.
-func (c *encoder) event(e *kv.Event, previous bool) Event {
+// encode encodes e, with the previous version if previous is set. Each event has its own memory: in a shared block, a
+// small one that a client does not read would keep all its neighbors alive.
+func encode(e *kv.Event, previous bool) Event {
 	out := Event{Key: e.Key, Revision: e.Now.ModRevision, Deleted: e.Now.Version == 0}
-	body := keyValueBytes(e.Key, &e.Now)
-	c.room(2 + 1 + uvarintBytes(uint64(body)) + body)
-	start := len(c.block)
+	out.now = make([]byte, 0, encodedBytes(e, false))
 	if out.Deleted {
-		c.block = append(c.block, 1<<3, 1) // type DELETE; PUT is 0, which is left out
+		out.now = append(out.now, 1<<3, 1) // type DELETE; PUT is 0, which is left out
 	}
-	c.keyValue(2, body, e.Key, &e.Now)
-	out.now = c.block[start:len(c.block):len(c.block)]
-	if !previous || e.Before.Version == 0 {
-		return out
+	out.now = appendKeyValue(out.now, 2, e.Key, &e.Now)
+	if previous && e.Before.Version != 0 {
+		out.before = appendKeyValue(make([]byte, 0, keyValueFieldBytes(e.Key, &e.Before)), 3, e.Key, &e.Before)
 	}
-	body = keyValueBytes(e.Key, &e.Before)
-	c.room(1 + uvarintBytes(uint64(body)) + body)
-	start = len(c.block)
-	c.keyValue(3, body, e.Key, &e.Before)
-	out.before = c.block[start:len(c.block):len(c.block)]
 	return out
 }
 
-// keyValue appends a field that is an mvccpb.KeyValue of body bytes.
-func (c *encoder) keyValue(field byte, body int, key string, v *kv.Version) {
-	b := append(c.block, field<<3|lengthDelimited)
-	c.block = v.AppendKeyValue(binary.AppendUvarint(b, uint64(body)), key)
+// encodedBytes is how many bytes encode makes of e.
+func encodedBytes(e *kv.Event, previous bool) int {
+	n := keyValueFieldBytes(e.Key, &e.Now)
+	if e.Now.Version == 0 {
+		n += 2
+	}
+	if previous && e.Before.Version != 0 {
+		n += keyValueFieldBytes(e.Key, &e.Before)
+	}
+	return n
+}
+
+// appendKeyValue appends a field that is an mvccpb.KeyValue.
+func appendKeyValue(b []byte, field byte, key string, v *kv.Version) []byte {
+	b = append(b, field<<3|lengthDelimited)
+	return v.AppendKeyValue(binary.AppendUvarint(b, uint64(keyValueBytes(key, v))), key)
+}
+
+// keyValueFieldBytes is the length of what appendKeyValue appends.
+func keyValueFieldBytes(key string, v *kv.Version) int {
+	n := keyValueBytes(key, v)
+	return 1 + uvarintBytes(uint64(n)) + n
 }
 
 // keyValueBytes is the length of an mvccpb.KeyValue.

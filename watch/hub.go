@@ -2,6 +2,7 @@ package watch
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -16,14 +17,24 @@ type History interface {
 	Follow() kv.Follower
 }
 
-// tailBytesMax is how much of the newest events the hub keeps for streams that have not read them yet.
-const tailBytesMax = 8 << 20
+const (
+	// tailBytesMax is how much of the newest events the hub keeps for streams that have not read them yet. It keeps no
+	// more than a quarter of the budget's capacity.
+	tailBytesMax = 8 << 20
+	// readersMax is how many streams read the store at once. A read allocates before the stream can charge for it.
+	readersMax = 4
+	// freshKept is for how many events Hub.fresh keeps its memory.
+	freshKept = 4096
+)
 
 // Hub knows which streams wait for which keys. A store has one hub. It is safe for concurrent use.
 type Hub struct {
 	history History
 	window  window
-	budget  Budget // nil: there is always room
+	floors  floors
+	budget  Budget        // nil: there is always room
+	claimed atomic.Int64  // what all streams hold of the budget
+	readers chan struct{} // a semaphore for reads of the store
 
 	mu        sync.Mutex
 	follower  kv.Follower
@@ -32,7 +43,6 @@ type Hub struct {
 	streams   map[*Stream]int // streams with watchers, and how many each has
 	previous  int             // how many watchers want previous values
 	tail      tail
-	encoder   encoder
 	fresh     []kv.Event // the wanted events that one Advance has found
 	found     int        // their bytes; from tail.max on they are not kept, and streams read them from the store
 
@@ -44,9 +54,9 @@ func NewHub(h History) *Hub {
 	f := h.Follow()
 	told, _ := f.Next(nil, nil)
 	return &Hub{
-		history: h, window: windowDefault, follower: f, told: told,
-		streams: map[*Stream]int{},
-		tail:    tail{from: told + 1, max: tailBytesMax},
+		history: h, window: windowDefault, floors: floorsDefault, follower: f, told: told,
+		streams: map[*Stream]int{}, readers: make(chan struct{}, readersMax),
+		tail: tail{from: told + 1, max: tailBytesMax},
 	}
 }
 
@@ -62,6 +72,9 @@ func (h *Hub) advance() {
 	if h.interests.len == 0 {
 		look = nil // otherwise every write would be looked at, and no stream wants it
 	}
+	if h.budget != nil {
+		h.tail.max = int(min(tailBytesMax, max(h.floors.tail, h.budget.Room()/4)))
+	}
 	told, err := h.follower.Next(h.wantsPrevious, look)
 	h.told = told
 	switch {
@@ -75,12 +88,21 @@ func (h *Hub) advance() {
 		h.tail.clear(told + 1)
 	default:
 		for i := range h.fresh {
-			h.tail.add(h.encoder.event(&h.fresh[i], h.previous > 0))
+			h.tail.add(encode(&h.fresh[i], h.previous > 0))
 		}
 		h.tail.trim()
 	}
 	clear(h.fresh) // otherwise it would keep values alive
-	h.fresh, h.found = h.fresh[:0], 0
+	if h.fresh, h.found = h.fresh[:0], 0; cap(h.fresh) > freshKept {
+		h.fresh = nil
+	}
+}
+
+// events is History.Events for streams.
+func (h *Hub) events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+	h.readers <- struct{}{}
+	defer func() { <-h.readers }()
+	return h.history.Events(from, to, previous, visit)
 }
 
 func (h *Hub) wantsPrevious(key string) (wanted bool) {
@@ -100,7 +122,7 @@ func (h *Hub) look(e *kv.Event) {
 	})
 	if wanted && h.found <= h.tail.max {
 		h.fresh = append(h.fresh, *e)
-		h.found += eventBytes + len(e.Key) + len(e.Now.Value) + len(e.Before.Value)
+		h.found += eventBytes + len(e.Key) + encodedBytes(e, true)
 	}
 }
 

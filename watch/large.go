@@ -2,14 +2,16 @@ package watch
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// A revision is told as a whole, and one delete can have more previous values than memory has room for. So a stream
-// takes a part of a budget for a large revision. If that can never be had, its watchers end as if the revision were
-// compacted: clients know that they have missed something then, and read their keys anew.
+// A stream charges a budget for the events that it has read and not sent. If the budget is short, it reads fewer
+// revisions at a time. A revision is sent as a whole, so for a single one it waits. If that is larger than the budget,
+// it reads it for some of its watchers at a time. A watcher whose own events can never fit ends as if the revision were
+// compacted: clients know that they have missed something then, and read their keys again.
 
 // Budget is memory that streams share with others. It is safe for concurrent use, and never waits.
 type Budget interface {
@@ -20,39 +22,59 @@ type Budget interface {
 	Room() int64
 }
 
-// SetBudget has streams take from the budget what large revisions need. It is called before there is a stream.
+// SetBudget has streams charge the budget for their events. It is called before there is a stream.
 func (h *Hub) SetBudget(b Budget) { h.budget = b }
 
-const (
-	// unclaimedBytesMax is how much memory a stream takes without the budget. It claims claimBytes at a time.
-	unclaimedBytesMax, claimBytes = 8 << 20, 1 << 20
-	// copies is how often an event is in memory: as the store has it, encoded, and in a response.
-	copies = 3
-)
-
-// memoryOf is about how much memory an event takes until so many watchers are told of it.
-func memoryOf(e *kv.Event, watchers int) int {
-	return copies*(eventBytes+len(e.Key)+len(e.Now.Value)+len(e.Before.Value)) + watchers*eventBytes
+// floors are limits in bytes that hold however small the budget is.
+type floors struct {
+	// unclaimed is what a stream takes for events without the budget. So the smallest events flow whatever the budget
+	// holds, and cost no atomic operation.
+	unclaimed int
+	tail      int64 // what the hub's tail may hold
+	// shed is what the events of a watcher need at least before it is ended for them. With a smaller budget the watcher
+	// is not to blame, and reading its keys again would not help.
+	shed int64
 }
+
+var floorsDefault = floors{unclaimed: 4 << 10, tail: 256 << 10, shed: 8 << 20}
+
+// claimStepBytes is the most that a stream claims ahead of its need.
+const claimStepBytes = 1 << 20
+
+// memoryOf is about how much memory an event of so many encoded bytes takes until it is sent. It is in the batch and in
+// the events of one watcher, and its bytes are also in one response.
+func memoryOf(key string, encoded int) int { return 2*eventBytes + len(key) + 2*encoded }
 
 // claim makes sure that the stream may have so many bytes of events.
 func (s *Stream) claim(bytes int) bool {
-	lacking := int64(bytes-unclaimedBytesMax) - s.claimed
+	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed
 	if lacking <= 0 || s.hub.budget == nil {
 		return true
 	}
-	lacking = max(lacking, claimBytes)
+	lacking = max(lacking, min(s.claimed, claimStepBytes))
 	if !s.hub.budget.Take(lacking) {
 		return false
 	}
 	s.claimed += lacking
+	s.hub.claimed.Add(lacking)
 	return true
 }
 
-// release gives back what was claimed, if all events are told.
+// mayReadAhead reports whether a stream that has so many bytes of events may read another revision. Clients that do
+// not read keep what was read ahead for them, and would otherwise leave nothing for the others.
+func (s *Stream) mayReadAhead(bytes int) bool {
+	return bytes <= s.hub.floors.unclaimed || s.hub.budget == nil || s.hub.claimed.Load() < s.hub.budget.Room()/4
+}
+
+// release frees the batch and returns what was claimed, if all events are sent.
 func (s *Stream) release() {
-	if s.claimed > 0 && s.pending == 0 {
+	if s.pending > 0 {
+		return
+	}
+	s.batch = batch{}
+	if s.claimed > 0 {
 		s.hub.budget.Give(s.claimed)
+		s.hub.claimed.Add(-s.claimed)
 		s.claimed = 0
 	}
 }
@@ -63,22 +85,73 @@ func (s *Stream) Holds() bool { return s.claimed > 0 }
 
 // Stalled reports whether the last Next has found no room for what there is to tell. Then Wake may get no token, and
 // the caller tries again after a while.
-func (s *Stream) Stalled() bool { return s.stalled }
+func (s *Stream) Stalled() bool { return s.unreadable || s.current.needs > 0 || s.late.needs > 0 }
 
-// shed is called with the event that there is no room for, after so many bytes. If others have most of the budget, the
-// stream waits for them. Otherwise it ends the watchers that wait for the event: those that want previous values, if
-// there are any. The others read its revision again.
-func (s *Stream) shed(g *group, e *kv.Event, bytes int) {
-	if s.stalled = int64(bytes) < s.hub.budget.Room()/2; s.stalled {
-		return
+// plan prepares the next read of a group whose next revision is in the store, and has not fit. It finds out how much
+// memory to wait for, so that a waiting stream does not read the revision again and again.
+func (s *Stream) plan(g *group) error {
+	g.resume()
+	most := int(max(s.hub.budget.Room(), s.hub.floors.shed))
+	total, each, err := s.measure(g, most)
+	if err != nil {
+		return err
 	}
-	var all []*watcher
-	g.waitingFor(e, func(w *watcher) { all = append(all, w) })
-	if slices.ContainsFunc(all, func(w *watcher) bool { return w.previous }) {
-		all = slices.DeleteFunc(all, func(w *watcher) bool { return !w.previous })
+	if total <= most {
+		g.needs = total
+		return nil
 	}
-	slices.SortFunc(all, func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
+	all := slices.SortedFunc(maps.Keys(each), func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
+	if slices.ContainsFunc(all, func(w *watcher) bool { return each[w] > most }) {
+		for _, w := range all {
+			if each[w] > most {
+				s.overtake(w, g.at+1)
+			}
+		}
+		return nil // the revision may fit for the others
+	}
 	for _, w := range all {
-		s.overtake(w, e.Now.ModRevision+1)
+		if g.needs > 0 && g.needs+each[w] > most/2 {
+			g.skip(w)
+		} else {
+			g.needs += each[w]
+		}
 	}
+	return nil
+}
+
+// measure returns how much memory a group's next revision takes, for all watchers together and for each alone. It stops
+// counting for a watcher beyond most.
+func (s *Stream) measure(g *group, most int) (total int, each map[*watcher]int, err error) {
+	defer g.resume()
+	each = map[*watcher]int{}
+	err = s.hub.events(g.at, g.at, s.wantsPrevious(g), func(e *kv.Event) bool {
+		plain, full, largest := memoryOf(e.Key, encodedBytes(e, false)), memoryOf(e.Key, encodedBytes(e, true)), 0
+		g.waitingFor(e.Key, g.at, e.Now.Version == 0, func(w *watcher) {
+			bytes := plain
+			if w.previous {
+				bytes = full
+			}
+			if each[w] += bytes; each[w] > most {
+				g.skip(w) // or the store would read all its previous values
+			}
+			largest = max(largest, bytes)
+		})
+		total += largest
+		return len(g.deferred) < g.ranges.len
+	})
+	return total, each, err
+}
+
+// skip leaves a watcher out of the group's reads, until resume.
+func (g *group) skip(w *watcher) {
+	w.deferred = true
+	g.deferred = append(g.deferred, w)
+}
+
+// resume has the next read include all watchers again, and wait for nothing.
+func (g *group) resume() {
+	for _, w := range g.deferred {
+		w.deferred = false
+	}
+	g.deferred, g.needs = nil, 0
 }

@@ -3,6 +3,7 @@ package watch
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func largeDelete(t *testing.T, budget Budget, watchers ...Request) *Stream {
 		create(t, s, r)
 	}
 	apply(store, kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}})
-	if hub.Advance(); cap(hub.fresh) >= keys || hub.encoder.block != nil {
+	if hub.Advance(); cap(hub.fresh) >= keys || len(hub.tail.events) > 0 {
 		t.Errorf("the hub has had room for %d events, or has encoded some", cap(hub.fresh))
 	}
 	return s
@@ -92,6 +93,111 @@ func TestLargeRevisionWaitsForOthers(t *testing.T) {
 	}
 	if s.Close(); budget.left != budget.all {
 		t.Errorf("in the end the budget is %+v", *budget)
+	}
+}
+
+// TestRevisionIsSplitAmongWatchers: no watcher ends for what the others of its stream want.
+func TestRevisionIsSplitAmongWatchers(t *testing.T) {
+	var each []Request
+	for i := range 40 {
+		each = append(each, Request{Key: fmt.Appendf(nil, "k%02d", i), Previous: true})
+	}
+	budget := &room{all: 10 << 20, left: 10 << 20}
+	got := sizes(largeDelete(t, budget, append(each, allWithValues)...))
+	if strings.Count(got, ":1 of 0 MiB") != 40 || !strings.HasSuffix(got, "40:compacted at 43]") {
+		t.Error(got)
+	}
+}
+
+// TestFanOutSharesEvents: the memory of a revision does not grow with the watchers that get it, and it is charged. Puts
+// alternate with deletes, so no two events of a watcher are neighbors.
+func TestFanOutSharesEvents(t *testing.T) {
+	const keys, watchers = 2000, 200
+	store := kv.New()
+	var ops []kv.Op
+	for i := range keys {
+		key := fmt.Sprintf("k%04d", i)
+		apply(store, put(key, ""))
+		if ops = append(ops, kv.Op{Put: put(key, "").Put}); i%2 == 0 {
+			ops[i] = kv.Op{DeleteRange: del(key).DeleteRange}
+		}
+	}
+	budget := &room{all: 100 << 20, left: 100 << 20}
+	hub := NewHub(store)
+	hub.SetBudget(budget)
+	s := hub.NewStream(1 << 20)
+	for range watchers {
+		create(t, s, Request{Key: []byte("k"), RangeEnd: []byte("l"), NoPuts: true})
+	}
+	apply(store, kv.Command{Txn: &kv.TxnRequest{Success: ops}})
+	hub.Advance()
+	before := liveBytes()
+	for i := range watchers {
+		if r, _ := s.Next(); len(r.Events) != keys/2 {
+			t.Fatalf("response %d has %d events", i, len(r.Events))
+		}
+		if charged := budget.all - budget.left; i == 0 && (liveBytes()-before > charged || charged > 1<<20) {
+			t.Errorf("the stream takes %d bytes, and has charged %d", liveBytes()-before, charged)
+		}
+	}
+}
+
+func liveBytes() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// counted counts the reads of a store.
+type counted struct {
+	*kv.Store
+	reads int
+}
+
+func (c *counted) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+	c.reads++
+	return c.Store.Events(from, to, previous, visit)
+}
+
+// TestSmallEventsFlowWithoutBudget: a watcher that waits for memory neither holds up small events of its stream, nor
+// reads the store at each attempt.
+func TestSmallEventsFlowWithoutBudget(t *testing.T) {
+	store := &counted{Store: kv.New()}
+	apply(store.Store, put("a", "1"), put("a", strings.Repeat("x", 100<<10)))
+	hub, budget := NewHub(store), &room{all: 100 << 20}
+	hub.SetBudget(budget)
+	s := hub.NewStream(1 << 20)
+	create(t, s, Request{Key: []byte("a"), Start: 1})
+	create(t, s, Request{Key: []byte("b")})
+	expect(t, "the past", drain(t, s), "0 @2; PUT a=1/0 2-2 v1")
+	reads := store.reads
+	apply(store.Store, put("b", "1"))
+	hub.Advance()
+	s.AskProgress()
+	expect(t, "the present", drain(t, s), "1 @4; PUT b=1/0 4-4 v1")
+	if !s.Stalled() || store.reads != reads {
+		t.Errorf("stalled: %v, after %d more reads", s.Stalled(), store.reads-reads)
+	}
+	s.Cancel(0)
+	expect(t, "without the watcher that has waited", drain(t, s), "-1 @4")
+}
+
+// TestReadAheadLeavesRoom: clients that do not read their past leave most of the budget to the others.
+func TestReadAheadLeavesRoom(t *testing.T) {
+	store := kv.New()
+	for range 100 {
+		apply(store, put("a", strings.Repeat("x", 3<<10)))
+	}
+	hub, budget := NewHub(store), &room{all: 8 << 20, left: 8 << 20}
+	hub.SetBudget(budget)
+	for range 100 {
+		s := hub.NewStream(1 << 20)
+		create(t, s, Request{Key: []byte("a"), Start: 1})
+		s.Next()
+	}
+	if budget.left < budget.all/2 {
+		t.Errorf("the budget is %+v", *budget)
 	}
 }
 

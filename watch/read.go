@@ -21,27 +21,17 @@ func (w window) reaches(most window) bool {
 	return w.events >= most.events || w.told >= most.told || w.bytes >= most.bytes
 }
 
-// read looks for events. It returns false if there was nothing to look at.
+// read looks for events. It returns false if there was nothing to look at, or no memory for it.
 func (s *Stream) read() bool {
 	if s.late.ranges.len == 0 && len(s.waiting) > 0 {
 		s.startLate()
 	}
 	// The late and the current watchers take turns, so that neither a long past nor a busy present holds the
 	// others up.
-	s.lateTurn = !s.lateTurn
-	if s.lateTurn && len(s.arriving) > 0 {
-		s.readLate()
-		return true
+	if s.lateTurn = !s.lateTurn; s.lateTurn {
+		return s.readLate() || s.readCurrent()
 	}
-	if s.look() {
-		s.readCurrent()
-		return true
-	}
-	if len(s.arriving) > 0 {
-		s.readLate()
-		return true
-	}
-	return false
+	return s.readCurrent() || s.readLate()
 }
 
 // look asks the hub whether there is something for the current watchers.
@@ -61,51 +51,109 @@ func (s *Stream) look() bool {
 	return s.current.at <= s.until
 }
 
-// readCurrent finds events for the current watchers.
-func (s *Stream) readCurrent() {
+// readCurrent finds events for the current watchers, and returns as read does.
+func (s *Stream) readCurrent() bool {
+	if !s.look() || !s.claim(s.current.needs) {
+		return false
+	}
 	s.hub.mu.Lock()
 	events, ok := s.hub.tail.since(s.current.at)
 	s.hub.mu.Unlock()
-	if !ok {
+	if ok {
+		s.readTail(events)
+	} else {
 		s.readStore(&s.current, s.until)
-		return
 	}
-	var read window
-	last := s.current.at
-	for i := range events {
-		e := &events[i]
-		if e.Revision > s.until {
-			break
-		}
-		if e.Revision != last && read.reaches(s.hub.window) {
-			s.current.at = e.Revision
-			return
-		}
-		last = e.Revision
-		read.events++
-		if n := s.find(&s.current, e); n > 0 {
-			read.told += n
-			read.bytes += len(e.now) + len(e.before)
-		}
-	}
-	s.current.at = s.until + 1
+	return true
 }
 
-// find gives an event to the watchers of a group that want it, and returns how many do. Each gets a copy. A
-// pointer into the tail would keep the whole tail in memory for as long as the client does not read.
-func (s *Stream) find(g *group, e *Event) (n int) {
-	g.ranges.visit(e.Key, func(w *watcher) {
-		if !w.wants(e) {
-			return
+// reading is one read of a group, from the tail or from the store.
+type reading struct {
+	*Stream
+	group  *group
+	to     int64   // the last revision to read; it is lowered when the read has enough
+	events []Event // that watchers want
+	seen   window
+	memory int // what the events take
+
+	revision int64 // of the last event that was looked at
+	whole    int   // how many of the events are of earlier revisions
+	short    bool  // the budget has no room for that revision
+}
+
+// next reports whether the read goes on with an event of this revision.
+func (r *reading) next(revision int64) bool {
+	if revision != r.revision {
+		if revision > r.to || r.seen.reaches(r.hub.window) || !r.mayReadAhead(r.memory) {
+			r.to = min(r.to, revision-1)
+			return false
 		}
-		if len(w.events) == 0 {
-			s.found = append(s.found, w)
-		}
-		w.events = append(w.events, *e)
-		s.pending++
-		n++
+		r.revision, r.whole = revision, len(r.events)
+	}
+	r.seen.events++
+	return true
+}
+
+// wanted reports whether any watcher wants the event, and whether one of these wants its previous value.
+func (r *reading) wanted(key string, deleted bool) (wanted, previous bool) {
+	r.group.waitingFor(key, r.revision, deleted, func(w *watcher) {
+		r.seen.told++
+		wanted, previous = true, previous || w.previous
 	})
-	return n
+	return wanted, previous
+}
+
+// charge reports whether an event of so many encoded bytes fits.
+func (r *reading) charge(key string, encoded int) bool {
+	r.seen.bytes += encoded
+	r.memory += memoryOf(key, encoded)
+	r.short = r.short || !r.claim(r.memory)
+	return !r.short
+}
+
+// finish gives the watchers the whole revisions that were read. It returns false if not even the first one has fit.
+func (r *reading) finish() bool {
+	g := r.group
+	if r.short {
+		if r.whole == 0 {
+			g.at = r.revision
+			return false
+		}
+		clear(r.events[r.whole:])
+		r.events, r.to = r.events[:r.whole], r.revision-1
+	}
+	r.assign(g, r.events)
+	if len(g.deferred) == 0 {
+		g.at = r.to + 1
+	} else {
+		for _, w := range r.found {
+			w.next = r.to + 1 // the revision is read again, for the deferred watchers
+		}
+	}
+	g.resume()
+	return true
+}
+
+// readTail finds events for the current watchers in the hub's tail. It copies them: a pointer into the tail would keep
+// all of it in memory for as long as the client does not read.
+func (s *Stream) readTail(events []Event) {
+	r := reading{Stream: s, group: &s.current, to: s.until}
+	for i := 0; i < len(events) && r.next(events[i].Revision); i++ {
+		e := events[i]
+		wanted, previous := r.wanted(e.Key, e.Deleted)
+		if !previous {
+			e.before = nil
+		}
+		if wanted && r.charge(e.Key, len(e.now)+len(e.before)) {
+			r.events = append(r.events, e)
+		}
+		if r.short { // the rest of the revision is only counted
+			r.to = r.revision
+		}
+	}
+	if !r.finish() {
+		s.current.needs = r.memory
+	}
 }
 
 // startLate makes the waiting watchers the late ones.
@@ -120,15 +168,18 @@ func (s *Stream) startLate() {
 
 // readLate finds events for the late watchers. When they have arrived, it makes them current watchers. They have
 // arrived when nothing is left to read for them, except events for which the hub marks the stream and which the
-// current watchers have not read either.
-func (s *Stream) readLate() {
+// current watchers have not read either. It returns as read does.
+func (s *Stream) readLate() bool {
+	if len(s.arriving) == 0 || !s.claim(s.late.needs) {
+		return false
+	}
 	arrival := s.current.at
 	for _, w := range s.arriving {
 		arrival = max(arrival, w.entered+1)
 	}
 	if s.late.at < arrival {
 		s.readStore(&s.late, arrival-1)
-		return
+		return true
 	}
 	for _, w := range s.arriving {
 		s.late.ranges.remove(w.key, w.end, w.single, w)
@@ -136,57 +187,54 @@ func (s *Stream) readLate() {
 		s.current.add(w)
 	}
 	s.arriving = nil
+	return true
 }
+
+// encodeLaterBytes is from which size on an event is encoded after the read. The store may hold its lock during a read,
+// so writes would wait for the copy.
+const encodeLaterBytes = 4 << 10
 
 // readStore finds events for a group in the store, up to a revision, or as many as are enough for now.
 func (s *Stream) readStore(g *group, to int64) {
-	found := s.history[:0]
-	var read window
-	last, memory, fits := g.at, 0, true
-	err := s.hub.history.Events(g.at, to, g.wantsPrevious, func(e *kv.Event) bool {
-		revision := e.Now.ModRevision
-		if revision != last && read.reaches(s.hub.window) {
-			to = revision - 1
+	if len(g.deferred) > 0 {
+		to = g.at
+	}
+	r := reading{Stream: s, group: g, to: to}
+	var later []func()
+	err := s.hub.events(g.at, to, s.wantsPrevious(g), func(e *kv.Event) bool {
+		if !r.next(e.Now.ModRevision) {
 			return false
 		}
-		last = revision
-		read.events++
-		wanted := 0
-		g.waitingFor(e, func(*watcher) { wanted++ })
-		if wanted == 0 {
-			return true
-		}
-		found = append(found, *e)
-		if e = &found[len(found)-1]; !g.wantsPrevious(e.Key) {
-			e.Before = kv.Version{}
-		}
-		read.told += wanted
-		read.bytes += len(e.Now.Value) + len(e.Before.Value)
-		memory += memoryOf(e, wanted)
-		fits = s.claim(memory)
-		return fits
-	})
-	if err != nil || !fits {
-		s.history = nil // otherwise it would keep values alive
-		switch {
-		case errors.Is(err, kv.ErrCompacted):
-			s.overtaken(g)
-		case err != nil: // the store's disk has failed, and the member stops
-			s.stalled = true
+		wanted, previous := r.wanted(e.Key, e.Now.Version == 0)
+		switch bytes := encodedBytes(e, previous); {
+		case !wanted || !r.charge(e.Key, bytes):
+		case bytes < encodeLaterBytes:
+			r.events = append(r.events, encode(e, previous))
 		default:
-			s.shed(g, &found[len(found)-1], memory)
+			i, kept := len(r.events), *e
+			r.events = append(r.events, Event{})
+			later = append(later, func() {
+				if !r.short || i < r.whole {
+					r.events[i] = encode(&kept, previous)
+				}
+			})
 		}
-		return
+		return !r.short
+	})
+	if err == nil {
+		for _, encode := range later {
+			encode()
+		}
+		if !r.finish() {
+			err = s.plan(g)
+		}
 	}
-	for i := range found {
-		e := s.encoder.event(&found[i], s.previous > 0)
-		s.find(g, &e)
+	switch {
+	case errors.Is(err, kv.ErrCompacted):
+		s.overtaken(g)
+	case err != nil: // the store's disk has failed, and the member stops
+		s.unreadable = true
 	}
-	clear(found) // otherwise it would keep values alive
-	if s.history = found[:0]; g.at > to-int64(s.hub.window.events) {
-		s.history = nil // nothing more to read for now, and there may be many streams
-	}
-	g.at = to + 1
 }
 
 // overtaken ends the watchers of a group for which a compaction may have forgotten some events.
@@ -198,6 +246,7 @@ func (s *Stream) overtaken(g *group) {
 		}
 	}
 	g.at = max(g.at, compacted)
+	g.resume()
 }
 
 // overtake ends a watcher that cannot be told what was before a revision.
@@ -208,16 +257,20 @@ func (s *Stream) overtake(w *watcher, revision int64) {
 }
 
 // waitingFor calls visit with the watchers of the group that wait for an event.
-func (g *group) waitingFor(e *kv.Event, visit func(*watcher)) {
-	kind := Event{Revision: e.Now.ModRevision, Deleted: e.Now.Version == 0}
-	g.ranges.visit(e.Key, func(w *watcher) {
-		if w.wants(&kind) {
+func (g *group) waitingFor(key string, revision int64, deleted bool, visit func(*watcher)) {
+	g.ranges.visit(key, func(w *watcher) {
+		if revision >= w.next && w.accepts(deleted) && !w.deferred {
 			visit(w)
 		}
 	})
 }
 
-func (g *group) wantsPrevious(key string) (wanted bool) {
-	g.ranges.visit(key, func(w *watcher) { wanted = wanted || w.previous })
-	return wanted
+// wantsPrevious returns for which keys the store has to read the previous value.
+func (s *Stream) wantsPrevious(g *group) kv.Previous {
+	return func(key string) (wanted bool) {
+		if s.previous > 0 {
+			g.ranges.visit(key, func(w *watcher) { wanted = wanted || w.previous && !w.deferred })
+		}
+		return wanted
+	}
 }

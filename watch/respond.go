@@ -6,6 +6,9 @@ const responseBytesMax = 128 << 10
 
 // respond returns the next response for a watcher that has events, and removes these events from the watcher.
 func (s *Stream) respond(w *watcher) Response {
+	if len(w.events) == 0 {
+		s.unpack(w)
+	}
 	n, bytes := w.revisionEnd(0)
 	for n < len(w.events) {
 		end, more := w.revisionEnd(n)
@@ -23,6 +26,7 @@ func (s *Stream) respond(w *watcher) Response {
 		Fragment: fragment,
 	}
 	w.heard = true
+	w.pending -= n
 	s.pending -= n
 	s.hub.counters.events.Add(uint64(n))
 	if w.events = w.events[n:]; len(w.events) == 0 {

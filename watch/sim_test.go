@@ -76,8 +76,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (answer kv.Re
 	if err := s.truth.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{entry})); err != nil {
 		panic(err)
 	}
-	var c encoder
-	keep := func(e *kv.Event) { s.history = append(s.history, c.event(e, true)) }
+	keep := func(e *kv.Event) { s.history = append(s.history, encode(e, true)) }
 	if _, err := s.follower.Next(nil, keep); err != nil {
 		panic(err)
 	}

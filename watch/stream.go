@@ -4,8 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-
-	"github.com/balsa-raft/balsa/kv"
 )
 
 // These errors of Create are etcd's, word for word.
@@ -63,12 +61,20 @@ type watcher struct {
 	progress  bool
 	heard     bool    // the watcher was told something since the last Tick
 	in        *group  // nil while the watcher is in Stream.waiting
-	events    []Event // found, and not told yet
+	deferred  bool    // see group.deferred
+	pending   int     // how many events were found, and not sent yet
+	spans     []span  // where these are in the stream's batch, until it is the watcher's turn
+	events    []Event // these events, from then on
 	overtaken bool    // a compaction has ended the watcher; its id stays in use until the client is told
 }
 
-func (w *watcher) wants(e *Event) bool {
-	return e.Revision >= w.next && !(e.Deleted && w.noDeletes) && !(!e.Deleted && w.noPuts)
+// accepts reports whether the watcher's filters pass a put or a delete.
+func (w *watcher) accepts(deleted bool) bool {
+	return !(deleted && w.noDeletes) && !(!deleted && w.noPuts)
+}
+
+func (w *watcher) covers(key string) bool {
+	return key == w.key || !w.single && key > w.key && before(key, w.end)
 }
 
 // Stream tells one client what its watchers wait for. All methods except Wake belong to one goroutine.
@@ -98,13 +104,12 @@ type Stream struct {
 	notices []Response // responses without events, which are told first
 	ticked  bool
 	asked   []int64 // requests for progress: each is answered when everything up to its revision is told
-	encoder encoder
-	history []kv.Event // memory for what is read from the store
+	batch   batch
 
-	pending  int   // how many events the watchers have
-	claimed  int64 // bytes of the hub's budget, for these
-	stalled  bool
-	reported load // what was last reported to the hub
+	pending    int   // how many events the watchers have
+	claimed    int64 // bytes of the hub's budget, for these
+	unreadable bool  // the store has failed in the last Next
+	reported   load  // what was last reported to the hub
 
 	fragmentBytes int
 }
@@ -113,6 +118,11 @@ type Stream struct {
 type group struct {
 	ranges ranges[*watcher]
 	at     int64 // the first revision that is not read yet
+
+	// needs is how much memory the revision at takes, if that has not fit. The group waits for so much.
+	needs int
+	// deferred are the watchers that get that revision after the others, because it does not fit for all at once.
+	deferred []*watcher
 }
 
 // askedMax is how many requests for progress can wait. Later ones are answered together with the last of them.
@@ -215,9 +225,10 @@ func (s *Stream) end(w *watcher) {
 		s.previous--
 	}
 	s.hub.leave(s, w)
-	s.pending -= len(w.events)
-	w.events = nil
+	s.pending -= w.pending
+	w.pending, w.spans, w.events = 0, nil, nil
 	if w.in != nil {
+		w.in.resume() // the group may have waited for the sake of this watcher
 		w.in.ranges.remove(w.key, w.end, w.single, w)
 	}
 	isW := func(other *watcher) bool { return other == w }
@@ -257,7 +268,7 @@ func (s *Stream) Tick() { s.ticked = true }
 // Next returns the next response, or false if there is none for now.
 func (s *Stream) Next() (Response, bool) {
 	defer s.report()
-	for s.stalled = false; ; {
+	for s.unreadable = false; ; {
 		if s.release(); len(s.notices) > 0 {
 			r := s.notices[0]
 			s.notices = s.notices[1:]
@@ -268,14 +279,14 @@ func (s *Stream) Next() (Response, bool) {
 		}
 		if len(s.found) > 0 {
 			w := s.found[0]
-			if len(w.events) > 0 { // the watcher may have been cancelled
+			if w.pending > 0 { // the watcher may have been cancelled
 				return s.respond(w), true
 			}
 			s.found[0] = nil
 			s.found = s.found[1:]
 			continue
 		}
-		if s.stalled || !s.read() && !s.tellProgress() {
+		if s.unreadable || !s.read() && (s.Stalled() || !s.tellProgress()) {
 			return Response{}, false
 		}
 	}

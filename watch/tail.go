@@ -17,9 +17,11 @@ type tail struct {
 // eventBytes is about how much memory an event takes besides its encoded bytes.
 const eventBytes = 96
 
+func (e *Event) heldBytes() int { return eventBytes + len(e.Key) + len(e.now) + len(e.before) }
+
 func (t *tail) add(e Event) {
 	t.events = append(t.events, e)
-	t.bytes += eventBytes + len(e.now) + len(e.before)
+	t.bytes += e.heldBytes()
 }
 
 // trim drops the older half, in bytes, of a tail that is too large. It never cuts a revision.
@@ -29,7 +31,7 @@ func (t *tail) trim() {
 	}
 	i := 0
 	for ; i < len(t.events) && (t.bytes > t.max/2 || t.events[i].Revision < t.from); i++ {
-		t.bytes -= eventBytes + len(t.events[i].now) + len(t.events[i].before)
+		t.bytes -= t.events[i].heldBytes()
 		t.from = t.events[i].Revision + 1
 	}
 	t.events = slices.Clone(t.events[i:])

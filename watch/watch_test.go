@@ -252,6 +252,8 @@ type world struct {
 	hub     *Hub
 	history []happened // everything that has ever happened
 	clients []*client
+	budget  *room // nil: there is none
+	others  int64 // how much of it others hold
 }
 
 // happened is an event, and the text with which a client is told of it, without and with the previous value.
@@ -280,6 +282,11 @@ func newWorld(t *testing.T, seed int64) *world {
 	w.hub = NewHub(w.store)
 	w.hub.tail.max = w.Intn(2000)
 	w.hub.window = window{events: 1 + w.Intn(10), told: 1 + w.Intn(10), bytes: 1 + w.Intn(100)}
+	if seed%2 == 1 { // room for one to ten events
+		bytes := 300 + w.Int63n(2500)
+		w.budget, w.hub.floors = &room{all: bytes, left: bytes}, floors{unclaimed: w.Intn(300)}
+		w.hub.SetBudget(w.budget)
+	}
 	return w
 }
 
@@ -296,6 +303,10 @@ func (w *world) run(steps int) {
 			w.restore()
 		case n == 13 && len(w.clients) < 4:
 			w.clients = append(w.clients, &client{w.hub.NewStream(60), map[int64]*watched{}})
+		case n == 14 && w.budget != nil:
+			w.budget.Give(w.others)
+			w.others = w.Int63n(2) * w.Int63n(w.budget.left+1)
+			w.budget.Take(w.others)
 		case len(w.clients) > 0:
 			w.turn(w.clients[w.Intn(len(w.clients))])
 		}
@@ -305,6 +316,12 @@ func (w *world) run(steps int) {
 	}
 	w.hub.Advance()
 	current, _ := w.store.Revision()
+	if w.budget != nil {
+		w.budget.Give(w.others)
+	}
+	for _, c := range w.clients { // afterwards none holds a part of the budget
+		w.take(c, 1<<30)
+	}
 	for _, c := range w.clients {
 		c.AskProgress()
 		w.take(c, 1<<30)
@@ -312,6 +329,9 @@ func (w *world) run(steps int) {
 			w.compare(id, x, current)
 		}
 		c.Close()
+	}
+	if w.budget != nil && w.budget.left != w.budget.all || w.hub.Stats().Pending != 0 {
+		w.Errorf("in the end the budget is %+v, and %d events are pending", w.budget, w.hub.Stats().Pending)
 	}
 	if w.hub.interests.len != 0 || w.hub.previous != 0 {
 		w.Errorf("%d interests and %d wishes for previous values are left", w.hub.interests.len, w.hub.previous)
@@ -346,8 +366,7 @@ func (w *world) write() {
 	}
 	apply(w.store, batch...)
 	if _, err := f.Next(nil, func(e *kv.Event) {
-		var c encoder
-		encoded := c.event(e, true)
+		encoded := encode(e, true)
 		text := func(previous bool) string {
 			return decoded(w.T, Response{Events: []Event{encoded}, Previous: previous})[0]
 		}
@@ -454,6 +473,9 @@ func (w *world) take(c *client, n int) {
 		case x == nil:
 			w.Errorf("watcher %d is told something and does not exist", r.ID)
 			return
+		case r.Compacted != 0 && w.neverFits(x, r.Compacted-1):
+			delete(c.watches, r.ID)
+			continue
 		case r.Compacted != 0:
 			if _, compacted := w.store.Revision(); r.Compacted > compacted || x.at+1 >= r.Compacted {
 				w.Errorf("watcher %d, at %d, is cancelled by the compaction at %d of %d",
@@ -476,17 +498,31 @@ func (w *world) take(c *client, n int) {
 	}
 }
 
+func (x *watched) wants(e *kv.Event) bool {
+	key, end := string(x.Key), string(x.RangeEnd)
+	deleted := e.Now.Version == 0
+	return e.Now.ModRevision >= x.from && !(deleted && x.NoDeletes) && !(!deleted && x.NoPuts) &&
+		(e.Key == key || end != "" && e.Key > key && (end == "\x00" || e.Key < end))
+}
+
+// neverFits reports whether a watcher's own events of a revision take more than the whole budget.
+func (w *world) neverFits(x *watched, revision int64) bool {
+	bytes := 0
+	for i := range w.history {
+		if e := &w.history[i].Event; e.Now.ModRevision == revision && x.wants(e) {
+			bytes += memoryOf(e.Key, encodedBytes(e, x.Previous))
+		}
+	}
+	return w.budget != nil && int64(bytes) > w.budget.all
+}
+
 // compare checks that a watcher was told everything up to a revision, and nothing else.
 func (w *world) compare(id int64, x *watched, revision int64) {
 	w.Helper()
 	var want []string
 	for i := range w.history {
 		e := &w.history[i]
-		key, end := string(x.Key), string(x.RangeEnd)
-		deleted := e.Now.Version == 0
-		if e.Now.ModRevision < x.from || e.Now.ModRevision > revision || deleted && x.NoDeletes || !deleted &&
-			x.NoPuts ||
-			e.Key < key || end == "" && e.Key != key || end != "" && end != "\x00" && e.Key >= end {
+		if e.Now.ModRevision > revision || !x.wants(&e.Event) {
 			continue
 		}
 		if x.Previous {
