@@ -3,6 +3,7 @@ package backup_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"testing"
 
@@ -76,6 +77,31 @@ func TestEtcdFile(t *testing.T) {
 	}
 	if info.Hash != want.Hash || info.Keys != 29 || info.Leases != 1 || info.Kind != backup.EtcdFile {
 		t.Errorf("info: %+v", info)
+	}
+}
+
+// TestManyLeases: leases are written in bounded transactions, and in the order of their ids. In another order the time
+// grows with their square, and each transaction writes all pages again, which shows in the file's size.
+func TestManyLeases(t *testing.T) {
+	const leases = 100_000
+	l, random := kv.NewLoader(-1), rand.New(rand.NewPCG(1, 1))
+	for range leases {
+		if err := l.Lease(int64(random.Uint64()), 60); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := l.Store()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, path, transactions := s.Revisions(), filepath.Join(t.TempDir(), "db"), 0
+	defer r.Close()
+	size, err := backup.WriteEtcd(path, r, func(int64) error { transactions++; return nil })
+	if err != nil || transactions < 2 || size > leases*45 {
+		t.Errorf("%d bytes in %d transactions: %v", size, transactions, err)
+	}
+	if _, info, err := backup.Read(path, backup.Options{}); err != nil || info.Leases != leases {
+		t.Errorf("read back: %+v, %v", info, err)
 	}
 }
 

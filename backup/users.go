@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -78,22 +79,22 @@ func permission(p *authpb.Permission) auth.Permission {
 	}
 }
 
-// writeUsers writes users and roles as etcd has them.
-func writeUsers(buckets map[string]*bbolt.Bucket, a *auth.State) error {
+// addUsers writes users and roles as etcd has them.
+func (w *etcdWriter) addUsers(a *auth.State) {
 	if a == nil {
-		return nil
+		return
 	}
 	enabled := []byte{0}
 	if a.Enabled() {
 		enabled[0] = 1
 	}
-	err := errors.Join(buckets[bucketAuth].Put([]byte(authEnabled), enabled),
-		buckets[bucketAuth].Put([]byte(authRevision), binary.BigEndian.AppendUint64(nil, a.Revision())))
+	w.put(bucketAuth, []byte(authEnabled), enabled)
+	w.put(bucketAuth, []byte(authRevision), binary.BigEndian.AppendUint64(nil, a.Revision()))
 	for _, u := range a.Users() {
-		err = errors.Join(err, putMessage(buckets[bucketUsers], u.Name, &authpb.User{
+		w.putMessage(bucketUsers, u.Name, &authpb.User{
 			Name: []byte(u.Name), Password: u.Hash, Roles: u.Roles,
 			Options: &authpb.UserAddOptions{NoPassword: u.NoPassword},
-		}))
+		})
 	}
 	for _, r := range a.Roles() {
 		told := authpb.Role{Name: []byte(r.Name)}
@@ -102,17 +103,14 @@ func writeUsers(buckets map[string]*bbolt.Bucket, a *auth.State) error {
 				PermType: authpb.Permission_Type(p.Access), Key: []byte(p.Key), RangeEnd: []byte(p.RangeEnd),
 			})
 		}
-		err = errors.Join(err, putMessage(buckets[bucketRoles], r.Name, &told))
+		w.putMessage(bucketRoles, r.Name, &told)
 	}
-	return err
 }
 
-func putMessage(b *bbolt.Bucket, key string, m proto.Message) error {
+func (w *etcdWriter) putMessage(bucket, key string, m proto.Message) {
 	value, err := proto.Marshal(m)
-	if err != nil {
-		return err
-	}
-	return b.Put([]byte(key), value)
+	w.err = cmp.Or(w.err, err)
+	w.put(bucket, []byte(key), value)
 }
 
 // errPassword is returned for a log of etcd 3.4 that has a new password in it.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/balsa-raft/balsa/kv"
 	"go.etcd.io/bbolt"
@@ -32,6 +33,8 @@ func WriteEtcd(path string, r *kv.Revisions, before func(versions int64) error) 
 	}
 	w := etcdWriter{db: db, before: before}
 	w.update(func(tx *bbolt.Tx) error { return writeEtcdMeta(tx, r) })
+	w.addUsers(r.Auth)
+	w.addLeases(r.Leases())
 	if w.err == nil {
 		w.err = r.Each(w.add)
 	}
@@ -75,27 +78,29 @@ func writeEtcdMeta(tx *bbolt.Tx, r *kv.Revisions) error {
 			return err
 		}
 	}
-	if err := writeUsers(buckets, r.Auth); err != nil {
-		return err
-	}
-	for _, l := range r.Leases() {
-		id := binary.BigEndian.AppendUint64(nil, uint64(l.ID))
-		if err := buckets[bucketLease].Put(id, appendLease(nil, l)); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// etcdWriter writes versions, some megabytes in each transaction, because a transaction is in memory.
+// etcdWriter writes records, some megabytes in each transaction, because a transaction is in memory. The records of a
+// bucket must come in the order of their keys: bbolt splits no page before the commit, so each one out of order would
+// move all later ones.
 type etcdWriter struct {
 	db       *bbolt.DB
 	before   func(versions int64) error
-	tx       *bbolt.Tx // nil: the next version begins one
-	keys     *bbolt.Bucket
-	bytes    int // how much tx has
+	tx       *bbolt.Tx // nil: the next record begins one
+	bytes    int       // how much tx has
 	versions int64
 	err      error
+}
+
+// recordBytes is what a record takes in a transaction besides its key and value.
+const recordBytes = 96
+
+func (w *etcdWriter) addLeases(all []kv.Lease) {
+	slices.SortFunc(all, func(a, b kv.Lease) int { return cmp.Compare(uint64(a.ID), uint64(b.ID)) })
+	for _, l := range all {
+		w.put(bucketLease, binary.BigEndian.AppendUint64(nil, uint64(l.ID)), appendLease(nil, l))
+	}
 }
 
 func (w *etcdWriter) update(f func(*bbolt.Tx) error) {
@@ -105,9 +110,6 @@ func (w *etcdWriter) update(f func(*bbolt.Tx) error) {
 }
 
 func (w *etcdWriter) add(c *kv.Change) error {
-	if w.tx == nil && !w.begin() {
-		return w.err
-	}
 	k := appendRevision(make([]byte, 0, tombstoneBytes), c.Now.ModRevision, c.Sub)
 	var b []byte
 	if c.Now.Version == 0 {
@@ -116,14 +118,22 @@ func (w *etcdWriter) add(c *kv.Change) error {
 	} else {
 		b = c.Now.AppendKeyValue(nil, c.Key)
 	}
-	if w.err = w.keys.Put(k, b); w.err != nil {
-		return w.err
-	}
+	w.put(bucketKey, k, b)
 	w.versions++
-	if w.bytes += len(b); w.bytes >= writeBatchBytes {
+	return w.err
+}
+
+// put writes a record, unless there has been an error.
+func (w *etcdWriter) put(bucket string, key, value []byte) {
+	if w.err != nil || w.tx == nil && !w.begin() {
+		return
+	}
+	b := w.tx.Bucket([]byte(bucket))
+	b.FillPercent = 1 // the keys come in their order
+	w.err = b.Put(key, value)
+	if w.bytes += recordBytes + len(key) + len(value); w.bytes >= writeBatchBytes {
 		w.flush()
 	}
-	return w.err
 }
 
 func (w *etcdWriter) begin() bool {
@@ -133,12 +143,7 @@ func (w *etcdWriter) begin() bool {
 	if w.err == nil {
 		w.tx, w.err = w.db.Begin(true)
 	}
-	if w.err != nil {
-		return false
-	}
-	w.keys = w.tx.Bucket([]byte(bucketKey))
-	w.keys.FillPercent = 1 // the keys come in their order
-	return true
+	return w.err == nil
 }
 
 func (w *etcdWriter) flush() {
