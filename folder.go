@@ -86,9 +86,9 @@ func (c Config) folder(data host.Folder) Folder {
 
 // lastWritten returns when the newest file of the log was written.
 func lastWritten(dir string) (newest time.Time) {
-	files, _ := filepath.Glob(filepath.Join(dir, "wal", "wal-*"))
+	files, _ := fs.Glob(os.DirFS(dir), "wal/wal-*") // dir is not a pattern
 	for _, name := range files {
-		if info, err := os.Stat(name); err == nil && info.ModTime().After(newest) {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.ModTime().After(newest) {
 			newest = info.ModTime()
 		}
 	}

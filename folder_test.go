@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -181,6 +182,14 @@ func TestReadFolder(t *testing.T) {
 	}
 	if age := f.Written.Sub(begin); age < -time.Minute || age > 10*time.Minute {
 		t.Errorf("last written at %v, and the test began at %v", f.Written, begin)
+	}
+	moved := c.config(0)
+	moved.Dir = filepath.Join(t.TempDir(), "member[1]") // as a pattern it would not match itself
+	if err := os.Rename(c.config(0).Dir, moved.Dir); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := balsa.ReadFolder(moved); err != nil || got.Written.IsZero() {
+		t.Errorf("in %s: last written at %v: %v", moved.Dir, got.Written, err)
 	}
 	if _, err := balsa.ReadFolder(balsa.Config{Dir: t.TempDir()}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an empty folder: %v", err)

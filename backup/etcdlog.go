@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -65,9 +67,15 @@ func readEtcdLog(folder string, after uint64) (*etcdLog, error) {
 
 // etcdLogFiles returns the files that have the entries after an index.
 func etcdLogFiles(folder string, after uint64) ([]string, error) {
-	names, err := filepath.Glob(filepath.Join(folder, "*.wal")) // in their order
-	if err != nil {
+	entries, err := os.ReadDir(folder) // in their order
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
+	}
+	var names []string
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), ".wal") {
+			names = append(names, filepath.Join(folder, e.Name()))
+		}
 	}
 	first, last := -1, uint64(0)
 	for i, name := range names {

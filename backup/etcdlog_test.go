@@ -111,7 +111,10 @@ func TestEtcdLog(t *testing.T) {
 
 // TestEtcdLogFiles: the log begins in the file that has the first entry, and none may be missing.
 func TestEtcdLogFiles(t *testing.T) {
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "etcd[1]") // as a pattern it would not match itself
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range []string{"0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000010.wal",
 		"0000000000000002-0000000000000020.wal", "0.tmp"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,9 +42,13 @@ func (a *app) showCerts(paths []string) error {
 		if info, err := os.Stat(path); err != nil {
 			return inputError("%w; \"balsa certs init\" makes certificates", err)
 		} else if info.IsDir() {
-			files, _ = filepath.Glob(filepath.Join(path, "*.crt"))
-			more, _ := filepath.Glob(filepath.Join(path, "*.pem"))
-			files = append(files, more...)
+			files = nil
+			for _, pattern := range []string{"*.crt", "*.pem"} {
+				names, _ := fs.Glob(os.DirFS(path), pattern) // path is not a pattern
+				for _, name := range names {
+					files = append(files, filepath.Join(path, name))
+				}
+			}
 		}
 		for _, file := range files {
 			all, err := certs.Read(file)

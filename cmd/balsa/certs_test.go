@@ -80,6 +80,13 @@ func TestCerts(t *testing.T) {
 	if got := try(t, "", "certs", p.dir); got.code != exitOK || !strings.Contains(got.out, "localhost, 127.0.0.1") {
 		t.Errorf("%+v", got)
 	}
+	link := filepath.Join(t.TempDir(), "certs[1]") // as a pattern it would not match itself
+	if err := os.Symlink(p.dir, link); err != nil {
+		t.Fatal(err)
+	}
+	if got := try(t, "", "certs", link); got.code != exitOK {
+		t.Errorf("%+v", got)
+	}
 	p.write("old.crt", old.Cert)
 	if got := try(t, "", "certs", p.dir); got.code != exitError || !strings.Contains(got.err, "of old has ended") ||
 		!strings.Contains(got.out, "localhost, 127.0.0.1") {
