@@ -156,8 +156,8 @@ func (l *Loader) Abort() {
 
 // Store returns the store. Its revision is that of the last change or of the last compaction, whichever is higher.
 //
-// If the lease of a key is missing, the store gets that lease back, with the longest possible time to live. So the
-// key lives on, as it does in etcd.
+// If the lease of a key is missing, the store gets that lease back, with a time to live of one minute. So the history
+// is that of the source, and the key expires as its owner meant it to. etcd keeps such a key, and its lock, for ever.
 func (l *Loader) Store() (*Store, error) {
 	if l.compacted < -1 || l.compacted > numberMax {
 		return nil, fmt.Errorf("kv: load: a compaction at revision %d cannot be", l.compacted)
@@ -180,6 +180,9 @@ func (l *Loader) Store() (*Store, error) {
 	return newStore(l.state), nil
 }
 
+// orphanTTL is the time to live, in seconds, of a lease that a key names and that the history lacks.
+const orphanTTL = 60
+
 // attach puts the key under its lease.
 func (l *Loader) attach(c *chain) {
 	id := c.latest.lease
@@ -188,7 +191,7 @@ func (l *Loader) attach(c *chain) {
 	}
 	if l.leases.byID[id] == nil {
 		delete(l.ended, id)
-		l.grant(id, leaseTTLMax)
+		l.grant(id, orphanTTL)
 	}
 	l.leases.byID[id].keys.Load(c.key, c)
 }

@@ -95,7 +95,7 @@ func (o *ontoDisk) attach(l *Loader) error {
 	})
 	for _, m := range all {
 		delete(l.ended, m.lease)
-		l.grant(m.lease, leaseTTLMax)
+		l.grant(m.lease, orphanTTL)
 	}
 	l.leases.granted += uint64(len(l.ended))
 	return err

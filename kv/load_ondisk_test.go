@@ -73,7 +73,7 @@ func TestLoaderOnDiskKeepsKeysOfMissingLeases(t *testing.T) {
 		}
 		var order []int64
 		for _, lease := range s.LeasesAfter(0, 9) {
-			if lease.TTL != leaseTTLMax || len(s.LeaseKeys(lease.ID)) != 1 {
+			if lease.TTL != 60 || len(s.LeaseKeys(lease.ID)) != 1 {
 				t.Errorf("lease %v has keys %q", lease, s.LeaseKeys(lease.ID))
 			}
 			order = append(order, lease.ID)

@@ -200,8 +200,7 @@ func TestLoaderRefuses(t *testing.T) {
 	}
 }
 
-// TestLoaderKeepsKeysOfMissingLeases: a key whose lease is missing lives on, under a lease that practically never
-// ends.
+// TestLoaderKeepsKeysOfMissingLeases: a key whose lease is missing is loaded, under a lease that ends soon.
 func TestLoaderKeepsKeysOfMissingLeases(t *testing.T) {
 	l := NewLoader(-1)
 	if err := l.Add(&Change{Key: "a",
@@ -213,7 +212,7 @@ func TestLoaderKeepsKeysOfMissingLeases(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range []*Store{s, restored(t, snapshotOf(t, s))} {
-		if lease, ok := s.Lease(7); !ok || lease.TTL != leaseTTLMax || len(s.LeaseKeys(7)) != 1 {
+		if lease, ok := s.Lease(7); !ok || lease.TTL != 60 || len(s.LeaseKeys(7)) != 1 {
 			t.Errorf("the lease is %v, %v, with keys %q", lease, ok, s.LeaseKeys(7))
 		}
 	}
