@@ -191,7 +191,18 @@ func (s *Store) CountLeaseKeys(id int64) (n int64) {
 }
 
 // LeaseKeys returns the keys that are attached to a lease, in order. It returns none if there is no such lease.
-func (s *Store) LeaseKeys(id int64) [][]byte {
+func (s *Store) LeaseKeys(id int64) (found [][]byte) {
+	var arena keyArena
+	s.VisitLeaseKeys(id, func(key string) bool {
+		found = append(found, arena.copy(key))
+		return true
+	})
+	return found
+}
+
+// VisitLeaseKeys calls visit with the keys that LeaseKeys returns, until visit returns false. It keeps none of them in
+// memory. The store's lock may be held while visit runs, so visit must be quick, and must not call the store.
+func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 	var keys btree.Map[string, *chain]
 	v := s.beginAlone(func() {
 		if l := s.leases.byID[id]; l != nil {
@@ -200,21 +211,21 @@ func (s *Store) LeaseKeys(id int64) [][]byte {
 	})
 	defer v.end()
 	if v.disk != nil {
-		return v.disk.leaseKeys(&v, id)
+		v.disk.read(&v, func(r DiskReader) error {
+			return r.Leased(id, "", func(key []byte) bool { return visit(string(key)) })
+		})
+		return
 	}
-	var found [][]byte
-	var arena keyArena
 	visited := 0
 	keys.Scan(func(_ string, c *chain) bool {
 		if visited++; visited%scanChunk == 0 {
 			v.pause()
 		}
 		if ver := c.at(v.current); ver != nil && ver.lease == id {
-			found = append(found, arena.copy(c.key))
+			return visit(c.key)
 		}
 		return true
 	})
-	return found
 }
 
 // Keeper returns which member keeps the leases. It is zero if there has never been a keeper.

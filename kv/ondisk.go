@@ -245,14 +245,3 @@ func (d *onDisk) count(v *view, from, end string, revision int64) (n int64) {
 	})
 	return n
 }
-
-// leaseKeys returns the keys that are attached to a lease, in order.
-func (d *onDisk) leaseKeys(v *view, id int64) (keys [][]byte) {
-	d.read(v, func(r DiskReader) error {
-		return r.Leased(id, "", func(key []byte) bool {
-			keys = append(keys, bytes.Clone(key))
-			return true
-		})
-	})
-	return keys
-}

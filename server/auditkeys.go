@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
@@ -101,6 +102,9 @@ func splitLockKey(key []byte) (name []byte, id int64, ok bool) {
 	return key[:slash], id, true
 }
 
+// auditKeyBytes is what a key of a revoked lease takes in a note besides its bytes.
+const auditKeyBytes = 160
+
 // noteLeaseKeys notes the keys that revoking a lease deletes.
 func (s *member) noteLeaseKeys(ctx context.Context, id int64) error {
 	if s.config.audit == nil || !s.config.audit.wants(pb.Lease_LeaseRevoke_FullMethodName, nil, audit.OK) {
@@ -110,12 +114,18 @@ func (s *member) noteLeaseKeys(ctx context.Context, id int64) error {
 		return err
 	}
 	note := auditNoteOf(ctx)
-	for _, key := range s.store.LeaseKeys(id) {
+	var err error
+	s.store.VisitLeaseKeys(id, func(text string) bool {
+		if err = memory.Of(ctx).Take(int64(auditKeyBytes + len(text))); err != nil {
+			return false
+		}
+		key := []byte(text)
 		o := audit.Operation{Name: "delete", Range: audit.Range{Key: key}}
 		if name, of, ok := splitLockKey(key); ok && of == id {
 			o.Name, o.Key = "unlock", name
 		}
 		note.operations = append(note.operations, o)
-	}
-	return nil
+		return true
+	})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -201,13 +202,20 @@ func (s *authService) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*p
 	return &pb.AuthUserGetResponse{Header: s.header(), Roles: user.Roles}, nil
 }
 
+// authEntryBytes is what a user, a role or a permission takes in a list, without the bytes that are copied.
+const authEntryBytes = 128
+
 func (s *authService) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
 	a, err := s.newest(ctx)
 	if err != nil {
 		return nil, err
 	}
 	response := &pb.AuthUserListResponse{Header: s.header()}
-	for _, user := range a.Users() {
+	users := a.Users()
+	if err := memory.Of(ctx).Take(int64(len(users)) * authEntryBytes); err != nil {
+		return nil, err
+	}
+	for _, user := range users {
 		response.Users = append(response.Users, user.Name)
 	}
 	return response, nil
@@ -252,6 +260,9 @@ func (s *authService) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*p
 		return response, nil
 	}
 	for _, p := range role.Permissions {
+		if err := memory.Of(ctx).Await(ctx, int64(authEntryBytes+len(p.Key)+len(p.RangeEnd))); err != nil {
+			return nil, err
+		}
 		response.Perm = append(response.Perm, &authpb.Permission{
 			PermType: authpb.Permission_Type(p.Access), Key: []byte(p.Key), RangeEnd: []byte(p.RangeEnd),
 		})
@@ -265,7 +276,11 @@ func (s *authService) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (
 		return nil, err
 	}
 	response := &pb.AuthRoleListResponse{Header: s.header()}
-	for _, role := range a.Roles() {
+	roles := a.Roles()
+	if err := memory.Of(ctx).Take(int64(len(roles)) * authEntryBytes); err != nil {
+		return nil, err
+	}
+	for _, role := range roles {
 		response.Roles = append(response.Roles, role.Name)
 	}
 	return response, nil

@@ -131,11 +131,10 @@ type lateKeys struct {
 	looked atomic.Bool
 }
 
-func (l *lateKeys) LeaseKeys(id int64) [][]byte {
-	if !l.looked.Swap(true) {
-		return nil
+func (l *lateKeys) VisitLeaseKeys(id int64, visit func(string) bool) {
+	if l.looked.Swap(true) {
+		l.store.VisitLeaseKeys(id, visit)
 	}
-	return l.store.LeaseKeys(id)
 }
 
 // TestLeaseKeysAreForReaders: the keys in the answer count, and not those that this member knew before it.

@@ -142,16 +142,15 @@ func (s *member) permitsMessage(a *auth.State, c *auth.Caller, request any) erro
 // permitsLease returns an error unless the user has a right to all keys of a lease.
 func (s *member) permitsLease(
 	a *auth.State, c *auth.Caller, id int64, may func(auth.Caller, []byte, []byte) error,
-) error {
+) (err error) {
 	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
 		return err
 	}
-	for _, key := range s.store.LeaseKeys(id) {
-		if err := may(*c, key, nil); err != nil {
-			return err
-		}
-	}
-	return nil
+	s.store.VisitLeaseKeys(id, func(key string) bool {
+		err = may(*c, []byte(key), nil)
+		return err == nil
+	})
+	return err
 }
 
 // permitsAllLeases is for the list of all leases. As in etcd, it needs the right to read all of their keys.
@@ -186,15 +185,9 @@ func (s *member) mayDo(ctx context.Context, request any) error {
 	return clientError(err)
 }
 
-// mayReadAll returns an error unless the user whose call it is may read all keys of another member's answer. That
-// member may have newer keys, and know newer rights, than this one had when it let the call in.
+// mayReadAll returns an error unless the user whose call it is may read all keys of a response. Keys and rights may
+// be newer than they were when the call was let in.
 func (s *member) mayReadAll(ctx context.Context, keys [][]byte) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	if err := s.ready(ctx, false); err != nil {
-		return err
-	}
 	for _, key := range keys {
 		if err := s.mayDo(ctx, &pb.RangeRequest{Key: key}); err != nil {
 			return err

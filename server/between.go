@@ -151,6 +151,12 @@ func (c *peerConn) explain(err error) error {
 	return err
 }
 
+// isPermanent reports whether a call to another member would fail again in the same way.
+func isPermanent(err error) bool {
+	code := status.Code(err)
+	return code == codes.ResourceExhausted || code == codes.Unimplemented || code == codes.InvalidArgument
+}
+
 // close ends all calls, in both directions.
 func (b *between) close() {
 	b.mu.Lock()

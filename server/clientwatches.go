@@ -8,34 +8,59 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// clientWatches counts the watches of a call for its client. It belongs to the goroutine of the call.
+// clientWatches counts the watchers of a call for its client, and their memory. It belongs to the goroutine of the call.
 type clientWatches struct {
 	clients *clients
 	client  *client
-	open    int64
+	memory  *watchMemory
+	open    map[int64]int64 // the bytes of each watcher, by id
+	slots   int             // the most watchers that were open at once
 }
 
-func (s *clients) watching(ctx context.Context) clientWatches { return clientWatches{s, s.of(ctx), 0} }
+func (s *member) watching(ctx context.Context) clientWatches {
+	return clientWatches{clients: s.clients, client: s.clients.of(ctx), memory: s.watchMemory, open: map[int64]int64{}}
+}
 
-// begin counts one watch more, or returns why there must not be one.
-func (w *clientWatches) begin() error {
-	if err := w.clients.take(w.client, ofWatches, 1); err != nil {
+// begin counts a watcher of so many bytes, or returns why there must not be one. The caller calls created or undo.
+func (w *clientWatches) begin(bytes int64) error {
+	err := w.clients.take(w.client, ofWatches, 1)
+	if err == nil {
+		if err = w.memory.addWatcher(bytes); err != nil {
+			w.client.held[ofWatches].Add(-1)
+		}
+	}
+	if err != nil {
 		return errors.New(status.Convert(err).Message()) // a watch is refused with a text alone
 	}
-	w.open++
 	return nil
 }
 
-// tell takes in what the client is told: a watch may end for several reasons.
-func (w *clientWatches) tell(r *pb.WatchResponse) {
-	if r.Canceled && !r.Created {
-		w.end(1)
+// created records the id of a watcher. Its slot in the stream's maps stays charged until the call ends.
+func (w *clientWatches) created(id, bytes int64) {
+	w.open[id] = bytes - watcherSlotBytes
+	if len(w.open) > w.slots {
+		w.slots++
+	} else {
+		w.memory.removeWatcher(watcherSlotBytes)
 	}
 }
 
-func (w *clientWatches) end(n int64) {
-	w.open -= n
-	w.client.held[ofWatches].Add(-n)
+func (w *clientWatches) undo(bytes int64) {
+	w.client.held[ofWatches].Add(-1)
+	w.memory.removeWatcher(bytes)
 }
 
-func (w *clientWatches) endAll() { w.end(w.open) }
+// tell sees each response, because a watcher may end for several reasons.
+func (w *clientWatches) tell(r *pb.WatchResponse) {
+	if r.Canceled && !r.Created {
+		w.undo(w.open[r.WatchId])
+		delete(w.open, r.WatchId)
+	}
+}
+
+func (w *clientWatches) endAll() {
+	for _, bytes := range w.open {
+		w.undo(bytes)
+	}
+	w.memory.removeWatcher(int64(w.slots) * watcherSlotBytes)
+}

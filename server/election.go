@@ -121,7 +121,7 @@ func (s *electionService) observe(stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(r); err != nil {
 		return err
 	}
-	ctx, done, err := s.begin(stream.Context())
+	ctx, done, err := s.beginWait(stream.Context())
 	if err != nil {
 		return err
 	}

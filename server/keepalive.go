@@ -5,17 +5,23 @@ import (
 	"errors"
 	"io"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // keepAlive answers a stream of renewals, which comes from a client or from another member.
 type keepAlive struct {
 	*member
-	stream pb.Lease_LeaseKeepAliveServer
-	ctx    context.Context // its cause is the error with which the stream ends
-	renew  func(context.Context, []int64) ([]int64, error)
-	ahead  chan int64 // ids without an answer; closed when no more will come
+	stream  pb.Lease_LeaseKeepAliveServer
+	ctx     context.Context // its cause is the error with which the stream ends
+	renew   func(context.Context, []int64) ([]int64, error)
+	ahead   chan int64 // ids without an answer; closed when no more will come
+	charged int64      // for the ids that are being answered
 }
+
+// A stream answers renewalsUncharged renewals together however short memory is, so that no lease expires for that.
+// Each further one is charged renewalBytes, or waits for the next round.
+const renewalsUncharged, renewalBytes = 16, 160
 
 // keepAliveOn answers in the order in which the stream asks. Renewals that arrive while others are being answered
 // are answered together. So one stream can renew thousands of leases a second.
@@ -61,6 +67,8 @@ func (k *keepAlive) receive() error {
 // answer answers until no more renewals will come.
 func (k *keepAlive) answer() error {
 	for {
+		memory.Of(k.ctx).Give(k.charged)
+		k.charged = 0
 		ids, err := k.next()
 		if len(ids) == 0 || err != nil {
 			return err
@@ -92,16 +100,14 @@ func (k *keepAlive) next() (ids []int64, err error) {
 	case <-k.ctx.Done():
 		return nil, k.ctx.Err()
 	}
-	for len(ids) < renewalsTogether {
-		select {
-		case id, ok := <-k.ahead:
-			if !ok {
-				return ids, nil
-			}
-			ids = append(ids, id)
-		default:
-			return ids, nil
-		}
+	more := min(len(k.ahead), renewalsTogether-1)
+	if bytes := int64(more) * renewalBytes; more >= renewalsUncharged && memory.Of(k.ctx).Take(bytes) == nil {
+		k.charged = bytes
+	} else {
+		more = min(more, renewalsUncharged-1)
+	}
+	for range more {
+		ids = append(ids, <-k.ahead)
 	}
 	return ids, nil
 }

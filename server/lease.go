@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/lease"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -69,17 +70,32 @@ func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 func (s *leaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
+	response, err := s.timeToLive(ctx, r.ID)
+	if err == nil && r.Keys && response.TTL >= 0 {
+		// The keys come from this member's store. From the leader, they would arrive before they could be charged.
+		if err = s.ready(ctx, false); err == nil {
+			response, err = s.withKeys(memory.Of(ctx), response)
+		}
+	}
+	if err == nil {
+		err = s.mayReadAll(ctx, response.Keys)
+	}
+	if err != nil {
+		return nil, err
+	}
+	revision, _ := s.store.Revision()
+	response.Header = s.view.fill(&pb.ResponseHeader{}, revision)
+	return response, nil
+}
+
+// timeToLive asks the member that keeps the leases until it has an answer, which lacks the keys.
+func (s *member) timeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
 	for pause := askAgainMin; ; pause = min(2*pause, askAgainMax) {
-		response, err := s.askTimeToLive(waiting, r)
-		if err == nil {
-			if err := s.mayReadAll(ctx, response.Keys); err != nil {
-				return nil, err
-			}
-			revision, _ := s.store.Revision()
-			response.Header = s.view.fill(&pb.ResponseHeader{}, revision)
-			return response, nil
+		response, err := s.askTimeToLive(waiting, id)
+		if err == nil || isPermanent(err) {
+			return response, err
 		}
 		if err := s.askAgain(ctx, waiting, pause); err != nil {
 			return nil, err
@@ -87,10 +103,30 @@ func (s *leaseService) LeaseTimeToLive(
 	}
 }
 
+// leaseKeyBytes is what a key of a lease takes in a response besides its bytes.
+const leaseKeyBytes = 48
+
+// withKeys adds the keys of a lease to a response, and charges for them.
+func (s *member) withKeys(a *memory.Account, r *pb.LeaseTimeToLiveResponse) (_ *pb.LeaseTimeToLiveResponse, err error) {
+	s.store.VisitLeaseKeys(r.ID, func(key string) bool {
+		if err = a.Take(int64(leaseKeyBytes + len(key))); err == nil {
+			r.Keys = append(r.Keys, []byte(key))
+		}
+		return err == nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := s.store.Lease(r.ID); !ok { // it has ended meanwhile, and would look alive without keys
+		return &pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: -1}, nil
+	}
+	return r, nil
+}
+
 // askTimeToLive asks this member if it leads, and else the leader.
-func (s *member) askTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+func (s *member) askTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	if s.leads() {
-		return s.timeToLiveHere(ctx, r)
+		return s.timeToLiveHere(ctx, id)
 	}
 	leader := s.view.leader.Load()
 	if leader == 0 {
@@ -100,38 +136,38 @@ func (s *member) askTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest
 	if err != nil {
 		return nil, err
 	}
-	return pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, r)
+	return pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
 }
 
-func (s *member) timeToLiveHere(
-	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
-) (*pb.LeaseTimeToLiveResponse, error) {
-	look := &lease.Renewal{ID: r.ID, Look: true}
+func (s *member) timeToLiveHere(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
+	look := &lease.Renewal{ID: id, Look: true}
 	if err := s.lessor.renew(ctx, []*lease.Renewal{look}); err != nil {
 		return nil, err
 	}
 	switch {
 	case look.Err == kv.ErrLeaseNotFound:
-		return &pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: -1}, nil
+		return &pb.LeaseTimeToLiveResponse{ID: id, TTL: -1}, nil
 	case look.Err != nil:
 		return nil, look.Err
 	}
-	response := &pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: int64(look.Left.Seconds()), GrantedTTL: look.TTL}
-	if r.Keys {
-		response.Keys = s.store.LeaseKeys(r.ID)
-	}
-	return response, nil
+	return &pb.LeaseTimeToLiveResponse{ID: id, TTL: int64(look.Left.Seconds()), GrantedTTL: look.TTL}, nil
 }
 
 // leasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.
 const leasesPerRead = 512
 
+// leaseStatusBytes is what a lease takes in the list of all.
+const leaseStatusBytes = 80
+
 // LeaseLeases lists the leases that this member knows of, in the order in which they were granted.
-func (s *leaseService) LeaseLeases(context.Context, *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+func (s *leaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	revision, _ := s.store.Revision()
 	response := &pb.LeaseLeasesResponse{Header: s.view.fill(&pb.ResponseHeader{}, revision)}
 	for last := uint64(0); ; {
 		some := s.store.LeasesAfter(last, leasesPerRead)
+		if err := memory.Of(ctx).Await(ctx, int64(len(some))*leaseStatusBytes); err != nil {
+			return nil, err
+		}
 		for _, l := range some {
 			response.Leases = append(response.Leases, &pb.LeaseStatus{ID: l.ID})
 			last = l.Grant
@@ -189,9 +225,17 @@ func (s *member) renewHere(ctx context.Context, ids []int64) ([]int64, error) {
 	return ttls, nil
 }
 
-// LeaseTimeToLive fails if the other member has to ask again.
+// LeaseTimeToLive fails if the other member has to ask again. Only members of 0.2.0 ask for the keys.
 func (s *keeperService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
-	return s.timeToLiveHere(ctx, r)
+	response, err := s.timeToLiveHere(ctx, r.ID)
+	if err != nil || !r.Keys {
+		return response, err
+	}
+	var account memory.Account
+	account.Open(&s.budget.Budget)
+	defer account.Close()
+	response, err = s.withKeys(&account, response)
+	return response, s.budget.explain(err)
 }

@@ -32,6 +32,8 @@ type member struct {
 	hashes  hashes
 	full    *fullLeases
 	drops   *fewLines // about responses that were dropped
+	// watchMemory is what watches take of the budget.
+	watchMemory *watchMemory
 	// tokens and passwords prove who a client is.
 	tokens    *tokens
 	passwords *passwords

@@ -51,7 +51,7 @@ type store interface {
 	// Notify puts a token into c, if there is room, after something may have changed.
 	Notify(c chan<- struct{})
 	lease.Store
-	LeaseKeys(id int64) [][]byte
+	VisitLeaseKeys(id int64, visit func(key string) bool)
 	CountLeaseKeys(id int64) int64
 	// Level says which members can read what the store holds: see levels.
 	Level() int

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/concurrency"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,17 +26,21 @@ type queues struct {
 var _ concurrency.Cluster = (*queues)(nil)
 
 func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
+	// What the call has read before is garbage by now. An observer would otherwise add up all that it ever reads.
+	memory.Of(ctx).Give(memory.Of(ctx).Used())
+	bytes, waits := watchStreamBytes+watcherCost(r.Key, r.RangeEnd), stall{watchMemory: q.watchMemory}
+	if err := q.watchMemory.addWatcher(bytes); err != nil {
+		return err
+	}
+	defer q.watchMemory.removeWatcher(bytes)
 	stream := q.watches.NewStream(q.config.MaxRequestBytes)
 	defer stream.Close()
 	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
 		return err
 	}
 	for {
-		for {
-			next, ok := stream.Next()
-			if !ok {
-				break
-			}
+		next, ok, again, err := waits.next(stream)
+		for ; ok; next, ok, again, err = waits.next(stream) {
 			if next.Compacted != 0 {
 				return concurrency.ErrCompacted
 			}
@@ -47,7 +52,11 @@ func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func
 				return err
 			}
 		}
+		if err != nil {
+			return err
+		}
 		select {
+		case <-again:
 		case <-stream.Wake():
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -56,7 +65,7 @@ func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func
 }
 
 func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
-	var events []byte
+	events := make([]byte, 0, r.Bytes)
 	for _, e := range r.Events {
 		events = e.AppendField(events, false)
 	}
@@ -115,6 +124,9 @@ func queueError(ctx context.Context, err error) error {
 		}
 		return contextError(ctx)
 	}
+	if isMemoryError(err) {
+		return err
+	}
 	return status.Error(codes.Unknown, rpctypes.ErrorDesc(err))
 }
 
@@ -130,7 +142,7 @@ func queueMethod[Request, Response any](
 func inQueue[Request, Response any](
 	ctx context.Context, s *queues, r *Request, handle func(context.Context, *Request) (*Response, error),
 ) (*Response, error) {
-	ctx, done, err := s.begin(ctx)
+	ctx, done, err := s.beginWait(ctx)
 	if err != nil {
 		return nil, err
 	}

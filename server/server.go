@@ -122,7 +122,8 @@ func newServer(config Config, n node, st store) *Server {
 		ready:     make(chan struct{}),
 	}
 	s.gateway = newGateway(s.member)
-	s.watches.SetBudget(budget)
+	s.watchMemory = &watchMemory{budget: budget}
+	s.watches.SetBudget(s.watchMemory)
 	s.between = newBetween(s.member)
 	s.peers = s.between
 	s.tokens.elsewhere = s.leftElsewhere

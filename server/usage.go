@@ -4,8 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"google.golang.org/grpc"
@@ -41,6 +43,10 @@ const (
 	spacesMax = 8
 	// depthMax is how many separators deep prefixes are looked for.
 	depthMax = 8
+	// usageKeyBytesMax is how much of a key counts. Thousands of keys are kept in an answer, and each may have megabytes.
+	usageKeyBytesMax = 1024
+	// usageEntryBytes is what a recent key takes until the answer is made.
+	usageEntryBytes = 2 * requestKeyMax
 )
 
 func newUsage(m *member) *usageService {
@@ -60,6 +66,10 @@ func asked(r *usagepb.Question) (question, error) {
 	setDefault(&q.depth, depthMax)
 	if q.depth < 0 {
 		return q, status.Error(codes.InvalidArgument, "balsa: depth must not be negative")
+	}
+	if max(len(q.prefix), len(q.separator)) > usageKeyBytesMax {
+		return q, status.Errorf(codes.InvalidArgument, "balsa: use a prefix and a separator of at most %d bytes",
+			usageKeyBytesMax)
 	}
 	q.depth = min(q.depth, depthMax)
 	return q, nil
@@ -108,6 +118,9 @@ func (s *usageService) scan(ctx context.Context, q question) (*space, error) {
 		if w.Deleted {
 			u[useKeys] = 0
 		}
+		if len(w.Key) > usageKeyBytesMax {
+			w.Key = strings.Clone(w.Key[:usageKeyBytesMax])
+		}
 		all.add(w.Key, &u)
 	}
 	end := afterPrefix(q.prefix)
@@ -137,12 +150,15 @@ func afterPrefix(prefix string) string {
 }
 
 // lately says what clients have recently asked of this member.
-func (s *usageService) lately(_ context.Context, r *usagepb.Question) (*usagepb.RequestsAnswer, error) {
+func (s *usageService) lately(ctx context.Context, r *usagepb.Question) (*usagepb.RequestsAnswer, error) {
 	q, err := asked(r)
 	if err != nil {
 		return nil, err
 	}
 	keys := s.requests.lately(q.prefix)
+	if err := memory.Of(ctx).Take(int64(len(keys)) * usageEntryBytes); err != nil {
+		return nil, err
+	}
 	all := newPrefixes(q)
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		all.add(key, keys[key])

@@ -5,22 +5,27 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/mem"
 )
 
 // followStore tells the watches when the store has changed.
 func (s *member) followStore(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	s.store.Notify(changed)
-	for {
+	second := time.NewTicker(time.Second)
+	defer second.Stop()
+	for s.watchMemory.sample(); ; {
 		s.watches.Advance()
 		select {
 		case <-changed:
+		case <-second.C:
+			s.watchMemory.sample()
 		case <-ctx.Done():
 			return
 		}
@@ -41,10 +46,15 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		return err
 	}
 	defer done()
+	if err := s.watchMemory.addWatcher(watchStreamBytes); err != nil {
+		return err
+	}
+	defer s.watchMemory.removeWatcher(watchStreamBytes)
 	w := &watchStream{
 		member: s.member, grpc: stream, ctx: ctx,
 		events:   s.watches.NewStream(s.config.MaxRequestBytes + grpcOverheadBytes),
-		requests: make(chan *pb.WatchRequest, watchRequestsMax), watching: s.clients.watching(ctx),
+		requests: make(chan *pb.WatchRequest), watching: s.watching(ctx),
+		stall: stall{watchMemory: s.watchMemory},
 	}
 	defer w.events.Close()
 	defer w.watching.endAll()
@@ -53,18 +63,15 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 	return w.serve(failed)
 }
 
-// watchRequestsMax is how many requests of a client may wait until the client has read earlier responses.
-const watchRequestsMax = 16
-
 // watchStream is a call of Watch.
 type watchStream struct {
 	*member
 	grpc     pb.Watch_WatchServer
 	ctx      context.Context
 	events   *watch.Stream
-	requests chan *pb.WatchRequest
+	requests chan *pb.WatchRequest // unbuffered: only the last request that was received is charged
 	watching clientWatches
-	encoded  []byte // the events of the last response, to use the memory again
+	stall    stall
 	rights   watchRights
 }
 
@@ -102,19 +109,10 @@ func (w *watchStream) serve(failed <-chan error) error {
 		case r := <-w.requests:
 			err = w.answer(r)
 		default:
-			// While clients that do not read hold more than there is room for, each stream keeps its place in the
-			// history, and takes no more memory.
 			var again <-chan time.Time
-			if w.budget.tight() && !w.events.Holds() {
-				again = time.After(measureEvery)
-			} else if response, ok := w.events.Next(); ok {
-				var ended bool
-				if ended, err = w.endForbidden(response.ID); err == nil && !ended {
-					err = w.tell(&response)
-				}
+			var sent bool
+			if sent, again, err = w.sendNext(); sent || err != nil {
 				break
-			} else if w.events.Stalled() {
-				again = time.After(measureEvery)
 			}
 			select {
 			case <-again:
@@ -183,9 +181,10 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	if _, err := w.endForbidden(watch.AllWatchers); err != nil {
 		return err
 	}
+	bytes := watcherCost(r.Key, r.RangeEnd)
 	err := w.mayWatch(r)
 	if err == nil {
-		err = w.watching.begin()
+		err = w.watching.begin(bytes)
 	}
 	if err != nil {
 		revision, _ := w.store.Revision()
@@ -193,9 +192,10 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	}
 	id, revision, err := w.events.Create(request)
 	if err != nil {
-		w.watching.end(1)
+		w.watching.undo(bytes)
 		return w.refuse(err, revision)
 	}
+	w.watching.created(id, bytes)
 	w.created(id, r)
 	return w.send(&pb.WatchResponse{WatchId: id, Created: true}, revision)
 }
@@ -205,40 +205,80 @@ func (w *watchStream) refuse(why error, revision int64) error {
 	return w.send(r, revision)
 }
 
-// encodedBytesMax is how large a buffer a stream keeps for its next response.
-const encodedBytesMax = 64 << 10
+// sendNext sends the next response, if there is one. again is as for stall.next.
+func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) {
+	response, ok, again, err := w.stall.next(w.events)
+	if !ok {
+		return false, again, err
+	}
+	ended, err := w.endForbidden(response.ID)
+	if err == nil && !ended {
+		err = w.tell(&response)
+	}
+	return true, nil, err
+}
+
+// pooledBytesMax is up to which size responses are encoded into buffers of responseBuffers. A buffer of its own for each
+// stream would stay while the stream is idle.
+const pooledBytesMax = 128 << 10
+
+var responseBuffers = mem.NewTieredBufferPool(
+	256, 512, 1<<10, 2<<10, 4<<10, 8<<10, 16<<10, 32<<10, 64<<10, pooledBytesMax)
+
+// revisionTooLarge is why a watcher ends whose events of one revision can never fit.
+const revisionTooLarge = "balsa: memory limit: the events of one revision do not fit: read the keys again, and watch " +
+	"from there; watch without prev_kv, or raise --memory"
 
 // tell sends what package watch has for a watcher.
 func (w *watchStream) tell(r *watch.Response) error {
 	revision := r.Revision
-	if r.Compacted != 0 {
-		delete(w.rights.asked, r.ID)
-		var compacted int64
-		if revision, compacted = w.store.Revision(); r.Compacted > compacted { // memory has no room for a revision
-			w.budget.refused[refusedAnswer].Add(1)
-		}
-	}
 	response := &pb.WatchResponse{
 		WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted, Fragment: r.Fragment,
 	}
+	if r.Compacted != 0 {
+		delete(w.rights.asked, r.ID)
+		var compacted int64
+		if revision, compacted = w.store.Revision(); r.Compacted > compacted {
+			w.budget.refused[refusedAnswer].Add(1)
+			response.CancelReason = revisionTooLarge
+		}
+	}
 	if len(r.Events) > 0 {
-		w.encoded = slices.Grow(w.encoded[:0], r.Bytes)
+		var encoded []byte // the stream has charged for it with the events
+		if r.Bytes <= pooledBytesMax {
+			buffer := responseBuffers.Get(r.Bytes)
+			defer responseBuffers.Put(buffer)
+			encoded = (*buffer)[:0]
+		} else {
+			encoded = make([]byte, 0, r.Bytes)
+		}
 		for i := range r.Events {
-			w.encoded = r.Events[i].AppendField(w.encoded, r.Previous)
+			encoded = r.Events[i].AppendField(encoded, r.Previous)
 		}
 		// The events are encoded already, once for all watchers. A message writes the bytes of unknown fields as
 		// they are, and the client finds the events in them.
-		response.ProtoReflect().SetUnknown(w.encoded)
+		response.ProtoReflect().SetUnknown(encoded)
 	}
-	err := w.send(response, revision)
-	if cap(w.encoded) > encodedBytesMax {
-		w.encoded = nil
-	}
-	return err
+	return w.send(response, revision)
 }
 
 func (w *watchStream) send(r *pb.WatchResponse, revision int64) error {
 	w.watching.tell(r)
 	r.Header = w.view.fill(&pb.ResponseHeader{}, revision)
-	return w.grpc.Send(r)
+	for waits := (stall{watchMemory: w.watchMemory}); ; {
+		err := w.grpc.Send(r)
+		if short, _ := errors.AsType[*memory.Error](err); short == nil || !short.Temporary() {
+			return err
+		}
+		// Nothing was sent. When many streams get the same large revision, their turns take longer than Send waits.
+		pause, err := waits.pause()
+		if err != nil {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-w.ctx.Done():
+			return context.Cause(w.ctx)
+		}
+	}
 }

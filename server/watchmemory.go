@@ -1,0 +1,171 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/watch"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// watchMemory is the part of the memory budget that watches use. It implements watch.Budget.
+//
+// Events are charged to the budget until they are sent. Watchers last, so they would starve other calls there. Like the
+// store they reduce the budget's capacity instead, through the measured heap, and they may take as much as that leaves.
+type watchMemory struct {
+	budget   *budget
+	events   atomic.Int64  // bytes that streams hold for events
+	watchers atomic.Int64  // bytes that watchers take
+	served   atomic.Uint64 // how many large charges for events have succeeded
+
+	rooms [roomSamples]int64 // the budget's recent capacities; only sample uses them
+	peak  atomic.Int64       // the largest of these
+}
+
+const (
+	// smallEventBytes is up to which size a charge for events may exceed the capacity, by smallEventsMax in all.
+	smallEventBytes, smallEventsMax = 64 << 10, 4 << 20
+	// roomSamples is for how many seconds a capacity counts in Room.
+	roomSamples = 10
+
+	// watchStreamBytes is what a stream takes in package watch, with the events that it has without a charge.
+	watchStreamBytes = 6 << 10
+	// watcherBytes is what a watcher takes without its keys. Of these, watcherSlotBytes are in maps, which never shrink.
+	watcherBytes, watcherSlotBytes = 512, 128
+	// watchersBytesMin is how much watchers may take, however small the budget is.
+	watchersBytesMin = 4 << 20
+	// largeWatcherBytes is from which size on a watcher gets only half of that room, so that small ones still fit.
+	largeWatcherBytes = 8 << 10
+)
+
+// eventsRoom is how much of a capacity events may take. The rest is for the encoded responses, which are charged while
+// the events are held: without it all streams could wait for each other.
+func eventsRoom(room int64) int64 { return room / 3 * 2 }
+
+// Take implements watch.Budget.
+func (m *watchMemory) Take(bytes int64) bool {
+	room, small := eventsRoom(m.budget.Room()), bytes <= smallEventBytes
+	if small {
+		room += smallEventsMax
+	}
+	var a memory.Account // it lets a small charge exceed the capacity; Give returns what it has taken
+	a.Open(&m.budget.Budget)
+	if m.events.Add(bytes) > room || a.Take(bytes) != nil {
+		m.events.Add(-bytes)
+		return false
+	}
+	if !small {
+		m.served.Add(1)
+	}
+	return true
+}
+
+// Give implements watch.Budget.
+func (m *watchMemory) Give(bytes int64) {
+	m.budget.Give(bytes)
+	m.events.Add(-bytes)
+}
+
+// Room implements watch.Budget. It is the recent peak: a large delete lowers the capacity just when watchers read it,
+// and they would be ended for events that fit a moment later.
+func (m *watchMemory) Room() int64 { return eventsRoom(max(m.budget.Room(), m.peak.Load())) }
+
+// sample records the budget's capacity. One goroutine calls it once per second.
+func (m *watchMemory) sample() {
+	copy(m.rooms[1:], m.rooms[:])
+	m.rooms[0] = m.budget.Room()
+	m.peak.Store(slices.Max(m.rooms[:]))
+}
+
+// watcherCost is the memory of a watcher. With authentication on, its keys are kept twice.
+func watcherCost(key, end []byte) int64 { return watcherBytes + 2*int64(len(key)+len(end)) }
+
+// addWatcher charges for a watcher or its stream, or returns the client's error.
+func (m *watchMemory) addWatcher(bytes int64) error {
+	room := max(m.budget.Room(), watchersBytesMin)
+	if bytes >= largeWatcherBytes {
+		room /= 2
+	}
+	if held := m.watchers.Add(bytes); held > room {
+		m.watchers.Add(-bytes)
+		m.budget.refused[refusedRequest].Add(1)
+		return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: watchers take %s, and this one would exceed "+
+			"the %s for them: cancel watchers, use shorter keys, or raise --memory",
+			memory.Text(held-bytes), memory.Text(room))
+	}
+	return nil
+}
+
+func (m *watchMemory) removeWatcher(bytes int64) { m.watchers.Add(-bytes) }
+
+const (
+	// stallMax is how long a stream waits for memory while no other stream gets any. While streams take turns, it waits
+	// for stallTurnsMax.
+	stallMax, stallTurnsMax = 5 * time.Second, time.Minute
+	// stallPauseMax is the longest pause between two attempts.
+	stallPauseMax = 250 * time.Millisecond
+)
+
+var errWatchStalled = status.Error(codes.ResourceExhausted, "balsa: memory limit: this member has no memory for the "+
+	"next events of this watch: watch again later or at another member, or raise --memory")
+
+// stall is one stream's wait for memory. The wait is bounded, or a client could not tell it from keys that never change.
+type stall struct {
+	*watchMemory
+	began, moved time.Time // when the wait began, and when another stream was last seen to get memory
+	seen         uint64    // watchMemory.served at that time
+}
+
+// next is Stream.Next. If again is not nil, the stream waits for memory, and the caller calls next again when that
+// fires. If the stream has waited too long, the error is the client's.
+func (s *stall) next(stream *watch.Stream) (r watch.Response, ok bool, again <-chan time.Time, err error) {
+	r, ok = stream.Next()
+	if !stream.Stalled() {
+		s.began = time.Time{}
+		return r, ok, nil, nil
+	}
+	pause, err := s.pause()
+	if err != nil || ok {
+		return r, err == nil, nil, err
+	}
+	return r, false, time.After(pause), nil
+}
+
+// pause returns how long to wait before the next attempt, or the client's error if the stream has waited too long.
+func (s *stall) pause() (time.Duration, error) {
+	now := time.Now()
+	if s.began.IsZero() {
+		s.began, s.moved = now, now
+	}
+	if served := s.served.Load(); served != s.seen {
+		s.seen, s.moved = served, now
+	}
+	waited := now.Sub(s.began)
+	if now.Sub(s.moved) > stallMax || waited > stallTurnsMax {
+		s.budget.refused[refusedAnswer].Add(1)
+		return 0, errWatchStalled
+	}
+	return memory.Retry + rand.N(1+min(waited/2, stallPauseMax)), nil
+}
+
+// beginWait is begin for a call that reads and watches by turns, as those of locks and elections do. Its context has an
+// account of its own, which queues.Watch empties, while the request stays charged to the call's.
+func (s *member) beginWait(ctx context.Context) (_ context.Context, done func(), err error) {
+	account := &memory.Account{}
+	account.Open(&s.budget.Budget)
+	ctx, end, err := s.begin(memory.With(ctx, account))
+	return ctx, func() { end(); account.Close() }, err
+}
+
+// isMemoryError reports whether a call has failed for the memory limit, which etcd does not have.
+func isMemoryError(err error) bool {
+	_, short := errors.AsType[*memory.Error](err)
+	return short || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
+}

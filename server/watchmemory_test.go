@@ -1,0 +1,179 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// TestWatchWaitsForMemory: while other calls hold the budget, small events flow and a large one waits. In the end
+// nothing stays charged.
+func TestWatchWaitsForMemory(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	w := newWatcher(t, pb.NewWatchClient(s.conn))
+	c, large := caller{t, s.conn}, strings.Repeat("x", 500<<10)
+	c.call("Put", fmt.Sprintf(`key: "large" value: %q`, large))
+	w.create(&pb.WatchCreateRequest{Key: []byte("small")})
+	w.expect("0 @2 created")
+
+	s.watchMemory.events.Add(1 << 50)
+	w.create(&pb.WatchCreateRequest{Key: []byte("large"), StartRevision: 1})
+	w.expect("1 @2 created")
+	c.call("Put", `key: "small" value: "1"`)
+	w.expect("0 @3 PUT small=1")
+	s.watchMemory.events.Add(-1 << 50)
+	w.expect("1 @2 PUT large=" + large)
+
+	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
+	w.expect("0 @3 canceled")
+	w.create(&pb.WatchCreateRequest{Key: []byte("a"), WatchId: 1})
+	w.expect("-1 @3 created canceled: mvcc: duplicate watch ID provided on the WatchStream")
+	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+	w.expect("2 @3 created")
+	s.conn.Close()
+	eventually(t, "no memory for watches", func() bool {
+		return s.watchMemory.watchers.Load() == 0 && s.watchMemory.events.Load() == 0 && s.budget.Held() == 0
+	})
+}
+
+// TestStallEnds: a stream that gets no memory ends with an error, soon if no other stream gets any either.
+func TestStallEnds(t *testing.T) {
+	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := stall{watchMemory: &watchMemory{budget: &budget{}}}, time.Now()
+			pause, err := s.pause()
+			for ; err == nil; pause, err = s.pause() {
+				time.Sleep(pause)
+				s.served.Add(others)
+			}
+			if took := time.Since(began); took < want || took > want+time.Second || !isMemoryError(err) {
+				t.Errorf("after %v, want %v: %v", took, want, err)
+			}
+		})
+	}
+}
+
+// TestWatchersAreBounded: watchers with long keys leave room for ordinary ones, and those are bounded too.
+func TestWatchersAreBounded(t *testing.T) {
+	m := &watchMemory{budget: &budget{}}
+	m.budget.SetRoom(40 << 20)
+	fill := func(key []byte) (n int) {
+		for m.addWatcher(watcherCost(key, nil)) == nil {
+			n++
+		}
+		return n
+	}
+	if long, short := fill(make([]byte, 1<<20)), fill([]byte("a")); long != 9 || short < 40_000 {
+		t.Errorf("%d long and %d short watchers fit", long, short)
+	}
+	if err := m.addWatcher(watchStreamBytes); !isMemoryError(err) || m.watchers.Load() > 40<<20 {
+		t.Errorf("%d bytes are taken: %v", m.watchers.Load(), err)
+	}
+}
+
+// TestEventsLeaveRoomForResponses: events never take the whole budget, and small ones fit when it is exhausted.
+func TestEventsLeaveRoomForResponses(t *testing.T) {
+	m := &watchMemory{budget: &budget{}}
+	m.budget.SetRoom(30 << 20)
+	m.sample()
+	if !m.Take(20<<20) || m.Take(1<<20) || !m.budget.Take(10<<20) || !m.Take(smallEventBytes) {
+		t.Errorf("events take %d of %d bytes", m.events.Load(), m.budget.Held())
+	}
+	m.budget.SetRoom(3 << 20)
+	for i := range roomSamples {
+		if m.Room() != 20<<20 {
+			t.Errorf("%d s after the capacity has dropped, the room is %d", i, m.Room())
+		}
+		m.sample()
+	}
+	if m.Room() != 2<<20 {
+		t.Errorf("in the end the room is %d", m.Room())
+	}
+}
+
+// writeMany applies puts of long keys under a lease.
+func writeMany(t *testing.T, s *testServer, lease int64, keys, keyBytes int) {
+	t.Helper()
+	for first := 0; first < keys; first += 100 {
+		txn := &kv.TxnRequest{}
+		for i := first; i < min(keys, first+100); i++ {
+			key := fmt.Appendf(nil, "%06d%s", i, strings.Repeat("k", keyBytes))
+			txn.Success = append(txn.Success, kv.Op{Put: &kv.PutRequest{Key: key, Lease: lease}})
+		}
+		if r, err := s.node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil || r.Value.Err != nil {
+			t.Fatal(err, r.Value.Err)
+		}
+	}
+}
+
+// TestKeysOfALargeLease: a follower returns more keys than fit in a message between members.
+func TestKeysOfALargeLease(t *testing.T) {
+	t.Parallel()
+	leader := startFounder(t, nil)
+	follower := leader.join(t, false)
+	eventually(t, "two voters", func() bool { return leader.voters() == 2 })
+	id := newHolder(t, leader).grant(600)
+	writeMany(t, leader, id, 600, 8<<10)
+	eventually(t, "the keys", func() bool {
+		r, err := pb.NewLeaseClient(follower.conn).LeaseTimeToLive(t.Context(),
+			&pb.LeaseTimeToLiveRequest{ID: id, Keys: true}, grpc.MaxCallRecvMsgSize(8<<20))
+		if status.Code(err) == codes.ResourceExhausted || err == nil && (len(r.Keys) != 600 || r.TTL <= 0) {
+			t.Fatalf("%d keys, %d s: %v", len(r.GetKeys()), r.GetTTL(), err)
+		}
+		return err == nil
+	})
+}
+
+// TestListsAreCharged: a response that grows with the stored data is charged, and fails if that does not fit.
+func TestListsAreCharged(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	leases, users := &leaseService{member: s.member}, &authService{member: s.member}
+	id := newHolder(t, s).grant(600)
+	writeMany(t, s, id, 10, 2<<10)
+	client, ctx := pb.NewAuthClient(s.conn), t.Context()
+	client.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: "r"})
+	client.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "u", Options: &authpb.UserAddOptions{NoPassword: true}})
+	client.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{
+		Name: "r", Perm: &authpb.Permission{Key: []byte("a")},
+	})
+	for name, call := range map[string]func(context.Context) (any, error){
+		"LeaseTimeToLive": func(ctx context.Context) (any, error) {
+			return leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
+		},
+		"LeaseLeases": func(ctx context.Context) (any, error) { return leases.LeaseLeases(ctx, nil) },
+		"UserList":    func(ctx context.Context) (any, error) { return users.UserList(ctx, nil) },
+		"RoleList":    func(ctx context.Context) (any, error) { return users.RoleList(ctx, nil) },
+		"RoleGet": func(ctx context.Context) (any, error) {
+			return users.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: "r"})
+		},
+	} {
+		var account memory.Account
+		account.Open(&s.budget.Budget)
+		if _, err := call(memory.With(ctx, &account)); err != nil || account.Used() == 0 {
+			t.Errorf("%s has charged %d bytes: %v", name, account.Used(), err)
+		}
+		account.Close()
+		if _, err := call(memory.With(ctx, &account)); err != memory.ErrClosed {
+			t.Errorf("%s without memory: %v", name, err)
+		}
+	}
+	for _, p := range askSpace(t, s, &usagepb.Question{}).Prefixes {
+		if len(p.Prefix) > usageKeyBytesMax {
+			t.Errorf("the usage has a prefix of %d bytes", len(p.Prefix))
+		}
+	}
+}
