@@ -129,6 +129,7 @@ func TestFanOutSharesEvents(t *testing.T) {
 	for range watchers {
 		create(t, s, Request{Key: []byte("k"), RangeEnd: []byte("l"), NoPuts: true})
 	}
+	create(t, s, Request{Key: []byte("k"), RangeEnd: []byte("l"), NoDeletes: true})
 	apply(store, kv.Command{Txn: &kv.TxnRequest{Success: ops}})
 	hub.Advance()
 	before := liveBytes()

@@ -159,7 +159,7 @@ func (s *Stream) readTail(events []Event) {
 // startLate makes the waiting watchers the late ones.
 func (s *Stream) startLate() {
 	s.arriving, s.waiting = s.waiting, nil
-	s.late.at = s.arriving[0].next
+	s.late.at, s.late.stride = s.arriving[0].next, 0
 	for _, w := range s.arriving {
 		s.late.at = min(s.late.at, w.next)
 		s.late.add(w)
@@ -196,8 +196,14 @@ const encodeLaterBytes = 4 << 10
 
 // readStore finds events for a group in the store, up to a revision, or as many as are enough for now.
 func (s *Stream) readStore(g *group, to int64) {
-	if len(g.deferred) > 0 {
-		to = g.at
+	from := g.at
+	switch {
+	case g.needs > 0:
+		to, g.stride = from, 1
+	case g.stride > 0 && g.stride <= to-from:
+		to = from + g.stride - 1
+	default:
+		g.stride = 0
 	}
 	r := reading{Stream: s, group: g, to: to}
 	var later []func()
@@ -227,6 +233,9 @@ func (s *Stream) readStore(g *group, to int64) {
 		}
 		if !r.finish() {
 			err = s.plan(g)
+		}
+		if g.stride *= 2; r.short || r.to < to {
+			g.stride = max(1, g.at-from)
 		}
 	}
 	switch {

@@ -119,6 +119,9 @@ type group struct {
 	ranges ranges[*watcher]
 	at     int64 // the first revision that is not read yet
 
+	// stride is how many revisions the next read of the store asks for; 0 is all. A store on disk reads ahead, and
+	// with large values would read each of them many times.
+	stride int64
 	// needs is how much memory the revision at takes, if that has not fit. The group waits for so much.
 	needs int
 	// deferred are the watchers that get that revision after the others, because it does not fit for all at once.
