@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,9 @@ type watchMemory struct {
 
 	rooms [roomSamples]int64 // the budget's recent capacities; only sample uses them
 	peak  atomic.Int64       // the largest of these
+
+	collecting sync.Mutex
+	collectAt  time.Time // the earliest time of the next remeasure
 }
 
 const (
@@ -147,12 +151,28 @@ func (s *stall) pause() (time.Duration, error) {
 	if served := s.served.Load(); served != s.seen {
 		s.seen, s.moved = served, now
 	}
+	if now.Sub(s.moved) > collectAfter {
+		s.remeasure(now)
+	}
 	waited := now.Sub(s.began)
 	if now.Sub(s.moved) > stallMax || waited > stallTurnsMax {
 		s.budget.refused[refusedAnswer].Add(1)
 		return 0, errWatchStalled
 	}
 	return memory.Retry + rand.N(1+min(waited/2, stallPauseMax)), nil
+}
+
+// remeasure runs the garbage collector, unless that was done recently. The capacity is from the last collection, which
+// may have counted events that are sent by now, and streams that wait allocate nothing that would cause another one.
+func (m *watchMemory) remeasure(now time.Time) {
+	if !m.collecting.TryLock() {
+		return
+	}
+	defer m.collecting.Unlock()
+	if now.After(m.collectAt) {
+		m.budget.collect()
+		m.collectAt = time.Now().Add(max(collectAfter, collectShare*time.Since(now)))
+	}
 }
 
 // beginWait is begin for a call that reads and watches by turns, as those of locks and elections do. Its context has an

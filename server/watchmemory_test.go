@@ -53,7 +53,8 @@ func TestWatchWaitsForMemory(t *testing.T) {
 func TestStallEnds(t *testing.T) {
 	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
 		synctest.Test(t, func(t *testing.T) {
-			s, began := stall{watchMemory: &watchMemory{budget: &budget{}}}, time.Now()
+			var now heap
+			s, began := stall{watchMemory: &watchMemory{budget: fakeBudget(&now)}}, time.Now()
 			pause, err := s.pause()
 			for ; err == nil; pause, err = s.pause() {
 				time.Sleep(pause)
@@ -61,6 +62,9 @@ func TestStallEnds(t *testing.T) {
 			}
 			if took := time.Since(began); took < want || took > want+time.Second || !isMemoryError(err) {
 				t.Errorf("after %v, want %v: %v", took, want, err)
+			}
+			if (now.collections > 0) != (others == 0) || now.collections > 5 {
+				t.Errorf("%d garbage collections in %v", now.collections, want)
 			}
 		})
 	}
