@@ -23,7 +23,8 @@ type room struct {
 
 var rooms = []room{
 	{"raft", "raft", true}, {"host", "host", true}, {"wal", "wal", true}, {"snapshot", "snapshot", true},
-	{"transport", "transport", false}, {"balsa", ".", false}, {"kv", "kv", false}, {"watch", "watch", false},
+	{"transport", "transport", false}, {"balsa", ".", false}, {"kv", "kv", false}, {"disk", "kv/disk", false},
+	{"auth", "auth", false}, {"watch", "watch", false},
 	{"lease", "lease", false}, {"requests", "internal/requests", false},
 	{"backup", "backup", false}, {"audit", "server/audit", false}, {"server", "server", false},
 }
@@ -33,8 +34,8 @@ func (m *mutant) room() room {
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
-var mutants = slices.Concat(ofCore, ofSleep, ofRemovals, ofTransport, ofBalsa, ofKV, ofWatch, ofLease, ofRequests,
-	ofBackup, ofAudit, ofServer, ofClients)
+var mutants = slices.Concat(ofCore, ofSleep, ofRemovals, ofTransport, ofBalsa, ofKV, ofDisk, ofAuth, ofWatch, ofLease,
+	ofRequests, ofBackup, ofAudit, ofServer, ofClients)
 
 // ofCore are what can go wrong in raft, host, wal and snapshot.
 var ofCore = []mutant{

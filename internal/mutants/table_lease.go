@@ -45,4 +45,22 @@ var ofLease = []mutant{
 	{"revoked-and-never-forgotten", "lease/due.go",
 		`if len(l.due) > l.sweep {`, `if len(l.due) > l.sweep<<20 {`,
 		"leases that clients have revoked fill the memory"},
+	{"renewal-from-a-failed-read", "lease/renewal.go",
+		`if err == nil {`, `if err == nil || l.isKeeper() {`,
+		"a keeper that is cut off confirms leases that the next one ends"},
+	{"renewal-joins-an-earlier-read", "lease/renewal.go",
+		`	for _, r := range l.reading {`, `	l.reading, l.next = append(l.reading, l.next...), nil
+	for _, r := range l.reading {`,
+		"a deposed keeper confirms a lease with a read from before the renewal"},
+	{"look-renews", "lease/renewal.go",
+		` && !x.ending && !r.Look {`, ` && !x.ending {`,
+		"a lock stays for as long as somebody asks for its time to live"},
+	{"sweep-leaves-no-heap", "lease/due.go",
+		`	heap.Init(&l.due)
+`, ``,
+		"leases end late"},
+	{"renewed-lease-blocks-the-queue", "lease/due.go",
+		`			heap.Fix(&l.due, 0)
+`, ``,
+		"leases end late after another was renewed"},
 }

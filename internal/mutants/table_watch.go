@@ -17,7 +17,7 @@ var ofWatch = []mutant{
 `, ``,
 		"a watcher whose past is compacted waits for ever"},
 	{"window-cuts-a-revision", "watch/read.go",
-		`if revision != last && read`, `if revision >= last && read`,
+		`	if revision != r.revision {`, `	if revision >= r.revision {`,
 		"a change of many keys at once is told in two parts"},
 	{"response-cuts-a-revision", "watch/respond.go",
 		`	n, bytes := w.revisionEnd(0)`, `	n, bytes := 1, w.events[0].fieldBytes(w.previous)`,
@@ -52,4 +52,37 @@ var ofWatch = []mutant{
 		`	s.pending -= n
 `, ``,
 		"healthy clients look as if they did not read"},
+
+	// ranges and memory
+
+	{"far-end-not-renewed-by-join", "watch/ranges.go",
+		`	b.measure()
+`, ``,
+		"after a cancel, other watchers of ranges miss events"},
+	{"far-end-not-renewed-on-the-left", "watch/ranges.go",
+		`		a.measure()
+`, ``,
+		"after a cancel, other watchers of ranges miss events"},
+	{"far-end-not-renewed-by-rotation", "watch/ranges.go",
+		`	n.right, up.left = up.left, n
+	n.measure()
+`, `	n.right, up.left = up.left, n
+	n.far = n.end
+`,
+		"after a new watcher, others miss events"},
+	{"cancel-ends-the-twin", "watch/ranges.go",
+		`s[i].times > 0`, `s[i].times > 1`,
+		"of two watchers of one range, the second hears nothing after the first is cancelled"},
+	{"deferred-watchers-are-skipped", "watch/read.go",
+		`	if len(g.deferred) == 0 {`, `	if len(g.deferred) >= 0 {`,
+		"while memory is short, watchers miss a revision"},
+	{"short-read-cuts-a-revision", "watch/read.go",
+		`r.events[:r.whole], r.revision-1`, `r.events[:r.whole], r.revision`,
+		"while memory is short, watchers miss a revision"},
+	{"spans-without-a-bound", "watch/batch.go",
+		` || s.batch.spans >= s.hub.window.told`, ``,
+		"one transaction takes memory for each event and watcher"},
+	{"events-are-not-charged", "watch/read.go",
+		`r.short || !r.claim(r.memory)`, `false`,
+		"many watchers of a large delete exhaust the memory"},
 }

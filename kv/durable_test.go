@@ -1,0 +1,91 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// openOn opens the store that a disk has now.
+func openOn(t *testing.T, open func() (Disk, error)) DurableStore {
+	t.Helper()
+	disk, err := open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(disk, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// putAt applies a put as the entry 7 of term 3.
+func putAt(t *testing.T, s DurableStore) {
+	t.Helper()
+	entry := balsa.NewEntry(7, 3, put("a", "1"), func(Response) {})
+	if err := s.Apply(slices.Values([]balsa.Entry[Command, Response]{entry})); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestPowerCutOnDisk: the log is compacted once Sync has returned, so the store alone has the writes from then on. It
+// also has to know which entries it contains, or they are applied twice or never.
+func TestPowerCutOnDisk(t *testing.T) {
+	want := storeOf(put("a", "1"))
+	for name, makeDurable := range map[string]func(DurableStore) error{
+		"Sync":      func(s DurableStore) error { putAt(t, s); return s.Sync() },
+		"Close":     func(s DurableStore) error { putAt(t, s); return s.Close() },
+		"RestoreAt": func(s DurableStore) error { return s.RestoreAt(bytes.NewReader(snapshotOf(t, want)), 7, 3) },
+	} {
+		disk := anyDisk()
+		s := openOn(t, disk.open)
+		if err := makeDurable(s); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if disk.crash(); name != "Close" {
+			s.Close() // what it still writes is lost
+		}
+		s = openOn(t, disk.open)
+		if index, term, err := s.Applied(); index != 7 || term != 3 || err != nil {
+			t.Errorf("after %s the store has entry %d of term %d: %v", name, index, term, err)
+		}
+		if s.Hash() != want.Hash() || s.Size() == 0 {
+			t.Errorf("after %s the store has %s, in %d bytes", name, dump(t, s.Store, 0), s.Size())
+		}
+		s.Close()
+	}
+}
+
+// unsyncable is a disk whose first Sync fails. What a later one has made durable is unknown.
+type unsyncable struct {
+	Disk
+	syncs int
+}
+
+func (d *unsyncable) Sync() error {
+	if d.syncs++; d.syncs == 1 {
+		return io.ErrShortWrite
+	}
+	return nil
+}
+
+// TestFailedSyncIsReported: a Sync that has made nothing durable never looks like one that has.
+func TestFailedSyncIsReported(t *testing.T) {
+	disk := &unsyncable{Disk: newMemDisk()}
+	s := openOn(t, func() (Disk, error) { return disk, nil })
+	putAt(t, s)
+	if err := s.Sync(); !errors.Is(err, io.ErrShortWrite) {
+		t.Errorf("Sync: %v", err)
+	}
+	if err := s.Close(); !errors.Is(err, io.ErrShortWrite) || disk.syncs != 1 {
+		t.Errorf("Close: %v, after %d syncs", err, disk.syncs)
+	}
+	if err := s.Sync(); err == nil {
+		t.Error("a store that is closed is synced")
+	}
+}

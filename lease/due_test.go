@@ -1,0 +1,97 @@
+package lease
+
+import (
+	"io"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// TestLeasesEndOnTime: each lease ends when its time is over, whatever was renewed, revoked and swept around it.
+func TestLeasesEndOnTime(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	a := newAlone(t, 1000, 1)
+	over := map[int64]time.Duration{}
+	grant := func(from, to int64) {
+		for id := from; id < to; id++ {
+			ttl := 5 + random.Int64N(20)
+			a.do(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: id, TTL: ttl}})
+			over[id] = a.clock + time.Duration(ttl)*time.Second
+		}
+		a.pass(100 * time.Millisecond)
+	}
+	grant(2, sweepMin)
+	a.pass(3 * time.Second)
+	for id := int64(2); id < sweepMin; id++ {
+		switch l, _ := a.store.Lease(id); random.IntN(4) {
+		case 0:
+			if err := a.renew(id); err != nil {
+				t.Fatal(err)
+			}
+			over[id] = a.clock + time.Duration(l.TTL)*time.Second
+		case 1, 2:
+			a.do(kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: id}})
+			delete(over, id)
+		}
+	}
+	if grant(sweepMin, sweepMin+10); a.Leases() != len(over)+1 {
+		t.Fatalf("after the sweep %d leases are counted, want %d", a.Leases(), len(over)+1)
+	}
+	for len(over) > 0 {
+		a.pass(100 * time.Millisecond)
+		a.commit()
+		for id, at := range over {
+			_, exists := a.store.Lease(id)
+			if exists && a.clock > at+time.Second || !exists && a.clock < at {
+				t.Fatalf("lease %d is over at %v; at %v it exists: %v", id, at, a.clock, exists)
+			}
+			if !exists {
+				delete(over, id)
+			}
+		}
+	}
+}
+
+// TestRenewalAfterAFailedRead: a keeper that is cut off may have a successor, which ends the lease.
+func TestRenewalAfterAFailedRead(t *testing.T) {
+	a := newAlone(t, 10, 1)
+	all := []*Renewal{{ID: 1}, {ID: 1, Look: true}, {ID: 2}}
+	a.Renew(a.clock, all...)
+	a.ReadEnded(a.clock, io.ErrClosedPipe)
+	for _, r := range all {
+		if r.Err != io.ErrClosedPipe {
+			t.Errorf("%+v", *r)
+		}
+	}
+}
+
+// TestRenewalWaitsForItsOwnRead: a read that began before a renewal proves nothing about the keeper of that moment.
+func TestRenewalWaitsForItsOwnRead(t *testing.T) {
+	a := newAlone(t, 10, 1)
+	first, second := &Renewal{ID: 1}, &Renewal{ID: 1}
+	a.Renew(a.clock, first)
+	a.Effects()
+	a.Renew(a.clock, second)
+	if e := a.Effects(); e.Read {
+		t.Error("a second read begins beside the first")
+	}
+	a.ReadEnded(a.clock, nil)
+	if e := a.Effects(); len(e.Answered) != 1 || e.Answered[0] != first || !e.Read {
+		t.Errorf("after the first read: %+v", e)
+	}
+}
+
+// TestLookDoesNotRenew: a monitor that asks for the time to live must not keep a dead client's lock alive.
+func TestLookDoesNotRenew(t *testing.T) {
+	a := newAlone(t, 3, 1)
+	for range 50 {
+		a.Renew(a.clock, &Renewal{ID: 1, Look: true})
+		a.pass(100 * time.Millisecond)
+		a.commit()
+	}
+	if a.ended != 1 {
+		t.Error("the lease has not ended")
+	}
+}
