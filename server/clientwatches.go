@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// clientWatches counts the watchers of a call for its client, and their memory. It belongs to the goroutine of the call.
+// clientWatches counts the watchers of a call for its client, and their memory. It belongs to the call's goroutine.
 type clientWatches struct {
 	clients *clients
 	client  *client

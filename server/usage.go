@@ -43,7 +43,7 @@ const (
 	spacesMax = 8
 	// depthMax is how many separators deep prefixes are looked for.
 	depthMax = 8
-	// usageKeyBytesMax is how much of a key counts. Thousands of keys are kept in an answer, and each may have megabytes.
+	// usageKeyBytesMax is how much of a key counts. An answer keeps thousands of keys, and each may have megabytes.
 	usageKeyBytesMax = 1024
 	// usageEntryBytes is what a recent key takes until the answer is made.
 	usageEntryBytes = 2 * requestKeyMax

@@ -218,7 +218,7 @@ func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) 
 	return true, nil, err
 }
 
-// pooledBytesMax is up to which size responses are encoded into buffers of responseBuffers. A buffer of its own for each
+// pooledBytesMax is up to which size responses are encoded into buffers of responseBuffers. A buffer for each
 // stream would stay while the stream is idle.
 const pooledBytesMax = 128 << 10
 

@@ -34,14 +34,15 @@ type watchMemory struct {
 }
 
 const (
-	// smallEventBytes is up to which size a charge for events may exceed the capacity, by smallEventsMax in all.
-	smallEventBytes, smallEventsMax = 64 << 10, 4 << 20
+	// servedBytesMin is from which size on a charge for events shows that streams take turns. Smaller ones also succeed
+	// while clients that do not read hold nearly everything.
+	servedBytesMin = 32 << 10
 	// roomSamples is for how many seconds a capacity counts in Room.
 	roomSamples = 10
 
 	// watchStreamBytes is what a stream takes in package watch, with the events that it has without a charge.
 	watchStreamBytes = 6 << 10
-	// watcherBytes is what a watcher takes without its keys. Of these, watcherSlotBytes are in maps, which never shrink.
+	// watcherBytes is what a watcher takes without its keys. watcherSlotBytes are in maps that never shrink.
 	watcherBytes, watcherSlotBytes = 512, 128
 	// watchersBytesMin is how much watchers may take, however small the budget is.
 	watchersBytesMin = 4 << 20
@@ -55,17 +56,11 @@ func eventsRoom(room int64) int64 { return room / 3 * 2 }
 
 // Take implements watch.Budget.
 func (m *watchMemory) Take(bytes int64) bool {
-	room, small := eventsRoom(m.budget.Room()), bytes <= smallEventBytes
-	if small {
-		room += smallEventsMax
-	}
-	var a memory.Account // it lets a small charge exceed the capacity; Give returns what it has taken
-	a.Open(&m.budget.Budget)
-	if m.events.Add(bytes) > room || a.Take(bytes) != nil {
+	if m.events.Add(bytes) > eventsRoom(m.budget.Room()) || !m.budget.Take(bytes) {
 		m.events.Add(-bytes)
 		return false
 	}
-	if !small {
+	if bytes >= servedBytesMin {
 		m.served.Add(1)
 	}
 	return true
@@ -100,8 +95,8 @@ func (m *watchMemory) addWatcher(bytes int64) error {
 	if held := m.watchers.Add(bytes); held > room {
 		m.watchers.Add(-bytes)
 		m.budget.refused[refusedRequest].Add(1)
-		return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: watchers take %s, and this one would exceed "+
-			"the %s for them: cancel watchers, use shorter keys, or raise --memory",
+		return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: watchers take %s, and this one would "+
+			"exceed the %s for them: cancel watchers, use shorter keys, or raise --memory",
 			memory.Text(held-bytes), memory.Text(room))
 	}
 	return nil
@@ -120,7 +115,7 @@ const (
 var errWatchStalled = status.Error(codes.ResourceExhausted, "balsa: memory limit: this member has no memory for the "+
 	"next events of this watch: watch again later or at another member, or raise --memory")
 
-// stall is one stream's wait for memory. The wait is bounded, or a client could not tell it from keys that never change.
+// stall is one stream's wait for memory. It is bounded, or a client could not tell it from keys that never change.
 type stall struct {
 	*watchMemory
 	began, moved time.Time // when the wait began, and when another stream was last seen to get memory

@@ -29,12 +29,13 @@ const (
 
 // Hub knows which streams wait for which keys. A store has one hub. It is safe for concurrent use.
 type Hub struct {
-	history History
-	window  window
-	floors  floors
-	budget  Budget        // nil: there is always room
-	claimed atomic.Int64  // what all streams hold of the budget
-	readers chan struct{} // a semaphore for reads of the store
+	history  History
+	window   window
+	floors   floors
+	budget   Budget        // nil: there is always room
+	claimed  atomic.Int64  // what all streams hold of the budget
+	borrowed atomic.Int64  // and of floors.reserve
+	readers  chan struct{} // a semaphore for reads of the store
 
 	mu        sync.Mutex
 	follower  kv.Follower

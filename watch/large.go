@@ -30,13 +30,16 @@ type floors struct {
 	// unclaimed is what a stream takes for events without the budget. So the smallest events flow whatever the budget
 	// holds, and cost no atomic operation.
 	unclaimed int
-	tail      int64 // what the hub's tail may hold
+	// A revision that takes at most small may come from a reserve, which all streams share, when the budget has no room.
+	small   int
+	reserve int64
+	tail    int64 // what the hub's tail may hold
 	// shed is what the events of a watcher need at least before it is ended for them. With a smaller budget the watcher
 	// is not to blame, and reading its keys again would not help.
 	shed int64
 }
 
-var floorsDefault = floors{unclaimed: 4 << 10, tail: 256 << 10, shed: 8 << 20}
+var floorsDefault = floors{unclaimed: 4 << 10, small: 64 << 10, reserve: 4 << 20, tail: 256 << 10, shed: 8 << 20}
 
 // claimStepBytes is the most that a stream claims ahead of its need.
 const claimStepBytes = 1 << 20
@@ -47,7 +50,7 @@ func memoryOf(key string, encoded int) int { return 2*eventBytes + len(key) + 2*
 
 // claim makes sure that the stream may have so many bytes of events.
 func (s *Stream) claim(bytes int) bool {
-	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed
+	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
 	if lacking <= 0 || s.hub.budget == nil {
 		return true
 	}
@@ -57,6 +60,20 @@ func (s *Stream) claim(bytes int) bool {
 	}
 	s.claimed += lacking
 	s.hub.claimed.Add(lacking)
+	return true
+}
+
+// claimFirst is claim for the first revision of a read, which may borrow from the reserve.
+func (s *Stream) claimFirst(bytes int) bool {
+	if fits := s.claim(bytes); fits || bytes > s.hub.floors.small {
+		return fits
+	}
+	lacking := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
+	if s.hub.borrowed.Add(lacking) > s.hub.floors.reserve {
+		s.hub.borrowed.Add(-lacking)
+		return false
+	}
+	s.borrowed += lacking
 	return true
 }
 
@@ -72,6 +89,10 @@ func (s *Stream) release() {
 		return
 	}
 	s.batch = batch{}
+	if s.borrowed > 0 {
+		s.hub.borrowed.Add(-s.borrowed)
+		s.borrowed = 0
+	}
 	if s.claimed > 0 {
 		s.hub.budget.Give(s.claimed)
 		s.hub.claimed.Add(-s.claimed)

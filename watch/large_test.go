@@ -173,10 +173,11 @@ func TestSmallEventsFlowWithoutBudget(t *testing.T) {
 	create(t, s, Request{Key: []byte("b")})
 	expect(t, "the past", drain(t, s), "0 @2; PUT a=1/0 2-2 v1")
 	reads := store.reads
-	apply(store.Store, put("b", "1"))
+	value := strings.Repeat("x", 20<<10)
+	apply(store.Store, put("b", value))
 	hub.Advance()
 	s.AskProgress()
-	expect(t, "the present", drain(t, s), "1 @4; PUT b=1/0 4-4 v1")
+	expect(t, "the present", drain(t, s), "1 @4; PUT b="+value+"/0 4-4 v1")
 	if !s.Stalled() || store.reads != reads {
 		t.Errorf("stalled: %v, after %d more reads", s.Stalled(), store.reads-reads)
 	}

@@ -53,7 +53,7 @@ func (s *Stream) look() bool {
 
 // readCurrent finds events for the current watchers, and returns as read does.
 func (s *Stream) readCurrent() bool {
-	if !s.look() || !s.claim(s.current.needs) {
+	if !s.look() || !s.claimFirst(s.current.needs) {
 		return false
 	}
 	s.hub.mu.Lock()
@@ -107,7 +107,11 @@ func (r *reading) wanted(key string, deleted bool) (wanted, previous bool) {
 func (r *reading) charge(key string, encoded int) bool {
 	r.seen.bytes += encoded
 	r.memory += memoryOf(key, encoded)
-	r.short = r.short || !r.claim(r.memory)
+	if r.whole == 0 {
+		r.short = r.short || !r.claimFirst(r.memory)
+	} else {
+		r.short = r.short || !r.claim(r.memory)
+	}
 	return !r.short
 }
 
@@ -170,7 +174,7 @@ func (s *Stream) startLate() {
 // arrived when nothing is left to read for them, except events for which the hub marks the stream and which the
 // current watchers have not read either. It returns as read does.
 func (s *Stream) readLate() bool {
-	if len(s.arriving) == 0 || !s.claim(s.late.needs) {
+	if len(s.arriving) == 0 || !s.claimFirst(s.late.needs) {
 		return false
 	}
 	arrival := s.current.at

@@ -108,6 +108,7 @@ type Stream struct {
 
 	pending    int   // how many events the watchers have
 	claimed    int64 // bytes of the hub's budget, for these
+	borrowed   int64 // and of its reserve
 	unreadable bool  // the store has failed in the last Next
 	reported   load  // what was last reported to the hub
 

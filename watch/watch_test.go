@@ -285,6 +285,7 @@ func newWorld(t *testing.T, seed int64) *world {
 	if seed%2 == 1 { // room for one to ten events
 		bytes := 300 + w.Int63n(2500)
 		w.budget, w.hub.floors = &room{all: bytes, left: bytes}, floors{unclaimed: w.Intn(300)}
+		w.hub.floors.small, w.hub.floors.reserve = w.Intn(600), w.Int63n(600)
 		w.hub.SetBudget(w.budget)
 	}
 	return w
@@ -332,6 +333,9 @@ func (w *world) run(steps int) {
 	}
 	if w.budget != nil && w.budget.left != w.budget.all || w.hub.Stats().Pending != 0 {
 		w.Errorf("in the end the budget is %+v, and %d events are pending", w.budget, w.hub.Stats().Pending)
+	}
+	if claimed, borrowed := w.hub.claimed.Load(), w.hub.borrowed.Load(); claimed != 0 || borrowed != 0 {
+		w.Errorf("in the end %d bytes are claimed, and %d borrowed", claimed, borrowed)
 	}
 	if w.hub.interests.len != 0 || w.hub.previous != 0 {
 		w.Errorf("%d interests and %d wishes for previous values are left", w.hub.interests.len, w.hub.previous)

@@ -83,6 +83,6 @@ var ofWatch = []mutant{
 		` || s.batch.spans >= s.hub.window.told`, ``,
 		"one transaction takes memory for each event and watcher"},
 	{"events-are-not-charged", "watch/read.go",
-		`r.short || !r.claim(r.memory)`, `false`,
+		`r.short || !r.claimFirst(r.memory)`, `false`,
 		"many watchers of a large delete exhaust the memory"},
 }
