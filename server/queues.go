@@ -26,8 +26,7 @@ type queues struct {
 var _ concurrency.Cluster = (*queues)(nil)
 
 func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
-	// What the call has read before is garbage by now. An observer would otherwise add up all that it ever reads.
-	memory.Of(ctx).Give(memory.Of(ctx).Used())
+	memory.Of(ctx).Keep(0) // what the call has read before is garbage, and the wait may last for hours
 	bytes, waits := watchStreamBytes+watcherCost(r.Key, r.RangeEnd), stall{watchMemory: q.watchMemory}
 	if err := q.watchMemory.addWatcher(bytes); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -265,20 +264,5 @@ func (w *watchStream) tell(r *watch.Response) error {
 func (w *watchStream) send(r *pb.WatchResponse, revision int64) error {
 	w.watching.tell(r)
 	r.Header = w.view.fill(&pb.ResponseHeader{}, revision)
-	for waits := (stall{watchMemory: w.watchMemory}); ; {
-		err := w.grpc.Send(r)
-		if short, _ := errors.AsType[*memory.Error](err); short == nil || !short.Temporary() {
-			return err
-		}
-		// Nothing was sent. When many streams get the same large revision, their turns take longer than Send waits.
-		pause, err := waits.pause()
-		if err != nil {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-w.ctx.Done():
-			return context.Cause(w.ctx)
-		}
-	}
+	return w.grpc.Send(r)
 }

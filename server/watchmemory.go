@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -56,7 +55,8 @@ func eventsRoom(room int64) int64 { return room / 3 * 2 }
 
 // Take implements watch.Budget.
 func (m *watchMemory) Take(bytes int64) bool {
-	if m.events.Add(bytes) > eventsRoom(m.budget.Room()) || !m.budget.Take(bytes) {
+	// Half as much as all events take stays free: see eventsRoom.
+	if events := m.events.Add(bytes); !m.budget.TakeWithin(bytes, m.budget.Room()-events/2) {
 		m.events.Add(-bytes)
 		return false
 	}
@@ -181,6 +181,5 @@ func (s *member) beginWait(ctx context.Context) (_ context.Context, done func(),
 
 // isMemoryError reports whether a call has failed for the memory limit, which etcd does not have.
 func isMemoryError(err error) bool {
-	_, short := errors.AsType[*memory.Error](err)
-	return short || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
+	return shortOfMemory(err) || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
 }
