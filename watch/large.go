@@ -30,7 +30,7 @@ type floors struct {
 	// unclaimed is what a stream takes for events without the budget. So the smallest events flow whatever the budget
 	// holds, and cost no atomic operation.
 	unclaimed int
-	// A revision that takes at most small may come from a reserve, which all streams share, when the budget has no room.
+	// When the budget has no room, a revision that takes at most small may come from a reserve that all streams share.
 	small   int
 	reserve int64
 	tail    int64 // what the hub's tail may hold
