@@ -71,6 +71,7 @@
 //	convert.go      the store's answers as etcd's messages
 //	compaction.go   automatic compaction, and the memory that it frees
 //	watch.go        the streams of watchers; package watch has their events
+//	watchmemory.go  the share of the memory budget for events and watchers, and a stream's wait for it
 //
 // Memory, and large answers:
 //
