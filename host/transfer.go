@@ -17,8 +17,8 @@ type Transfer struct {
 	ticks int       // since then
 }
 
-// Transfer asks this member, which leads, to hand the lead over to another member; if to is zero, it chooses one.
-// The outcome comes with Done, within two election timeouts.
+// Transfer asks this member, which leads, to hand the lead over to another member; if to is zero, it chooses one,
+// and another if that fails. The outcome comes with Done, within two election timeouts.
 func (g *Group) Transfer(to raft.NodeID) *Transfer {
 	t := &Transfer{ending: newEnding(), to: to}
 	g.wait(t)
@@ -61,7 +61,7 @@ func (g *Group) followTransfers(e raft.Event) {
 func (t *Transfer) follow(e raft.Event) {
 	switch {
 	case e.Kind == raft.EventTransferEnded:
-		t.end(fmt.Errorf("balsa: member %x did not take over within an election timeout; this member goes on",
+		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable or too slow; this member goes on",
 			uint64(e.Node)))
 	case e.Term <= t.term:
 	case e.Kind == raft.EventLeader:

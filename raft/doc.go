@@ -199,6 +199,10 @@
 // when the other voter begins the election. If that does not happen within an election timeout, it goes on
 // leading.
 //
+// Unless the target was named, the leader tries another voter when the target's connection breaks, or when the
+// target has not taken over within two heartbeats. If the connection breaks and no other voter may be asked, the
+// transfer ends at once.
+//
 // A leader does not step down for a [SafetyError]. There the host stops it.
 //
 // # Membership

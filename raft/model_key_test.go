@@ -222,7 +222,7 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.number(r.proposals.uncommitted)
 	e.index(r.proposals.released)
 	e.id(r.transfer.to)
-	e.flags(r.transfer.timeoutNowSent, r.transfer.stepsDown)
+	e.flags(r.transfer.timeoutNowSent, r.transfer.stepsDown, r.transfer.anyTarget)
 	e.index(r.lease.timeoutNowAt)
 	e.number(r.forwards.lastStream)
 	e.term(r.inflow.forgotten)
@@ -251,6 +251,7 @@ func (e *encoder) peers(r *Raft) {
 		e.index(p.nextIndex)
 		e.index(p.matchIndex)
 		e.flags(p.probing, p.probeSent, p.loading, p.snapshot, p.heartbeatDue, p.heard, p.caughtUp)
+		e.flags(p.unreachable, p.tried)
 		e.number(uint64(len(p.inflight)))
 		for _, f := range p.inflight {
 			e.index(f.last)
@@ -336,7 +337,7 @@ var notInKey = map[string]string{
 	".disk.saves[].since":   "but for being an election timeout ago",
 	".peers[].removedSince": "it is compared with more timeouts than a model lets pass",
 	".reads.askedAt":        "no model repeats requests for reads", ".transfer.since": "a model says when it is over",
-	".begun": "only with Config.FirstLeader",
+	".begun": "only with Config.FirstLeader", ".transfer.targetSince": "a model says when it is over",
 	".sleep": "no model sleeps", ".peers[].watched": "no model sleeps", ".peers[].gone": "no model sleeps",
 	".peers[].asleep": "no model sleeps",
 	".refusals":       "nobody passes a change on", ".preference.last": "without priorities nobody asks",

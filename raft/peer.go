@@ -29,6 +29,10 @@ type peer struct {
 	heard        bool   // the peer has answered in this leadership
 	heardAt      uint64 // Raft.ticks of its last answer
 
+	// Leadership transfer.
+	unreachable bool // its connection has broken since its last answer
+	tried       bool // it has been a target of the latest transfer
+
 	// Catching up (§4.2.1): whether the last round was short, where the one under way ends, and when it began.
 	caughtUp   bool
 	roundEnd   Index

@@ -280,9 +280,12 @@ func (r *Raft) Loaded(l Load, es []Entry) {
 func (r *Raft) Unreachable(id NodeID) {
 	r.rouse()
 	if p := r.peer(id); p != nil {
-		p.heard = false // until its next answer
+		p.heard, p.unreachable = false, true // until its next answer
 		if !p.probing {
 			r.probe(p, p.matchIndex+1) // what was under way may be lost
+		}
+		if id == r.transfer.to {
+			r.targetUnreachable()
 		}
 		return // the next heartbeat repeats a lost probe; repeated at once, a peer that is down would keep us busy
 	}

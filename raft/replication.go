@@ -234,7 +234,7 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 	if m.ReadSeq < p.since {
 		return // from before the peer lost its log
 	}
-	p.heard, p.heardAt = true, r.ticks
+	p.heard, p.heardAt, p.unreachable = true, r.ticks, false
 	p.readSeq = max(p.readSeq, m.ReadSeq)
 	p.asleep = m.Asleep && r.sleep.round != 0 && m.ReadSeq >= r.sleep.round
 	r.countPromise(p, m)

@@ -12,7 +12,14 @@ type transfer struct {
 	timeoutNowSent bool
 
 	stepsDown bool // this server steps down in any case: see stepDown
+
+	anyTarget   bool   // another voter may replace a target that does not take over
+	targetSince uint64 // Raft.ticks when the target was chosen
 }
+
+// targetHeartbeats is how many heartbeat intervals a responsive voter needs at most to answer. It is also how long
+// the first target has to take over before another voter is asked.
+const targetHeartbeats = 2
 
 // TransferError says why leadership cannot be handed over. Nothing has changed.
 type TransferError struct {
@@ -28,6 +35,9 @@ func (e *TransferError) Error() string {
 // ends, Propose fails with ErrTransferring. It ends within an election timeout: with another leader, or with
 // EventTransferEnded and this server as leader. If the transfer cannot be expected to succeed, TransferLeadership
 // fails with *TransferError and changes nothing.
+//
+// With zero, the leader tries another voter if the target becomes unreachable or does not take over soon. That also
+// applies to a transfer that is already in progress, which the call then joins.
 func (r *Raft) TransferLeadership(to NodeID) error {
 	r.rouse()
 	refuse := func(reason string) error { return &TransferError{To: to, Reason: reason} }
@@ -36,12 +46,15 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 		return refuse("this server does not lead")
 	case to == r.config.ID:
 		return refuse("it leads already")
+	case r.transfer.to != 0 && to == 0:
+		r.transfer.anyTarget = true
+		return nil
 	case r.transfer.to != 0:
 		return refuse(fmt.Sprintf("a transfer to member %x is under way", r.transfer.to))
 	}
 	p := r.peer(to)
 	if to == 0 {
-		p = r.successor()
+		p = r.successor(anyPeer)
 	}
 	switch {
 	case p == nil && to == 0:
@@ -52,10 +65,28 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 		return refuse("it has not been heard for an election timeout")
 	case p.nextIndex < r.log.first:
 		return refuse("it needs a snapshot first")
+	case p.unreachable:
+		return refuse("it is unreachable")
 	}
-	r.transfer = transfer{to: p.id, since: r.ticks}
-	r.event(EventTransfer, p.id, r.log.last)
+	r.beginTransfer(p, transfer{anyTarget: to == 0})
 	return nil
+}
+
+func (r *Raft) beginTransfer(target *peer, t transfer) {
+	for _, p := range r.peers {
+		p.tried = false
+	}
+	r.transfer = t
+	r.transfer.since = r.ticks
+	r.setTarget(target)
+}
+
+// setTarget makes p the target of the transfer. An earlier target may still stand for election. That is safe, as
+// any two candidates are, and lease.timeoutNowAt covers both: the log does not grow during a transfer.
+func (r *Raft) setTarget(p *peer) {
+	t := &r.transfer
+	t.to, t.targetSince, t.timeoutNowSent, p.tried = p.id, r.ticks, false, true
+	r.event(EventTransfer, p.id, r.log.last)
 }
 
 // isNewVoter reports whether id will be a voter when the change that may be under way has ended.
@@ -64,20 +95,27 @@ func (r *Raft) isNewVoter(id NodeID) bool {
 	return m.Suffrage == Voter
 }
 
-// successor returns the peer that is best placed to lead, of those that are alive, or nil.
-func (r *Raft) successor() (best *peer) {
+// successor returns the peer that is best placed to lead, of those that are alive and eligible, or nil.
+func (r *Raft) successor(eligible func(*peer) bool) (best *peer) {
 	for _, p := range r.peers {
 		alive := r.isNewVoter(p.id) && p.heardWithin(r.ticks, r.config.ElectionTicks) && p.nextIndex >= r.log.first
-		if alive && (best == nil || r.leadsBetter(p, best)) {
+		if alive && !p.unreachable && eligible(p) && (best == nil || r.leadsBetter(p, best)) {
 			best = p
 		}
 	}
 	return best
 }
 
-// leadsBetter reports whether p is better placed to lead than q. Servers that have everything that is committed
-// come first, by priority, and then the server that would be the first to catch up.
+func anyPeer(*peer) bool { return true }
+
+// leadsBetter reports whether p is better placed to lead than q. Servers that have missed heartbeats come last: they
+// may be paused or partitioned. Servers that have everything that is committed come first, by priority, and then the
+// server that would be the first to catch up.
 func (r *Raft) leadsBetter(p, q *peer) bool {
+	lately := targetHeartbeats*r.config.HeartbeatTicks + 1
+	if responsive := p.heardWithin(r.ticks, lately); responsive != q.heardWithin(r.ticks, lately) {
+		return responsive
+	}
 	ready := p.matchIndex >= r.commitIndex
 	if ready != (q.matchIndex >= r.commitIndex) {
 		return ready
@@ -93,16 +131,15 @@ func (r *Raft) leadsBetter(p, q *peer) bool {
 // timeout at the latest. If there is no such voter, it becomes a follower at once.
 func (r *Raft) stepDown() {
 	if t := &r.transfer; t.to != 0 {
-		t.stepsDown = true
+		t.stepsDown, t.anyTarget = true, true
 		return
 	}
-	p := r.successor()
+	p := r.successor(anyPeer)
 	if p == nil {
 		r.becomeFollower(0)
 		return
 	}
-	r.transfer = transfer{to: p.id, since: r.ticks, stepsDown: true}
-	r.event(EventTransfer, p.id, r.log.last)
+	r.beginTransfer(p, transfer{stepsDown: true, anyTarget: true})
 }
 
 // askTarget asks the target to stand for election once its log equals the leader's.
@@ -122,16 +159,42 @@ func (r *Raft) askTarget() {
 }
 
 // tickTransfer gives up after an election timeout: the target did not catch up or lost the election, or a message
-// was lost.
+// was lost. Before that it replaces a slow target by a voter that has answered since and can stand at once.
 func (r *Raft) tickTransfer() {
-	if t := r.transfer; t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks) {
-		if t.stepsDown {
-			r.becomeFollower(0)
-			return
-		}
-		r.transfer = transfer{}
-		r.event(EventTransferEnded, t.to, 0)
+	t := r.transfer
+	if t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks) {
+		r.abortTransfer()
+		return
 	}
+	// Each target has longer than the one before. Otherwise slow disks would make every voter a candidate, and split
+	// the vote.
+	patience := uint64(targetHeartbeats*r.config.HeartbeatTicks) + t.targetSince - t.since
+	if !t.anyTarget || r.ticks-t.targetSince < patience {
+		return
+	}
+	ready := func(p *peer) bool { return !p.tried && p.heardAt > t.targetSince && p.matchIndex == r.log.last }
+	if p := r.successor(ready); p != nil {
+		r.setTarget(p)
+	}
+}
+
+// targetUnreachable tries the next voter, or ends the transfer so that writes do not wait for a dead target.
+func (r *Raft) targetUnreachable() {
+	if p := r.successor(func(p *peer) bool { return !p.tried }); p != nil && r.transfer.anyTarget {
+		r.setTarget(p)
+		return
+	}
+	r.abortTransfer()
+}
+
+func (r *Raft) abortTransfer() {
+	t := r.transfer
+	if t.stepsDown {
+		r.becomeFollower(0)
+		return
+	}
+	r.transfer = transfer{}
+	r.event(EventTransferEnded, t.to, 0)
 }
 
 // onTimeoutNow stands for election at once, as if the election timeout had run out, if nothing has changed since

@@ -415,9 +415,9 @@ func (c Configuration) ids`,
 		`if r.config.Lease == 0 || m.Promise < r.config.Promise {`, `if r.config.Lease == 0 {`,
 		"a lease rests on promises that nobody gave"},
 	{"lease-again-when-a-transfer-ends", "raft/transfer.go",
-		`		r.transfer = transfer{}
-		r.event`, `		r.transfer, r.lease.timeoutNowAt = transfer{}, 0
-		r.event`,
+		`	r.transfer = transfer{}
+	r.event`, `	r.transfer, r.lease.timeoutNowAt = transfer{}, 0
+	r.event`,
 		"who was asked to stand for election does so late, while the old leader answers reads"},
 	{"promise-ends-with-the-connection", "raft/raft.go",
 		`		r.leaderUnreachable = true
@@ -449,6 +449,12 @@ func (c Configuration) ids`,
 	{"transfer-without-an-end", "raft/transfer.go",
 		`t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks)`, `t.to != 0 && r.ticks-t.since >= 1<<40`,
 		"the target dies, and no write is taken any more"},
+	{"transfer-to-an-unreachable-member", "raft/transfer.go",
+		`if alive && !p.unreachable &&`, `if alive &&`,
+		"a leader that stops just after a follower costs an election timeout without writes"},
+	{"transfer-has-one-target", "raft/transfer.go",
+		`r.ticks-t.targetSince < patience {`, `r.ticks-t.targetSince < patience<<30 {`,
+		"a paused target costs an election timeout without writes"},
 	{"transfer-outlives-the-office", "raft/raft.go",
 		`	r.transfer = transfer{}
 `, ``,

@@ -40,6 +40,28 @@ func demandTransfer(w *cluster.World) {
 	}
 }
 
+// demandNextTarget checks that a leader that may choose its successor hands over although a voter has just been cut
+// off. No connection breaks, so the leader may choose that voter first.
+func demandNextTarget(w *cluster.World) {
+	w.Run(w.MendedAt+w.Knobs.LateMax+2*w.Knobs.ElectionTimeout(), nil) // what was late has arrived
+	leader, voters := w.Leader(), check.Voters(w)
+	if w.Failure != nil || leader == nil || w.Knobs.Raft.ElectionTicks < 5*w.Knobs.Raft.HeartbeatTicks {
+		return
+	}
+	silent := voters[0] // the first choice among equals
+	if silent == leader {
+		silent = voters[1]
+	}
+	w.Network.LeaveAlone(silent)
+	h := operator.Transfer(leader, 0)
+	w.Run(w.Now+4*w.Knobs.ElectionTimeout(), func() bool { return cluster.IsClosed(h.Done()) })
+	if w.Failure == nil && (!cluster.IsClosed(h.Done()) || h.Err() != nil) {
+		w.Fail("Liveness", "only n%d is cut off, and n%d cannot hand over: %v", silent.ID, leader.ID, leader)
+	}
+	w.Network.Mend()
+	awaitLeader(w)
+}
+
 // hammer writes on m without a rest until done says so. A transfer must not wait until such writes end.
 func hammer(w *cluster.World, m *cluster.Member, done func() bool) {
 	if m.Up && !done() {

@@ -78,6 +78,9 @@ var acts = []act{
 		{name: "return", chance: 500, atLeast: 3, when: sleeps, play: demandReturn},
 		{name: "wakes-again", chance: 500, atLeast: 3, when: sleeps, play: demandWakes},
 	}},
+	{purpose: plan.OfLasting, number: 2, scenes: []scene{
+		{name: "next-target", chance: 300, atLeast: 3, play: demandNextTarget},
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.
