@@ -185,7 +185,7 @@ func (n *Node[C, R]) Read(ctx context.Context, level Level) (Index, error) {
 }
 
 // Transfer hands the lead over to the member to, which must be a voter that is alive and has almost all of the
-// log. Zero lets this member choose. Call it on the leader.
+// log. Zero lets this member choose, and try another voter if the first does not take over. Call it on the leader.
 //
 // Transfer returns nil once another member leads. If the lead cannot be handed over, or the other member does not
 // take it within an election timeout, it returns an error, and this member goes on leading. Commands that are
@@ -254,17 +254,22 @@ func (n *Node[C, R]) Close() error {
 // retire ends what this member does for others and for its callers.
 func (r *replica) retire() {
 	r.leave.do(func() {
-		r.handOver()
+		led := r.handOver()
 		r.group.Drain()
+		if !led {
+			r.handOver() // a leader that stops at the same time may just have chosen this member
+		}
 	})
 	r.end(ErrClosed)
 }
 
-// handOver lets another member lead, if this one does. If that fails, the others elect a leader by themselves.
-func (r *replica) handOver() {
-	if r.group.Err() == nil && r.group.Status().Role == raft.Leader {
+// handOver transfers leadership if this member leads, and reports whether it did lead. If the transfer fails, the
+// others elect a leader by themselves.
+func (r *replica) handOver() (led bool) {
+	if led = r.group.Err() == nil && r.group.Status().Role == raft.Leader; led {
 		<-r.group.Transfer(0).Done()
 	}
+	return led
 }
 
 // patientOnce is a sync.Once for work that takes time. Later callers wait for a channel: in a bubble of

@@ -1,5 +1,7 @@
 package host
 
+import "github.com/balsa-raft/balsa/raft"
+
 // drain is a wait until all proposals of a group have ended.
 type drain struct {
 	ending
@@ -8,6 +10,9 @@ type drain struct {
 
 // Drain refuses proposals from now on, and waits until those that are here have ended, but for an election timeout
 // at most. A host that is closed after that leaves no caller without an outcome that it could have had.
+//
+// From now on the member declines leadership transfers. If it is a candidate already, Drain also waits for the
+// election: if it stopped after the others had voted, they would have no leader for an election timeout.
 func (g *Group) Drain() { <-g.beginDrain().done }
 
 func (g *Group) beginDrain() *drain {
@@ -35,8 +40,18 @@ func (g *Group) followDrains() {
 		g.mu.Lock()
 		drained := g.pendingBytes == 0
 		g.mu.Unlock()
-		if drained {
+		if drained && g.raft.Status().Role != raft.Candidate {
 			d.end(nil)
 		}
 	}
+}
+
+// declines reports whether m asks a member that is stopping to take over. The leader then tries another voter.
+func (g *Group) declines(m raft.Message) bool {
+	if _, ok := m.(raft.TimeoutNow); !ok {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.draining
 }

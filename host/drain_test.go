@@ -149,3 +149,32 @@ func TestTransferEndsWithoutASuccessor(t *testing.T) {
 		t.Errorf("n1 leads again, and the transfer has ended with %v", err)
 	}
 }
+
+// TestStoppingMemberDeclinesLeadership: if it took over and then stopped, the others would need an election.
+func TestStoppingMemberDeclinesLeadership(t *testing.T) {
+	c := newCluster(t, 3).startAll()
+	leader := c.elect(1)
+	c.member(2).group.beginDrain()
+	c.settle()
+	handed := leader.group.Transfer(0)
+	c.pass(c.raft.ElectionTicks / 2)
+	expect(t, "the transfer has ended", isClosed(handed.Done()), true)
+	expect(t, "its error", handed.Err(), nil)
+	expect(t, "the leader", leader.group.Status().Leader, 3)
+}
+
+// TestDrainWaitsForItsElection: a target that is stopped as a candidate does not leave its voters without a leader.
+func TestDrainWaitsForItsElection(t *testing.T) {
+	c := newCluster(t, 3).startAll()
+	leader, target := c.elect(1), c.member(2)
+	leader.group.Transfer(2)
+	leader.work()
+	c.deliver(take[raft.TimeoutNow](c, 2)[0])
+	target.step(PartShard)
+	d := target.group.beginDrain()
+	target.step(PartShard)
+	expect(t, "the drain has ended before the election", isClosed(d.done), false)
+	c.settle()
+	expect(t, "the drain has ended", isClosed(d.done), true)
+	expect(t, "the target's role", target.role(), raft.Leader)
+}

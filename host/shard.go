@@ -301,7 +301,7 @@ func (s *Shard) receive(g *Group, in *input) {
 		g.gather.put(in.from, m)
 		return
 	}
-	if !g.leadsTwice(in.from, in.message) {
+	if !g.leadsTwice(in.from, in.message) && !g.declines(in.message) {
 		s.deliver(g, in.from, in.message)
 	}
 }

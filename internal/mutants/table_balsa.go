@@ -84,12 +84,11 @@ var ofBalsa = []mutant{
 	// a node
 
 	{"closed-without-handing-over", "node.go",
-		`		r.handOver()
-		r.group.Drain()`, `		r.group.Drain()`,
+		`led := r.handOver()`, `led := true`,
 		"each restart of a leader costs an election timeout without writes"},
 	{"closed-with-proposals-under-way", "node.go",
-		`		r.handOver()
-		r.group.Drain()`, `		r.handOver()`,
+		`		r.group.Drain()
+`, ``,
 		"each restart leaves callers that do not know what became of their commands"},
 	{"closed-and-not-done", "node.go",
 		`	r.end(ErrClosed)
