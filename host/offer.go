@@ -52,9 +52,6 @@ func (h *Host) openOffers() error {
 // offered returns the group's offer, to be sent to a member. If there is none of entry least or a later one, it has
 // the applier make one.
 func (s *Sender) offered(g *Group, peer raft.NodeID, least raft.Index, now time.Duration) (*snapshot.Stream, error) {
-	if !g.hears(peer) {
-		return nil, errNoOffer // the core asks for members that are down, too
-	}
 	o := s.offerOf(g)
 	if o != nil && o.meta.Index < max(least, g.Status().FirstIndex-1) {
 		s.withdraw(o) // who continued from it would need another one

@@ -138,6 +138,10 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	if s.find(g, peer) != nil || g.leaving.Load() != nil {
 		return
 	}
+	if !g.hears(peer) { // the core asks for members that are down, too, and asks again with a later heartbeat
+		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
+		return
+	}
 	file, err := s.newest(g, least)
 	offered := errors.Is(err, errSmall)
 	if offered {
@@ -254,7 +258,9 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 	// Chunks are sent again once in a while, and not whenever the allowance has room: a member that does not
 	// answer would leave nothing to the others.
 	if now-max(st.moved, st.retried) > streamRetry && st.sent > st.there {
-		st.sent, st.retried = st.there, now
+		if st.retried = now; g.hears(st.peer) {
+			st.sent = st.there
+		}
 	}
 	window := uint64(streamWindow * s.host.config.Compaction.ChunkBytes)
 	for st.sent < st.size() && st.sent-st.there < window && s.chunks.bytes > 0 {

@@ -74,6 +74,35 @@ func TestSnapshotBringsAMemberBack(t *testing.T) {
 	c.sameState()
 }
 
+// TestNoSnapshotForAMemberThatIsDown: the leader neither starts a stream nor resends chunks until the member answers.
+func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
+	for _, silentFirst := range []bool{true, false} {
+		c := compacting(t, 3)
+		leader := c.elect(1)
+		c.member(3).kill()
+		if silentFirst {
+			c.pass(c.raft.ElectionTicks)
+		}
+		c.fill(leader, 0, 100)
+		if !silentFirst { // it dies while it receives the snapshot
+			c.member(3).start()
+			c.member(3).stalled[PartReceiver] = true
+			c.pass(c.raft.ElectionTicks)
+			c.member(3).kill()
+			c.member(3).stalled[PartReceiver] = false
+		}
+		leader.host.Unreachable(3)
+		c.pass(2 * c.raft.ElectionTicks)
+		chunks := leader.host.sender.served
+		c.pass(int(2 * streamRetry / testTick))
+		expect(t, "chunks sent to a silent member", leader.host.sender.served-chunks, 0)
+		expect(t, "a stream was started", strings.Contains(leader.log.String(), "is being sent"), !silentFirst)
+		c.member(3).start()
+		c.pass(int(2 * streamRetry / testTick))
+		c.sameState()
+	}
+}
+
 // TestSnapshotsThatAreSentAreNotKept: a member lags again and again, and executes too little in between for a
 // snapshot of its own. It keeps only the last snapshot that it was sent.
 func TestSnapshotsThatAreSentAreNotKept(t *testing.T) {
