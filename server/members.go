@@ -55,8 +55,8 @@ func (s *member) roster() roster {
 	return r
 }
 
-// isLearner reports whether clients see m as a learner.
-func isLearner(m balsa.Member) bool { return m.Learner && !m.Promoting }
+// isLearner reports whether clients see m as a learner. Raft also calls a voter a learner while it is being removed.
+func isLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
 
 // peerURLsOf returns all of a member's peer URLs. The URLs that are recorded, or that were given when the cluster
 // first started, count only if they contain the address that Raft knows: address and URLs do not change in one

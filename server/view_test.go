@@ -31,3 +31,25 @@ func TestTermDoesNotFall(t *testing.T) {
 		}
 	}
 }
+
+// TestRemovedVoterIsNoLearner: in the joint configuration that removes it, Raft reports a voter as a learner.
+func TestRemovedVoterIsNoLearner(t *testing.T) {
+	t.Parallel()
+	for m, want := range map[balsa.Member]bool{
+		{ID: 1}: false, {ID: 1, Learner: true}: true, {ID: 1, Learner: true, Promoting: true}: false,
+		{ID: 1, Learner: true, Leaving: true}: false,
+	} {
+		if got := newView(soleMember{self: m}).learner(); got != want {
+			t.Errorf("%+v is a learner: %v", m, got)
+		}
+	}
+}
+
+type soleMember struct {
+	node
+	self balsa.Member
+}
+
+func (n soleMember) Status() balsa.Status {
+	return balsa.Status{ID: n.self.ID, Members: []balsa.Member{n.self}}
+}
