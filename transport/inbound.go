@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,34 +88,9 @@ func (in *inbound) show(now time.Time, pong byte) error {
 	return err
 }
 
-// meet takes conn in as a stranger, unless the transport is closed.
-func (t *Transport) meet(conn net.Conn) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		return false
-	}
-	if len(t.strangers) >= strangersMax {
-		t.strangers[0].Close()
-		t.strangers = slices.Delete(t.strangers, 0, 1)
-		t.refused.Add(1)
-		t.log.warn("too many connections that do not say who they are; closing the oldest", "limit", strangersMax)
-	}
-	t.strangers = append(t.strangers, conn)
-	return true
-}
-
-func (t *Transport) forget(conn net.Conn) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if i := slices.Index(t.strangers, conn); i >= 0 {
-		t.strangers = slices.Delete(t.strangers, i, i+1)
-	}
-}
-
 // serve finds out which member dialled accepted, a stranger, and hands on what it sends, until it ends. A conversation
 // goes to the program instead.
-func (t *Transport) serve(accepted net.Conn) {
+func (t *Transport) serve(accepted *stranger) {
 	accepted.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
 	conn, h, err := t.greet(accepted)
 	t.forget(accepted)
@@ -180,8 +154,8 @@ func (t *Transport) turnedAway(conn net.Conn, why error) {
 }
 
 // greet returns the connection to speak on, and the dialler's hello, if that is let in.
-func (t *Transport) greet(accepted net.Conn) (conn net.Conn, h wire.Hello, err error) {
-	if conn = accepted; t.net.greet != nil {
+func (t *Transport) greet(accepted *stranger) (conn net.Conn, h wire.Hello, err error) {
+	if conn = accepted.Conn; t.net.greet != nil {
 		conn, err = t.net.greet(accepted)
 	}
 	if err == errClear {
@@ -190,15 +164,16 @@ func (t *Transport) greet(accepted net.Conn) (conn net.Conn, h wire.Hello, err e
 		}
 	}
 	if err == nil {
-		h, err = t.welcome(conn)
+		h, err = t.welcome(conn, accepted)
 	}
 	return conn, h, err
 }
 
 // welcome reads the dialler's hello. If it is to be refused it says so to the dialler and returns an error.
-func (t *Transport) welcome(conn net.Conn) (wire.Hello, error) {
+func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, error) {
 	first := &firstByte{r: conn}
 	h, err := wire.ReadHello(first)
+	accepted.spoke.Store(first.any)
 	switch {
 	case err != nil && first.read == tlsHandshakeByte:
 		return h, errTLS

@@ -16,8 +16,8 @@ func (t *Transport) accept(l net.Listener) {
 		conn, err := l.Accept()
 		if err == nil {
 			pause.reset()
-			if t.meet(conn) {
-				t.running.Go(func() { t.serve(conn) })
+			if s := t.meet(conn); s != nil {
+				t.running.Go(func() { t.serve(s) })
 			} else {
 				conn.Close()
 			}

@@ -325,3 +325,23 @@ func TestConversationByTLS(t *testing.T) {
 		t.Errorf("heard %q, %v", said, err)
 	}
 }
+
+// TestSlowHandshakeOutlastsAFlood: silent connections from the peer's own host do not evict its handshake.
+func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
+	both := secured(t, papers.NewCA(t))
+	m := start1(t, 1, func(c *Config) { c.TLS, c.HandshakeTimeout = both, time.Hour })
+	dialRaw(t, m).write([]byte{tlsHandshakeByte, 3, 1})
+	handshakeIsOldest := func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return len(m.strangers) > 0 && m.strangers[0].spoke.Load()
+	}
+	eventually(t, "the handshake has begun", handshakeIsOldest)
+	for range 2 * strangersMax {
+		dialRaw(t, m)
+	}
+	eventually(t, "the flood is accepted", func() bool { return m.Refused() > strangersMax })
+	if !handshakeIsOldest() {
+		t.Error("the handshake was evicted")
+	}
+}

@@ -140,7 +140,7 @@ type Transport struct {
 
 	mu        sync.Mutex
 	closed    bool
-	strangers []net.Conn             // accepted and not yet greeted, oldest first
+	strangers []*stranger            // accepted and not yet greeted, oldest first
 	leaving   map[raft.NodeID]*peer  // removed, and not yet ended
 	receiving map[raft.NodeID]*turns // of each id that has a peer, or still a connection from an earlier one
 }
@@ -168,8 +168,7 @@ const (
 	// flushTimeout is how long what waits for a peer may take to be written after the peer was removed.
 	flushTimeout = time.Second
 
-	// strangersMax bounds connections that have not said whose they are. The oldest gives way: an honest one needs
-	// only a few round trips to say it, so a newcomer is the likelier to be honest.
+	// strangersMax bounds connections that have not identified themselves. A new one evicts an older one: see meet.
 	strangersMax = 64
 )
 

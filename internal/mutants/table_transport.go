@@ -41,7 +41,7 @@ var ofTransport = []mutant{
 		`	t.forget(accepted)
 `, ``,
 		"after some connections the oldest, which are in use, are closed one by one"},
-	{"strangers-without-bound", "transport/inbound.go",
+	{"strangers-without-bound", "transport/stranger.go",
 		`if len(t.strangers) >= strangersMax {`, `if len(t.strangers) >= 1<<30 {`,
 		"whoever opens connections and says nothing takes all file descriptors"},
 	{"stranger-may-be-silent", "transport/inbound.go",
