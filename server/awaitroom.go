@@ -40,8 +40,8 @@ func (c Config) checkDisk() error {
 }
 
 // AwaitRoom waits until there is room again on the disk of a member that does not run, at least for the given time, or
-// until ctx ends. Only Dir, Logger and the addresses for clients count in config. cause is the error with which the
-// member has stopped, or could not be opened.
+// until ctx ends. Only Dir, Logger, MemoryBytes and the addresses for clients count in config. cause is the error with
+// which the member has stopped, or could not be opened.
 //
 // Room is the reserve. A member that has left because the others can go on without it needs more: so much that it does
 // not stop them with an alarm when it is back.
@@ -107,19 +107,19 @@ func (w *waitingRoom) reason() string {
 
 // open answers at all addresses for clients that are free.
 func (w *waitingRoom) open(c Config) {
-	strangers := newStrangers(w.log)
+	strangers, conns := newStrangers(w.log), newConnBudget(c)
 	h := newHTTP(newAccess(c).guard(w.handler()), strangers)
 	w.stops = append(w.stops, h.Close)
 	start := func(f func()) { w.serving.Go(f) }
 	for _, d := range w.listen(c.ListenClients, c.ClientTLS) {
-		sn := newSniffer(d, strangers)
+		sn := newSniffer(conns.guard(d, nil), strangers)
 		w.stops = append(w.stops, sn.Close)
 		start(func() { sn.serve() })
 		start(func() { h.Serve(sn.http) })
 		start(func() { hangUp(sn.grpc) })
 	}
 	for _, d := range w.listen(append(c.ListenClientHTTP, c.ListenHTTP...), c.ClientTLS) {
-		start(func() { h.Serve(d.http(strangers)) })
+		start(func() { h.Serve(conns.guard(d, nil).http(strangers)) })
 	}
 }
 

@@ -1,147 +1,178 @@
 package server
 
 import (
-	"bytes"
-	"io"
+	"container/list"
+	"context"
 	"net"
+	"net/http"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
-// clientListener lets in as many connections of each client as it may have.
+// rejectedTimeout is how long a connection over its client's limit stays open. Meanwhile probes are served on it, and
+// all other requests get the reason. gRPC clients would not show their users a reason that came in any other way.
+const rejectedTimeout = 2 * time.Second
+
+// clientListener counts its connections in the budget, and against the limit of each client.
 type clientListener struct {
 	net.Listener
-	clients *clients
+	budget  *connBudget
+	clients *clients // nil: there is no limit for each client
 }
 
 // guard returns the door with such a listener.
-func (s *clients) guard(d door) door {
-	d.Listener = clientListener{d.Listener, s}
+func (b *connBudget) guard(d door, clients *clients) door {
+	d.Listener = clientListener{d.Listener, b, clients}
 	return d
 }
 
-// Accept returns the next connection that may come in.
+// Accept returns the next connection.
 func (l clientListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		c := l.clients.get(clientName{address: hostOf(conn.RemoteAddr().String())}, ofConnections)
-		limit := l.clients.connectionsMax()
-		if limit < 0 || c.held[ofConnections].Load() <= limit {
-			return &clientConn{Conn: conn, client: c}, nil
-		}
-		c.held[ofConnections].Add(-1)
-		l.clients.turnAway(conn, l.clients.refuse(c.name, ofConnections, limit))
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
 	}
-}
-
-// connectionsMax is how many connections a client may have. Unless somebody has set another bound, one client leaves
-// half of the files that the process may open to others.
-func (s *clients) connectionsMax() int64 {
-	limit := s.limits[ofConnections]
-	if files, ok := openFilesMax(); ok && limit == clientConnectionsDefault {
-		return min(limit, int64(min(files, 1<<32)/2))
+	c, address := &clientConn{Conn: conn, budget: l.budget}, hostOf(conn.RemoteAddr().String())
+	if s := l.clients; s != nil {
+		c.client = s.get(clientName{address: address}, ofConnections)
+		if limit := s.limits[ofConnections]; limit >= 0 && c.client.held[ofConnections].Load() > limit {
+			c.client.held[ofConnections].Add(-1)
+			c.rejected = s.refuse(c.client.name, ofConnections, limit)
+		}
 	}
-	return limit
+	l.budget.admit(c, address)
+	if c.rejected != nil {
+		time.AfterFunc(rejectedTimeout, func() { c.Close() })
+	}
+	return c, nil
 }
 
 // clientConn is a connection that counts until it is closed.
 type clientConn struct {
 	net.Conn
-	client *client
-	once   sync.Once
+	budget   *connBudget
+	client   *client // nil on the metrics port
+	rejected error   // not nil: the connection is over its client's limit
+	once     sync.Once
+
+	calls    atomic.Int32 // in flight
+	lastCall atomic.Int64 // connBudget.now when a call last ended; zero: never
+
+	// Guarded by the budget's mutex.
+	element *list.Element // nil once the connection no longer counts
+	holder  *connHolder
+	opened  time.Duration // connBudget.now
+	bytes   int64
+	streams int
 }
 
 // Close closes the connection.
 func (c *clientConn) Close() error {
-	c.once.Do(func() { c.client.held[ofConnections].Add(-1) })
-	return c.Conn.Close()
+	err := c.Conn.Close()
+	c.once.Do(func() {
+		c.budget.release(c)
+		if c.client != nil && c.rejected == nil {
+			c.client.held[ofConnections].Add(-1)
+		}
+	})
+	return err
 }
 
 // CloseWrite lets a client that is refused read why: see linger.
 func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
 
-// RemoteAddr returns the address of the client, with what the client has. So a call needs not look for it.
-func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c.client} }
+// RemoteAddr returns the address of the client. It leads back to c through TLS, gRPC and any other wrapper.
+func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
 
 type clientAddr struct {
 	net.Addr
-	client *client
+	conn *clientConn
 }
 
-const (
-	// refusingMax is how many connections are told at once why they are refused. Others are closed.
-	refusingMax = 64
-	// refusingTimeout is how long each of them may take to listen.
-	refusingTimeout = time.Second
-)
+// clientConnAt returns the connection that has a remote address, or nil if no clientListener has accepted it. The
+// methods below accept nil.
+func clientConnAt(remote net.Addr) *clientConn {
+	at, _ := remote.(clientAddr)
+	return at.conn
+}
 
-// turnAway tells a client in its own protocol why its connection is refused, and closes that.
-func (s *clients) turnAway(conn net.Conn, why error) {
-	select {
-	case s.refusing <- struct{}{}:
-	default:
-		conn.Close()
-		return
+// clientConnOf returns the connection of a gRPC call. It is nil for the gateway's calls.
+func clientConnOf(ctx context.Context) *clientConn {
+	if p, ok := peer.FromContext(ctx); ok {
+		return clientConnAt(p.Addr)
 	}
-	go func() {
-		defer func() { <-s.refusing }()
-		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(refusingTimeout))
-		seen, isGRPC, err := sniff(conn)
-		switch {
-		case err != nil:
-		case isGRPC:
-			s.turnstile.give(&refusedConn{conn, io.MultiReader(bytes.NewReader(seen), conn), why})
-			time.Sleep(refusingTimeout)
-		case seen[0] == tlsHandshakeByte:
-			// What it would be told without TLS it could not read. The log of this member has it.
-		default:
-			refuseHTTP(conn, status.Convert(why).Message())
+	return nil
+}
+
+// charge records that the connection takes more memory from now on.
+func (c *clientConn) charge(bytes int64) {
+	if c != nil {
+		c.budget.charge(c, bytes)
+	}
+}
+
+// use marks the connection as in use until unuse. Without it a connection with a watch would be evicted as idle.
+func (c *clientConn) use() *clientConn {
+	if c != nil {
+		c.calls.Add(1)
+	}
+	return c
+}
+
+func (c *clientConn) unuse() {
+	if c != nil {
+		c.lastCall.Store(int64(c.budget.now()))
+		c.calls.Add(-1)
+	}
+}
+
+// rejection returns the error for calls on a connection that is over its client's limit, or nil.
+func (c *clientConn) rejection() error {
+	if c == nil {
+		return nil
+	}
+	return c.rejected
+}
+
+type sniffedConnKey struct{}
+
+// rememberConn keeps the connection for its requests.
+func rememberConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, sniffedConnKey{}, c)
+}
+
+// withConn applies to each request what is known of its connection.
+func withConn(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sniffed := r.Context().Value(sniffedConnKey{}).(*sniffedConn)
+		r.TLS = sniffed.tls // net/http sets it only if it has made the handshake
+		c := clientConnAt(sniffed.RemoteAddr())
+		defer c.use().unuse()
+		if c != nil && r.ProtoMajor == 2 {
+			if !c.budget.beginStream(c) {
+				rejectStream(w, r)
+				return
+			}
+			defer c.budget.endStream(c)
 		}
-	}()
+		switch err := c.rejection(); {
+		case sniffed.relay != nil && isGRPC(r):
+			sniffed.relay.ServeHTTP(w, r)
+		case err != nil && !isProbe(r.URL.Path):
+			w.Header().Set("Connection", "close")
+			http.Error(w, status.Convert(err).Message(), http.StatusTooManyRequests)
+		default:
+			h.ServeHTTP(w, r)
+		}
+	})
 }
 
-func refuseHTTP(conn net.Conn, text string) {
-	io.WriteString(conn, "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\n"+
-		"Connection: close\r\n\r\n"+text+"\n")
-	// If the connection were closed with bytes that were not read, TCP would throw the answer away.
-	if closeWrite(conn) == nil {
-		io.CopyN(io.Discard, conn, headerBytesMax)
-	}
+func isProbe(path string) bool {
+	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	return first == "health" || first == "livez" || first == "readyz"
 }
-
-// refusedConn is a connection on which each call of gRPC is told why the connection is refused. Clients of gRPC do not
-// show their users what else a server could say.
-type refusedConn struct {
-	net.Conn
-	all io.Reader // with the bytes that were read already
-	why error
-}
-
-func (c *refusedConn) Read(b []byte) (int, error) { return c.all.Read(b) }
-func (c *refusedConn) RemoteAddr() net.Addr       { return refusedAddr{c.Conn.RemoteAddr(), c.why} }
-
-type refusedAddr struct {
-	net.Addr
-	why error
-}
-
-// serveRefused refuses the calls on such connections until close.
-func (s *clients) serveRefused() {
-	refuse := func(_ any, stream grpc.ServerStream) error {
-		p, _ := peer.FromContext(stream.Context())
-		return p.Addr.(refusedAddr).why
-	}
-	g := grpc.NewServer(grpc.UnknownServiceHandler(refuse), grpc.ConnectionTimeout(refusingTimeout))
-	defer g.Stop()
-	g.Serve(s.turnstile)
-}
-
-func (s *clients) close() { s.turnstile.Close() }

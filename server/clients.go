@@ -12,7 +12,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -61,9 +60,6 @@ type clients struct {
 	logged  [bounds]atomic.Int64 // when the log had a refusal, in Unix nanoseconds
 	silent  [bounds]atomic.Int64 // refusals since then
 
-	refusing  chan struct{} // holds an element for each connection that is told why it is refused
-	turnstile *lane         // those of them that speak gRPC
-
 	mu      sync.Mutex
 	known   map[clientName]*client
 	sweepAt int // how many may be known before those who have nothing are forgotten
@@ -97,8 +93,7 @@ func newClients(c Config) *clients {
 	return &clients{
 		limits: [bounds]int64{int64(c.MaxClientConnections), int64(c.MaxClientStreams), int64(c.MaxClientWatches),
 			int64(c.MaxClientRequestRate), c.MaxClientAnswerBytes},
-		logger: c.Logger, refusing: make(chan struct{}, refusingMax), turnstile: newLane(inMemory{}),
-		known: map[clientName]*client{}, sweepAt: clientsSweepMin,
+		logger: c.Logger, known: map[clientName]*client{}, sweepAt: clientsSweepMin,
 	}
 }
 
@@ -145,6 +140,9 @@ func (s *member) beginCall(ctx context.Context, method string, request any, err 
 	if err != nil || strings.HasPrefix(method, "/grpc.health.") {
 		return nil, err
 	}
+	if err := clientConnOf(ctx).rejection(); err != nil {
+		return nil, err
+	}
 	c := s.clients.enter(ctx)
 	if err = s.clients.mayCall(c); err == nil && largeReads[method] {
 		err = s.mayRead(ctx, c, request)
@@ -177,11 +175,9 @@ func endCall(c *client) {
 // enter returns the client of a call, with one call more.
 func (s *clients) enter(ctx context.Context) *client {
 	user := userOf(ctx)
-	if p, ok := peer.FromContext(ctx); ok && user == "" {
-		if at, ok := p.Addr.(clientAddr); ok {
-			at.client.held[ofStreams].Add(1) // its connection keeps it known
-			return at.client
-		}
+	if conn := clientConnOf(ctx); conn != nil && user == "" {
+		conn.client.held[ofStreams].Add(1) // its connection keeps it known
+		return conn.client
 	}
 	return s.get(clientName{hostOf(callerAddress(ctx)), user}, ofStreams)
 }
@@ -232,8 +228,7 @@ func (s *clients) refuse(who clientName, of bound, limit int64) error {
 	return status.Error(codes.ResourceExhausted, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+": "+text)
 }
 
-// log tells operators of a refusal, unless it has just told them of another one for the same bound. Clients that speak
-// TLS are not told why they get no connection, so the log must have it whatever else is refused.
+// log tells operators of a refusal, unless it has just told them of another one for the same bound.
 func (s *clients) log(of bound, text string) {
 	now, last := time.Now().UnixNano(), s.logged[of].Load()
 	if now-last < int64(refusalsLogEvery) || !s.logged[of].CompareAndSwap(last, now) {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -88,11 +87,14 @@ func TestClientConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprint(c, "GET /health HTTP/1.1\r\nHost: a\r\n\r\n")
+	fmt.Fprint(c, "GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
 	answer, err := io.ReadAll(c)
 	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 429 ") ||
 		!strings.HasSuffix(string(answer), "--max-client-connections\n") {
 		t.Errorf("over HTTP: %q %v", answer, err)
+	}
+	if code, text := httpGet(t, s, "/livez"); code != 200 {
+		t.Errorf("a probe from the same address: %d %s", code, text)
 	}
 	other := pb.NewKVClient(dialFrom(t, s, "127.0.0.2"))
 	if _, err := other.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
@@ -105,8 +107,8 @@ func TestClientConnections(t *testing.T) {
 	})
 }
 
-// TestClientConnectionsWithTLS: a client that speaks TLS is not told why it gets no connection. So the log and a metric
-// have it, whatever else was refused just before.
+// TestClientConnectionsWithTLS: a client that speaks TLS gets the reason, too. The log and a metric have it, whatever
+// else was refused just before.
 func TestClientConnectionsWithTLS(t *testing.T) {
 	t.Parallel()
 	log := &logBuffer{}
@@ -124,9 +126,13 @@ func TestClientConnectionsWithTLS(t *testing.T) {
 	eventually(t, "the first connection", func() bool {
 		return s.clients.get(clientName{address: "127.0.0.1"}, ofStreams).held[ofConnections].Load() == 1
 	})
-	if c, err := tls.Dial("tcp", s.address(), client.Dial("127.0.0.1")); err == nil {
-		c.Close()
-		t.Error("there is a second connection")
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	r, err := web.Get("https://" + s.address() + "/version")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Body.Close(); r.StatusCode != http.StatusTooManyRequests {
+		t.Errorf("a second connection: %s", r.Status)
 	}
 	if n := s.clients.refused[ofConnections].Load(); n != 1 ||
 		!strings.Contains(log.String(), "would have more than 1 connections") {

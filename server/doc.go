@@ -46,13 +46,17 @@
 // How calls come in:
 //
 //	door.go         the addresses for clients, with and without TLS
-//	sniff.go        tells gRPC from HTTP/1 on one port
+//	sniff.go        tells gRPC from HTTP on one port
+//	relay.go        gRPC calls of TLS clients that offer both h2 and http/1.1
+//	connbudget.go   bounds the connections of all listeners together
+//	connevict.go    which connection is closed at that limit
+//	descriptors.go  how many file descriptors are left for connections
 //	fewlines.go     what anybody can cause is in the log at a bounded rate
 //	strangers.go    what is said to and of clients that are not let in
 //	certends.go     the log and metrics say when certificates end
 //	grpc.go         the gRPC server, and what happens around each call
-//	http.go         the HTTP/1 server, and which hosts, pages and bodies it lets in
 //	debugroutes.go  which listeners serve /debug/
+//	http.go         the HTTP server, and which hosts, pages and bodies it lets in
 //	gateway.go      etcd's API in JSON, over HTTP
 //	websocket.go    the same over websockets
 //	caller.go       where a call's client is

@@ -1,12 +1,10 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -33,14 +31,10 @@ func (d door) urls() (all []string) {
 	return all
 }
 
-// http returns the listener for a server of HTTP alone, which knows TLS itself, but not how to do without.
+// http returns the listener for a server of HTTP/1 alone.
 func (d door) http(strangers *strangers) net.Listener {
-	if d.secure == nil {
-		return d.Listener
-	}
-	d.secure = withProtocols(d.secure, "http/1.1")
-	if !d.clear {
-		return tls.NewListener(d.Listener, d.secure)
+	if d.secure != nil {
+		d.secure = withProtocols(d.secure, "http/1.1")
 	}
 	sn := newSniffer(d, strangers)
 	sn.start(func() { sn.serve() })
@@ -135,7 +129,7 @@ func listen(addresses []string, secure *tls.Config) (all []door, err error) {
 			return nil, fmt.Errorf("server: cannot listen for clients: %w", err)
 		}
 		if p.secure {
-			all[i].secure, all[i].clear = withProtocols(secure, "http/1.1", "h2"), isOpen
+			all[i].secure, all[i].clear = withProtocols(secure, "h2", "http/1.1"), isOpen
 		} else {
 			all[i].clear = true
 		}
@@ -169,31 +163,50 @@ func (d door) greet(c net.Conn) (net.Conn, error) {
 		linger(c)
 		return nil, errNoTLS
 	}
-	secure := tls.Server(begun, d.secure)
+	handshake := &handshakeConn{begunConn: begun, counted: clientConnAt(c.RemoteAddr())}
+	handshake.counted.charge(tlsConnBytes)
+	secure := tls.Server(handshake, d.secure)
 	if err := secure.Handshake(); err != nil {
 		linger(c)
 		return nil, err
 	}
+	handshake.counted = nil
 	return secure, nil
 }
 
-// withProtocols returns c with the protocols that can be spoken inside of TLS, the preferred one first.
-//
-// HTTP/1.1 comes first. Browsers and curl would take HTTP/2 as well, which gRPC's server has here, and it answers gRPC
-// alone. Clients of gRPC do not offer HTTP/1.1.
+// handshakeConn is the connection below TLS.
+type handshakeConn struct {
+	*begunConn
+	counted    *clientConn // until the handshake has ended
+	offersHTTP bool        // the client has offered http/1.1
+}
+
+// Read charges what the client sends during the handshake. TLS buffers messages of up to 256 KiB, and keeps the buffer.
+func (c *handshakeConn) Read(b []byte) (int, error) {
+	n, err := c.begunConn.Read(b)
+	c.counted.charge(3 * int64(n))
+	return n, err
+}
+
+// withProtocols returns c with the ALPN protocols, the preferred one first. It notes what each client offers.
 func withProtocols(c *tls.Config, protocols ...string) *tls.Config {
 	c = c.Clone()
 	c.NextProtos = protocols
-	if ask := c.GetConfigForClient; ask != nil {
-		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			now, err := ask(hello)
-			if now == nil || err != nil {
-				return nil, err
-			}
-			now = now.Clone()
-			now.NextProtos = protocols
-			return now, nil
+	ask := c.GetConfigForClient
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if below, ok := hello.Conn.(*handshakeConn); ok {
+			below.offersHTTP = slices.Contains(hello.SupportedProtos, "http/1.1")
 		}
+		if ask == nil {
+			return nil, nil
+		}
+		now, err := ask(hello)
+		if now == nil || err != nil {
+			return nil, err
+		}
+		now = now.Clone()
+		now.NextProtos = protocols
+		return now, nil
 	}
 	return c
 }
@@ -201,30 +214,7 @@ func withProtocols(c *tls.Config, protocols ...string) *tls.Config {
 // tlsOf returns what TLS says of a connection that a sniffer has let in, or nil if it has no TLS.
 func tlsOf(c net.Conn) *tls.ConnectionState {
 	if sniffed, ok := c.(*sniffedConn); ok {
-		if secure, ok := sniffed.Conn.(*tls.Conn); ok {
-			state := secure.ConnectionState()
-			return &state
-		}
+		return sniffed.tls
 	}
 	return nil
-}
-
-type tlsKey struct{}
-
-// rememberTLS keeps what TLS says of a connection for its requests.
-func rememberTLS(ctx context.Context, c net.Conn) context.Context {
-	if state := tlsOf(c); state != nil {
-		return context.WithValue(ctx, tlsKey{}, state)
-	}
-	return ctx
-}
-
-// withTLS sets Request.TLS, which net/http does only if it has made the handshake.
-func withTLS(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if state, ok := r.Context().Value(tlsKey{}).(*tls.ConnectionState); ok {
-			r.TLS = state
-		}
-		h.ServeHTTP(w, r)
-	})
 }

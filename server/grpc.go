@@ -98,6 +98,7 @@ func (c *callContext) Value(key any) any {
 func (s *member) answerCall(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
+	defer clientConnOf(ctx).use().unuse()
 	of := ctx.(*callContext)
 	ctx, of.began, of.term = of.Context, time.Now(), s.view.term.Load()
 	counted, err := s.metrics.calls.begun(info.FullMethod), of.rejected
@@ -142,6 +143,7 @@ func (s *member) answerStream(
 		return rpctypes.ErrGRPCCanceled
 	}
 	defer metered.Leave()
+	defer clientConnOf(stream.Context()).use().unuse()
 	stream = &meteredStream{stream, s, metered}
 	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
 	var err error

@@ -3,7 +3,6 @@ package server
 import (
 	"math"
 	"os"
-	"syscall"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -31,11 +30,4 @@ func openFiles() (n int, ok bool) {
 	defer folder.Close()
 	names, err := folder.Readdirnames(-1)
 	return len(names) - 1, err == nil // without the folder itself
-}
-
-// openFilesMax returns how many files and connections the process may have open.
-func openFilesMax() (n uint64, ok bool) {
-	var limit syscall.Rlimit
-	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
-	return uint64(limit.Cur), err == nil
 }

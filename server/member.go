@@ -28,6 +28,7 @@ type member struct {
 	quota   *quota
 	budget  *budget
 	clients *clients
+	conns   *connBudget
 	turns   *turns
 	hashes  hashes
 	full    *fullLeases

@@ -239,6 +239,10 @@ var readings = []reading{
 				emit(float64(s.budget.refused[i].Load()), what)
 			}
 		}, "what"),
+	gauge("balsa_client_connections", "The open connections on all client and metrics listeners.",
+		func(s *state) float64 { open, _ := s.conns.stats(); return float64(open) }),
+	counter("balsa_client_connections_evicted_total", "The client connections closed at the connection limit.",
+		func(s *state) float64 { _, evictions := s.conns.stats(); return float64(evictions) }),
 	readEach(prometheus.CounterValue, "balsa_client_refused_total",
 		"What clients were refused because they had too much of it already.",
 		func(s *state, emit sink) {

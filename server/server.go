@@ -52,6 +52,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkDescriptorLimit(descriptorLimit()); err != nil {
+		return nil, err
+	}
 	if err := config.checkDisk(); err != nil {
 		return nil, err
 	}
@@ -107,6 +110,7 @@ func newServer(config Config, n node, st store) *Server {
 			quota:     config.quota(),
 			budget:    budget,
 			clients:   newClients(config),
+			conns:     newConnBudget(config),
 			turns:     newTurns(),
 			hashes:    newHashes(),
 			full:      &fullLeases{},
@@ -148,15 +152,14 @@ func (s *Server) serve(ds doors) *Server {
 	clients, probes := newMux(s.routes(ds.clientHTTP)), newMux(s.probeRoutes())
 	s.http, s.probes = newHTTP(s.clientHandler(clients), s.strangers), newHTTP(probes, s.strangers)
 	s.start(func() { s.grpc.Serve(s.gateway.calls) })
-	s.start(s.clients.serveRefused)
 	for _, d := range ds.clients {
-		s.serveClients(s.clients.guard(d))
+		s.serveClients(s.conns.guard(d, s.clients))
 	}
 	for _, d := range ds.clientHTTP {
-		s.serveHTTP(s.http, s.clients.guard(d))
+		s.serveHTTP(s.http, s.conns.guard(d, s.clients))
 	}
 	for _, d := range ds.probes {
-		s.serveHTTP(s.probes, d)
+		s.serveHTTP(s.probes, s.conns.guard(d, nil))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
@@ -168,6 +171,7 @@ func (s *Server) serve(ds doors) *Server {
 		}
 	})
 	s.start(func() { s.watchNode(ctx) })
+	s.start(func() { s.conns.followDescriptors(ctx) })
 	s.start(func() { s.forgetRemoved(ctx) })
 	s.start(func() { s.followStore(ctx) })
 	s.start(func() { s.lessor.run(ctx) })
@@ -205,8 +209,14 @@ func (s *Server) serveHTTP(h *http.Server, d door) {
 }
 
 func newHTTP(h http.Handler, strangers *strangers) *http.Server {
+	protocols := onlyHTTP2()
+	protocols.SetHTTP1(true)
 	return &http.Server{
-		Handler: withTLS(h), ConnContext: rememberTLS, ErrorLog: strangers.httpLog(),
+		Protocols: protocols, HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
+			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
+		},
+		Handler: withConn(h), ConnContext: rememberConn, ErrorLog: strangers.httpLog(),
 		ReadHeaderTimeout: sniffTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: headerBytesMax,
 	}
 }
@@ -299,13 +309,10 @@ func (s *Server) Close() error {
 		}
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 		err := s.node.Close()
-		for _, sn := range s.sniffers {
-			sn.closeConns()
-		}
+		s.conns.closeAll()
 		s.grpc.Stop()
 		s.between.close()
 		s.gateway.close()
-		s.clients.close()
 		s.http.Close()
 		s.probes.Close()
 		s.wait.Wait()
@@ -318,7 +325,7 @@ func (s *Server) Close() error {
 }
 
 // handOver lets another member lead before this one stops answering. Otherwise every call to any member would wait
-// for a leader that nobody can reach.
+// for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
 func (s *Server) handOver() {
 	if st := s.node.Status(); s.node.Err() != nil || st.Leader != st.ID {
 		return
@@ -326,6 +333,6 @@ func (s *Server) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
 	defer cancel()
 	if err := s.node.Transfer(ctx, 0); err != nil {
-		s.config.Logger.Info("the lead was not handed over", "error", err)
+		s.config.Logger.Info("failed to transfer leadership", "error", err)
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 )
@@ -19,32 +17,24 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 const (
 	// sniffTimeout is how long a connection may take to send its first bytes.
 	sniffTimeout = 10 * time.Second
-	// sniffingMax bounds the connections that have not sent them yet. One more is closed.
-	sniffingMax = 4096
 	// acceptedMax bounds the connections that wait for their server to accept them.
 	acceptedMax = 64
 )
 
-// sniffer splits the connections of one listener into those that speak gRPC and those that speak HTTP/1.
+// sniffer splits the connections of one listener into those for the gRPC server and those for net/http.
 type sniffer struct {
 	door       door
 	strangers  *strangers
 	grpc, http *lane
-	sniffing   chan struct{} // holds an element for each connection whose protocol is unknown
 
 	closed context.Context // done once Close has begun
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
-
-	mu   sync.Mutex
-	open map[*sniffedConn]bool // handed to a server, and not closed
+	mu     sync.Mutex // orders take and Close
 }
 
 func newSniffer(d door, strangers *strangers) *sniffer {
-	s := &sniffer{
-		door: d, strangers: strangers, grpc: newLane(d.Addr()), http: newLane(d.Addr()),
-		sniffing: make(chan struct{}, sniffingMax), open: map[*sniffedConn]bool{},
-	}
+	s := &sniffer{door: d, strangers: strangers, grpc: newLane(d.Addr()), http: newLane(d.Addr())}
 	s.closed, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -77,23 +67,13 @@ func temporary(err error) bool {
 
 // take finds out what a connection speaks, without holding up the next connection.
 func (s *sniffer) take(c net.Conn) {
-	select {
-	case s.sniffing <- struct{}{}:
-	default:
-		s.strangers.refused(c.RemoteAddr().String(), errCrowded)
-		c.Close()
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed.Err() != nil { // Close would not wait for a goroutine that starts now
 		c.Close()
 		return
 	}
-	s.start(func() {
-		defer func() { <-s.sniffing }()
-		s.sort(c)
-	})
+	s.start(func() { s.sort(c) })
 }
 
 func (s *sniffer) sort(c net.Conn) {
@@ -107,20 +87,27 @@ func (s *sniffer) sort(c net.Conn) {
 		c.Close()
 		return
 	}
-	seen, isGRPC, err := sniff(greeted)
+	seen, isHTTP2, err := sniff(greeted)
 	if !unhook() || err != nil {
 		c.Close()
 		return
 	}
 	c.SetDeadline(time.Time{})
-	to := s.http
-	if isGRPC {
-		to = s.grpc
+	told := &sniffedConn{begunConn: begunConn{greeted, seen}}
+	mayBeHTTP := false
+	if secure, ok := greeted.(*tls.Conn); ok {
+		state := secure.ConnectionState()
+		told.tls = &state
+		mayBeHTTP = state.NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
 	}
-	told := &sniffedConn{begunConn{greeted, seen}, s}
-	s.mu.Lock()
-	s.open[told] = true
-	s.mu.Unlock()
+	to, bytes := s.http, int64(httpConnBytes)
+	switch {
+	case isHTTP2 && mayBeHTTP:
+		told.relay, bytes = newGRPCRelay(told, s.grpc), http2ConnBytes
+	case isHTTP2:
+		to, bytes = s.grpc, grpcConnBytes
+	}
+	clientConnAt(c.RemoteAddr()).charge(bytes)
 	to.give(told)
 }
 
@@ -134,7 +121,7 @@ func (s *sniffer) start(f func()) {
 }
 
 // sniff reads until the bytes are a preface, or cannot become one. It returns what it has read.
-func sniff(r io.Reader) (seen []byte, isGRPC bool, err error) {
+func sniff(r io.Reader) (seen []byte, isHTTP2 bool, err error) {
 	buf := make([]byte, len(preface))
 	for n := 0; n < len(preface); {
 		k, err := r.Read(buf[n:])
@@ -159,17 +146,6 @@ func (s *sniffer) Close() error {
 	s.http.Close()
 	s.wait.Wait()
 	return err
-}
-
-// closeConns closes the connections that servers still have. The gRPC server does not know those that have not
-// finished their handshake, and would wait for them.
-func (s *sniffer) closeConns() {
-	s.mu.Lock()
-	open := slices.Collect(maps.Keys(s.open))
-	s.mu.Unlock()
-	for _, c := range open {
-		c.cut()
-	}
 }
 
 // lane is the net.Listener of one of the two protocols.
@@ -252,21 +228,14 @@ func (c *begunConn) CloseWrite() error { return closeWrite(c.Conn) }
 // sniffedConn is a connection that a sniffer has given to a server.
 type sniffedConn struct {
 	begunConn
-	sniffer *sniffer
+	tls   *tls.ConnectionState // nil without TLS
+	relay *grpcRelay           // nil unless net/http serves HTTP/2 here
 }
 
 // Close closes the connection.
 func (c *sniffedConn) Close() error {
-	c.sniffer.mu.Lock()
-	delete(c.sniffer.open, c)
-	c.sniffer.mu.Unlock()
-	return c.Conn.Close()
-}
-
-// cut closes the connection at once. With TLS, Close would first say goodbye, and wait for clients that do not read.
-func (c *sniffedConn) cut() {
-	if secure, ok := c.Conn.(*tls.Conn); ok {
-		secure.NetConn().Close()
+	if c.relay != nil {
+		c.relay.close()
 	}
-	c.Close()
+	return c.Conn.Close()
 }

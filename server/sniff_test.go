@@ -157,8 +157,7 @@ func TestHealthService(t *testing.T) {
 	check(grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 }
 
-// TestConnectionsLeaveNothing: a closed connection is in no list any more, neither in that of connections whose
-// protocol is unknown nor in that of connections that a server has.
+// TestConnectionsLeaveNothing: a closed connection takes nothing of the budget.
 func TestConnectionsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
@@ -173,11 +172,10 @@ func TestConnectionsLeaveNothing(t *testing.T) {
 		}
 		c.Close()
 	}
-	door := s.sniffers[0]
 	eventually(t, "the connections to be forgotten", func() bool {
-		door.mu.Lock()
-		defer door.mu.Unlock()
-		return len(door.open) == 0 && len(door.sniffing) == 0
+		s.conns.mu.Lock()
+		defer s.conns.mu.Unlock()
+		return s.conns.conns.Len() == 0 && s.conns.bytes == 0 && len(s.conns.holders) == 0
 	})
 }
 
@@ -191,6 +189,8 @@ type timed struct {
 	bounded  bool // the first read had one
 	reads    int
 }
+
+func (c *timed) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
 func (c *timed) SetDeadline(at time.Time) error {
 	c.mu.Lock()
@@ -273,7 +273,7 @@ func TestRefusedWithUnreadBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clear.serveHTTP(clear.http, clear.clients.guard(web[0]))
+	clear.serveHTTP(clear.http, clear.conns.guard(web[0], clear.clients))
 	secure := start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 	})

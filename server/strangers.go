@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"log/slog"
@@ -52,22 +51,11 @@ func (s *strangers) httpLog() *log.Logger { return log.New(httpLog{s}, "", 0) }
 type httpLog struct{ *strangers }
 
 func (l httpLog) Write(b []byte) (int, error) {
-	text := strings.TrimSpace(string(b))
-	if rest, ok := strings.CutPrefix(text, "http: TLS handshake error from "); ok {
-		from, cause, _ := strings.Cut(rest, ": ")
-		if cause != "EOF" {
-			l.refused(from, errors.New(cause))
-		}
-	} else {
-		l.logger.Warn("a request over HTTP has failed", "error", text)
-	}
+	l.told.tell(l.logger.Warn, "a request over HTTP has failed", "error", strings.TrimSpace(string(b)))
 	return len(b), nil
 }
 
-var (
-	errNoTLS   = errors.New("the client speaks without TLS: it must use https://")
-	errCrowded = fmt.Errorf("%d other connections have not said yet what they speak", sniffingMax)
-)
+var errNoTLS = errors.New("the client speaks without TLS: it must use https://")
 
 // needsTLS tells a client that it must speak TLS. One of gRPC cannot read it, but says that it has met HTTP/1.1. An
 // answer that it could read would be worse: it would try again at once, for ever.

@@ -4,8 +4,8 @@ import "math"
 
 // clientBounds has the settings for what one client may have of a server.
 var clientBounds = group{"Each client", []setting{
-	clientBound("max-client-connections", "10000", "how many connections a client may have, at most half of the files "+
-		"that the server may open; 0: any number, as in the next three",
+	clientBound("max-client-connections", "10000", "how many connections a client may have; "+
+		"0: any number, as in the next three",
 		func(c *serverSettings) *int { return &c.config.MaxClientConnections }),
 	clientBound("max-client-streams", "20000", "how many calls it may have under way",
 		func(c *serverSettings) *int { return &c.config.MaxClientStreams }),

@@ -41,7 +41,9 @@ var ofClients = []mutant{
 		`if r.Canceled && !r.Created {`, `if false {`,
 		"a client that watches one key after the other is refused some day"},
 	{"connections-that-have-ended-count", "server/clientconns.go",
-		`c.client.held[ofConnections].Add(-1)`, `c.client.held[ofConnections].Add(0)`,
+		`c.rejected == nil {
+			c.client.held[ofConnections].Add(-1)`, `c.rejected == nil {
+			c.client.held[ofConnections].Add(0)`,
 		"after 10,000 connections a client is refused for ever"},
 	{"answers-are-not-counted", "server/clientanswers.go",
 		`call.CountUnsent(&c.held[ofAnswers])`, `call.CountUnsent(nil)`,

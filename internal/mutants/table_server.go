@@ -158,9 +158,7 @@ var ofServer = []mutant{
 `, ``,
 		"a server without a majority does not stop"},
 	{"stops-when-strangers-are-done", "server/server.go",
-		`		for _, sn := range s.sniffers {
-			sn.closeConns()
-		}
+		`		s.conns.closeAll()
 `, ``,
 		"a client that connects and says nothing holds up a restart"},
 	{"failed-and-serving", "server/server.go",
@@ -175,14 +173,19 @@ var ofServer = []mutant{
 	}
 	s := newServer`,
 		"a start fails, and the next one in this process finds its port taken"},
-	{"connections-that-closed-are-kept", "server/sniff.go",
-		`	delete(c.sniffer.open, c)
+	{"connections-that-closed-are-kept", "server/clientconns.go",
+		`		c.budget.release(c)
 `, ``,
 		"each connection of a client leaves something behind"},
-	{"told-apart-and-still-counted", "server/sniff.go",
-		`		defer func() { <-s.sniffing }()
-`, ``,
-		"after 4,096 connections no client gets in any more"},
+	{"connections-take-all-descriptors", "server/connbudget.go",
+		`case b.conns.Len() > b.countMax:`, `case b.conns.Len() < 0:`,
+		"idle connections stop a member at its next WAL segment"},
+	{"connections-take-all-memory", "server/connbudget.go",
+		`case b.bytes > b.bytesMax:`, `case b.bytes < 0:`,
+		"idle connections exceed the memory limit"},
+	{"any-client-is-evicted", "server/connevict.go",
+		`if 2*held < largest {`, `if 2*held < 0 {`,
+		"a greedy client closes the connections of the others"},
 	{"client-may-be-silent", "server/sniff.go",
 		`	c.SetDeadline(time.Now().Add(sniffTimeout))
 `, ``,
@@ -201,7 +204,7 @@ var ofServer = []mutant{
 `,
 		"file descriptors run out once, and no client gets in any more"},
 	{"first-bytes-are-lost", "server/sniff.go",
-		`told := &sniffedConn{begunConn{greeted, seen}, s}`, `told := &sniffedConn{begunConn{greeted, seen[:0]}, s}`,
+		`begunConn{greeted, seen}}`, `begunConn{greeted, seen[:0]}}`,
 		"no client is understood"},
 	{"healthy-without-a-leader", "server/health.go",
 		`	if !s.view.hasLeader() {

@@ -1,0 +1,214 @@
+package server
+
+import (
+	"container/list"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+)
+
+// connBudget bounds the connections of all client listeners together, by file descriptors and by memory. It is safe
+// for concurrent use.
+//
+// A new connection is always admitted, and an older one is evicted to make room: see victim. If the budget rejected new
+// connections instead, the first client to fill it would lock out all others, and the probes.
+type connBudget struct {
+	bytesMax int64
+	start    time.Time
+	logger   *slog.Logger
+	logged   fewLines
+
+	mu          sync.Mutex
+	countMax    int
+	conns       list.List // of *clientConn, oldest first
+	bytes       int64
+	streamBytes int64 // see beginStream
+	holders     map[string]*connHolder
+	rejected    []*clientConn // those of conns that are over their client's limit, oldest first
+	evictions   int64
+}
+
+// connHolder is what the connections from one address take of the budget.
+type connHolder struct {
+	address            string
+	count              int
+	bytes, streamBytes int64
+	newer              int // scratch of victim
+}
+
+// What a connection takes of the heap and of goroutine stacks, rounded up. docs/limits.md has the method.
+const (
+	silentConnBytes = 8 << 10  // every connection, from accept on
+	tlsConnBytes    = 40 << 10 // in addition, from the first byte of a TLS handshake on: see also handshakeConn.Read
+	httpConnBytes   = 16 << 10 // in addition, by protocol
+	http2ConnBytes  = 64 << 10
+	grpcConnBytes   = 48 << 10
+	relayConnBytes  = 136 << 10 // in addition to http2ConnBytes, from the first gRPC call on
+	// http2StreamBytes is for each concurrent request on an HTTP/2 connection that net/http serves, after the first.
+	http2StreamBytes = 64 << 10
+)
+
+const (
+	// connMemoryShare is the part of the memory, one in so many, that connections may take.
+	connMemoryShare = 8
+	// connBytesMin keeps a member with very little memory reachable.
+	connBytesMin = 4 << 20
+	// rejectedMax bounds the connections that are open only to learn why they are rejected.
+	rejectedMax = 64
+)
+
+func newConnBudget(c Config) *connBudget {
+	return &connBudget{
+		bytesMax: max(c.memory()/connMemoryShare, connBytesMin), countMax: connsWithin(descriptorLimit(), 0),
+		start: time.Now(), logger: c.Logger, holders: map[string]*connHolder{},
+	}
+}
+
+// now is never zero, which clientConn.lastCall reserves.
+func (b *connBudget) now() time.Duration { return time.Since(b.start) + 1 }
+
+// admit adds a connection that was just accepted from address.
+func (b *connBudget) admit(c *clientConn, address string) {
+	b.mu.Lock()
+	h := b.holders[address]
+	if h == nil {
+		h = &connHolder{address: address}
+		b.holders[address] = h
+	}
+	h.count++
+	c.holder, c.opened, c.element = h, b.now(), b.conns.PushBack(c)
+	var oldest *clientConn
+	if c.rejected != nil {
+		if b.rejected = append(b.rejected, c); len(b.rejected) > rejectedMax {
+			oldest = b.rejected[0]
+			b.remove(oldest)
+		}
+	}
+	b.mu.Unlock()
+	if oldest != nil {
+		oldest.Close()
+	}
+	b.charge(c, silentConnBytes)
+}
+
+// charge records that c takes more memory, and evicts other connections until all fit.
+func (b *connBudget) charge(c *clientConn, bytes int64) {
+	b.mu.Lock()
+	if c.element != nil {
+		c.bytes += bytes
+		c.holder.bytes += bytes
+		b.bytes += bytes
+	}
+	b.mu.Unlock()
+	for b.evict(c) {
+	}
+}
+
+// setCountMax changes how many connections there may be, and evicts the excess.
+func (b *connBudget) setCountMax(n int) {
+	b.mu.Lock()
+	b.countMax = n
+	b.mu.Unlock()
+	for b.evict(nil) {
+	}
+}
+
+// evict closes one connection other than keep if the budget is exceeded, and reports whether it did.
+func (b *connBudget) evict(keep *clientConn) bool {
+	b.mu.Lock()
+	var victim *clientConn
+	var advice string
+	switch {
+	case b.conns.Len() > b.countMax:
+		victim, advice = b.victim(keep, byCount), raiseDescriptorLimit
+	case b.bytes > b.bytesMax:
+		victim, advice = b.victim(keep, byBytes), "raise --memory"
+	}
+	if victim == nil {
+		b.mu.Unlock()
+		return false
+	}
+	all, held := b.conns.Len(), victim.holder.count
+	b.remove(victim)
+	b.evictions++
+	b.mu.Unlock()
+	victim.Close()    // returns when the descriptor is free
+	runtime.Gosched() // otherwise an accept loop with a backlog evicts connections whose goroutines have not run yet
+	b.logged.tell(b.logger.Warn, "connection limit reached; closed a client connection",
+		"remote-addr", victim.RemoteAddr().String(), "connections", all, "connections-of-address", held,
+		"advice", "open fewer connections, or "+advice)
+	return true
+}
+
+// release takes a connection that was closed out of the budget.
+func (b *connBudget) release(c *clientConn) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.remove(c)
+}
+
+// remove may be called again. The caller holds the mutex.
+func (b *connBudget) remove(c *clientConn) {
+	if c.element == nil {
+		return
+	}
+	b.conns.Remove(c.element)
+	c.element = nil
+	b.bytes -= c.bytes
+	c.holder.bytes -= c.bytes
+	if c.holder.count--; c.holder.count == 0 {
+		delete(b.holders, c.holder.address)
+	}
+	if c.rejected != nil {
+		b.rejected = slices.DeleteFunc(b.rejected, func(o *clientConn) bool { return o == c })
+	}
+}
+
+// beginStream reserves memory for a request on an HTTP/2 connection that net/http serves. The first is paid for with
+// the connection. The others share half as much as the connections have, and an address gets no more than it leaves
+// free. If beginStream reports true, the caller calls endStream.
+func (b *connBudget) beginStream(c *clientConn) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c.streams > 0 {
+		if c.holder.streamBytes+http2StreamBytes > b.bytesMax/2-b.streamBytes {
+			return false
+		}
+		c.holder.streamBytes += http2StreamBytes
+		b.streamBytes += http2StreamBytes
+	}
+	c.streams++
+	return true
+}
+
+func (b *connBudget) endStream(c *clientConn) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c.streams--; c.streams > 0 {
+		c.holder.streamBytes -= http2StreamBytes
+		b.streamBytes -= http2StreamBytes
+	}
+}
+
+// stats returns how many connections are open, and how many were evicted so far.
+func (b *connBudget) stats() (open int, evictions int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.conns.Len(), b.evictions
+}
+
+// closeAll closes every connection below its TLS, whose goodbye would wait for clients that do not read. The gRPC
+// server does not know connections that have not finished their handshake, and net/http does not know websockets.
+func (b *connBudget) closeAll() {
+	b.mu.Lock()
+	var all []*clientConn
+	for e := b.conns.Front(); e != nil; e = e.Next() {
+		all = append(all, e.Value.(*clientConn))
+	}
+	b.mu.Unlock()
+	for _, c := range all {
+		c.Close()
+	}
+}
