@@ -153,6 +153,7 @@ func withConn(h http.Handler) http.Handler {
 		r.TLS = sniffed.tls // net/http sets it only if it has made the handshake
 		c := clientConnAt(sniffed.RemoteAddr())
 		defer c.use().unuse()
+		sniffed.headers.held.Store(0)
 		if c != nil && r.ProtoMajor == 2 {
 			if !c.budget.beginStream(c) {
 				rejectStream(w, r)

@@ -258,3 +258,27 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 		t.Errorf("%d lines in the log", lines)
 	}
 }
+
+// TestUnfinishedHeadersAreCharged: many short lines take twenty times their length before any handler runs.
+func TestUnfinishedHeadersAreCharged(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	conn, err := net.Dial("tcp", s.address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	const lines = 8000
+	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
+	for began := time.Now(); ; time.Sleep(time.Millisecond) {
+		s.conns.mu.Lock()
+		charged := s.conns.bytes
+		s.conns.mu.Unlock()
+		if charged >= lines*headerLineBytes {
+			break
+		}
+		if time.Since(began) > patience {
+			t.Fatalf("%d bytes are charged for %d lines", charged, lines)
+		}
+	}
+}

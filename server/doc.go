@@ -92,6 +92,7 @@
 //	parts.go        encodes such an answer in parts, while it is read
 //	turns.go        large ranges leave processors to small requests
 //	overhttp.go     charges what the gateway holds of a call
+//	httpheaders.go  charges the headers of HTTP/1 while they arrive
 //	httpbody.go     bounds and charges requests in JSON
 //
 // Lease, Lock and Election:

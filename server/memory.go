@@ -23,6 +23,9 @@ func (c Config) goMemory() int64 {
 	return max(all-max(c.OutsideBytes, 0), all/4)
 }
 
+// pendingBytes bounds the proposals that wait for a quorum. They stay when their callers leave, so no account has them.
+func (c Config) pendingBytes() int { return int(min(max(goLimit(c.goMemory())/8, 16<<20), 64<<20)) }
+
 // LimitMemory has the garbage collector keep the process below MemoryBytes, and leave a tenth of it or 80 MiB for what
 // is not Go's. Without it, a process that is far from its limit can reach it with garbage alone. It is for the whole
 // process. GOMEMLIMIT has precedence.

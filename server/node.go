@@ -105,6 +105,7 @@ func openNode(ctx context.Context, config Config) (node, store, error) {
 		// An encoded command is shorter than the request it was made from, except for a few bytes for each
 		// operation.
 		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
+		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
 		MaySnapshot: config.disk.maySnapshot,
 	}, machine)

@@ -106,6 +106,8 @@ func (s *sniffer) sort(c net.Conn) {
 		told.relay, bytes = newGRPCRelay(told, s.grpc), http2ConnBytes
 	case isHTTP2:
 		to, bytes = s.grpc, grpcConnBytes
+	default:
+		told.headers.conn = clientConnAt(c.RemoteAddr())
 	}
 	clientConnAt(c.RemoteAddr()).charge(bytes)
 	to.give(told)
@@ -228,8 +230,15 @@ func (c *begunConn) CloseWrite() error { return closeWrite(c.Conn) }
 // sniffedConn is a connection that a sniffer has given to a server.
 type sniffedConn struct {
 	begunConn
-	tls   *tls.ConnectionState // nil without TLS
-	relay *grpcRelay           // nil unless net/http serves HTTP/2 here
+	tls     *tls.ConnectionState // nil without TLS
+	relay   *grpcRelay           // nil unless net/http serves HTTP/2 here
+	headers headerMeter
+}
+
+func (c *sniffedConn) Read(b []byte) (int, error) {
+	n, err := c.begunConn.Read(b)
+	c.headers.read(b[:n])
+	return n, err
 }
 
 // Close closes the connection.

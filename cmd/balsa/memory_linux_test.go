@@ -63,24 +63,30 @@ func TestRandomCallsStayWithinMemory(t *testing.T) {
 		})
 	}
 	all.Wait()
-	t.Log(outcomes)
+	t.Logf("seed %d: %v", *memorySeed, outcomes)
 	if outcomes[codes.OK] == 0 || outcomes[codes.ResourceExhausted] == 0 || outcomes[codes.Canceled] == 0 {
 		t.Errorf("the calls lack one of success, rejection and cancellation: %v", outcomes)
 	}
 
 	for i, p := range c.processes {
-		peak := statusBytes(t, p, "VmHWM:")
-		if t.Logf("%s: a peak of %d MiB", p.name, peak>>20); peak > limit {
-			t.Errorf("seed %d: %s has had %d MiB of %d", *memorySeed, p.name, peak>>20, limit>>20)
-		}
-		await(t, p.name+" to hold nothing", func() bool {
-			return strings.Contains(scrape(t, p), "\nbalsa_memory_held_bytes 0\n")
-		})
+		expectWithin(t, p, limit)
 		await(t, p.name+" to take a large put", func() bool {
 			_, err := pb.NewKVClient(c.conn(i)).Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: noise[:1<<20]})
 			return err == nil
 		})
 	}
+}
+
+// expectWithin checks that a member has never exceeded its limit, and waits until no call holds anything.
+func expectWithin(t *testing.T, p *process, limit int64) {
+	t.Helper()
+	peak := statusBytes(t, p, "VmHWM:")
+	if t.Logf("%s: a peak of %d MiB", p.name, peak>>20); peak > limit {
+		t.Errorf("%s has had %d MiB of %d", p.name, peak>>20, limit>>20)
+	}
+	await(t, p.name+" to hold nothing", func() bool {
+		return strings.Contains(scrape(t, p), "\nbalsa_memory_held_bytes 0\n")
+	})
 }
 
 // unexpected says what is wrong with the error of a call.

@@ -104,7 +104,7 @@ var layers = []layer{
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: "cmd/balsa", thirdParty: []string{grpc, etcdAPI, "github.com/spf13/cobra", "github.com/spf13/pflag",
 		"gopkg.in/yaml.v3", "go.yaml.in/yaml", "sigs.k8s.io/yaml", "github.com/dustin/go-humanize",
-		"golang.org/x/term"}},
+		"golang.org/x/term", "C"}},
 	// What people copy imports what they can import.
 	{path: "examples/counter", only: []string{root}},
 	{path: "examples/jobs", only: []string{root}},

@@ -1,0 +1,34 @@
+package server
+
+import (
+	"bytes"
+	"sync/atomic"
+)
+
+// net/http holds the headers of a request before any handler runs, for as long as the client takes to send them. So
+// they are charged to the connection while they are read.
+const (
+	// headerCopies is how often their text is in memory, and headerLineBytes what each line takes in the map.
+	headerCopies, headerLineBytes = 3, 128
+	// headerFreeBytes are part of httpConnBytes.
+	headerFreeBytes = 8 << 10
+)
+
+// headerMeter charges a connection of HTTP/1 for the largest headers that it has had.
+type headerMeter struct {
+	conn *clientConn
+	held atomic.Int64 // by the headers being read; withConn resets it
+	most int64        // owned by the goroutine that reads
+}
+
+// read is called with what was read from the connection. While a handler runs, that is a body.
+func (m *headerMeter) read(b []byte) {
+	if m.conn == nil || m.conn.calls.Load() > 0 {
+		return
+	}
+	held := m.held.Add(int64(headerCopies*len(b) + headerLineBytes*bytes.Count(b, []byte("\n"))))
+	if more := held - max(m.most, headerFreeBytes); more > 0 {
+		m.most = held
+		m.conn.charge(more)
+	}
+}
