@@ -45,6 +45,7 @@ type versions struct {
 
 	// Only the call that has the turn uses these.
 	refusal   error // the result of the last time; nil if all members knew the version
+	asked     int   // the version that it is about
 	refusedAt time.Time
 }
 
@@ -93,8 +94,8 @@ func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 	if version <= int(n.group.CommandVersion()) {
 		return nil
 	}
-	if v := n.versions; v.refusal == nil || time.Since(v.refusedAt) >= refusalAge {
-		v.refusal, v.refusedAt = n.askVersions(ctx, version), time.Now()
+	if v := n.versions; v.refusal == nil || v.asked != version || time.Since(v.refusedAt) >= refusalAge {
+		v.refusal, v.asked, v.refusedAt = n.askVersions(ctx, version), version, time.Now()
 	}
 	if err := n.versions.refusal; err != nil {
 		return err

@@ -232,3 +232,38 @@ func TestRollingChange(t *testing.T) {
 		}
 	}
 }
+
+// newestTab is the machine of a third program, in which a negative tip is new.
+type newestTab struct{ *newerTab }
+
+func (newestTab) CommandVersion() int { return 3 }
+func (m newestTab) VersionOf(c newOrder) int {
+	if c.Tip < 0 {
+		return 3
+	}
+	return m.newerTab.VersionOf(c)
+}
+
+// TestRefusalIsOfOneVersion: that one version was just rejected says nothing about a lower one.
+func TestRefusalIsOfOneVersion(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	members := []balsa.Member{{ID: 1, Address: loopback.Address(t)}, {ID: 2, Address: loopback.Address(t)}}
+	var nodes []*balsa.Node[newOrder, int]
+	for i, m := range []balsa.StateMachine[newOrder, int]{newestTab{newNewerTab()}, newNewerTab()} {
+		n, err := balsa.Open(ctx, balsa.Config{Dir: t.TempDir(), ID: members[i].ID, Members: members,
+			Logger: slog.New(slog.DiscardHandler)}, m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		nodes = append(nodes, n)
+	}
+	if _, err := nodes[0].Propose(ctx, newOrder{Tip: -1}); !errors.Is(err, balsa.ErrNotUnderstood) {
+		t.Fatalf("version 3: %v", err)
+	}
+	if _, err := nodes[0].Propose(ctx, newOrder{Tip: 1}); err != nil {
+		t.Errorf("version 2: %v", err)
+	}
+}
