@@ -90,8 +90,7 @@ func (c *storeClient) ready(ctx context.Context, member int) error {
 	}
 }
 
-// grantLease makes the cluster one like those in the field, which have leases. Before the first one, Balsa's members
-// write whole snapshots, so that they can go back to a release that has its keys in memory.
+// grantLease makes the cluster one like those in the field, which have leases.
 func (c *storeClient) grantLease(ctx context.Context) error {
 	_, err := pb.NewLeaseClient(c.conns[0]).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 3600})
 	return err

@@ -2,6 +2,11 @@ package conformance
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,17 +44,55 @@ func (m *member) invoke(t *testing.T, method string, request proto.Message) outc
 	return outcome{response: response}
 }
 
+// startDowngradable returns a member of a Balsa cluster that can go back to 0.1.0, which a new cluster cannot. It is
+// bootstrapped with a downgrade enabled. A member that is down then keeps it at feature level 1.
+func startDowngradable(t *testing.T) *member {
+	port, server := freePorts(t, 1, 2, 3, 4, 5), balsaServer()
+	var initial, endpoints []string
+	for i := range 3 {
+		initial = append(initial, fmt.Sprintf("upkeep%d=%s", i, loopback(port+2*i+1)))
+		endpoints = append(endpoints, address(port+2*i))
+	}
+	var all []*process
+	for i := range 3 {
+		name := fmt.Sprint("upkeep", i)
+		dir := filepath.Join(workDir, name+".data")
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/downgrade", nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		args := slices.Concat(server[1:], memberFlags(name, port+2*i, strings.Join(initial, ",")))
+		all = append(all, start(t, "balsa-"+name, server[0], args...))
+	}
+	c := connect(t, "balsa-upkeep", endpoints, all...)
+	if *etcdTwice {
+		return c.members[0]
+	}
+	unpublished := func(m *pb.Member) bool { return len(m.ClientURLs) == 0 }
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		list, err := pb.NewClusterClient(c.members[0].conn).MemberList(t.Context(), &pb.MemberListRequest{})
+		if err == nil && !slices.ContainsFunc(list.Members, unpublished) {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("not all members have started: %v, %v", list, err)
+		}
+	}
+	all[slices.Index(endpoints, c.members[2].endpoint)].kill()
+	cancel := &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}
+	if got := c.members[0].invoke(t, "Maintenance/Downgrade", cancel); got.response == nil {
+		t.Fatal(got)
+	}
+	return c.members[0]
+}
+
 // TestUpkeep compares what operators and clients ask of a new cluster: authentication while it is off, and
 // downgrades. Both systems have clusters of their own here, because a downgrade changes etcd.
 func TestUpkeep(t *testing.T) {
-	one := func(name, program string, more ...string) *member {
-		port := freePorts(t, 1)
-		args := append(more, memberFlags(name, port, name+"="+loopback(port+1))...)
-		return connect(t, name, []string{address(port)}, start(t, name, program, args...)).members[0]
-	}
-	etcd := one("etcd-upkeep", etcdProgram(), "--unsafe-no-fsync", "--log-level=error")
-	server := balsaServer()
-	balsa := one("balsa-upkeep", server[0], server[1:]...)
+	const name = "etcd-upkeep"
+	port := freePorts(t, 1)
+	args := append(memberFlags(name, port, name+"="+loopback(port+1)), "--unsafe-no-fsync", "--log-level=error")
+	etcd := connect(t, name, []string{address(port)}, start(t, name, etcdProgram(), args...)).members[0]
+	balsa := startDowngradable(t)
 	validate := &pb.DowngradeRequest{Version: "3.6"}
 	// The real etcd finds out the version of its cluster only after it has begun to answer.
 	end := time.Now().Add(patience)

@@ -1,6 +1,10 @@
 package kv
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/balsa-raft/balsa/auth"
+)
 
 // TestLevel: a store has the highest level of the commands that changed it. It keeps that level after its last
 // lease or alarm has ended, and its snapshots carry the level to other members.
@@ -33,5 +37,31 @@ func TestLevel(t *testing.T) {
 		if got := restored(t, snapshotOf(t, s)).Level(); got != 2 {
 			t.Errorf("restored with level %d", got)
 		}
+	}
+}
+
+// TestLevelOfPublish: servers record LevelMax with a Publish that has a Caller. The level is then in snapshots and on
+// the disk, and stays when the store is restored as a new cluster.
+func TestLevelOfPublish(t *testing.T) {
+	command := Command{Publish: &MemberAttributes{ID: 1, Name: "m"}, Caller: &auth.Caller{}}
+	onDisk := openStore(t, snapshotOf(t, storeOf(put("a", "1"))))
+	defer onDisk.Close()
+	mustApply(onDisk.Store, command)
+	reopened, err := Open(onDisk.disk.disk, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	detached := restored(t, snapshotOf(t, onDisk.Store))
+	detached.Detach()
+	for name, s := range map[string]*Store{
+		"in memory": storeOf(command), "reopened": reopened.Store, "detached": restored(t, snapshotOf(t, detached)),
+		"sent to a disk": openStore(t, snapshotOf(t, storeOf(command))).Store,
+	} {
+		if s.Level() != LevelMax || command.Level() != LevelMax {
+			t.Errorf("%s: level %d after a command of level %d", name, s.Level(), command.Level())
+		}
+	}
+	if _, alone := onDisk.KeepsAlone(); !alone {
+		t.Error("the store still wants full snapshots")
 	}
 }

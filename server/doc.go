@@ -123,8 +123,8 @@
 //	hash.go         hashes of the data
 //	corruption.go   compares the data of the members
 //	snapshot.go     snapshots for clients
-//	levels.go       new commands wait until every member understands them
-//	downgrade.go    keeps the way back to 0.1.0 open
+//	levels.go       raises the feature level once the members support it
+//	downgrade*.go   holds the cluster at level 1, for a rollback to 0.1.0
 //
 // Users:
 //

@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"errors"
 	"regexp"
 	"sync"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,13 +16,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// A cluster can go back to 0.1.0 as long as its store has level 1 (see levels). A downgrade that is
-// enabled keeps it at that level: each member then says that it understands no more, and so no client can use what
-// is new.
+// A cluster can go back to 0.1.0 as long as its store has level 1 (see levels). 0.2.0 reads all levels. A downgrade
+// that is enabled holds the cluster at level 1: the member then reports that it supports no more.
 //
-// The members keep this promise in memory, and not in the store, where 0.1.0 could not read it. One
-// member that keeps it is enough. The first member that runs 0.1.0 keeps it, too, because it
-// understands no more than level 1.
+// The hold cannot be in the store, where 0.1.0 could not read it. Each member keeps it in its downgradeFile, and one
+// member that has it is enough. Members adopt it from each other. So it reaches members that ran 0.1.0 when it was
+// enabled, and it outlives members of 0.2.0, which keep it in memory only.
 
 const (
 	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
@@ -54,16 +55,20 @@ func (s *member) downgrade(ctx context.Context, r *pb.DowngradeRequest) error {
 		if err := s.mayDowngrade(ctx, waiting, r.Version); err != nil {
 			return err
 		}
-		s.capLevels(waiting, true)
-		// A new command may have been proposed before the members heard of the downgrade.
-		err := s.checkWayBack(ctx, waiting)
-		if err != nil {
-			s.capLevels(waiting, false)
+		if err := s.capLevels(waiting, true); err != nil {
+			return err
+		}
+		// The level may have been raised before the members heard of the downgrade, which then has no effect. A member
+		// that did not respond may have used up waiting.
+		again, cancel := s.deadline(ctx)
+		defer cancel()
+		err := s.checkWayBack(ctx, again)
+		if s.store.Level() > 1 {
+			_ = s.capLevels(again, false) // for members of 0.2.0, which would go on rejecting users and roles
 		}
 		return err
 	case pb.DowngradeRequest_CANCEL:
-		s.capLevels(waiting, false)
-		return nil // as in etcd, also if there was nothing to cancel
+		return s.capLevels(waiting, false) // as in etcd, it is no error if there was nothing to cancel
 	}
 	return status.Errorf(codes.InvalidArgument, "balsa: %s is no action of a downgrade", r.Action)
 }
@@ -76,7 +81,7 @@ func (s *member) mayDowngrade(ctx, waiting context.Context, version string) erro
 		return rpctypes.ErrGRPCWrongDowngradeVersionFormat
 	case parts[1] != DowngradeVersion:
 		return rpctypes.ErrGRPCInvalidDowngradeTargetVersion
-	case s.levels.capped.Load():
+	case s.downgradeEnabled():
 		return rpctypes.ErrGRPCDowngradeInProcess
 	}
 	return s.checkWayBack(ctx, waiting)
@@ -88,43 +93,79 @@ func (s *member) checkWayBack(ctx, waiting context.Context) error {
 		return readError(ctx, err)
 	}
 	if level := s.store.Level(); level > 1 {
-		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: "+
-			"the data hold what it cannot read (%s)", Brings(level))
+		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: the cluster is at "+
+			"feature level %d; to go back to 0.2.0, restart the members with it, without a downgrade command", level)
 	}
 	return nil
 }
 
-// capLevels has each member say that it understands no more than level 1, or again all that it does.
+// capLevels enables or cancels the downgrade on this member, and then on all others that respond.
 //
-// A member that cannot be told is no danger. It runs 0.1.0, or it does not run, or it is cut off; then
-// it asks the others before it uses anything new.
-func (s *member) capLevels(ctx context.Context, capped bool) {
+// A member that misses an enable is no danger: it surveys the others before it raises the level. One that misses a
+// cancel keeps the downgrade enabled, which status and the errors of clients show.
+func (s *member) capLevels(ctx context.Context, capped bool) error {
+	if err := s.setDowngrade(ctx, capped); err != nil {
+		return err
+	}
 	var told sync.WaitGroup
 	st := s.node.Status()
 	for _, m := range st.Members {
+		if m.ID == st.ID {
+			continue
+		}
 		told.Go(func() {
-			var err error
-			if m.ID == st.ID {
-				err = s.levels.cap(ctx, capped)
-			} else if conn, connErr := s.peers.conn(m.ID); connErr != nil {
-				err = connErr
-			} else {
-				err = conn.Invoke(ctx, "/balsa.Levels/Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
-			}
-			if err != nil {
-				s.config.Logger.Warn("a member was not told of the downgrade",
+			err := callLevels(ctx, s.node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
+			if err != nil && !errors.Is(err, balsa.ErrNoConversation) {
+				s.config.Logger.Warn("failed to send downgrade state to member",
 					"member-id", hexID(uint64(m.ID)), "enabled", capped, "error", err)
 			}
 		})
 	}
 	told.Wait()
-	s.config.Logger.Info("a client has changed whether the cluster is kept so that it can go back to 0.1.0",
-		"enabled", capped)
+	return nil
 }
+
+// setDowngrade enables or cancels the downgrade on this member. It waits for a proposal that raises the level: after
+// that none is in flight here.
+func (s *member) setDowngrade(ctx context.Context, enabled bool) error {
+	endTurn, err := s.levels.takeTurn(ctx)
+	if err != nil {
+		return contextError(ctx)
+	}
+	defer endTurn()
+	if enabled {
+		err = writeDowngradeFile(s.config.Dir, s.node.Status().Cluster)
+	} else {
+		err = removeDowngradeFile(s.config.Dir)
+	}
+	if err != nil {
+		return status.Errorf(codes.Internal, "balsa: failed to store the downgrade state: %v", err)
+	}
+	s.levels.capped.Store(enabled)
+	s.levels.cancelled, s.levels.refusedAt = !enabled, time.Time{}
+	s.config.Logger.Info("changed downgrade state", "enabled", enabled)
+	return nil
+}
+
+// adoptDowngrade enables the downgrade that another member has enabled. The caller has the turn. After a cancel it does
+// nothing: otherwise members that the cancel has not reached yet would enable it again on those that it has.
+func (s *member) adoptDowngrade() {
+	if s.levels.cancelled || s.store.Level() > 1 {
+		return
+	}
+	s.levels.capped.Store(true)
+	s.config.Logger.Info("adopted enabled downgrade from another member")
+	if err := writeDowngradeFile(s.config.Dir, s.node.Status().Cluster); err != nil {
+		s.config.Logger.Warn("failed to store the downgrade state; a restart of this member loses it", "error", err)
+	}
+}
+
+// downgradeEnabled reports whether this member holds the cluster at level 1. Above that there is nothing to hold.
+func (s *member) downgradeEnabled() bool { return s.levels.capped.Load() && s.store.Level() == 1 }
 
 // downgradeInfo is the part of Status about downgrades.
 func (s *member) downgradeInfo() *pb.DowngradeInfo {
-	if s.levels.capped.Load() {
+	if s.downgradeEnabled() {
 		return &pb.DowngradeInfo{Enabled: true, TargetVersion: DowngradeVersion + ".0"}
 	}
 	return &pb.DowngradeInfo{}

@@ -1,12 +1,16 @@
 package server
 
 import (
+	"errors"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -37,10 +41,7 @@ func TestDowngradeToOldRelease(t *testing.T) {
 	}
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
-	all := startThree(t, nil)
-	if err := all[1].downgrade(t, pb.DowngradeRequest_ENABLE); err != nil {
-		t.Fatal(err)
-	}
+	all := startThree(t, atLevel1(t))
 	for _, s := range all {
 		s.mustKeepWayBack(t)
 		r, err := pb.NewMaintenanceClient(s.conn).Status(t.Context(), &pb.StatusRequest{})
@@ -48,12 +49,6 @@ func TestDowngradeToOldRelease(t *testing.T) {
 			t.Errorf("%s: status %v, %v", s.config.Name, r, err)
 		}
 	}
-	if err := all[1].Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	all[1] = open(t, all[1].config) // it knows nothing of the downgrade, but asks the others
-	<-all[1].Ready()
-	all[1].mustKeepWayBack(t)
 	var last *releasedServer
 	for i, s := range all {
 		if err := s.Server.Close(); err != nil {
@@ -69,48 +64,132 @@ func TestDowngradeToOldRelease(t *testing.T) {
 	}
 }
 
-// TestDowngradeIsCancelled: a downgrade that is cancelled at any member ends at all of them.
-func TestDowngradeIsCancelled(t *testing.T) {
+// TestDowngradeAtLevel1: the responses are etcd's. A member that is down keeps the cluster at level 1 meanwhile.
+func TestDowngradeAtLevel1(t *testing.T) {
 	t.Parallel()
-	all := startThree(t, nil)
-	if err := all[0].downgrade(t, pb.DowngradeRequest_ENABLE); err != nil {
-		t.Fatal(err)
-	}
-	all[2].mustKeepWayBack(t)
-	if err := all[2].Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	all[2] = open(t, all[2].config) // it was not told, and asks
-	<-all[2].Ready()
-	all[2].mustKeepWayBack(t)
-	if err := all[1].downgrade(t, pb.DowngradeRequest_CANCEL); err != nil {
-		t.Fatal(err)
-	}
-	if err := all[2].grant(t, 1); err != nil {
-		t.Errorf("after the downgrade was cancelled: %v", err)
+	s := startFounder(t, atLevel1(t))
+	s.join(t, true).shutDown(t)
+	const success, inProgress = `version:"3.7"`, "etcdserver: cluster has a downgrade job in progress"
+	for _, step := range [][3]string{
+		{"Downgrade", `action:CANCEL`, success},
+		{"Downgrade", `version:"3.6"`, success},
+		{"Downgrade", `version:"3.6.1"`, success},
+		{"Downgrade", `action:ENABLE version:"3.6"`, success},
+		{"Downgrade", `action:ENABLE version:"3.6"`, inProgress},
+		{"Downgrade", `version:"3.6"`, inProgress},
+		{"Status", ``, `downgradeInfo:{enabled:true targetVersion:"3.6.0"}`},
+		{"LeaseGrant", `TTL:60`, `end it with "balsa downgrade cancel"`},
+		{"Put", `key:"a"`, "revision:2"},
+		{"Downgrade", `action:CANCEL`, success},
+		{"Status", ``, `downgradeInfo:{}`},
+	} {
+		if got := (caller{t, s.conn}).call(step[0], step[1]); !strings.Contains(got, step[2]) {
+			t.Errorf("%s %s: %s, want %s", step[0], step[1], got, step[2])
+		}
 	}
 }
 
-// TestDowngradeMeetsTheFirstLease: either a downgrade is enabled, or a first lease is granted, and never both.
-func TestDowngradeMeetsTheFirstLease(t *testing.T) {
+// TestDowngradeOutlivesRestarts: a downgrade that is enabled while a member is down reaches that member later, and
+// survives a restart of all members. Once it is cancelled at any member, the cluster raises its level by itself.
+func TestDowngradeOutlivesRestarts(t *testing.T) {
+	t.Parallel()
+	all := startThree(t, atLevel1(t))
+	all[2].shutDown(t)
+	if err := errors.Join(removeDowngradeFile(all[2].config.Dir), all[0].downgrade(t, pb.DowngradeRequest_CANCEL),
+		all[1].downgrade(t, pb.DowngradeRequest_ENABLE)); err != nil {
+		t.Fatal(err)
+	}
+	all[2] = openReady(t, all[2].config)[0]
+	for _, s := range all {
+		eventually(t, "the downgrade to reach "+s.config.Name, s.downgradeEnabled)
+	}
+	for _, s := range all {
+		s.shutDown(t)
+	}
+	for _, s := range all[:2] { // the member that adopted the downgrade is enough
+		if !hasDowngradeFile(s.config.Dir, s.config.Cluster()) || removeDowngradeFile(s.config.Dir) != nil {
+			t.Fatalf("%s has not stored the downgrade", s.config.Name)
+		}
+	}
+	all = openReady(t, all[0].config, all[1].config, all[2].config)
+	for _, s := range all {
+		s.mustKeepWayBack(t)
+	}
+	if err := all[1].downgrade(t, pb.DowngradeRequest_CANCEL); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range all {
+		eventually(t, "the level to be raised", func() bool { return s.store.Level() == kv.LevelMax })
+	}
+}
+
+// TestCancelIsNotUndone: a member that has heard of a cancel does not adopt the downgrade from one that has not yet.
+func TestCancelIsNotUndone(t *testing.T) {
+	t.Parallel()
+	all := startThree(t, atLevel1(t))
+	if err := all[0].setDowngrade(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	all[0].mustKeepWayBack(t)
+	if all[0].downgradeEnabled() {
+		t.Error("the member has enabled the downgrade again")
+	}
+}
+
+// TestForcedClusterHasAllFeatures: the survivor of a cluster at level 1 waits for no lost member, and does not keep
+// that cluster's downgrade.
+func TestForcedClusterHasAllFeatures(t *testing.T) {
+	t.Parallel()
+	all := startThree(t, atLevel1(t))
+	if err := all[0].setDowngrade(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range all {
+		s.shutDown(t)
+	}
+	c := all[0].config
+	if _, err := balsa.ForceNewCluster(t.Context(), balsa.Config{Dir: c.Dir, Logger: c.Logger}, true); err != nil {
+		t.Fatal(err)
+	}
+	openReady(t, c)[0].mustHaveAllFeatures(t)
+}
+
+// TestDowngradeThatCannotBeStored: it is not reported as enabled, because a restart would lose it.
+func TestDowngradeThatCannotBeStored(t *testing.T) {
+	t.Parallel()
+	s := &member{config: Config{Dir: filepath.Join(t.TempDir(), "missing")}, node: &oldPeer{}, levels: newLevels()}
+	if err := s.capLevels(t.Context(), true); status.Code(err) != codes.Internal || s.levels.capped.Load() {
+		t.Errorf("enabled: %v, %v", s.levels.capped.Load(), err)
+	}
+}
+
+// TestDowngradeMeetsTheRaise: either a downgrade is enabled, or the level is raised, and never both.
+func TestDowngradeMeetsTheRaise(t *testing.T) {
 	t.Parallel()
 	enabled := 0
-	for range 20 {
-		s := start(t, nil)
+	for i := range 20 {
+		s := start(t, atLevel1(t))
 		var both sync.WaitGroup
-		var granted, downgraded error
-		both.Go(func() { granted = s.grant(t, 1) })
+		var downgraded error
+		if err := s.downgrade(t, pb.DowngradeRequest_CANCEL); err != nil {
+			t.Fatal(err)
+		}
+		both.Go(func() {
+			for range i % 4 { // so that either can come first
+				s.put(t)
+			}
+			s.grant(t, 1)
+		})
 		both.Go(func() { downgraded = s.downgrade(t, pb.DowngradeRequest_ENABLE) })
 		both.Wait()
 		if downgraded == nil {
 			enabled++
 		}
-		if (granted == nil) == (downgraded == nil) || s.store.Level() == 2 != (granted == nil) {
-			t.Fatalf("the lease: %v; the downgrade: %v; the store has level %d", granted, downgraded, s.store.Level())
+		raised := s.raiseLevel(t.Context())
+		if (raised == nil) == (downgraded == nil) || s.store.Level() == 1 != (downgraded == nil) {
+			t.Fatalf("the raise: %v; the downgrade: %v; the store has level %d", raised, downgraded, s.store.Level())
 		}
-		if err := s.Server.Close(); err != nil {
-			t.Fatal(err)
-		}
+		s.shutDown(t)
 	}
 	t.Logf("%d of 20 were enabled", enabled)
 }

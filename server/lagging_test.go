@@ -48,6 +48,7 @@ func (l *lagging) Status() balsa.Status {
 	return balsa.Status{ID: 1, Leader: 2, Members: l.world().members}
 }
 func (l *lagging) Members() []kv.MemberAttributes { return l.world().published }
+func (l *lagging) Level() int                     { return kv.LevelMax }
 func (l *lagging) Done() <-chan struct{}          { return nil }
 
 func (l *lagging) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/kv"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -19,13 +20,16 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// A member that cannot read a command of the log stops. So a command of a new kind enters the log only when every
-// member can read its level (kv.Command.Level). Before that, and as long as no client uses anything new, each
-// member may run 0.1.0 or go back to it.
+// A member stops at a command that it cannot read. So a command enters the log only if the members support its feature
+// level (kv.Command.Level). The store records the highest level that it has applied. Up to that level no member is
+// asked, and a quorum is enough.
 //
-// Members are asked when there is such a command to propose, and not earlier: an earlier answer says nothing about
-// the process that runs now. Once the store has had a command of the level, no member of a lower level can be
-// there, and no member is asked again. So a cluster with a member down goes on.
+// Members raise the level themselves, so that no client has to wait for a member that is down:
+//
+//   - A new or restored cluster records it with the first command that a member publishes. A quorum must confirm the
+//     level, and no member may object. Members that do not respond are not waited for.
+//   - Any other cluster records it once all members that have ever started confirm it in one survey. An earlier
+//     response does not count: a member that is down may be on its way back to 0.1.0, or have a downgrade enabled.
 
 // Brings says in the plural what clients can use once every member understands a level. It is empty for a level
 // that this version does not know.
@@ -33,47 +37,110 @@ func Brings(level int) string {
 	return map[int]string{2: "leases and alarms", 3: "users and roles"}[level]
 }
 
-// levels is what a member remembers of asking the others for their levels.
+// levels is a member's state for raising the feature level.
 type levels struct {
-	turn chan struct{} // holds a token while one call asks; the others wait for what it finds
+	turn chan struct{} // a semaphore: one call at a time surveys the members and proposes, or changes capped
 
 	// Only the call that has the turn uses these.
-	refusal   error // the result of the last time; nil if all members understood
+	refused   survey // the last survey, if it led to a rejection
 	refusedAt time.Time
+	cancelled bool // a downgrade was cancelled since the start: see adoptDowngrade
 
-	// capped: a downgrade is enabled. This member says that it understands level 1 only.
-	capped atomic.Bool
+	capped atomic.Bool // a downgrade is enabled: see downgradeEnabled
 }
 
 const (
-	// refusalAge is how long a refusal counts for later calls. Clients try again at once, and the members would be
-	// asked just as often.
+	// refusalAge is how long a survey that led to a rejection is reused. Clients retry at once, and the members would
+	// be asked just as often.
 	refusalAge = 500 * time.Millisecond
-	// levelTimeout is how long a member may take to say what it understands.
+	// levelTimeout is how long a member may take to report its level.
 	levelTimeout = 3 * time.Second
+	// levelRetry is the pause between a member's attempts to raise the level.
+	levelRetry = 2 * time.Second
 )
 
 func newLevels() *levels { return &levels{turn: make(chan struct{}, 1)} }
 
-// cap sets capped. It waits for the first use of something new that may be under way. After that no such use is
-// under way, or the store shows its level.
-func (l *levels) cap(ctx context.Context, capped bool) error {
+// takeTurn waits for the turn. The caller calls the function that it returns to give the turn back.
+func (l *levels) takeTurn(ctx context.Context) (end func(), err error) {
 	select {
 	case l.turn <- struct{}{}:
-		l.capped.Store(capped)
-		l.refusal = nil
-		<-l.turn
-		return nil
+		return func() { <-l.turn }, nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
+	}
+}
+
+// raiseLevel records kv.LevelMax, unless the store has it. The error is that of mayPropose or of the proposal.
+func (s *member) raiseLevel(ctx context.Context) error {
+	// A Caller makes it a command of level 3, which 0.2.0 reads, too. It changes no revision, no user and no hash of
+	// keys, and neither alarms nor authentication reject it.
+	command := kv.Command{Publish: s.attributes(), Caller: &auth.Caller{}}
+	proposed, err := s.mayPropose(ctx, command)
+	if err != nil {
+		return err
+	}
+	defer proposed()
+	if s.store.Level() >= kv.LevelMax {
+		return nil
+	}
+	waiting, cancel := s.deadline(ctx)
+	defer cancel()
+	if _, err := s.node.Propose(waiting, command); err != nil {
+		return err
+	}
+	s.config.Logger.Info("recorded feature level", "feature-level", kv.LevelMax)
+	return nil
+}
+
+// raiseLevelAtStart comes before a member publishes itself. A member that completes an upgrade thus raises the level
+// before it is ready. In a new cluster it fails until the level is recorded or a member objects: any other Publish
+// would make the cluster wait for all its members.
+func (s *member) raiseLevelAtStart(ctx context.Context) error {
+	if err := s.raiseLevel(ctx); s.clusterIsNew() && status.Code(err) != codes.FailedPrecondition {
+		return err
+	}
+	return nil
+}
+
+// clusterIsNew reports whether no member has ever become ready. Members of every version publish themselves before
+// that, and a restore drops what they have published. It needs a linearizable read first: a member that joins starts
+// with an empty store, too.
+func (s *member) clusterIsNew() bool { return !slices.ContainsFunc(s.store.Members(), hasPublished) }
+
+func hasPublished(m kv.MemberAttributes) bool { return m.Name != "" || len(m.ClientURLs) > 0 }
+
+// keepRaisingLevel tries to raise the level until it is recorded. Every member does so, because the leader may run a
+// version that does not.
+func (s *Server) keepRaisingLevel(ctx context.Context) {
+	select {
+	case <-s.ready:
+	case <-ctx.Done():
+		return
+	}
+	for logged := ""; s.store.Level() < kv.LevelMax; {
+		select {
+		case <-time.After(levelRetry):
+		case <-ctx.Done():
+			return
+		case <-s.node.Done():
+			return
+		}
+		if why := status.Convert(s.raiseLevel(ctx)); why.Code() == codes.FailedPrecondition && why.Message() != logged {
+			logged = why.Message()
+			s.config.Logger.Info("feature level not raised", "feature-level", s.store.Level(), "reason", logged)
+		}
+	}
+	if err := removeDowngradeFile(s.config.Dir); err != nil {
+		s.config.Logger.Warn("failed to remove obsolete downgrade file", "error", err)
 	}
 }
 
 func nothingToDo() {}
 
-// mayPropose returns an error, which tells the client what has to be done, unless every member can read the
-// command. If there is no error, the caller calls proposed when the proposal has ended. Commands that 0.1.0
-// reads cost nothing here.
+// mayPropose returns an error, which tells the client what has to be done, unless the members can read the command. If
+// there is no error, the caller calls proposed when the proposal has ended. Commands up to the recorded level cost
+// nothing here.
 func (s *member) mayPropose(ctx context.Context, command kv.Command) (proposed func(), err error) {
 	level := command.Level()
 	if level == 1 || level <= s.store.Level() {
@@ -81,13 +148,12 @@ func (s *member) mayPropose(ctx context.Context, command kv.Command) (proposed f
 	}
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
-	select {
-	case s.levels.turn <- struct{}{}:
-	case <-waiting.Done():
-		return nil, readError(ctx, waiting.Err())
+	endTurn, err := s.levels.takeTurn(waiting)
+	if err != nil {
+		return nil, readError(ctx, err)
 	}
-	endTurn := func() { <-s.levels.turn }
-	if err := s.mayUse(ctx, waiting, command); err != nil {
+	// Another member may have raised the level during the survey.
+	if err := s.mayUse(ctx, waiting, command); err != nil && level > s.store.Level() {
 		endTurn()
 		return nil, err
 	}
@@ -100,69 +166,102 @@ func (s *member) mayUse(ctx, waiting context.Context, command kv.Command) error 
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
 		return readError(ctx, err)
 	}
-	level := command.Level()
+	level, l := command.Level(), s.levels
 	switch {
 	case level <= s.store.Level():
 		return nil
 	case command.LeaseRevoke != nil:
 		// There has never been a lease. This would be the log's first command about leases.
 		return storeError(kv.ErrLeaseNotFound)
-	case s.levels.capped.Load():
+	case s.downgradeEnabled():
 		return errDowngradeEnabled
-	case s.levels.refusal != nil && time.Since(s.levels.refusedAt) < refusalAge:
-		return s.levels.refusal
 	}
-	s.levels.refusal = s.askLevels(waiting, level)
-	s.levels.refusedAt = time.Now()
-	return s.levels.refusal
+	// An old survey can reject a command but never admit one. The error is made for each command, because it names
+	// that command's level.
+	if time.Since(l.refusedAt) < refusalAge {
+		if err := s.judge(l.refused, level); err != nil {
+			return err
+		}
+	}
+	members := s.survey(waiting)
+	if slices.ContainsFunc(members, support.downgrades) {
+		s.adoptDowngrade()
+	}
+	err := s.judge(members, level)
+	if err != nil && waiting.Err() == nil { // a caller's short deadline says nothing about the members
+		l.refused, l.refusedAt = members, time.Now()
+	}
+	return err
 }
 
-// askLevels asks all other members whether they understand a level. The error says which members do not.
-func (s *member) askLevels(ctx context.Context, level int) error {
+// survey is what all members support at one time.
+type survey []support
+
+// support is a member's response to a survey.
+type support struct {
+	balsa.Member
+	level int   // the highest that it supports
+	err   error // why it has not said
+}
+
+// downgrades reports whether the member has a downgrade enabled. 0.1.0, which also has level 1, does not respond.
+func (m support) downgrades() bool { return m.err == nil && m.level == 1 }
+
+// survey asks all other members for their levels.
+func (s *member) survey(ctx context.Context) survey {
 	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
 	defer cancel()
 	st := s.node.Status()
-	missing := make([]string, len(st.Members))
+	members := make(survey, len(st.Members))
 	var asked sync.WaitGroup
 	for i, m := range st.Members {
+		members[i] = support{Member: m, level: kv.LevelMax}
 		if m.ID != st.ID {
-			asked.Go(func() { missing[i] = s.lacks(ctx, m, level) })
+			asked.Go(func() { members[i].level, members[i].err = levelOf(ctx, s.node, m.ID) })
 		}
 	}
 	asked.Wait()
+	return members
+}
+
+// judge returns nil if a survey admits the level. Otherwise the error says what has to be done.
+func (s *member) judge(members survey, level int) error {
 	var todo []string
-	for _, what := range missing {
-		if what != "" {
-			todo = append(todo, what)
+	voters, confirmed := 0, 0
+	for _, m := range members {
+		switch {
+		case m.downgrades():
+			return errDowngradeEnabled
+		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrNoConversation):
+			todo = append(todo, "upgrade member "+m.ID.Hex())
+		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
+			todo = append(todo, fmt.Sprintf("start member %x, which does not answer (%v)", m.ID, m.err))
+		}
+		if !m.Learner && !m.Promoting {
+			if voters++; m.err == nil {
+				confirmed++
+			}
 		}
 	}
-	if len(todo) == 0 {
-		return nil
+	if len(todo) > 0 {
+		return status.Errorf(codes.FailedPrecondition,
+			"balsa: there are no %s before every member understands them: %s",
+			Brings(level), s.named(strings.Join(todo, "; ")))
 	}
-	if slices.Contains(todo, endDowngrade) {
-		return errDowngradeEnabled
+	// Members that do not respond may run 0.1.0. If they were half of the voters, the command would stop the cluster.
+	if confirmed <= voters/2 {
+		return status.Errorf(codes.Unavailable, "balsa: only %d of %d voters have confirmed that they support %s: "+
+			"try again", confirmed, voters, Brings(level))
 	}
-	return status.Errorf(codes.FailedPrecondition, "balsa: there are no %s before every member understands them: %s",
-		Brings(level), s.named(strings.Join(todo, "; ")))
+	return nil
 }
 
-// lacks says what has to be done before the member understands the level, or returns nothing. A member that has
-// never shown a data folder has most likely never started. It does not count unless it answers.
-func (s *member) lacks(ctx context.Context, m balsa.Member, level int) string {
-	understood, err := levelOf(ctx, s.node, m.ID)
-	switch {
-	case err == nil && understood == 1: // it is capped: the release that understands no more does not answer
-		return endDowngrade
-	case err == nil && understood < level, errors.Is(err, balsa.ErrNoConversation):
-		return "upgrade member " + m.ID.Hex()
-	case err != nil && m.Incarnation != 0:
-		return fmt.Sprintf("start member %x, which does not answer (%v)", m.ID, err)
-	}
-	return ""
+// hasStarted is false for a member that was added and has most likely never run.
+func (s *member) hasStarted(m balsa.Member) bool {
+	return m.Incarnation != 0 || slices.ContainsFunc(s.store.Members(), func(a kv.MemberAttributes) bool {
+		return a.ID == uint64(m.ID) && hasPublished(a)
+	})
 }
-
-// endDowngrade is what has to be done before a member that is capped understands more.
-const endDowngrade = "end the downgrade"
 
 // levelsService tells other members the highest level that this member understands. They can also cap it: see
 // downgrade.go.
@@ -170,32 +269,34 @@ func levelsService(m *member) *grpc.ServiceDesc {
 	const name = "balsa.Levels"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		ownMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
-			return wrapperspb.UInt32(m.levels.understood()), nil
+			if m.downgradeEnabled() {
+				return wrapperspb.UInt32(1), nil
+			}
+			return wrapperspb.UInt32(kv.LevelMax), nil
 		}),
 		ownMethod(name, "Cap", func(ctx context.Context, capped *wrapperspb.BoolValue) (*emptypb.Empty, error) {
-			return &emptypb.Empty{}, m.levels.cap(ctx, capped.Value)
+			return &emptypb.Empty{}, m.setDowngrade(ctx, capped.Value)
 		}),
 	}}
 }
 
-func (l *levels) understood() uint32 {
-	if l.capped.Load() {
-		return 1
-	}
-	return kv.LevelMax
+// levelOf asks a member for the highest level that it understands.
+func levelOf(ctx context.Context, n node, id balsa.NodeID) (int, error) {
+	var level wrapperspb.UInt32Value
+	err := callLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)
+	return int(level.Value), err
 }
 
-// levelOf asks a member for the highest level that it understands. It opens a connection for that: the one of conn
-// may pause after a failure, and would then tell of a process that has been replaced since.
-func levelOf(ctx context.Context, n node, id balsa.NodeID) (int, error) {
+// callLevels calls a method of a member's levelsService. It opens a connection for that: the shared one may pause after
+// a failure, and would then report on a process that has been replaced since.
+func callLevels(ctx context.Context, n node, id balsa.NodeID, method string, request, response any) error {
 	c, err := dialPeer(n, id)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer c.Close()
-	var level wrapperspb.UInt32Value
-	if err := c.Invoke(ctx, "/balsa.Levels/Understood", &emptypb.Empty{}, &level); err != nil {
-		return 0, c.explain(err)
+	if err := c.Invoke(ctx, "/balsa.Levels/"+method, request, response); err != nil {
+		return c.explain(err)
 	}
-	return int(level.Value), nil
+	return nil
 }

@@ -3,9 +3,13 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +19,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
@@ -22,6 +28,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // grant proposes a lease, which is of level 2.
@@ -52,41 +59,201 @@ func (s *testServer) mustRefuse(t *testing.T, want string) {
 	})
 }
 
-// TestFirstUseWaitsForAllMembers: the first use of a new command waits for each member that has data. After that
-// it waits for no member.
-func TestFirstUseWaitsForAllMembers(t *testing.T) {
+// atLevel1 has a new member start with a downgrade enabled, so that its cluster is like one of 0.1.0.
+func atLevel1(t testing.TB) func(*Config) {
+	return func(c *Config) {
+		if err := os.WriteFile(filepath.Join(c.Dir, downgradeFile), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (s *testServer) shutDown(t *testing.T) {
+	t.Helper()
+	if err := s.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openReady(t *testing.T, configs ...Config) (all []*testServer) {
+	t.Helper()
+	for _, c := range configs {
+		all = append(all, open(t, c))
+	}
+	for _, s := range all {
+		select {
+		case <-s.Ready():
+		case <-time.After(patience):
+			t.Fatalf("%s is not ready after %v", s.config.Name, patience)
+		}
+	}
+	return all
+}
+
+// mustHaveAllFeatures checks that a member that is ready has the highest level, and takes commands of each.
+func (s *testServer) mustHaveAllFeatures(t *testing.T) {
+	t.Helper()
+	if got := s.store.Level(); got != kv.LevelMax {
+		t.Fatalf("%s is at level %d", s.config.Name, got)
+	}
+	id := int64(s.config.ID >> 1)
+	for _, command := range []kv.Command{
+		{LeaseGrant: &kv.LeaseGrantRequest{ID: id, TTL: 60}},
+		{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: 1}, Off: true}},
+		{Auth: &auth.Change{Op: auth.RoleAdd, Role: s.config.Name}},
+	} {
+		if _, err := s.propose(t.Context(), &emptypb.Empty{}, command); status.Code(err) == codes.FailedPrecondition {
+			t.Errorf("%s: %+v: %v", s.config.Name, command, err)
+		}
+	}
+}
+
+// crashBeforePublish runs the founders until each is known to have started, and stops them before any has published.
+func crashBeforePublish(t *testing.T, configs []Config) {
+	var nodes []node
+	for _, c := range configs {
+		if KeepOnDisk != nil {
+			KeepOnDisk(&c)
+		}
+		c, err := c.withDefaults()
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, _, err := openNode(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		nodes = append(nodes, n)
+	}
+	eventually(t, "all founders to be known", func() bool {
+		return !slices.ContainsFunc(nodes, func(n node) bool {
+			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
+		})
+	})
+}
+
+// TestNewClusterNeedsOnlyAQuorum: two of three founders have all features when they are ready.
+func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 	t.Parallel()
-	one := startFounder(t, nil)
-	two := one.join(t, false)
-	three := one.join(t, true)
-	eventually(t, "two voters", func() bool { return one.voters() == 2 })
-	unstarted := one.add(t, false) // which does not count
-	_, err := pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
+	for name, before := range map[string]func(*testing.T, []Config){
+		"one never starts": func(*testing.T, []Config) {},
+		"one dies at once": crashBeforePublish,
+		"restored from level 1, and one dies at once": func(t *testing.T, configs []Config) {
+			old := start(t, atLevel1(t))
+			old.put(t)
+			old.shutDown(t)
+			for _, c := range configs {
+				store, _, err := backup.Read(old.config.Dir, backup.Options{})
+				if err == nil {
+					_, err = backup.Restore(c.Founder(), store, backup.RestoreOptions{})
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			crashBeforePublish(t, configs)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			configs := foundersOf(t, 3)
+			before(t, configs)
+			for _, s := range openReady(t, configs[:2]...) {
+				s.mustHaveAllFeatures(t)
+			}
+		})
+	}
+}
+
+// TestUpgradedClusterWaitsForAllMembers: a cluster that has run at level 1 stays there while a member that has data is
+// down, also a learner, and also if an empty member joins. Then it raises the level by itself, and needs only a quorum.
+func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
+	t.Parallel()
+	one := startFounder(t, func(c *Config) {
+		atLevel1(t)(c)
+		c.MaxLearners = 3
+	})
+	down := one.join(t, true)
+	down.shutDown(t)
+	err := errors.Join(removeDowngradeFile(down.config.Dir), one.downgrade(t, pb.DowngradeRequest_CANCEL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	one.join(t, true)
+	unstarted := one.add(t, true) // which does not count
+	_, err = pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
 	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
 		t.Errorf("revoked a lease that there is not: %v", err)
 	}
-	if err := three.Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	one.mustRefuse(t,
-		fmt.Sprintf("start %s (%x), which does not answer (connect: connection refused)",
-			three.config.Name, three.config.ID))
-	three = open(t, three.config)
-	<-three.Ready()
-	eventually(t, "a lease to be granted", func() bool {
-		err := two.grant(t, 1)
-		return err == nil || strings.HasSuffix(err.Error(), kv.ErrLeaseExists.Error()) // after an unknown outcome
-	})
-	if err := three.Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	for i, s := range []*testServer{one, two} {
-		if err := s.grant(t, int64(10+i)); err != nil {
-			t.Errorf("with a member that is down: %v", err)
-		}
-	}
+	one.mustRefuse(t, fmt.Sprintf("start %s (%x), which does not answer (", down.config.Name, down.config.ID))
+	down = openReady(t, down.config)[0]
+	eventually(t, "the level to be raised", func() bool { return one.store.Level() == kv.LevelMax })
+	down.shutDown(t)
+	one.mustHaveAllFeatures(t)
 	if m := one.roster().find(unstarted.ID); m == nil {
 		t.Error("the member that has not started is none, and nothing was tried")
+	}
+}
+
+// TestRaisedLevelIsInvisible: clients see the same before and after, and the level survives a restart. Not even an
+// alarm keeps a cluster at level 2.
+func TestRaisedLevelIsInvisible(t *testing.T) {
+	t.Parallel()
+	s := start(t, atLevel1(t))
+	s.put(t)
+	visible := func() (all []string) {
+		for _, method := range []string{"HashKV", "AuthStatus", "MemberList", "LeaseLeases", "UserList", "Alarm"} {
+			all = append(all, caller{t, s.conn}.call(method, ""))
+		}
+		return all
+	}
+	alarm := &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmCorrupt, Member: 1}}
+	if _, err := s.node.Propose(t.Context(), kv.Command{Alarm: alarm}); err != nil || s.store.Level() != 2 {
+		t.Fatalf("level %d: %v", s.store.Level(), err)
+	}
+	before := visible()
+	eventually(t, "the level to be raised", func() bool { return s.store.Level() == kv.LevelMax })
+	eventually(t, "the file to be removed", func() bool { return !hasDowngradeFile(s.config.Dir, 0) })
+	s.shutDown(t)
+	s = openReady(t, s.config)[0]
+	if after := visible(); !slices.Equal(before, after) || s.store.Level() != kv.LevelMax {
+		t.Errorf("at level %d clients see\n%q\nand before\n%q", s.store.Level(), after, before)
+	}
+}
+
+// TestSurveyAdmitsLevel: which surveys admit a level, in a new cluster and in one whose members have published.
+func TestSurveyAdmitsLevel(t *testing.T) {
+	started := balsa.Member{ID: 2, Incarnation: 1}
+	yes := support{Member: started, level: kv.LevelMax}
+	old := support{Member: started, err: balsa.ErrNoConversation}
+	held := support{Member: started, level: 1}
+	down := support{Member: started, err: context.DeadlineExceeded}
+	unstarted := support{Member: balsa.Member{ID: 3}, err: context.DeadlineExceeded}
+	onlyPublished := support{Member: balsa.Member{ID: 4}, err: context.DeadlineExceeded}
+	learner := support{Member: balsa.Member{ID: 5, Learner: true}, level: kv.LevelMax}
+	const ok, no, later = codes.OK, codes.FailedPrecondition, codes.Unavailable
+	for name, test := range map[string]struct {
+		members         survey
+		isNew, upgraded codes.Code
+	}{
+		"all":                  {survey{yes, yes, yes}, ok, ok},
+		"0.1.0":                {survey{yes, yes, old}, no, no},
+		"a downgrade":          {survey{yes, yes, held}, no, no},
+		"one is down":          {survey{yes, yes, down}, ok, no},
+		"one has published":    {survey{yes, yes, onlyPublished}, ok, no},
+		"one never started":    {survey{yes, yes, unstarted}, ok, ok},
+		"half are down":        {survey{yes, yes, down, down}, later, no},
+		"learners do not vote": {survey{yes, learner, learner, unstarted}, later, later},
+	} {
+		for want, published := range map[*codes.Code][]kv.MemberAttributes{
+			&test.isNew: {{ID: 4, PeerURLs: []string{"only added"}}}, &test.upgraded: {{ID: 4, Name: "m"}},
+		} {
+			n := &oldPeer{published: published}
+			if err := (&member{node: n, store: n}).judge(test.members, kv.LevelMax); status.Code(err) != *want {
+				t.Errorf("%s, after %v: %v, want %v", name, published, err, *want)
+			}
+		}
 	}
 }
 
@@ -94,12 +261,13 @@ func TestFirstUseWaitsForAllMembers(t *testing.T) {
 type oldPeer struct {
 	node
 	store
-	dialled atomic.Int64
+	published []kv.MemberAttributes
+	dialled   atomic.Int64
 }
 
 func (o *oldPeer) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
 func (o *oldPeer) Level() int                                             { return 1 }
-func (o *oldPeer) Members() []kv.MemberAttributes                         { return nil }
+func (o *oldPeer) Members() []kv.MemberAttributes                         { return o.published }
 func (o *oldPeer) Status() balsa.Status {
 	return balsa.Status{ID: 1, Members: []balsa.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
 }
@@ -109,19 +277,37 @@ func (o *oldPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 	return nil, fmt.Errorf("no conversation: %w", balsa.ErrNoConversation)
 }
 
+// silentPeer is oldPeer with another member that does not respond.
+type silentPeer struct{ oldPeer }
+
+func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
+	return nil, syscall.ECONNREFUSED
+}
+
+// TestNewClusterPublishesNothingWithoutItsLevel: a founder that cannot confirm the level tries again. If it published
+// itself, the cluster would no longer be new, and would wait for all members.
+func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
+	n := &silentPeer{}
+	m := &member{node: n, store: n, levels: newLevels(), timeout: patience}
+	if err := m.publishOnce(t.Context(), m.attributes()); status.Code(err) != codes.Unavailable {
+		t.Errorf("publish: %v", err)
+	}
+}
+
 // TestRefusalIsRemembered: however many clients try for the first time, the members are asked once, and again only
-// after a while.
+// after a while. Each client is told about the level of its own command.
 func TestRefusalIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}
 		m := &member{node: n, store: n, levels: newLevels(), timeout: patience}
 		for round := range int64(3) {
 			var clients sync.WaitGroup
-			for range 100 {
+			for i := range 100 {
 				clients.Go(func() {
-					_, err := m.mayPropose(t.Context(), kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 1}})
-					want := "balsa: there are no leases and alarms before every member understands them: " +
-						"upgrade member 2"
+					command := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{}}, {Auth: &auth.Change{}}}[i%2]
+					_, err := m.mayPropose(t.Context(), command)
+					want := "balsa: there are no " + []string{"leases and alarms", "users and roles"}[i%2] +
+						" before every member understands them: upgrade member 2"
 					if status.Convert(err).Message() != want {
 						t.Errorf("%v, want %q", err, want)
 					}
@@ -221,9 +407,9 @@ func (r *releasedServer) stop() {
 	}
 }
 
-// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, the cluster takes no command that
-// 0.1.0 cannot read, and each member can go back. When all members are upgraded, it takes such commands. After
-// the first one, the released program does not run on the folders.
+// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, also a founder of a new cluster, the cluster takes no
+// command that 0.1.0 cannot read, and each member can go back. When all members are upgraded, it raises its level.
+// After that 0.1.0 exits with an error, and the data directory is intact.
 func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -233,10 +419,11 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	configs := foundersOf(t, 3)
 	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
-	one, two := open(t, configs[0]), open(t, configs[1])
-	three := startReleased(t, old, configs[2]).awaitReady()
-	<-one.Ready()
-	<-two.Ready()
+	// A new cluster would not wait for a founder that starts late. So the one of 0.1.0 is part of the first quorum.
+	three := startReleased(t, old, configs[2])
+	one := openReady(t, configs[0])[0]
+	two := openReady(t, configs[1])[0]
+	three.awaitReady()
 	one.mustRefuse(t, "upgrade "+id(2))
 	two.mustRefuse(t, "upgrade "+id(2))
 
@@ -253,6 +440,7 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	one.mustRefuse(t, "start "+id(1))
 	two = open(t, configs[1])
 	<-two.Ready()
+	eventually(t, "the level to be raised", func() bool { return one.store.Level() == kv.LevelMax })
 	eventually(t, "a lease to be granted", func() bool {
 		err := one.grant(t, 7)
 		return err == nil || strings.HasSuffix(err.Error(), kv.ErrLeaseExists.Error()) // after an unknown outcome

@@ -20,7 +20,7 @@ const (
 // publish tells the cluster this member's name and client URLs, and tries until it has succeeded. Success shows
 // that the cluster takes writes. publish returns false if ctx ends first.
 func (s *member) publish(ctx context.Context) bool {
-	self := &kv.MemberAttributes{ID: s.config.ID, Name: s.config.Name, ClientURLs: s.config.AdvertiseClientURLs}
+	self := s.attributes()
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
 		err := s.publishOnce(ctx, self)
 		if err == nil {
@@ -40,11 +40,19 @@ func (s *member) publish(ctx context.Context) bool {
 	}
 }
 
+// attributes are what this member publishes.
+func (s *member) attributes() *kv.MemberAttributes {
+	return &kv.MemberAttributes{ID: s.config.ID, Name: s.config.Name, ClientURLs: s.config.AdvertiseClientURLs}
+}
+
 func (s *member) publishOnce(ctx context.Context, self *kv.MemberAttributes) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	// What the store holds before it has caught up may have been replaced since.
 	if _, err := s.node.Read(ctx, balsa.Linearizable); err != nil {
+		return err
+	}
+	if err := s.raiseLevelAtStart(ctx); err != nil {
 		return err
 	}
 	if !published(s.store.Members(), self) { // otherwise it was told after an earlier start

@@ -128,6 +128,7 @@ func newServer(config Config, n node, st store) *Server {
 	s.gateway = newGateway(s.member)
 	s.watchMemory = &watchMemory{budget: budget}
 	s.watches.SetBudget(s.watchMemory)
+	s.levels.capped.Store(hasDowngradeFile(config.Dir, n.Status().Cluster))
 	s.between = newBetween(s.member)
 	s.peers = s.between
 	s.tokens.elsewhere = s.leftElsewhere
@@ -170,6 +171,7 @@ func (s *Server) serve(ds doors) *Server {
 			s.followPeerURLs(ctx)
 		}
 	})
+	s.start(func() { s.keepRaisingLevel(ctx) })
 	s.start(func() { s.watchNode(ctx) })
 	s.start(func() { s.conns.followDescriptors(ctx) })
 	s.start(func() { s.forgetRemoved(ctx) })

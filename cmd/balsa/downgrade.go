@@ -12,22 +12,24 @@ import (
 
 func (a *app) downgradeCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "downgrade", Short: "Keep the way back to 0.1.0 open",
-		Long: `A cluster can go back to Balsa 0.1.0 until a client has used what
-that cannot read. "validate" says whether it can. "enable" keeps it so while you
-replace its members one by one: clients are refused what is new. "cancel" ends
-that; so does a start of all members.
+		Use: "downgrade", Short: "Keep a rollback to 0.1.0 possible during an upgrade",
+		Long: `Once all members are upgraded from Balsa 0.1.0, the cluster enables leases,
+alarms and users, and cannot go back. "enable" prevents that until "cancel",
+also across restarts: run it before you upgrade the last member. "validate"
+says whether the cluster can still go back. A new cluster cannot.
+
+A rollback to 0.2.0 is always possible, and needs none of these commands.
 
 The commands write what etcdctl writes, and take the version that it needs: ` + server.DowngradeVersion + `
-is 0.1.0.`,
+stands for 0.1.0.`,
 		Args: noSuchCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	a.addClientFlagsBefore(cmd)
 	cmd.AddCommand(
-		a.downgradeActionCommand("validate", "See whether the cluster can go back", pb.DowngradeRequest_VALIDATE),
-		a.downgradeActionCommand("enable", "Refuse clients what would close the way back", pb.DowngradeRequest_ENABLE),
-		a.downgradeActionCommand("cancel", "Let clients use everything again", pb.DowngradeRequest_CANCEL))
+		a.downgradeActionCommand("validate", "Check that a rollback is possible", pb.DowngradeRequest_VALIDATE),
+		a.downgradeActionCommand("enable", "Keep the cluster compatible with 0.1.0", pb.DowngradeRequest_ENABLE),
+		a.downgradeActionCommand("cancel", "Let the cluster enable all features", pb.DowngradeRequest_CANCEL))
 	return cmd
 }
 

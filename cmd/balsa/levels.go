@@ -22,16 +22,12 @@ func (m *memberStatus) setLevels(header metadata.MD) {
 	}
 }
 
-// levelText says what the lowest level among the members means: what clients can use, which members must be
-// upgraded for more, and whether the cluster can go back to an older version.
-//
-// It is empty if the members understand nothing that an older version may not. It can also be empty if some
-// members do not answer: what is wrong with them is more urgent, and a client that uses something new is told.
+// levelText says why clients cannot use all features yet. It is empty if they can, or if the members run a version that
+// this program knows no features of.
 func levelText(all []*memberStatus) string {
-	lowest, highest, inUse, silent := 0, 0, 0, false
+	lowest, highest, inUse := 0, 0, 0
 	for _, m := range all {
 		if m.Level == 0 {
-			silent = silent || !m.unstarted
 			continue
 		}
 		if lowest == 0 || m.Level < lowest {
@@ -58,13 +54,11 @@ func levelText(all []*memberStatus) string {
 	case len(old) > 0:
 		return fmt.Sprintf("There are no %s yet: %s of an older version, which does not understand them.",
 			brought(lowest, highest), isOrAre(old))
-	case inUse > 1:
-		return fmt.Sprintf("All members understand %s, which are in use.", brought(1, inUse))
-	case silent:
-		return ""
+	case inUse < highest:
+		return fmt.Sprintf("There are no %s yet: the cluster enables them as soon as all members respond.",
+			brought(inUse, highest))
 	}
-	return fmt.Sprintf("All members understand %s. Until a client uses them the cluster can go back to 0.1.0.",
-		news)
+	return ""
 }
 
 // brought says what members of one level understand and those of another one do not.

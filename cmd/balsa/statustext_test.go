@@ -31,11 +31,9 @@ func atLevel(m *memberStatus, level, inUse int) *memberStatus {
 	return m
 }
 
-// TestLevelText: during an upgrade the text says what the cluster waits for. After it, it says until when the
-// cluster can go back.
+// TestLevelText: during an upgrade the text says what the cluster waits for. After it there is none.
 func TestLevelText(t *testing.T) {
-	const backUntil = "All members understand leases and alarms. Until a client uses them the cluster can go back to " +
-		"0.1.0."
+	const waits = "There are no leases and alarms yet: the cluster enables them as soon as all members respond."
 	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
 	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(answeringMember(id, 1), level, inUse) }
 	back := m(2, 2, 1)
@@ -51,10 +49,11 @@ func TestLevelText(t *testing.T) {
 			"There are no leases and alarms yet: n1, n3 are of an older version, which does not understand them."},
 		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
 			"There are no leases and alarms yet: n3 is of an older version, which does not understand them."},
-		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, backUntil},
-		{"one does not answer", []*memberStatus{m(1, 2, 1), silentMember(2, "connection refused")}, ""},
-		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")},
-			"All members understand leases and alarms, which are in use."},
+		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, waits},
+		{"one does not answer", []*memberStatus{m(1, 2, 1), silentMember(2, "connection refused")}, waits},
+		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")}, ""},
+		{"level 2 of 3", []*memberStatus{m(1, 3, 2), silentMember(2, "connection refused")},
+			"There are no users and roles yet: the cluster enables them as soon as all members respond."},
 		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
 			`A downgrade is enabled: clients are refused leases and alarms, which 0.1.0 does not ` +
 				`understand. "balsa downgrade cancel" ends that.`},
@@ -66,7 +65,7 @@ func TestLevelText(t *testing.T) {
 	}
 	var out bytes.Buffer
 	(&printer{w: &out}).statusText([]*memberStatus{m(1, 2, 1)})
-	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, "2379 "+backUntil) {
+	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, "2379 "+waits) {
 		t.Errorf("status ends with %s", &out)
 	}
 }

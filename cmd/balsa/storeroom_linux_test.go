@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -21,14 +23,7 @@ type filler struct {
 	value  []byte
 }
 
-// newFiller uses a lease first if it is told to. From then on the log is cut without whole snapshots.
-func newFiller(t *testing.T, c *cluster, lease bool, valueBytes int) *filler {
-	if lease {
-		_, err := pb.NewLeaseClient(c.conn(0)).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 3600})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+func newFiller(t *testing.T, c *cluster, valueBytes int) *filler {
 	return &filler{t, pb.NewKVClient(c.conn(0)), rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)}
 }
 
@@ -62,7 +57,7 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	// On a smaller one, the room that is kept for merges shrinks with the store, and is enough for the new keys.
 	smallDisk(t, filepath.Join(dir, "m2"), 1536)
 	c := startClusterIn(t, dir, program)
-	f := newFiller(t, c, true, 256<<10)
+	f := newFiller(t, c, 256<<10)
 	n := 0
 	key := func(i int) string { return fmt.Sprintf("%06d", i) }
 	for f.put(key(n)) > 0 {
@@ -87,11 +82,18 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 // TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data folders small.
 func TestSmallClusterTakesLittleDisk(t *testing.T) {
 	long.Test(t)
-	for _, lease := range []bool{true, false} {
-		t.Run(fmt.Sprint("lease=", lease), func(t *testing.T) {
+	for _, downgrade := range []bool{false, true} { // with a downgrade, members write full snapshots
+		t.Run(fmt.Sprint("downgrade=", downgrade), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			f := newFiller(t, startClusterIn(t, dir, binary(t)), lease, 200)
+			for i := 0; downgrade && i < 3; i++ {
+				member := filepath.Join(dir, fmt.Sprint("m", i))
+				err := errors.Join(os.Mkdir(member, 0o700), os.WriteFile(member+"/downgrade", nil, 0o600))
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			f := newFiller(t, startClusterIn(t, dir, binary(t)), 200)
 			for i := range 14_000 { // each takes a block of the log: 55 MiB
 				if revision := f.put(fmt.Sprint(i % 100)); i%500 == 499 {
 					f.compact(revision)

@@ -93,8 +93,9 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 
 // TestUpgrade: a cluster of each release, one of whose members has joined it, is upgraded. One by one its
 // members become members of today's version, on the same folders and with the same flags, while clients write and
-// read. Two of them go back to the release for a while, and two are killed without warning. In the end every
-// acknowledged write is on all members.
+// read. Two of them go back to the release for a while, and two are killed without warning. A downgrade
+// holds the feature level through all of that, until it is cancelled. In the end every acknowledged write is on all
+// members.
 func TestUpgrade(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -138,12 +139,23 @@ func upgradeFrom(t *testing.T, r released.Release) {
 			t.Errorf("status says %+v, want %q", got, want)
 		}
 	}
+	downgrade := func(action string) {
+		t.Helper()
+		got := try(t, "", "downgrade", action, "--endpoints", a.client)
+		if got.code != exitOK || got.out != "Downgrade "+action+" success, cluster version 3.7\n" {
+			t.Fatalf("downgrade %s: %+v", action, got)
+		}
+	}
+	if r.Name != "0.1.0" {
+		downgrade("enable")
+	}
 	u.change(a, syscall.SIGTERM, today)
 	if r.Name == "0.1.0" {
 		status("There are no leases and alarms, users and roles yet: joined, m1, m2 are of an older version")
 		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
 			t.Errorf("a lease beside members that cannot read it: %v", err)
 		}
+		downgrade("enable")
 	}
 	u.change(b, syscall.SIGKILL, today)
 	u.change(joined, syscall.SIGTERM, today)
@@ -159,10 +171,18 @@ func upgradeFrom(t *testing.T, r released.Release) {
 			t.Errorf("%s:\n%s", p.name, p.log)
 		}
 	}
-	status("All members understand leases and alarms, users and roles. Until a client uses them the cluster can go " +
-		"back to 0.1.0.")
+	status("A downgrade is enabled")
+	if err := grant(); err == nil || !strings.Contains(err.Error(), "a downgrade is enabled") {
+		t.Errorf("a lease while a downgrade is enabled: %v", err)
+	}
+	downgrade("cancel")
+	await(t, "the level to be raised", func() bool {
+		return strings.Contains(try(t, "", "downgrade", "validate", "--endpoints", a.client).err, "feature level 3")
+	})
+	if r.Name != "0.1.0" { // it reads the raised level
+		u.change(a, syscall.SIGKILL, old)
+	}
 	await(t, "a lease", func() bool { return grant() == nil })
-	status("All members understand leases and alarms, which are in use.")
 	stop()
 	u.load.stop()
 	u.load.wait.Wait()

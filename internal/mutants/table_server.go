@@ -227,16 +227,26 @@ var ofServer = []mutant{
 	if err != nil {`,
 		"the first lease stops every member that is not upgraded yet"},
 	{"who-does-not-answer-understands", "server/levels.go",
-		`case err != nil && m.Incarnation != 0:`, `case err != nil && m.Incarnation == 0:`,
+		`!s.clusterIsNew() && s.hasStarted(m.Member):`, `!s.clusterIsNew() && !s.hasStarted(m.Member):`,
 		"a member that was down comes back as 0.1.0, and stops for good"},
 	{"everybody-is-asked-for-ever", "server/levels.go",
 		`if level == 1 || level <= s.store.Level() {`, `if level == 1 {`,
 		"each lease costs a round trip more"},
 	{"downgrade-that-holds-nobody-back", "server/levels.go",
-		`	if l.capped.Load() {
-		return 1`, `	if l == nil {
-		return 1`,
+		`if m.downgradeEnabled() {`, `if m == nil {`,
 		"a client closes the way back while members are being replaced"},
+	{"new-cluster-waits-for-all", "server/levels.go",
+		`m.err != nil && !s.clusterIsNew() &&`, `m.err != nil &&`,
+		"a new cluster that loses one founder has no leases"},
+	{"level-without-a-quorum", "server/levels.go",
+		`if confirmed <= voters/2 {`, `if confirmed < voters/2 {`,
+		"founders of 0.1.0 stop at the first command, and the cluster loses its quorum"},
+	{"downgrade-is-not-adopted", "server/levels.go",
+		`		s.adoptDowngrade()`, `		_ = s.adoptDowngrade`,
+		"a rolling upgrade from 0.2.0 loses the downgrade, and with it the way back"},
+	{"cancelled-downgrade-is-adopted", "server/downgrade.go",
+		`if s.levels.cancelled || s.store.Level() > 1 {`, `if s.store.Level() > 1 {`,
+		"members enable a cancelled downgrade again"},
 
 	// upkeep
 
