@@ -10,6 +10,10 @@ func measureDisk(folder string) (diskSpace, error) {
 	if err := syscall.Statfs(folder, &at); err != nil {
 		return diskSpace{}, err
 	}
-	size := int64(at.Bsize)
-	return diskSpace{free: int64(at.Bavail) * size, total: int64(at.Blocks) * size}, nil
+	return spaceOf(&at), nil
+}
+
+func spaceOf(at *syscall.Statfs_t) diskSpace {
+	size := blockBytes(at)
+	return diskSpace{free: int64(at.Bavail) * size, total: int64(at.Blocks) * size}
 }
