@@ -56,10 +56,10 @@ func (s *state) write(n notes) (all []DiskNote) {
 	if n.members {
 		all = append(all, DiskNote{noteMembers, s.appendMembers(nil)})
 	}
-	if n.alarms {
+	if n.alarms && s.alarms.requests > 0 { // the only request may have been refused
 		all = append(all, DiskNote{noteAlarms, s.alarms.append(nil)})
 	}
-	if n.grants {
+	if n.grants && !s.leases.empty() {
 		b := binary.AppendUvarint(nil, s.leases.granted)
 		b = binary.AppendUvarint(b, s.leases.keeper.Member)
 		all = append(all, DiskNote{noteGrants, binary.AppendUvarint(b, s.leases.keeper.Token)})
@@ -134,6 +134,8 @@ func (s *state) readNotes(disk Disk) error {
 				m.PeerURLs = d.urls()
 				s.members[m.ID] = m
 			}
+		case name == noteAlarms && string(value) == "\x00\x00":
+			return nil // 0.2.0 wrote this if the first request was refused
 		case name == noteAlarms:
 			l := loader{state: *s}
 			l.alarmsBlock(&d)
