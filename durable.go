@@ -111,6 +111,14 @@ var _ host.SoleKeeper = soleKeeper[int, int]{}
 // KeepsAlone implements host.SoleKeeper.
 func (m soleKeeper[C, R]) KeepsAlone() (stateBytes int64, yes bool) { return m.sole.KeepsAlone() }
 
+// Diagnosis passes on what the machine knows about a loss of its state.
+func (m soleKeeper[C, R]) Diagnosis() string {
+	if d, ok := m.sole.(interface{ Diagnosis() string }); ok {
+		return d.Diagnosis()
+	}
+	return ""
+}
+
 // forHost returns the machine as the host sees it.
 func (m *machine[C, R]) forHost() host.Machine {
 	d, ok := m.user.(Durable)

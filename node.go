@@ -42,6 +42,8 @@ const soleGroup = 1
 // state machine and takes part in the cluster. It returns as soon as the member is running, which may be before
 // there is a leader. The member runs until Close, also if ctx ends.
 //
+// If Open rejects the directory, the state machine or the configuration, it has changed no file in config.Dir.
+//
 // The member has config.Dir and its address for itself. For many groups in one process, see OpenHost.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
 	return open(ctx, config, soleGroup, user)
@@ -68,7 +70,7 @@ func open[C, R any](
 	}
 	n := newNode(p, id, m)
 	if err := n.begin(id); err != nil {
-		return nil, errors.Join(err, p.host.Close())
+		return nil, p.abandon(err)
 	}
 	n.tell()
 	return n, nil

@@ -5,12 +5,15 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -20,6 +23,8 @@ import (
 type process struct {
 	config    Config
 	host      *host.Host
+	stage     *stagefs.FS // the host's files; nothing changes on disk until connect commits it
+	bound     *prebound
 	transport *transport.Transport
 	feed      *feed // of all groups
 	// members is the group whose configuration says who the members of the cluster are, and where.
@@ -40,11 +45,18 @@ type process struct {
 	stray atomic.Pointer[func(NodeID, raft.GroupID)]
 }
 
-// openFolder locks the data folder and reads the log.
+// openFolder locks the data folder and reads the log. Either connect or abandon must follow.
 func openFolder(config Config) (*process, error) {
+	bound, bindErr := config.bind()
+	if bindErr != nil {
+		// If a process runs on this directory, that is the cause, and ErrLocked the error.
+		if _, err := host.ReadIdentity(config.FS, config.Dir); errors.Is(err, fs.ErrNotExist) {
+			return nil, bindErr
+		}
+	}
+	p := &process{config: config, feed: newFeed(), stage: stagefs.New(config.FS), bound: bound}
 	forHost := config.host()
-	forHost.Progress = newStartLog(config, time.Now).tell
-	p := &process{config: config, feed: newFeed()}
+	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).tell
 	p.alone.changed = make(chan struct{}, 1)
 	forHost.Notify = func(of raft.GroupID, n host.Notice) {
 		p.alone.notice(n)
@@ -56,16 +68,36 @@ func openFolder(config Config) (*process, error) {
 		}
 	}
 	var err error
-	if p.host, err = host.Open(forHost); err != nil {
-		return nil, err
+	if p.host, err = host.Open(forHost); err == nil {
+		err = bindErr
+	}
+	if err != nil {
+		return nil, p.abandon(err)
 	}
 	return p, nil
 }
 
+// abandon ends a start that has failed with err.
+func (p *process) abandon(err error) error {
+	if p.host != nil {
+		err = errors.Join(err, p.host.Close())
+	}
+	p.stage.Discard()
+	p.bound.close()
+	return err
+}
+
 // connect starts the process, as a member of the cluster that the group members belongs to.
 func (p *process) connect(members *host.Group) (err error) {
+	// Before any peer hears of this member: its identity must be durable by then.
+	if err := p.stage.Commit(); err != nil {
+		return fmt.Errorf("balsa: write to the data directory: %w", err)
+	}
 	p.members = members
 	t := p.config.transport(p.host)
+	if t.Network != nil {
+		t.Network = p.bound
+	}
 	t.Vet = p.vet
 	listening := make(chan struct{})
 	t.Find = func(about string) (NodeID, uint64, Index) {

@@ -187,7 +187,7 @@ func Open(config Config) (_ *Host, err error) {
 	}
 	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(identity.Incarnation))
 	if err != nil {
-		return nil, err
+		return nil, adviseOn(err)
 	}
 	if err := removeSnapshots(fsys, path.Join(dir, copiesName)); err != nil {
 		return nil, errors.Join(err, log.Close())

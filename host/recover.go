@@ -1,8 +1,10 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -26,7 +28,7 @@ func (g *Group) recover(former remains) (raft.LogState, error) {
 	}
 	newest, ok, err := g.host.snapshots.Latest(g.id)
 	if err != nil {
-		return state, err
+		return state, adviseOn(err)
 	}
 	if err := checkGap(g.host.config.Dir, state, newest, ok); err != nil {
 		return state, err
@@ -37,6 +39,9 @@ func (g *Group) recover(former remains) (raft.LogState, error) {
 				"snapshot ends: restore the folder as a whole, or replace this member",
 				g.host.config.Dir, newest.Index, newest.Term)
 		}
+		if err := g.checkReset(resetTo(state, newest), newest); err != nil {
+			return state, err
+		}
 		if state, err = g.resetLog(state, newest); err != nil {
 			return state, err
 		}
@@ -46,7 +51,7 @@ func (g *Group) recover(former remains) (raft.LogState, error) {
 	}
 	if newest.Small {
 		if newest, ok, err = g.chooseSnapshot(&state, newest); err != nil {
-			return state, err
+			return state, adviseOn(err)
 		}
 	}
 	if !ok {
@@ -60,8 +65,14 @@ func (g *Group) recover(former remains) (raft.LogState, error) {
 	if err := g.keep(&state, newest); err != nil {
 		return state, err
 	}
+	if g.host.checksFirst() && g.durable != nil && newest.Index > g.kept && !newest.Small {
+		// A restore that fails halfway may leave the machine's own files without any state.
+		if err := g.host.snapshots.Verify(newest); err != nil {
+			return state, adviseOn(err)
+		}
+	}
 	if err := g.restore(newest); err != nil {
-		return state, err
+		return state, adviseOn(err)
 	}
 	g.resumed = newest
 	base, err := raft.DecodeConfiguration(g.machineAt)
@@ -180,6 +191,24 @@ func holds(s raft.LogState, m snapshot.Meta) bool {
 	return m.Index <= s.Last && term == m.Term
 }
 
+// checksFirst reports whether a Join that fails must change nothing, which package balsa promises. The price is that a
+// snapshot is read twice.
+func (h *Host) checksFirst() bool {
+	_, staged := h.config.FS.(*stagefs.FS)
+	return staged
+}
+
+// checkReset returns the error that recover would have after it has reset the log to the snapshot m.
+func (g *Group) checkReset(reset raft.LogState, m snapshot.Meta) error {
+	if !g.host.checksFirst() {
+		return nil
+	}
+	if err := g.askPlace(&reset, m); err != nil {
+		return err
+	}
+	return adviseOn(g.host.snapshots.Verify(m))
+}
+
 // resetLog replaces the log by an empty one that begins after the snapshot.
 func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error) {
 	reset := resetTo(s, m)
@@ -187,6 +216,16 @@ func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error
 		Group: g.id, HardState: reset.HardState, First: reset.First, BaseTerm: reset.BaseTerm, Reset: true,
 	}})
 	return reset, err
+}
+
+// adviseOn adds what to do next to an error about a corrupt file.
+func adviseOn(err error) error {
+	if errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, errChecksum) ||
+		errors.Is(err, errFormat) {
+		return fmt.Errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
+			err)
+	}
+	return err
 }
 
 // resetTo returns the state of an empty log that begins after the snapshot and takes the place of s.

@@ -45,12 +45,16 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 	if n := len(s.Configurations); n > 0 {
 		members = s.Configurations[n-1].Configuration.Members
 	}
+	lost := ErrStateLost
+	if d, ok := g.machine.(interface{ Diagnosis() string }); ok && d.Diagnosis() != "" { // it names a file
+		lost = fmt.Errorf("%w (%s)", lost, d.Diagnosis())
+	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
 		return fmt.Errorf("balsa: %s: %w, and there is no other member: bring back the machine's files, "+
-			"or begin a new cluster with a backup", g.host.config.Dir, ErrStateLost)
+			"or restore a backup", g.host.config.Dir, lost)
 	}
 	g.host.logger.Error("the state machine has lost its state, and executes nothing until a leader has sent a snapshot",
-		"group", uint64(g.id), "had", uint64(g.refill.least))
+		"group", uint64(g.id), "had", uint64(g.refill.least), "error", lost)
 	return nil
 }
 

@@ -36,7 +36,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func (f *smallFile) decode(content []byte) (body []byte, err error) {
 	bodyBytes := len(content) - len(f.magic) - 4
 	if bodyBytes < 0 || bodyBytes != f.bodyBytes && !f.varies || !f.hasMagic(content) {
-		return nil, fmt.Errorf("it is not %s file of this version, or it is damaged", f.noun)
+		return nil, fmt.Errorf("it is not %s file of this version, %w", f.noun, errFormat)
 	}
 	content, sum := content[:len(content)-4], binary.LittleEndian.Uint32(content[len(content)-4:])
 	if crc32.Checksum(content, castagnoli) != sum {
@@ -45,7 +45,10 @@ func (f *smallFile) decode(content []byte) (body []byte, err error) {
 	return content[len(f.magic):], nil
 }
 
-var errChecksum = errors.New("its checksum is wrong: the file is damaged")
+var (
+	errChecksum = errors.New("its checksum is wrong: the file is damaged")
+	errFormat   = errors.New("or it is damaged")
+)
 
 func (f *smallFile) hasMagic(content []byte) bool {
 	return len(content) >= len(f.magic) && string(content[:len(f.magic)]) == f.magic
@@ -66,7 +69,7 @@ func (f *smallFile) read(fsys vfs.FS, dir string) (body []byte, err error) {
 
 // wrong returns the error that says which file is wrong.
 func (f *smallFile) wrong(dir string, err error) error {
-	return fmt.Errorf("balsa: %s: %w", path.Join(dir, f.name), err)
+	return fmt.Errorf("balsa: %s: %w", path.Join(dir, f.name), adviseOn(err))
 }
 
 // readContent reads the file. If it is too long, readContent reads one byte too many, so that decode notices.

@@ -98,8 +98,8 @@ var ofBalsa = []mutant{
 		`	n.group.OnStop(n.end)
 `, ``,
 		"a member has stopped, and its program goes on as if it had not"},
-	{"failed-to-open-and-still-locked", "node.go",
-		`return nil, errors.Join(err, p.host.Close())`, `return nil, err`,
+	{"failed-to-open-and-still-locked", "process.go",
+		`err = errors.Join(err, p.host.Close())`, `err = errors.Join(err)`,
 		"the address is taken once, and the folder cannot be opened until the process ends"},
 	{"first-members-without-a-version", "node.go",
 		`cmp.Or(s.Configuration.Change, host.FirstBase)`, `cmp.Or(s.Configuration.Change, 0)`,

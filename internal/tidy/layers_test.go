@@ -41,6 +41,7 @@ var layers = []layer{
 	{path: "internal/tidy", only: []string{}},
 	{path: "vfs", only: []string{"internal/must"}},
 	{path: "vfs/vfstest", only: []string{"vfs"}}, // what every file system must pass
+	{path: "internal/stagefs", only: []string{"vfs"}},
 	{path: "raft", only: []string{"internal/must"}},
 	{path: "wire", only: []string{"internal/must", "raft"}},
 	{path: "trace"},
@@ -99,7 +100,7 @@ var layers = []layer{
 		"golang.org/x/crypto/bcrypt", "github.com/golang-jwt/jwt/v5"}},
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
-	{path: "kv/disk", only: []string{"vfs", "kv", "kv/disk/diskfs"}, thirdParty: []string{pebble}},
+	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "kv", "kv/disk/diskfs"}, thirdParty: []string{pebble}},
 	{path: "internal/dial", only: []string{}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: "cmd/balsa", thirdParty: []string{grpc, etcdAPI, "github.com/spf13/cobra", "github.com/spf13/pflag",

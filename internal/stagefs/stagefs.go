@@ -1,0 +1,309 @@
+// Package stagefs is a file system that keeps all changes in memory until Commit. A start runs its recovery and its
+// checks on one, and commits after the last check. So a start that fails changes nothing on disk, whatever it has
+// repaired or removed on the way.
+//
+// Reads see the staged changes. Commit replays them in their order, fsyncs included, so a crash during Commit leaves
+// what a crash of the same code without staging would. After Commit all calls go to the underlying file system.
+//
+// Two things are not staged. Lock takes effect at once, and creates the lock file and its directory. And fsyncs of
+// what exists run at once as well as in Commit: the caller may act elsewhere on what it has read.
+//
+// Staged writes are not bounded: they are for metadata and the tail of a log, not for bulk data.
+package stagefs
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// FS is a vfs.FS that stages changes. Commit or Discard must end the staging.
+type FS struct {
+	base      vfs.FS
+	committed atomic.Bool
+
+	mu      sync.Mutex
+	err     error               // why the staging has ended without a commit
+	journal []func() error      // what Commit does
+	nodes   map[string]*inode   // by name, of the files that were opened or changed; nil: removed
+	dirs    map[string]bool     // made by MkdirAll
+	lists   map[string][]string // directories of the base; without them removing n files would list n times
+	closing []*file             // closed by the caller, and still needed by the journal
+}
+
+var errDiscarded = errors.New("the staged changes were discarded")
+
+// New returns a file system that stages changes to base.
+func New(base vfs.FS) *FS {
+	return &FS{base: base, nodes: map[string]*inode{}, dirs: map[string]bool{}, lists: map[string][]string{}}
+}
+
+// Commit applies the staged changes. Later calls return the result of the first. After an error a part of the changes
+// may be applied, as after a crash, and all calls fail but Close.
+func (s *FS) Commit() error {
+	if s.committed.Load() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, op := range s.journal {
+		if s.err = op(); s.err != nil {
+			break
+		}
+	}
+	s.endLocked()
+	s.committed.Store(s.err == nil)
+	return s.err
+}
+
+// Discard drops the staged changes. After Commit it does nothing.
+func (s *FS) Discard() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil && !s.committed.Load() {
+		s.err = errDiscarded
+		s.endLocked()
+	}
+}
+
+func (s *FS) endLocked() {
+	for _, f := range s.closing {
+		_ = f.closeBase() // if anything was written to it, Commit has closed it or has failed
+	}
+	for _, n := range s.nodes {
+		if n != nil {
+			n.edits = nil
+		}
+	}
+	s.journal, s.nodes, s.dirs, s.lists, s.closing = nil, nil, nil, nil, nil
+}
+
+// Committed reports whether Commit has succeeded.
+func (s *FS) Committed() bool { return s.committed.Load() }
+
+// Changed reports whether anything is staged.
+func (s *FS) Changed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.journal) > 0
+}
+
+// lock takes the mutex and reports true, unless the changes are committed.
+func (s *FS) lock() bool {
+	if s.committed.Load() {
+		return false
+	}
+	s.mu.Lock()
+	if s.committed.Load() {
+		s.mu.Unlock()
+		return false
+	}
+	return true
+}
+
+// do runs op if the changes are committed. Otherwise it runs stage, which makes the change visible, and leaves op to
+// Commit.
+func (s *FS) do(op, stage func() error) error {
+	if !s.lock() {
+		return op()
+	}
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return s.err
+	}
+	if err := stage(); err != nil {
+		return err
+	}
+	s.journal = append(s.journal, op)
+	return nil
+}
+
+// find returns the file with a name.
+func (s *FS) find(op, name string) (*inode, error) {
+	name = path.Clean(name)
+	n, known := s.nodes[name]
+	if !known {
+		dir := path.Dir(name)
+		if s.lists[dir] == nil {
+			if _, err := s.list(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+		}
+		if _, found := slices.BinarySearch(s.lists[dir], path.Base(name)); found || s.dirs[name] {
+			n = &inode{origin: name}
+		}
+	}
+	if n == nil {
+		return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
+	}
+	return n, nil
+}
+
+// Create implements vfs.FS.
+func (s *FS) Create(name string) (vfs.File, error) {
+	f := &file{fs: s, inode: &inode{}, name: name}
+	if err := s.do(func() (err error) {
+		f.base, err = s.base.Create(name)
+		return err
+	}, func() error {
+		switch names, err := s.list(path.Dir(name)); {
+		case err != nil:
+			return err
+		case slices.Contains(names, path.Base(name)):
+			return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
+		}
+		s.nodes[path.Clean(name)], f.journaled = f.inode, true
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	if !f.journaled {
+		return f.base, nil
+	}
+	return f, nil
+}
+
+// Open implements vfs.FS.
+func (s *FS) Open(name string) (_ vfs.File, err error) {
+	if !s.lock() {
+		return s.base.Open(name)
+	}
+	defer s.mu.Unlock()
+	n, known := s.nodes[path.Clean(name)]
+	switch {
+	case s.err != nil:
+		return nil, s.err
+	case !known:
+		n = &inode{origin: name}
+	case n == nil:
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+	}
+	f := &file{fs: s, inode: n, name: name, journaled: n.origin == ""}
+	if f.journaled {
+		s.journal = append(s.journal, func() (err error) {
+			f.base, err = s.base.Open(name)
+			return err
+		})
+	} else if f.base, err = s.base.Open(n.origin); err != nil {
+		return nil, err
+	}
+	s.nodes[path.Clean(name)] = n
+	return f, nil
+}
+
+// Remove implements vfs.FS. Commit ignores a failure to remove a directory: not all file systems can.
+func (s *FS) Remove(name string) error {
+	staged := false
+	return s.do(func() error {
+		err := s.base.Remove(name)
+		if err != nil && staged {
+			if _, notDir := s.base.List(name); notDir == nil {
+				return nil
+			}
+		}
+		return err
+	}, func() error {
+		_, err := s.find("remove", name)
+		if staged = err == nil; staged {
+			s.nodes[path.Clean(name)] = nil
+			delete(s.dirs, path.Clean(name))
+		}
+		return err
+	})
+}
+
+// Rename implements vfs.FS, for files.
+func (s *FS) Rename(from, to string) error {
+	return s.do(func() error { return s.base.Rename(from, to) }, func() error {
+		n, err := s.find("rename", from)
+		if err == nil {
+			s.nodes[path.Clean(from)] = nil
+			s.nodes[path.Clean(to)] = n
+		}
+		return err
+	})
+}
+
+// List implements vfs.FS.
+func (s *FS) List(dir string) ([]string, error) {
+	if !s.lock() {
+		return s.base.List(dir)
+	}
+	defer s.mu.Unlock()
+	if s.err != nil {
+		return nil, s.err
+	}
+	return s.list(dir)
+}
+
+func (s *FS) list(dir string) ([]string, error) {
+	names, err := s.base.List(dir)
+	dir = path.Clean(dir)
+	if err != nil && !(s.dirs[dir] && errors.Is(err, fs.ErrNotExist)) {
+		return nil, err
+	}
+	s.lists[dir] = names
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		n, known := s.nodes[path.Join(dir, name)]
+		return known && n == nil
+	})
+	for name, n := range s.nodes {
+		if n != nil && path.Dir(name) == dir {
+			names = append(names, path.Base(name))
+		}
+	}
+	for name := range s.dirs {
+		if path.Dir(name) == dir {
+			names = append(names, path.Base(name))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// MkdirAll implements vfs.FS.
+func (s *FS) MkdirAll(dir string) error {
+	return s.do(func() error { return s.base.MkdirAll(dir) }, func() error {
+		if _, err := s.base.List(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for d := path.Clean(dir); d != path.Dir(d); d = path.Dir(d) {
+			s.dirs[d] = true
+			delete(s.nodes, d)
+		}
+		return nil
+	})
+}
+
+// SyncDir implements vfs.FS.
+func (s *FS) SyncDir(dir string) error {
+	sync := func() error { return s.base.SyncDir(dir) }
+	return s.do(sync, func() error {
+		if err := sync(); !s.dirs[path.Clean(dir)] || !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
+}
+
+// Lock implements vfs.FS.
+func (s *FS) Lock(name string) (io.Closer, error) {
+	lock, err := s.base.Lock(name)
+	if !errors.Is(err, fs.ErrNotExist) || !s.lock() {
+		return lock, err
+	}
+	defer s.mu.Unlock()
+	if !s.dirs[path.Dir(name)] {
+		return nil, err
+	}
+	if err := s.base.MkdirAll(path.Dir(name)); err != nil {
+		return nil, err
+	}
+	return s.base.Lock(name)
+}
