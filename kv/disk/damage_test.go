@@ -73,7 +73,7 @@ func TestDamage(t *testing.T) {
 			}
 			noticed[path.Ext(name)]++
 			number, _, _ := strings.Cut(path.Base(name), ".")
-			if !strings.Contains(err.Error(), number) && !strings.Contains(err.Error(), "d/store-1 cannot be opened") {
+			if !strings.Contains(err.Error(), number) {
 				t.Errorf("%s is damaged, and the error is: %v", name, err)
 			}
 			if noticed[path.Ext(name)] == 1 {

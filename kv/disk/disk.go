@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk/diskfs"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -59,6 +59,9 @@ type store struct {
 	logger  *slog.Logger
 	numbers numbers
 
+	opened    atomic.Bool // pebble.Open has returned
+	diagnosis string      // see Diagnosis
+
 	backlog backlog
 	written atomic.Int64 // the revision up to which Pebble has all changes
 
@@ -79,10 +82,14 @@ type store struct {
 
 // Open opens the disk of a folder, or makes an empty one. It is in the state after the last Commit that a Sync, or
 // Pebble by itself, had written when the process ended.
+//
+// Open verifies the store's metadata. No file changes until the first Commit, Trim or Successor, so a caller that
+// rejects the state and closes the disk leaves the directory as it was.
 func Open(o Options) (kv.Disk, error) {
 	o.CacheBytes = orDefault(o.CacheBytes, cacheBytes)
 	o.MemtableBytes = orDefault(o.MemtableBytes, memtableBytes)
-	o.blockKeys, o.recentBytesMax = orDefault(o.blockKeys, blockKeys), orDefault(o.recentBytesMax, recentBytesMax)
+	o.blockKeys = orDefault(o.blockKeys, blockKeys)
+	o.recentBytesMax = orDefault(o.recentBytesMax, min(recentBytesMax, o.CacheBytes/16))
 	o.numbersBytesMax = orDefault(o.numbersBytesMax, min(numbersBytesMax, o.CacheBytes/2))
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -143,54 +150,83 @@ func (f *folder) openCurrent() (*store, error) {
 }
 
 func (f *folder) openStore(number uint64, exists bool) (*store, error) {
-	f.add()
 	s := &store{folder: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
+	f.add(s)
 	s.backlog.bytesMax = f.MemtableBytes / backlogShare
 	s.numbers = newNumbers(f.numbersBytesMax)
-	s.users = 1                              // this call
-	err := f.files.MkdirAll(f.store(number)) // Pebble would not make its name durable
-	if err == nil {
-		o := s.options()
-		o.ErrorIfNotExists, o.ErrorIfExists = exists, !exists
-		if s.db, err = pebble.Open(f.store(number), o); err != nil && exists {
-			err = unreadable(f.store(number), err)
-		}
-	}
-	if err != nil {
+	s.users = 1 // this call
+	err := s.openPebble(exists)
+	if s.db == nil {
 		return nil, errors.Join(s.stopped(), err, f.done(number))
 	}
 	if f.Deterministic {
 		s.db.TestOnlyWaitForCleaning()
 	}
-	if err := errors.Join(s.readState(), s.leave()); err != nil {
-		return nil, errors.Join(err, s.Close())
+	if err == nil {
+		err = wrap(s.readState())
+	}
+	if stopped := s.leave(); err != nil || stopped != nil {
+		return nil, errors.Join(cmp.Or(err, stopped), s.Close())
 	}
 	return s, nil
 }
 
+func (s *store) openPebble(exists bool) (err error) {
+	o, dir := s.options(), s.folder.store(s.number)
+	o.FileCache = newFileCache(s.folder.cachedFiles)
+	defer o.FileCache.Unref()
+	defer s.opened.Store(true)
+	if o.ErrorIfNotExists, o.ErrorIfExists = exists, !exists; exists {
+		return s.openExisting(o)
+	}
+	s.diagnosis = s.folder.Dir + " is missing or empty"
+	if err = s.folder.stage.MkdirAll(dir); err == nil { // Pebble would not make its name durable
+		s.db, err = pebble.Open(dir, o)
+	}
+	return err
+}
+
+// startWriting applies what opening has staged. It comes before every write. An error stops the store.
+func (s *store) startWriting() error {
+	err := s.folder.commit()
+	if err != nil {
+		s.fail(err)
+		return s.stopped()
+	}
+	return nil
+}
+
+// awaitWriting holds up a compaction until startWriting, or until the store has stopped. One that pebble.Open waits for
+// is failed instead, and Pebble starts it again afterwards.
+func (s *store) awaitWriting() error {
+	if !s.opened.Load() {
+		return errOpening
+	}
+	select {
+	case <-s.folder.writable:
+	case <-s.failed:
+	}
+	return nil
+}
+
 func (s *store) options() *pebble.Options {
 	o := &s.folder.Options
-	files := pebblevfs.Default
-	switch {
-	case o.Deterministic:
-		files = diskfs.NewSteady(s.folder.files)
-	case o.FS != nil:
-		files = diskfs.New(o.FS)
-	}
 	p := &pebble.Options{
-		FS:                          &guard{files, s.stopped, s.fail, s.pace.rests},
+		FS:                          &guard{s.folder.pebbleFS(), s.stopped, s.fail, s.awaitWriting, s.pace.rests},
 		Cache:                       s.folder.cache,
 		Comparer:                    comparer,
 		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one
 		DisableWAL:                  true,                         // the replicated log is the log
 		MemTableSize:                uint64(o.MemtableBytes),
 		MemTableStopWritesThreshold: math.MaxInt32, // see pace.go
-		L0CompactionThreshold:       8,
-		L0StopWritesThreshold:       math.MaxInt32, // as above
+		L0CompactionThreshold:       sublevelsLeast,
+		L0StopWritesThreshold:       math.MaxInt32,               // as above
+		MaxManifestFileSize:         max(o.MemtableBytes, 1<<20), // a start has all of it in memory
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, 2 },
 		Logger:                      logger{s},
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.backgroundError,
+			DataCorruption:  s.corruptionFound,
 			FlushBegin:      s.pace.flushBegins,
 			FlushEnd:        s.pace.flushEnds,
 			CompactionEnd:   func(pebble.CompactionInfo) { s.pace.poke() },
@@ -312,12 +348,17 @@ func (s *store) Sync() error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	s.flush()
+	if s.folder.stage.Committed() { // otherwise nothing was written
+		s.flush()
+	}
 	return s.leave()
 }
 
 // Successor implements kv.Disk.
 func (s *store) Successor() (kv.Disk, error) {
+	if err := s.startWriting(); err != nil {
+		return nil, err
+	}
 	next, err := s.folder.openStore(s.folder.next(), false)
 	if err != nil {
 		return nil, wrap(err)
@@ -346,10 +387,18 @@ func (s *store) Close() error {
 
 // backgroundError is called by Pebble, which will try the same again at once.
 func (s *store) backgroundError(err error) {
+	if errors.Is(err, errOpening) {
+		return
+	}
 	if s.stopped() != nil {
 		time.Sleep(10 * time.Millisecond) // until nobody reads any more, and it is closed
 	}
 	s.fail(err)
+}
+
+// corruptionFound is called by Pebble, whose default would put a stack trace into the error.
+func (s *store) corruptionFound(c pebble.DataCorruptionInfo) {
+	s.fail(&damage{c.Path, firstLine{c.Details}.Error()})
 }
 
 // logger is Pebble's way to say something.

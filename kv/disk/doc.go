@@ -28,5 +28,5 @@
 // # Crashes
 //
 // The folder has a store, and beside it perhaps its successor, each in a folder of its own, and a file that names the
-// one in use: see folder.go.
+// one in use: see folder.go. Open verifies the store and changes no file until the first write: see verify.go.
 package disk

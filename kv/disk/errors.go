@@ -11,6 +11,7 @@ import (
 
 var (
 	errDamaged = errors.New("damaged")
+	errOpening = errors.New("no compactions while the store is opened")
 	errClosed  = errors.New("closed")
 )
 
@@ -23,18 +24,26 @@ func (d *damage) Error() string {
 	return fmt.Sprintf("disk: %s is damaged: %s. %s", d.where, d.what, advice)
 }
 
-const advice = "Stop the member, move the store's folder away and start the member again: it then takes the state " +
-	"from its newest snapshot and the log"
+const advice = "If the other members have a quorum, move the directory of the store away and restart this member: it " +
+	"gets the keys from the leader. Otherwise keep the files, and restore a backup"
 
-// unreadable adds to Pebble's error at a start which store it is about, and what to do, unless a file could not be
-// read. Files are missing if the end of the list of files is damaged.
-func unreadable(dir string, err error) error {
+// firstLine is an error of Pebble without its stack trace.
+type firstLine struct{ error }
+
+func (e firstLine) Unwrap() error { return e.error }
+
+func (e firstLine) Error() string {
+	line, _, _ := strings.Cut(e.error.Error(), "\n")
+	return line
+}
+
+// unreadable takes an error at a start for corruption of a file or a directory, unless it is an I/O error.
+func unreadable(where string, err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	what, _, _ := strings.Cut(err.Error(), "\n")
-	return fmt.Errorf("%s cannot be opened: %s. %s", dir, what, advice)
+	return &damage{where, firstLine{err}.Error()}
 }
 
 // wrap is for errors that leave the package. Of damage it says where it is, and what to do.
@@ -48,8 +57,7 @@ func wrap(err error) error {
 	case !pebble.IsCorruptionError(err):
 		return fmt.Errorf("disk: %w", err)
 	}
-	d = &damage{where: "a file"}
-	d.what, _, _ = strings.Cut(err.Error(), "\n") // it has the number of the file
+	d = &damage{"a file", firstLine{err}.Error()} // which has the number of the file
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
 		d.where = info.Path
 	}

@@ -15,11 +15,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // A folder has stores, each in a folder of its own, and a file that names the one in use. A successor is filled beside
-// the store in use, and takes its place with the file that names it. All that has no name is removed at a start.
+// the store in use, and takes its place with the file that names it. All that has no name is removed with the
+// first write after a start.
 const (
 	storePrefix = "store-" // and its number, from 1
 	currentFile = "current"
@@ -30,50 +32,102 @@ const (
 // folder is what the stores of a folder share.
 type folder struct {
 	Options
-	files vfs.FS
-	cache *pebble.Cache
-	lock  io.Closer
+	// stage holds back all that opening does to files, here and in Pebble, until the store is first written to. The
+	// caller has accepted its state by then. Before that, files that look obsolete may be the only copy of the keys.
+	stage    *stagefs.FS
+	writable chan struct{} // closed when the stage is committed
+	commit   func() error  // commits the stage, once
+
+	cache       *pebble.Cache
+	cachedFiles int // per store
+	lock        io.Closer
+	undoLock    func() // removes what taking the lock has created, if nothing was written
 
 	mu      sync.Mutex
-	current uint64 // the number of the store in use; 0: it is not known which
-	last    uint64 // the highest number so far
-	open    int    // stores; with the last one the folder is closed
+	current uint64            // the number of the store in use; 0: it is not known which
+	last    uint64            // the highest number so far
+	open    map[uint64]*store // by number; with the last one the folder is closed
 }
 
 func openFolder(o Options) (*folder, error) {
-	f := &folder{Options: o, files: o.FS}
-	if f.files == nil {
-		f.files = vfs.OS()
+	files := o.FS
+	if files == nil {
+		files = vfs.OS()
 	}
-	if err := f.files.MkdirAll(f.Dir); err != nil {
-		return nil, err
-	}
-	f.fitDisk()
-	var err error
-	if f.lock, err = f.files.Lock(path.Join(f.Dir, lockFile)); err != nil {
+	f := &folder{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
+	f.commit = sync.OnceValue(func() error {
+		err := f.stage.Commit()
+		if err == nil {
+			close(f.writable)
+		}
+		return err
+	})
+	err := f.takeLock(files)
+	if err != nil {
 		return nil, err
 	}
 	if f.current, err = f.readCurrent(); err == nil {
 		err = f.removeOthers()
 	}
 	if err != nil {
-		f.lock.Close()
-		return nil, err
+		return nil, errors.Join(err, f.close())
 	}
+	f.fitDisk()
 	f.last = f.current
 	f.cache = pebble.NewCache(f.pebbleCacheBytes())
+	if f.cachedFiles = cachedFiles(descriptorLimit()); f.Deterministic {
+		f.cachedFiles = descriptorsMax - descriptorsUncached
+	}
 	return f, nil
+}
+
+// takeLock locks the directory, which it creates if need be.
+func (f *folder) takeLock(files vfs.FS) error {
+	name := path.Join(f.Dir, lockFile)
+	names, err := files.List(f.Dir)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !isNew {
+		return err
+	}
+	f.undoLock = func() { // errors leave an empty file or directory
+		if !slices.Contains(names, lockFile) {
+			_ = files.Remove(name)
+		}
+		if isNew {
+			_ = files.Remove(f.Dir)
+		}
+	}
+	if err := files.MkdirAll(f.Dir); err != nil {
+		return err
+	}
+	f.lock, err = files.Lock(name)
+	return err
+}
+
+// close drops what is still staged, and releases the lock.
+func (f *folder) close() error {
+	if f.stage.Discard(); !f.stage.Committed() {
+		f.undoLock()
+	}
+	return f.lock.Close()
 }
 
 func (f *folder) store(number uint64) string {
 	return path.Join(f.Dir, storePrefix+strconv.FormatUint(number, 10))
 }
 
-// add counts a store that is open.
-func (f *folder) add() {
+// add registers a store that is open.
+func (f *folder) add(s *store) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.open++
+	f.open[s.number] = s
+}
+
+// inUse returns the store in use, or nil.
+func (f *folder) inUse() *store {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.open[f.current]
 }
 
 // next returns the number of a new store.
@@ -88,12 +142,15 @@ func (f *folder) next() uint64 {
 func (f *folder) done(number uint64) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.open[number] == nil {
+		return nil // closed before
+	}
 	if f.current != 0 && number != f.current {
 		err = f.remove(number)
 	}
-	if f.open--; f.open == 0 {
+	if delete(f.open, number); len(f.open) == 0 {
 		f.cache.Unref()
-		err = errors.Join(err, f.lock.Close())
+		err = errors.Join(err, f.close())
 	}
 	return err
 }
@@ -101,7 +158,7 @@ func (f *folder) done(number uint64) (err error) {
 // remove removes a store's files. Not all file systems remove folders: an empty one may stay.
 func (f *folder) remove(number uint64) error {
 	dir := f.store(number)
-	names, err := f.files.List(dir)
+	names, err := f.stage.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -109,17 +166,17 @@ func (f *folder) remove(number uint64) error {
 		return err
 	}
 	for _, name := range names {
-		if err := f.files.Remove(path.Join(dir, name)); err != nil {
+		if err := f.stage.Remove(path.Join(dir, name)); err != nil {
 			return err
 		}
 	}
-	_ = f.files.Remove(dir)
+	_ = f.stage.Remove(dir)
 	return nil
 }
 
 // removeOthers removes what crashes have left.
 func (f *folder) removeOthers() error {
-	names, err := f.files.List(f.Dir)
+	names, err := f.stage.List(f.Dir)
 	if err != nil {
 		return err
 	}
@@ -141,8 +198,8 @@ func (f *folder) removeOthers() error {
 
 // hasKeys reports whether something was written to a store. The first one gets its name before that.
 func (f *folder) hasKeys(number uint64) bool {
-	names, _ := f.files.List(f.store(number)) // remove fails, too
-	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") })
+	names, _ := f.stage.List(f.store(number)) // remove fails, too
+	return slices.ContainsFunc(names, isTable)
 }
 
 const (
@@ -154,7 +211,7 @@ const (
 // readCurrent returns the number of the store in use, 0 if there is none.
 func (f *folder) readCurrent() (uint64, error) {
 	name := path.Join(f.Dir, currentFile)
-	file, err := f.files.Open(name)
+	file, err := f.stage.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -187,6 +244,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func parseCurrent(b []byte) (number uint64, err error) {
 	if len(b) > 4 && string(b[:4]) == currentMagic && b[4] != currentFormat {
+		if _, err := parseCurrent(slices.Concat(b[:4], []byte{currentFormat}, b[5:])); err == nil {
+			return 0, errDamaged // the checksum is that of this format
+		}
 		return 0, fmt.Errorf("format %d, and this version of Balsa reads %d: a newer one wrote it", b[4], currentFormat)
 	}
 	if len(b) != currentBytes || string(b[:4]) != currentMagic ||
@@ -205,10 +265,10 @@ func (f *folder) use(number uint64) error {
 	if err := f.write(name+newSuffix, appendCurrent(nil, number)); err != nil {
 		return err
 	}
-	if err := f.files.Rename(name+newSuffix, name); err != nil {
+	if err := f.stage.Rename(name+newSuffix, name); err != nil {
 		return err
 	}
-	if err := f.files.SyncDir(f.Dir); err != nil {
+	if err := f.stage.SyncDir(f.Dir); err != nil {
 		return err
 	}
 	f.current = number
@@ -216,10 +276,10 @@ func (f *folder) use(number uint64) error {
 }
 
 func (f *folder) write(name string, b []byte) error {
-	if err := f.files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := f.stage.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	file, err := f.files.Create(name)
+	file, err := f.stage.Create(name)
 	if err != nil {
 		return err
 	}

@@ -54,6 +54,10 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 	ok(os.MkdirAll(dir+"/store-3", 0o700))
 	ok(os.WriteFile(dir+"/store-3/000004.sst", nil, 0o600))
 	d = open()
+	if got := names(); got != "current lock store-2 store-3" {
+		t.Errorf("before the first write there are %s", got)
+	}
+	ok(d.Commit(&kv.DiskBatch{State: state}))
 	if got := names(); got != "current lock store-2" || d.State() != state {
 		t.Errorf("after a start there are %s, with %+v", got, d.State())
 	}

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"io"
 	"runtime"
 	"strings"
 
@@ -18,6 +19,7 @@ type guard struct {
 	vfs.FS
 	stopped func() error
 	fail    func(error)
+	await   func() error // see store.awaitWriting
 	rests   *rests
 }
 
@@ -31,7 +33,13 @@ func (g *guard) do(f func() error) {
 	}
 }
 
+// Create holds up a compaction until the store is written to. Tables are too large to be staged.
 func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if isTable(name) {
+		if err := g.await(); err != nil {
+			return nil, err
+		}
+	}
 	f := &guardedFile{g: g, category: category}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
@@ -43,7 +51,10 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 // Open looks at the end of a file of values before Pebble does, which panics if that is damaged.
 func (g *guard) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := g.FS.Open(name, opts...)
-	if err != nil || !strings.HasSuffix(name, ".blob") {
+	if err == nil && (strings.HasSuffix(name, ".log") || strings.HasPrefix(g.PathBase(name), "OPTIONS-")) {
+		return emptyFile{f}, nil
+	}
+	if err != nil || !strings.HasSuffix(name, blobSuffix) {
 		return f, err
 	}
 	r, err := sstable.NewSimpleReadable(f)
@@ -59,6 +70,15 @@ func (g *guard) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	}
 	return nil, err
 }
+
+// emptyFile hides the content of Pebble's WAL, which is disabled, and of its options. Both are written anew at each
+// start, so their corruption must not fail one.
+type emptyFile struct{ vfs.File }
+
+func (emptyFile) Read([]byte) (int, error) { return 0, io.EOF }
+
+// Lock does nothing: the directory above is locked, and Pebble would truncate a file.
+func (g *guard) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 func (g *guard) OpenDir(name string) (vfs.File, error) {
 	f, err := g.FS.OpenDir(name)

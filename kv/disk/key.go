@@ -293,5 +293,11 @@ func separator(dst, a, b []byte) []byte {
 	if i < len(p) && i < len(q) && p[i]+1 < q[i] {
 		return append(append(append(dst, p[:i]...), p[i]+1), 0)
 	}
+	// The bytes are adjacent, so any later one can be raised. Otherwise the index would hold a long key whole.
+	for j := i + 1; i < len(q) && j < len(p)-1; j++ {
+		if p[j] < 0xff {
+			return append(append(append(dst, p[:j]...), p[j]+1), 0)
+		}
+	}
 	return append(dst, a...)
 }

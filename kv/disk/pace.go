@@ -24,6 +24,8 @@ const entryBytes = 64
 const (
 	// sublevelsMax is how many files a read may have to look into that were flushed and not compacted yet.
 	sublevelsMax = 100
+	// sublevelsLeast is where Pebble is sure to compact. Writes that waited at fewer could wait for ever.
+	sublevelsLeast = 8
 	// flushesPerCompaction is how often a deterministic store is compacted.
 	flushesPerCompaction = 8
 )
@@ -68,7 +70,7 @@ func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*en
 // makeRoom waits until there is memory for a batch, or the store has failed.
 func (s *store) makeRoom(bytes int64) {
 	o := &s.folder.Options
-	if s.pace.written.Add(bytes) < o.MemtableBytes/4 {
+	if s.startWriting() != nil || s.pace.written.Add(bytes) < o.MemtableBytes/4 {
 		return
 	}
 	s.pace.written.Store(0)
@@ -91,7 +93,9 @@ func (s *store) makeRoom(bytes int64) {
 func (s *store) crowded() bool {
 	m := s.db.Metrics()
 	s.pace.rests.fitMerges(int64(m.Levels[0].Sublevels), int64(m.DiskSpaceUsage()), s.State().Bytes-s.Trimmed())
-	return m.MemTable.Size >= uint64(memtablesMax*s.folder.MemtableBytes) || m.Levels[0].Sublevels >= sublevelsMax
+	// A compaction has two descriptors for each sublevel, and holds them whatever the size of the file cache.
+	sublevels := min(sublevelsMax, max(sublevelsLeast, s.folder.cachedFiles/3))
+	return m.MemTable.Size >= uint64(memtablesMax*s.folder.MemtableBytes) || int(m.Levels[0].Sublevels) >= sublevels
 }
 
 // flush writes to files what is in memory. It returns when that is done, or the store has failed.

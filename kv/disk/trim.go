@@ -49,6 +49,9 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 		return false, err
 	}
 	defer s.leave()
+	if err := s.startWriting(); err != nil {
+		return false, err
+	}
 	if s.trimmer == nil {
 		t := trimmer{trimState: s.trimState(), floor: floor}
 		if t.walked() {

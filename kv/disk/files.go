@@ -1,0 +1,78 @@
+package disk
+
+import (
+	"runtime"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/kv/disk/diskfs"
+)
+
+const tableSuffix, blobSuffix = ".sst", ".blob"
+
+// isTable reports whether a file holds keys or values.
+func isTable(name string) bool {
+	return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
+}
+
+// pebbleFS returns the directory's files as Pebble takes them.
+func (f *folder) pebbleFS() pebblevfs.FS {
+	switch {
+	case f.Deterministic:
+		return diskfs.NewSteady(f.stage)
+	case f.FS != nil:
+		return diskfs.New(f.stage)
+	}
+	return nativeTables{diskfs.New(f.stage), f.Dir}
+}
+
+// nativeTables opens tables through Pebble's own file system, which has readahead and range syncs. Tables are never
+// staged: see guard.Create.
+type nativeTables struct {
+	pebblevfs.FS
+	dir string
+}
+
+func (n nativeTables) of(name string) pebblevfs.FS {
+	if isTable(name) {
+		return pebblevfs.Default
+	}
+	return n.FS
+}
+
+func (n nativeTables) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+	return n.of(name).Create(name, category)
+}
+
+func (n nativeTables) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
+	return n.of(name).Open(name, opts...)
+}
+
+func (n nativeTables) Stat(name string) (pebblevfs.FileInfo, error) { return n.of(name).Stat(name) }
+
+// GetDiskUsage asks about the directory of all stores. That of a new store is still staged.
+func (n nativeTables) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
+	return pebblevfs.Default.GetDiskUsage(n.dir)
+}
+
+// A store's share of the process's file descriptors is an eighth, within these bounds. The server's listeners leave
+// twice that free, because a restore has two stores open.
+const (
+	descriptorsMin, descriptorsMax = 32, 1000
+	// descriptorsUncached is for the lock, the MANIFEST, and what a flush and the compactions write.
+	descriptorsUncached = 16
+)
+
+// cachedFiles is how many tables a store keeps open in a process with the given descriptor limit.
+func cachedFiles(limit uint64) int {
+	return int(min(descriptorsMax, max(descriptorsMin, limit/8))) - descriptorsUncached
+}
+
+// newFileCache returns a cache of at most n open tables. Pebble's own would have at least 64, and round up per shard.
+func newFileCache(n int) *pebble.FileCache {
+	const shardMin = 16
+	shards := max(1, min(runtime.GOMAXPROCS(0), n/shardMin))
+	return pebble.NewFileCache(shards, n/shards*shards)
+}

@@ -1,0 +1,125 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+)
+
+// openExisting opens Pebble on a store's files and verifies them, without reading data blocks.
+//
+// A MANIFEST that has lost its last records looks like one that a crash has torn, and is accepted. The store is then
+// behind, which only the caller can tell. Until the caller writes, no file is deleted: see folder.stage.
+func (s *store) openExisting(o *pebble.Options) error {
+	dir := s.folder.store(s.number)
+	names, err := o.FS.List(dir)
+	if err != nil {
+		return unreadable(dir, err)
+	}
+	name, scan, err := readManifest(o.FS, dir)
+	if err != nil {
+		return err
+	}
+	// A MANIFEST is fsynced with a snapshot of the files, and with the change after that, before a marker names it.
+	// Only that change has the sequence number. Without it Pebble would show some keys of the tables and hide others.
+	incomplete := &damage{name, fmt.Sprintf("it has no valid record at offset %d", scan.end)}
+	if scan.corrupt || scan.records == 0 {
+		return incomplete
+	}
+	s.diagnosis = name + " is intact"
+	if scan.torn {
+		s.diagnosis = fmt.Sprintf("%s is torn or corrupt at offset %d", name, scan.end)
+	}
+	s.db, err = pebble.Open(dir, o)
+	if s.opened.Store(true); err != nil {
+		return unreadable(dir, fmt.Errorf("%w (its files are listed in %s)", firstLine{err}, name))
+	}
+	live, err := s.verifyFiles(o.FS, dir, name)
+	if err == nil && scan.records == 1 && len(live) > 0 {
+		err = incomplete
+	}
+	if err != nil {
+		return err
+	}
+	orphans := len(slices.DeleteFunc(names, func(n string) bool { return !isTable(n) || live[n] }))
+	if orphans > 0 {
+		s.diagnosis = strings.Replace(s.diagnosis, " is intact", " may be truncated", 1) +
+			fmt.Sprintf(", and does not list %d of the %d table files", orphans, orphans+len(live))
+	}
+	if scan.torn {
+		s.logger.Warn("store: ignoring the last record of the MANIFEST; this is normal only after a crash",
+			"file", name, "offset", scan.end, "unlisted-files", orphans)
+	}
+	return nil
+}
+
+// readManifest scans the MANIFEST in use, and returns its name.
+func readManifest(files pebblevfs.FS, dir string) (name string, scan manifestScan, err error) {
+	name, err = atomicfs.ReadMarker(files, dir, "manifest")
+	if err != nil {
+		return "", scan, unreadable(dir, err)
+	}
+	if name == "" {
+		return "", scan, &damage{dir, "the file marker.manifest.* is missing"}
+	}
+	name = path.Join(dir, name)
+	f, err := files.Open(name)
+	if err != nil {
+		return "", scan, unreadable(name, err)
+	}
+	defer f.Close()
+	// A process may have been killed before it fsynced the last record. Files that it replaces are about to be deleted.
+	if err := f.Sync(); err != nil {
+		return "", scan, err
+	}
+	scan, err = scanManifest(f)
+	return name, scan, err
+}
+
+// verifyFiles checks the files that the MANIFEST lists, and returns their names. Pebble has checked only the sizes of
+// the tables. It would find the rest in the background, after the start has deleted files.
+func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[string]bool, err error) {
+	live = map[string]bool{}
+	for blob := range s.db.DebugCurrentVersion().BlobFiles.All() {
+		name := blob.Physical.FileNum.String() + blobSuffix
+		live[name] = true
+		name = path.Join(dir, name)
+		switch info, err := files.Stat(name); {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil, &damage{name, "it is missing, and listed in " + manifest}
+		case err != nil:
+			return nil, err
+		case uint64(info.Size()) != blob.Physical.Size:
+			return nil, &damage{name, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), blob.Physical.Size)}
+		}
+	}
+	levels, err := s.db.SSTables(pebble.WithProperties()) // reads the footer of each
+	if err != nil {
+		return nil, corruptTable(dir, err)
+	}
+	for _, table := range slices.Concat(levels...) {
+		live[table.BackingSSTNum.String()+tableSuffix] = true
+	}
+	return live, nil
+}
+
+// corruptTable adds the file's path to Pebble's error about a table, which has only its number.
+func corruptTable(dir string, err error) error {
+	var number int
+	if _, rest, ok := strings.Cut(err.Error(), "backing file "); ok {
+		if _, notNumber := fmt.Sscanf(rest, "%d", &number); notNumber == nil {
+			dir = path.Join(dir, fmt.Sprintf("%06d%s", number, tableSuffix))
+		}
+	}
+	return unreadable(dir, err)
+}
+
+// Diagnosis says in what condition Open has found the store. It is reported if the store is behind the log.
+func (s *store) Diagnosis() string { return s.diagnosis }
