@@ -77,6 +77,8 @@ type disk struct {
 	merges  func() int64 // about how much the store writes anew before it gives room back; nil: nothing
 	whole   func() int64 // about how many bytes a snapshot for another member takes; nil: as many as next says
 
+	keyMemory func() int64 // bytes of keys that a store on disk keeps in memory; nil: there is none
+
 	last atomic.Pointer[room]
 	left atomic.Pointer[leftError] // why this member has left the others; nil if it has not
 }

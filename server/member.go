@@ -69,6 +69,9 @@ func (s *member) propose(ctx context.Context, request proto.Message, command kv.
 	if err := s.mayAttach(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
 		return nil, err
 	}
+	if err := s.mayPutLongKeys(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
+		return nil, err
+	}
 	proposed, err := s.mayPropose(ctx, command)
 	if err != nil {
 		return nil, err

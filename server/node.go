@@ -129,7 +129,24 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 	if err != nil {
 		return nil, nil, errors.Join(err, disk.Close())
 	}
-	return st.Store, st, nil
+	if d, ok := disk.(interface{ KeyMemory() int64 }); ok {
+		config.disk.keyMemory = d.KeyMemory
+	}
+	return st.Store, diagnosedStore{st, disk}, nil
+}
+
+// diagnosedStore is a store that can name the file that has left it behind the log.
+type diagnosedStore struct {
+	kv.DurableStore
+	disk kv.Disk
+}
+
+// Diagnosis is reported by the node if the store has lost its state.
+func (s diagnosedStore) Diagnosis() string {
+	if d, ok := s.disk.(interface{ Diagnosis() string }); ok {
+		return d.Diagnosis()
+	}
+	return ""
 }
 
 // mergedBytesMax is the most that a store on disk writes anew at a time, before it removes what that replaces.

@@ -67,15 +67,18 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.urls()...)
 		}
 	}
-	if err := config.openAudit(); err != nil {
+	if err := config.checkAuditLog(); err != nil {
 		ds.close()
 		return nil, err
 	}
 	n, st, err := openNode(ctx, config)
 	if err != nil {
-		config.audit.close()
 		ds.close()
 		return nil, err
+	}
+	if err := config.openAudit(); err != nil {
+		ds.close()
+		return nil, errors.Join(err, n.Close())
 	}
 	s := newServer(config, n, st)
 	if config.InitialCorruptCheck {
@@ -180,7 +183,14 @@ func (s *Server) serve(ds doors) *Server {
 	s.start(func() { s.passer.run(ctx) })
 	s.start(func() { s.watchCertificates(ctx) })
 	s.start(func() { s.followLeader(ctx) })
-	s.start(func() { s.trimStore(ctx) })
+	s.start(func() {
+		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
+		select {
+		case <-s.ready:
+			s.trimStore(ctx)
+		case <-ctx.Done():
+		}
+	})
 	s.start(func() { (&quotaKeeper{member: s.member}).run(ctx) })
 	s.start(func() { s.compactOld(ctx) })
 	s.start(func() { s.watchCorruption(ctx) })

@@ -169,9 +169,9 @@ var ofServer = []mutant{
 		`		ds.close()
 		return nil, err
 	}
-	s := newServer`, `		return nil, err
+	if err := config.openAudit`, `		return nil, err
 	}
-	s := newServer`,
+	if err := config.openAudit`,
 		"a start fails, and the next one in this process finds its port taken"},
 	{"connections-that-closed-are-kept", "server/clientconns.go",
 		`		c.budget.release(c)

@@ -1,0 +1,33 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/kv"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+func TestLongKeysAreRejected(t *testing.T) {
+	used := int64(8<<20 - 1)
+	s := &member{config: Config{MemoryBytes: 256 << 20, disk: &disk{keyMemory: func() int64 { return used }}}}
+	put := func(n int) kv.Op { return kv.Op{Put: &kv.PutRequest{Key: make([]byte, n)}} }
+	txn := func(op kv.Op) kv.Op { return kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{op, put(1)}}} }
+	if err := s.mayPutLongKeys(put(1 << 20)); err != nil {
+		t.Errorf("below the limit: %v", err)
+	}
+	used++
+	for _, op := range []kv.Op{put(shortKeyBytesMax + 1), txn(txn(put(1 << 20)))} {
+		if err := s.mayPutLongKeys(op); status.Code(err) != codes.ResourceExhausted ||
+			!strings.Contains(err.Error(), "the limit is 8 MiB") {
+			t.Errorf("at the limit: %v", err)
+		}
+	}
+	deletes := kv.Op{DeleteRange: &kv.DeleteRangeRequest{Key: make([]byte, 1<<20)}}
+	for _, op := range []kv.Op{put(shortKeyBytesMax), txn(deletes), {}} {
+		if err := s.mayPutLongKeys(op); err != nil {
+			t.Errorf("without a long key: %v", err)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// checkAuditLog fails if the audit log cannot be written, and leaves it as it is. Opening it would truncate its last
+// line and delete old files, even if the start then fails, or another process is still writing it.
+func (c Config) checkAuditLog() error {
+	if c.AuditLog == "" || c.AuditLog == "-" {
+		return nil
+	}
+	if err := checkWritable(c.AuditLog); err != nil {
+		// Without %w: a program that looks for the cause would take it for one of the data directory's.
+		return fmt.Errorf("server: cannot open the audit log: %v", err)
+	}
+	return nil
+}
+
+// checkWritable fails if a file can be neither opened for writing nor created, with the directories above it.
+func checkWritable(name string) error {
+	info, err := os.Stat(name)
+	if err == nil {
+		if !info.Mode().IsRegular() && !info.IsDir() {
+			return nil // the reader of a pipe would see its end
+		}
+		f, err := os.OpenFile(name, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return f.Close()
+	}
+	for errors.Is(err, fs.ErrNotExist) && name != filepath.Dir(name) {
+		name = filepath.Dir(name)
+		_, err = os.Stat(name)
+	}
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(name, ".probe")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
