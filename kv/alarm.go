@@ -128,15 +128,15 @@ func (a *alarms) copy() alarms { return alarms{requests: a.requests, on: maps.Cl
 func (s *Store) Alarms() []Alarm {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.alarms.sorted()
+	return s.shownAlarms().sorted()
 }
 
 // QuotaAlarms returns the members whose quota has raised AlarmNoSpace and has not ended it, in order.
 func (s *Store) QuotaAlarms() (members []uint64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, a := range s.alarms.sorted() {
-		if a.Type == AlarmNoSpace && s.alarms.on[a]&causedByQuota != 0 {
+	for _, a := range s.shownAlarms().sorted() {
+		if a.Type == AlarmNoSpace && s.shownAlarms().on[a]&causedByQuota != 0 {
 			members = append(members, a.Member)
 		}
 	}
@@ -147,7 +147,7 @@ func (s *Store) QuotaAlarms() (members []uint64) {
 func (s *Store) AlarmIs(r AlarmRequest) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.alarms.after(&r) == s.alarms.on[r.Alarm]
+	return s.shownAlarms().after(&r) == s.shownAlarms().on[r.Alarm]
 }
 
 // Refuses returns the error with which the alarms that are on would answer the command, ErrNoSpace or ErrCorrupt,
@@ -158,7 +158,7 @@ func (s *Store) Refuses(c Command) error {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.alarms.refuse(&c)
+	return s.shownAlarms().refuse(&c)
 }
 
 // leaseGrowth is what a lease counts for in Growth.

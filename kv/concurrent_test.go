@@ -20,6 +20,9 @@ func TestReadersDuringApply(t *testing.T) { eachStore(t, readersDuringApply) }
 
 func readersDuringApply(t *testing.T, s *Store) {
 	const keys, rounds = 3 * scanChunk, 60
+	if s.disk != nil {
+		s.disk.partBytes = scanChunk * pendingChangeBytes
+	}
 	var done atomic.Bool
 	var running sync.WaitGroup
 	var reads atomic.Int64

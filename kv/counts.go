@@ -28,7 +28,7 @@ func (s *Store) Counts() Counts {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	c.Keys, c.Leases = s.keys.present, len(s.leases.byID)
+	c.Keys, c.Leases = s.shownKeys, s.shownLeases().byGrant.Len()
 	return c
 }
 

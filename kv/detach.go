@@ -32,6 +32,12 @@ func (s *Store) ForgetUsers() {
 // settle has readers see a state that was changed while nothing else uses the store. On a disk it commits that.
 func (s *Store) settle(changed []DiskNote) error {
 	if d := s.disk; d != nil {
+		if d.unfinished {
+			if err := d.undoUnfinished(); err != nil {
+				return err
+			}
+		}
+		d.shown.current = false
 		on := &d.batch.State
 		on.Current, on.Compacted = s.current, s.compacted
 		if err := d.disk.Commit(&DiskBatch{Notes: changed, State: *on}); err != nil {

@@ -6,6 +6,9 @@ package kv
 // One goroutine at a time calls Commit, one at a time calls Trim, and these two may run at the same time. All other
 // methods may be called from any goroutine at any time. After an error of Commit, Sync or Trim the disk takes
 // nothing more: what it holds is then as unknown as after a failed sync.
+//
+// The disk of package kv/disk also takes a large command in several batches. Any other Disk, or one that wraps it, gets
+// each command in one batch, which must fit into memory.
 type Disk interface {
 	// State is what the last Commit has said of the state as a whole. A disk without any has revision 1, and is
 	// compacted at -1.

@@ -24,10 +24,15 @@ func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
 	on := disk.State()
 	s := newState()
 	s.current, s.compacted, s.keys.present, s.bytes = on.Current, on.Compacted, int(on.Keys), on.Bytes
+	s.disk = newOnDisk(disk, cacheBytes)
 	if err := s.readNotes(disk); err != nil {
 		return DurableStore{}, fmt.Errorf("kv: open the store's disk: %w", err)
 	}
-	s.disk = newOnDisk(disk, cacheBytes)
+	if s.disk.unfinished {
+		for id := range s.leases.byID {
+			s.leases.moved(id, s.current+1)
+		}
+	}
 	return DurableStore{newStore(s)}, nil
 }
 

@@ -1,6 +1,10 @@
 package kv
 
-import "github.com/tidwall/btree"
+import (
+	"sync/atomic"
+
+	"github.com/tidwall/btree"
+)
 
 // leaseTTLMax is etcd's longest time to live, in seconds.
 const leaseTTLMax = 9_000_000_000
@@ -28,6 +32,8 @@ type lease struct {
 	// command being applied has attached to the lease or taken from it: see LeaseKeys.
 	keys   btree.Map[string, *chain]
 	writer *leaseWriter // nil: nobody was checked
+	// changed is the last revision at which a key may have joined or left, if the keys are on a disk.
+	changed atomic.Int64
 }
 
 // leftKey is a key that has been taken from a lease.
@@ -118,6 +124,9 @@ func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) 
 	})
 	v.s.counters.deletes.Add(uint64(deleted))
 	leases.remove(l)
+	if v.disk != nil {
+		v.disk.shown.revoked(l)
+	}
 	v.s.noteLease(l.Grant)
 	return &LeaseRevokeResponse{Revision: v.current}, nil
 }
@@ -151,7 +160,7 @@ func (s *Store) keepLeases(r *KeepLeasesRequest) error {
 func (s *Store) Lease(id int64) (Lease, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if l := s.leases.byID[id]; l != nil {
+	if l := s.shownLease(id); l != nil {
 		return l.Lease, true
 	}
 	return Lease{}, false
@@ -164,7 +173,7 @@ func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var found []Lease
-	s.leases.byGrant.Ascend(grant, func(_ uint64, l *lease) bool {
+	s.shownLeases().byGrant.Ascend(grant, func(_ uint64, l *lease) bool {
 		if len(found) >= n {
 			return false
 		}
@@ -204,16 +213,15 @@ func (s *Store) LeaseKeys(id int64) (found [][]byte) {
 // memory. The store's lock may be held while visit runs, so visit must be quick, and must not call the store.
 func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 	var keys btree.Map[string, *chain]
+	var l *lease
 	v := s.beginAlone(func() {
-		if l := s.leases.byID[id]; l != nil {
+		if l = s.shownLease(id); l != nil {
 			keys = *l.keys.Copy()
 		}
 	})
 	defer v.end()
-	if v.disk != nil {
-		v.disk.read(&v, func(r DiskReader) error {
-			return r.Leased(id, "", func(key []byte) bool { return visit(string(key)) })
-		})
+	if v.disk != nil && l != nil {
+		v.disk.leaseKeys(&v, l, visit)
 		return
 	}
 	visited := 0
@@ -232,5 +240,5 @@ func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 func (s *Store) Keeper() Keeper {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.leases.keeper
+	return s.shownLeases().keeper
 }

@@ -12,7 +12,7 @@ import (
 // are looked up in their order. A member that catches up has such batches. So the keys of many commands are looked up
 // before the first is executed. That is not worth it while the cache has all keys.
 const (
-	lookAheadMax   = 4096 // commands, and keys
+	lookAheadMax   = 4096 // operations, and keys: decoded, an operation can take forty times its bytes in the log
 	lookAheadLeast = 4    // commands
 )
 
@@ -32,8 +32,13 @@ func (s *Store) lookingAhead(batch iter.Seq[logEntry]) iter.Seq[logEntry] {
 			d.next = d.next[:0]
 			return goOn
 		}
+		ops := 0
 		for e := range batch {
-			if d.next = append(d.next, e); len(d.next) == lookAheadMax && !execute() {
+			d.next, ops = append(d.next, e), ops+max(1, e.Command.Txn.ops())
+			if ops < lookAheadMax {
+				continue
+			}
+			if ops = 0; !execute() {
 				return
 			}
 		}
@@ -55,11 +60,29 @@ func (s *Store) lookAhead(next []logEntry) {
 	d := s.disk
 	v := view{s: s, disk: d, revisions: revisions{s.current, s.compacted}, applying: true}
 	d.ahead = make(map[string]*chain, len(keys))
+	held := 0 // copies of values from the cache
 	for _, key := range keys {
-		if d.changed.find(key) == nil {
-			d.ahead[string(key)] = d.find(&v, key, s.current, false)
+		if d.changed.find(key) == nil && held < pendingBytesMax {
+			c := d.find(&v, key, s.current, false)
+			if d.ahead[string(key)] = c; c != nil {
+				held += len(c.latest.value)
+			}
 		}
 	}
+}
+
+// ops counts the compares and operations of a transaction, which may be nil, and of those nested in it.
+func (r *TxnRequest) ops() int {
+	if r == nil {
+		return 0
+	}
+	n := len(r.Compare)
+	for _, branch := range [...][]Op{r.Success, r.Failure} {
+		for i := range branch {
+			n += 1 + branch[i].Txn.ops()
+		}
+	}
+	return n
 }
 
 // appendPutKeys appends the keys that the command most likely puts, without the value before.

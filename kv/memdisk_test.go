@@ -92,6 +92,15 @@ func (d *memDisk) Commit(b *DiskBatch) error {
 	return nil
 }
 
+func (d *memDisk) Undo() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s := d.now.clone()
+	s.versions = slices.DeleteFunc(s.versions, func(v memVersion) bool { return v.ModRevision > s.Current })
+	d.now = s
+	return nil
+}
+
 func (v *memVersion) moment() moment { return moment{v.ModRevision, v.Sub} }
 
 func (d *memDisk) Sync() error {
@@ -247,17 +256,22 @@ var OpenPebble func(vfs.FS) (Disk, error)
 type testDisk struct {
 	open  func() (Disk, error)
 	crash func()
+	fork  func() testDisk // returns what a crash would leave, and goes on
 }
 
-func simpleDisk() testDisk {
-	used := newMemDisk().name
+func simpleDisk() testDisk { return simpleDiskWith(emptyMemState()) }
+
+func simpleDiskWith(durable *memState) testDisk {
+	var used **memDisk
+	start := func(durable *memState) {
+		used = newMemDisk().name
+		(*used).now, (*used).durable = durable.clone(), durable.clone()
+	}
+	start(durable)
 	return testDisk{
-		open: func() (Disk, error) { return *used, nil },
-		crash: func() {
-			durable := (*used).durable
-			used = newMemDisk().name
-			(*used).now, (*used).durable = durable.clone(), durable.clone()
-		},
+		open:  func() (Disk, error) { return *used, nil },
+		crash: func() { start((*used).durable) },
+		fork:  func() testDisk { return simpleDiskWith((*used).durable) },
 	}
 }
 
@@ -266,10 +280,14 @@ func anyDisk() testDisk {
 	if OpenPebble == nil {
 		return simpleDisk()
 	}
-	fs := memfs.New()
+	return pebbleDisk(memfs.New())
+}
+
+func pebbleDisk(fs *memfs.FS) testDisk {
 	return testDisk{
 		open:  func() (Disk, error) { return OpenPebble(fs) },
 		crash: func() { fs = fs.CrashClone(memfs.CrashConfig{}) },
+		fork:  func() testDisk { return pebbleDisk(fs.CrashClone(memfs.CrashConfig{})) },
 	}
 }
 

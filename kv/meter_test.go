@@ -104,6 +104,7 @@ func TestResponsesAreCharged(t *testing.T) {
 	all := RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	first := all
 	first.SortOrder, first.SortTarget, first.Limit = SortDescend, SortByMod, 1
+	deleteAll := DeleteRangeRequest{Key: all.Key, RangeEnd: all.RangeEnd, PrevKV: true}
 	fresh := putOp("new", strings.Repeat("y", largeBytes))
 	for name, c := range map[string]struct {
 		op     Op
@@ -114,7 +115,7 @@ func TestResponsesAreCharged(t *testing.T) {
 		"a sorted range":     {Op{Range: &first}, 6},
 		"a read-only txn":    {txnOp(TxnRequest{Success: slices.Repeat([]Op{getOp("0001", 0)}, 5)}), 5},
 		"a put":              {Op{Put: &PutRequest{Key: b("0001"), PrevKV: true}}, 1},
-		"a delete":           {Op{DeleteRange: &DeleteRangeRequest{Key: all.Key, RangeEnd: all.Key, PrevKV: true}}, keys},
+		"a delete":           {Op{DeleteRange: &deleteAll}, keys},
 		"a nested txn":       {txnOp(TxnRequest{Success: []Op{txnOp(TxnRequest{Success: []Op{{Range: &all}}})}}), keys},
 		"reads of a new key": {txnOp(TxnRequest{Success: []Op{fresh, getOp("new", 0), {Range: &all}}}), keys + 2},
 	} {

@@ -145,6 +145,8 @@ func (s *state) readNotes(disk Disk) error {
 		case strings.HasPrefix(name, noteLeases) && len(name) == len(noteLeases)+8:
 			grant := binary.BigEndian.Uint64([]byte(name[len(noteLeases):]))
 			s.leases.add(Lease{ID: d.varint(), TTL: int64(d.uvarint()), Grant: grant})
+		case name == noteUnfinished:
+			s.disk.unfinished = d.byte() != 0
 		case name == noteAuth:
 			d.auth(&users)
 		case strings.HasPrefix(name, noteRoles):

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -20,13 +21,20 @@ type onDisk struct {
 	closing atomic.Bool // DurableStore.Close waits for the users
 
 	cache cache
-	tail  tail     // guarded by Store.mu
-	debt  trimDebt // guarded by Store.mu
+	tail  tail        // guarded by Store.mu
+	debt  trimDebt    // guarded by Store.mu
+	shown shownTables // guarded by Store.mu
 
 	pending             // only the goroutine that applies uses it
 	next     []logEntry // the same; commands that were taken from the batch, and wait: see lookahead.go
 	cached   bool       // the same; the last batch has found all its keys in the cache
 	trimming sync.Mutex // one at a time trims the disk
+
+	// Only the goroutine that applies uses these: see parts.go.
+	partBytes  int // how much a command changes before a part is committed
+	start      commandStart
+	inParts    bool // parts of the last command are committed, and its end is not
+	unfinished bool // a crash has left parts, which are not undone yet
 
 	failure struct {
 		sync.Mutex
@@ -35,7 +43,10 @@ type onDisk struct {
 }
 
 func newOnDisk(disk Disk, cacheBytes int64) *onDisk {
-	d := &onDisk{disk: disk, done: make(chan struct{}), cache: newCache(cacheBytes)}
+	d := &onDisk{disk: disk, done: make(chan struct{}), cache: newCache(cacheBytes), partBytes: math.MaxInt}
+	if _, ok := disk.(undoer); ok {
+		d.partBytes = partBytesMax
+	}
 	d.tail.from = disk.State().Current + 1
 	d.batch.State = disk.State()
 	d.pending.reset()
@@ -164,8 +175,7 @@ func (c *chain) changeTo(next *version) DiskChange {
 // if there is none.
 func (d *onDisk) find(v *view, key []byte, revision int64, value bool) *chain {
 	if v.applying {
-		if c := d.changed.find(key); c != nil && c.newest(revision) != nil {
-			d.complete(v, c, c.newest(revision), value)
+		if c := d.changed.find(key); c != nil && c.has(revision, value) {
 			return c
 		}
 		if c, known := d.ahead[string(key)]; known && (c == nil || c.answers(revision, value)) {
@@ -198,18 +208,10 @@ func (c *chain) answers(revision int64, value bool) bool {
 	return c.latest.mod <= revision && (!value || c.latest.elsewhere == 0)
 }
 
-// complete reads the value of a version of a key that is pending.
-func (d *onDisk) complete(v *view, c *chain, ver *version, value bool) {
-	if !value || ver.elsewhere == 0 {
-		return
-	}
-	d.read(v, func(r DiskReader) error {
-		found, ok, err := r.Find(c.key, ver.mod, true)
-		if ok {
-			ver.value, ver.elsewhere = bytes.Clone(found.Value), 0
-		}
-		return err
-	})
+// has reports whether a pending key has the version that a read at the revision wants. If not, that is a committed one.
+func (c *chain) has(revision int64, value bool) bool {
+	ver := c.newest(revision)
+	return ver != nil && (!value || ver.elsewhere == 0)
 }
 
 // keysPerReader is how many keys are read before a reader is given back: it keeps files that compactions have
@@ -238,10 +240,16 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 	}
 }
 
+// count is view.count for keys in [from, end).
 func (d *onDisk) count(v *view, from, end string, revision int64) (n int64) {
 	d.read(v, func(r DiskReader) (err error) {
 		n, err = r.Count(from, end, revision)
 		return err
 	})
+	for i := 0; v.applying && i < len(d.made) && d.made[i].now.mod <= revision; i++ {
+		if c := &d.batch.Changes[i]; c.Key >= from && (end == "" || c.Key < end) {
+			n += min(c.Now.Version.Version, 1) - min(c.Before.Version.Version, 1)
+		}
+	}
 	return n
 }

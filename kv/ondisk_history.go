@@ -168,6 +168,9 @@ func (d *onDisk) weigh(v *view, from, end string, most int, visit func(Weight)) 
 	}
 	d.read(v, func(r DiskReader) error {
 		return r.Versions(from, 0, 0, false, func(key []byte, s *Stored) bool {
+			if s.ModRevision > v.current {
+				return end == "" || string(key) < end
+			}
 			if string(key) != w.Key {
 				flush()
 				w = Weight{}

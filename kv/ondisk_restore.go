@@ -28,6 +28,7 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 		return fmt.Errorf("kv: restore snapshot: %w", errors.Join(err, next.Close()))
 	}
 	restored.disk = newOnDisk(next, old.cache.max)
+	restored.disk.partBytes = old.partBytes
 	s.replace(restored)
 	old.release()
 	return nil
@@ -48,8 +49,8 @@ const (
 )
 
 func (l *diskLoader) add(c DiskChange) error {
-	l.batch.Changes = append(l.batch.Changes, c)
-	if l.bytes += c.Now.Length; len(l.batch.Changes) < cmp.Or(l.most, loadChangesMax) && l.bytes < loadBytesMax {
+	l.batch.Changes, l.bytes = append(l.batch.Changes, c), l.bytes+len(c.Key)+c.Now.Length
+	if len(l.batch.Changes) < cmp.Or(l.most, loadChangesMax) && l.bytes < loadBytesMax {
 		return nil
 	}
 	return l.commit()

@@ -1,7 +1,7 @@
 package kv
 
 // versionsPerRead is how many versions of a store on a disk are copied at a time, and versionBytesPerRead how many
-// bytes of values, up to one value more.
+// bytes of keys and values, up to one version more.
 const (
 	versionsPerRead     = 1024
 	versionBytesPerRead = 1 << 20
@@ -67,7 +67,7 @@ func (c *versionCopier) add(key []byte, s *Stored) bool {
 
 func (c *versionCopier) copy(ver located) {
 	c.versions = append(c.versions, ver)
-	c.bytes += len(ver.value)
+	c.bytes += len(ver.key) + len(ver.value)
 }
 
 // copyOld copies the version that waits, unless it is a delete before the compaction.

@@ -48,7 +48,7 @@ func (o *onDiskTest) open() {
 	if err != nil {
 		o.Fatal(err)
 	}
-	o.store = store
+	o.store, store.disk.partBytes = store, 1<<o.Intn(14) // from a part for each change to none
 	place, _, err := store.Applied()
 	if err != nil {
 		o.Fatal(err)

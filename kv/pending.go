@@ -16,7 +16,7 @@ type pending struct {
 	changed changedKeys
 	batch   DiskBatch
 	made    []tailEvent
-	bytes   int        // of the keys and values in made
+	bytes   int        // about how much memory the changes take
 	any     bool       // a command was applied, though it may have changed nothing
 	notes   notes      // which have changed
 	reader  keptReader // of what was committed last
@@ -52,15 +52,26 @@ func (d *onDisk) follows(index balsa.Index) error {
 
 // pendingBytesMax is how much commands may change before that is committed. The size of a batch says nothing about it:
 // a put of a few bytes can keep a value of a megabyte, which is written again.
-const pendingBytesMax = 32 << 20
+const pendingBytesMax = 8 << 20
 
-// beginOnDisk prepares for a command.
+// pendingChangeBytes is what a change takes besides its tailEvent: its chain, and its place in the batches.
+const pendingChangeBytes = 600
+
+// beginOnDisk prepares for a command. The disk keeps an error, and the command fails with it.
 func (s *Store) beginOnDisk(c *Command) {
-	if c.readsRanges() || s.disk.bytes >= pendingBytesMax {
-		s.commit() // an error is kept
+	d := s.disk
+	if d.unfinished {
+		s.mu.Unlock()
+		_ = d.undoUnfinished()
+		s.mu.Lock()
 	}
-	s.disk.any = true
-	s.disk.notes.changedBy(c)
+	if c.readsRanges() || d.bytes >= pendingBytesMax || d.inParts {
+		_ = s.commit()
+	}
+	d.any = true
+	d.notes.changedBy(c)
+	d.shown.current = d.shown.current && !c.changesTables()
+	d.start = commandStart{keys: s.keys.present, bytes: s.bytes, auth: s.auth, pending: d.bytes}
 }
 
 // took notes that an entry was applied. It fails if the disk has failed: then the response means nothing.
@@ -81,9 +92,14 @@ func (d *onDisk) latest(v *view, key []byte, value bool) *chain {
 	return &chain{key: c.key, latest: c.latest} // others may read c
 }
 
-// record adds a version of a key whose latest version is known.
+// record adds a version of a key whose latest version is known. It may commit all that is pending, so it is not called
+// while a reader is in use.
 func (d *onDisk) record(v *view, c *chain, next version) {
 	d.changed.add(c)
+	if next.lease != c.latest.lease {
+		v.s.leases.moved(c.latest.lease, next.mod)
+		v.s.leases.moved(next.lease, next.mod)
+	}
 	change := c.changeTo(&next)
 	event := tailEvent{key: c.key, now: next}
 	if before := c.at(next.mod - 1); before != nil && next.number != 1 {
@@ -91,9 +107,15 @@ func (d *onDisk) record(v *view, c *chain, next version) {
 	}
 	v.s.bytes += change.Now.Bytes(len(c.key))
 	d.batch.Changes = append(d.batch.Changes, change)
-	d.made, d.bytes = append(d.made, event), d.bytes+event.bytes()
+	d.made, d.bytes = append(d.made, event), d.bytes+event.bytes()+pendingChangeBytes
 	c.push(next)
+	if d.bytes-d.start.pending >= d.partBytes {
+		v.err = cmp.Or(v.err, v.s.commitPart())
+	}
 }
+
+// scanBytesMax is how many bytes of keys and values a command copies from the disk at a time, and one key more.
+const scanBytesMax = 1 << 20
 
 // scanApplied is scan for the command being applied. It sees what is pending, which may change while visit runs.
 func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values bool,
@@ -103,13 +125,15 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 		next := end
 		var part []*chain
 		d.read(v, func(r DiskReader) error {
+			bytes := 0
 			return r.Scan(from, end, revision, values, func(key []byte, found *Stored) bool {
-				if len(part) == scanChunk {
+				if len(part) == scanChunk || bytes >= scanBytesMax {
 					next, more = string(key), true
 					return false
 				}
 				if d.changed.find(key) == nil {
 					part = append(part, &chain{key: string(key), latest: versionOf(found, values)})
+					bytes += len(key) + len(found.Value)
 				}
 				return true
 			})
@@ -123,7 +147,7 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 		})
 		slices.SortFunc(part, func(a, b *chain) int { return cmp.Compare(a.key, b.key) })
 		for _, c := range part {
-			if !d.visitApplied(v, c, revision, values, visit) {
+			if v.err != nil || !d.visitApplied(v, c, revision, values, visit) {
 				return
 			}
 		}
@@ -133,17 +157,13 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 
 // visitApplied calls visit with a key if it exists at the revision.
 func (d *onDisk) visitApplied(v *view, c *chain, revision int64, values bool, visit func(*chain, *version) bool) bool {
-	if c.newest(revision) == nil { // what is pending is all newer
+	if !c.has(revision, values) {
 		if c = d.find(v, []byte(c.key), revision, values); c == nil {
 			return true
 		}
 	}
 	ver := c.at(revision)
-	if ver == nil {
-		return true
-	}
-	d.complete(v, c, ver, values)
-	return visit(c, ver)
+	return ver == nil || visit(c, ver)
 }
 
 // attached is view.attached. Before it, everything was committed.
@@ -152,12 +172,13 @@ func (d *onDisk) attached(v *view, lease int64, visit func(*chain)) {
 		var keys [][]byte
 		more = false
 		d.read(v, func(r DiskReader) error {
+			bytes := 0
 			return r.Leased(lease, from, func(key []byte) bool {
-				if len(keys) == scanChunk {
+				if len(keys) == scanChunk || bytes >= scanBytesMax {
 					from, more = string(key), true
 					return false
 				}
-				keys = append(keys, slices.Clone(key))
+				keys, bytes = append(keys, slices.Clone(key)), bytes+len(key)
 				return true
 			})
 		})
@@ -177,21 +198,37 @@ func (s *Store) commit() error {
 	state.Current, state.Compacted, state.Keys, state.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
 	d.notes.auth = s.shownAuth.Load()
 	d.batch.Notes = s.write(d.notes)
+	if d.inParts {
+		d.batch.Notes = append(d.batch.Notes, DiskNote{Name: noteUnfinished})
+	}
 	d.cached = !d.reader.isOpen()
+	if err := s.commitPending(); err != nil {
+		return err
+	}
+	if d.inParts { // the tail has whole revisions without a gap
+		d.tail, d.inParts = tail{from: s.current + 1}, false
+	} else {
+		d.tail.add(slices.Clone(d.made))
+	}
+	d.pending.reset()
+	s.show()
+	s.glance.take(&s.state)
+	return nil
+}
+
+// commitPending gives the batch to the disk, without the lock, and its keys to the cache.
+func (s *Store) commitPending() error {
+	d := s.disk
 	s.mu.Unlock()
 	err := errors.Join(d.disk.Commit(&d.batch), d.reader.end())
 	s.mu.Lock()
 	if err != nil {
 		return d.fail(err)
 	}
-	d.tail.add(slices.Clone(d.made))
 	d.debt.wrote(len(d.batch.Changes))
 	for _, c := range d.changed.all {
 		d.cache.put(c)
 	}
-	d.pending.reset()
-	s.show()
-	s.glance.take(&s.state)
 	return nil
 }
 

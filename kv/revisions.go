@@ -34,7 +34,7 @@ type Revisions struct {
 func (s *Store) Revisions() *Revisions {
 	r := &Revisions{}
 	r.view = s.beginAlone(func() {
-		r.leases = s.leases.copy()
+		r.leases = s.shownLeases().copy()
 		r.changes = s.changes
 		r.Auth = s.shownAuth.Load()
 	})

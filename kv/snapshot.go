@@ -91,10 +91,10 @@ type located struct {
 func (s *Store) snapshot() *snapshot {
 	p := &snapshot{versions: make([]located, 0, versionsPerSlice), size: keysBlockBytes}
 	p.view = s.beginAlone(func() {
-		p.members = s.membersSorted()
-		p.leases = s.leases.copy()
-		p.alarms = s.alarms.copy()
-		p.auth = s.auth
+		p.members = s.shownMembers()
+		p.leases = s.shownLeases().copy()
+		p.alarms = s.shownAlarms().copy()
+		p.auth = s.shownAuth.Load()
 	})
 	s.mu.RUnlock()
 	return p

@@ -22,6 +22,7 @@ type Store struct {
 
 	shown     revisions // what readers see: on a disk, what the command being applied has changed is not there yet
 	shownAuth atomic.Pointer[auth.State]
+	shownKeys int // how many there are at the shown revision
 
 	sub  int32 // how many changes the command being applied has made
 	work int   // how many commands were applied since readers could have the lock
@@ -59,7 +60,10 @@ func (s *Store) show() {
 	if s.shownAuth.Load() != s.auth {
 		s.shownAuth.Store(s.auth)
 	}
-	s.shown = revisions{s.current, s.compacted}
+	s.shown, s.shownKeys = revisions{s.current, s.compacted}, s.keys.present
+	if s.disk != nil {
+		s.disk.shown.copyFrom(&s.state)
+	}
 }
 
 // workPerSlice is how many commands are applied before readers may have the lock: about 100 us.
@@ -78,7 +82,7 @@ func (g *glance) take(s *state) {
 		size -= s.disk.disk.Trimmed()
 	}
 	g.bytes.Store(size)
-	g.alarmed.Store(len(s.alarms.on) > 0)
+	g.alarmed.Store(len(s.shownAlarms().on) > 0)
 }
 
 // New returns an empty store, which as in etcd has revision 1.
@@ -273,13 +277,15 @@ func (s *Store) Revision() (current, compacted int64) {
 func (s *Store) Members() []MemberAttributes {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.membersSorted()
+	return s.shownMembers()
 }
 
-func (s *state) membersSorted() []MemberAttributes {
-	members := make([]MemberAttributes, 0, len(s.members))
-	for _, id := range slices.Sorted(maps.Keys(s.members)) {
-		m := s.members[id]
+func (s *state) membersSorted() []MemberAttributes { return sortMembers(s.members) }
+
+func sortMembers(byID map[uint64]MemberAttributes) []MemberAttributes {
+	members := make([]MemberAttributes, 0, len(byID))
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		m := byID[id]
 		m.ClientURLs, m.PeerURLs = slices.Clone(m.ClientURLs), slices.Clone(m.PeerURLs)
 		members = append(members, m)
 	}

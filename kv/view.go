@@ -149,7 +149,7 @@ func endOf(key, rangeEnd []byte) (end string, ok bool) {
 
 // count counts the keys of a range that exist at the revision.
 func (v *view) count(key, rangeEnd []byte, revision int64) (n int64) {
-	if v.disk != nil && len(rangeEnd) > 0 && !v.applying {
+	if v.disk != nil && len(rangeEnd) > 0 {
 		if end, ok := endOf(key, rangeEnd); ok {
 			n = v.disk.count(v, string(key), end, revision)
 		}

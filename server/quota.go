@@ -91,9 +91,15 @@ func (q *quota) hasRoom(size int64) bool { return q.none || size <= q.limit/100*
 // mayWrite returns the client's error for a command that an alarm forbids, or that this member has no room for. It
 // keeps such a command out of the log. If an alarm is raised after that, the store refuses the command.
 func (s *member) mayWrite(ctx context.Context, command kv.Command) error {
-	growth := command.Growth()
+	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
+	growth := command.Growth() + kept
 	fits := func() bool {
-		return growth == 0 || s.quota.fits(s.store.Size()+growth) && !s.quota.disk.room().isShort()
+		if growth == 0 {
+			return true
+		}
+		room := s.quota.disk.room()
+		room.needs += kept // the disk's reserve is for writes of the size of a request
+		return s.quota.fits(s.store.Size()+growth) && !room.isShort()
 	}
 	if s.store.Refuses(command) == nil && fits() {
 		return nil
@@ -112,6 +118,24 @@ func (s *member) mayWrite(ctx context.Context, command kv.Command) error {
 	}
 	s.quota.refused(waiting)
 	return rpctypes.ErrGRPCNoSpace
+}
+
+// keptBytes is the size of the values that puts with ignore_value write again. A small request can keep gigabytes.
+func (s *member) keptBytes(ctx context.Context, op kv.Op) int64 {
+	if op.Put != nil && op.Put.IgnoreValue {
+		_, encoded := s.store.Measure(ctx, kv.Op{Range: &kv.RangeRequest{Key: op.Put.Key}}, math.MaxInt64)
+		return encoded
+	}
+	if op.Txn == nil {
+		return 0
+	}
+	var branches [2]int64
+	for i, ops := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range ops {
+			branches[i] += s.keptBytes(ctx, op)
+		}
+	}
+	return max(branches[0], branches[1])
 }
 
 // refused waits until the alarm is raised, or cannot be raised. A client that is refused then finds the alarm when

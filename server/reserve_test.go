@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,7 +52,7 @@ func TestLargeResponseOfASmallWrite(t *testing.T) {
 	for _, key := range []string{"k", "new"} {
 		service, ctx := s.withRoom(t, 32<<20)
 		gets := nestedOps(32, rangeRequestOp(&pb.RangeRequest{Key: []byte(key)}))
-		_, err := service.Txn(ctx, &pb.TxnRequest{Success: append([]*pb.RequestOp{putRequestOp("new", value)}, gets...)})
+		_, err := service.Txn(ctx, &pb.TxnRequest{Success: slices.Insert(gets, 0, putRequestOp("new", value))})
 		if err = s.budget.explain(err); status.Code(err) != codes.ResourceExhausted ||
 			!strings.Contains(err.Error(), "--memory") {
 			t.Errorf("gets of %s: %v", key, err)
@@ -77,6 +78,23 @@ func TestDroppedResponse(t *testing.T) {
 	_, err := service.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKv: true})
 	if keys := s.store.Counts().Keys; err != rpctypes.ErrGRPCTimeout || keys != 0 {
 		t.Errorf("%d keys are left: %v", keys, err)
+	}
+}
+
+// TestKeptValuesCountForTheQuota: a put with ignore_value adds a version as large as the one before.
+func TestKeptValuesCountForTheQuota(t *testing.T) {
+	t.Parallel()
+	config := testConfig(t)
+	config.QuotaBackendBytes = 150 << 10
+	client := pb.NewKVClient(openOver(t, config, func(st store) store { return st }).conn)
+	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 100<<10)}); err != nil {
+		t.Fatal(err)
+	}
+	keep := putRequestOp("k", nil)
+	keep.GetRequestPut().IgnoreValue = true
+	_, err := client.Txn(t.Context(), &pb.TxnRequest{Success: nestedOps(1, keep)})
+	if !errors.Is(err, rpctypes.ErrGRPCNoSpace) {
+		t.Error(err)
 	}
 }
 

@@ -67,7 +67,7 @@ var ofKV = []mutant{
 `, ``,
 		"who is restored from a snapshot has writes that it then makes again"},
 	{"published-and-not-in-snapshots", "kv/snapshot.go",
-		`		p.members = s.membersSorted()
+		`		p.members = s.shownMembers()
 `, ``,
 		"who is restored from a snapshot knows no member's name or URL"},
 	{"previous-value-is-the-new-one", "kv/history.go",
@@ -110,7 +110,7 @@ var ofKV = []mutant{
 `,
 		"whoever finds no lease may still read its keys"},
 	{"snapshot-with-leases-of-later", "kv/snapshot.go",
-		`p.leases = s.leases.copy()`, `p.leases = s.leases.leaseTable`,
+		`p.leases = s.shownLeases().copy()`, `p.leases = *s.shownLeases()`,
 		"who is restored from a snapshot has leases that the log grants again, and lacks some that keys are under"},
 	{"store-of-an-older-level-than-it-has", "kv/level.go",
 		`if s.leases.empty() && s.alarms.requests == 0 {`, `if s.leases.byGrant.Len() == 0 {`,
@@ -135,6 +135,30 @@ var ofKV = []mutant{
 		`	case v.mod > l.compacted && v.moment() != l.last.next()`,
 		`	case v.sub > 1<<30 && v.moment() != l.last.next()`,
 		"a source that lacks writes is taken for whole"},
+
+	// commands in parts, and what readers see meanwhile
+
+	{"part-with-the-state-after-it", "kv/parts.go",
+		`int64(d.start.keys), d.start.bytes`, `int64(s.keys.present), s.bytes`,
+		"after a crash in a large delete a member counts its keys wrong"},
+	{"parts-of-a-crash-stay", "kv/pending.go",
+		`	if d.unfinished {`, `	if d.unfinished && d.inParts {`,
+		"after a crash a member has half of a command"},
+	{"parts-of-a-crash-are-restored", "kv/detach.go",
+		`		if d.unfinished {`, `		if d.unfinished && d.inParts {`,
+		"a cluster that is restored from a directory has half of a command"},
+	{"last-part-is-the-whole-revision", "kv/pending.go",
+		`d.tail, d.inParts = tail{from: s.current + 1}, false`, `d.inParts = false`,
+		"watchers miss the events of a large command"},
+	{"backup-with-leases-of-later", "kv/revisions.go",
+		`s.shownLeases().copy()`, `s.leases.copy()`,
+		"a backup has a key without its lease"},
+	{"keys-of-a-lease-that-is-half-revoked", "kv/ondisk_lease.go",
+		`if l.changed.Load() <= v.current {`, `if l.changed.Load() <= numberMax {`,
+		"whoever asks for a lease's keys sees a part of a command"},
+	{"every-member-builds-the-response", "kv/store.go",
+		`unread: !awaited}`, `unread: !awaited && ctx == nil}`,
+		"one transaction with many reads ends all members"},
 
 	// what is counted
 

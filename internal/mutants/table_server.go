@@ -323,7 +323,7 @@ var ofServer = []mutant{
 	// the disk
 
 	{"full-disk-takes-writes", "server/quota.go",
-		`s.quota.fits(s.store.Size()+growth) && !s.quota.disk.room().isShort()`, `s.quota.fits(s.store.Size()+growth)`,
+		`s.quota.fits(s.store.Size()+growth) && !room.isShort()`, `s.quota.fits(s.store.Size() + growth)`,
 		"while no alarm can be raised, clients fill the disk until the member stops"},
 	{"snapshot-takes-the-last-room", "server/disk.go",
 		`if !d.fits(max(next-written, 0)) {`, `if false {`,

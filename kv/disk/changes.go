@@ -14,7 +14,7 @@ import (
 const (
 	changesLeast    = 16
 	changesMax      = 32768
-	changesBytesMax = 16 << 20 // of values; those beyond are read one by one
+	changesBytesMax = 4 << 20 // of keys and values; values beyond are read one by one
 )
 
 // part is some changes that follow each other.
@@ -64,10 +64,10 @@ func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *k
 	return wrap(events.Error())
 }
 
-// readEvents reads the next n events.
+// readEvents reads the next n events, or fewer if their keys are long.
 func (p *part) readEvents(events *pebble.Iterator, n int) error {
 	p.changes, p.order, p.bytes = p.changes[:0], p.order[:0], p.bytes[:0]
-	for ; events.Valid() && len(p.changes) < n; events.Next() {
+	for ; events.Valid() && len(p.changes) < n && len(p.bytes) < changesBytesMax/2; events.Next() {
 		m, err := parseEvent(events.Key())
 		if err != nil {
 			return err

@@ -63,8 +63,17 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	w.set(appendState(w.val[:0], &batch.State))
 	if s.commitCounted(&w, batch.Changes) == nil {
 		s.numbers.commit(batch.Changes)
-		s.written.Store(batch.State.Current)
+		s.written.Store(lastRevision(batch))
 	}
+}
+
+// lastRevision is the revision at which a read sees all of a batch. If the batch ends with a part of a command, that is
+// the one after its current revision: the command reads what it has written.
+func lastRevision(batch *kv.DiskBatch) int64 {
+	if n := len(batch.Changes); n > 0 && batch.Changes[n-1].Now.ModRevision == batch.State.Current+1 {
+		return batch.State.Current + 1
+	}
+	return batch.State.Current
 }
 
 // byKey returns changes in the order of their keys.
@@ -144,6 +153,11 @@ func (w *writer) event(c *kv.DiskChange) {
 	w.key = appendEvent(w.key[:0], moment{c.Now.ModRevision, c.Now.Sub})
 	w.val = appendChange(w.val[:0], c)
 	w.set(w.val)
+	w.lease(c)
+}
+
+// lease moves the key to the lease of its new version.
+func (w *writer) lease(c *kv.DiskChange) {
 	if c.Before.Lease == c.Now.Lease {
 		return
 	}

@@ -79,7 +79,7 @@ func (c *comings) bytes() int64 { return int64(len(c.keys)) + 40*int64(len(c.all
 const recentBytesMax = 8 << 20
 
 func (r *recent) add(key string, revision, by int64) {
-	if revision < r.newest { // a successor is filled in the order of keys
+	if revision < r.newest { // a successor is filled in the order of keys, and Undo goes back
 		r.halves, r.since = [2]comings{}, r.newest
 		return
 	}
@@ -159,7 +159,11 @@ func (w *writer) block(b *block) {
 func (s *store) readCounts() error {
 	c := &s.counts
 	c.blocks, c.least = []block{{}}, s.folder.blockKeys
-	c.recent = recent{newest: s.state.Current, since: s.state.Current, bytesMax: s.folder.recentBytesMax}
+	newest, err := s.newestRevision() // the blocks have counted the parts of an unfinished one
+	if err != nil {
+		return err
+	}
+	c.recent = recent{newest: newest, since: newest, bytesMax: s.folder.recentBytesMax}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindBlock, 0}, UpperBound: []byte{kindBlock + 1, 0}})
 	if err != nil {
 		return err

@@ -27,6 +27,9 @@
 //
 // # Crashes
 //
+// A command that changes very much comes in several batches, each with the state from before it. Undo removes those
+// that a crash has left: see undo.go.
+//
 // The folder has a store, and beside it perhaps its successor, each in a folder of its own, and a file that names the
 // one in use: see folder.go. Open verifies the store and changes no file until the first write: see verify.go.
 package disk

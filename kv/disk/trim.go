@@ -92,13 +92,18 @@ const (
 
 // trimStep looks for n versions, if there are more, and deletes what is due.
 func (s *store) trimStep(t *trimmer, n int) error {
-	if !t.walked() {
-		if err := s.walk(t, n); err != nil {
+	for !t.walked() {
+		left, err := s.walk(t, n)
+		if err != nil {
 			return err
 		}
-	}
-	if t.doomed.bytes >= orDefault(s.folder.bulkBytes, s.folder.MemtableBytes/2) {
-		return s.removeBulk(t.doomed.take(math.MaxInt))
+		if t.doomed.bytes < s.bulkBytes() {
+			break
+		}
+		if err := s.removeBulk(t.doomed.take(math.MaxInt)); err != nil || left == 0 {
+			return err
+		}
+		n = left
 	}
 	for ; n > 0 && !t.doomed.empty() && (t.walked() || len(t.doomed.keys) == 0); n -= versionsPerMark {
 		if err := s.remove(t.doomed.take(keysPerVersion * min(n, versionsPerMark))); err != nil {
@@ -107,6 +112,8 @@ func (s *store) trimStep(t *trimmer, n int) error {
 	}
 	return nil
 }
+
+func (s *store) bulkBytes() int64 { return orDefault(s.folder.bulkBytes, s.folder.MemtableBytes/2) }
 
 // removeBulk is remove for a bulk. Pebble would sort it without a rest.
 func (s *store) removeBulk(keys [][]byte, state trimState) error {
@@ -141,8 +148,8 @@ func (s *store) remove(keys [][]byte, state trimState) error {
 	return nil
 }
 
-// walk handles changes until it has found n versions.
-func (s *store) walk(t *trimmer, n int) error {
+// walk handles changes until it has found n versions, or a bulk. Then it returns how many are left of n.
+func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 	start := t.deletes
 	if start.mod == t.floor {
 		start = t.replaced // the tombstones of the floor's own revision stay
@@ -151,36 +158,36 @@ func (s *store) walk(t *trimmer, n int) error {
 		LowerBound: appendEvent(nil, start), UpperBound: appendEvent(nil, t.end()),
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer events.Close()
 	left := n * changesPerVersion
 	for valid := events.First(); valid; valid = events.Next() {
 		m, err := parseEvent(events.Key())
 		if err != nil {
-			return err
+			return 0, err
 		}
-		if left <= 0 {
+		if left <= 0 || t.doomed.bytes >= s.bulkBytes() { // n long keys can take gigabytes
 			t.reach(m)
-			return nil
+			return max(0, left/changesPerVersion), nil
 		}
 		if t.doomed.unmarked >= keysPerVersion*versionsPerMark {
 			t.reach(m)
 		}
 		value, err := events.ValueAndErr()
 		if err != nil {
-			return err
+			return 0, err
 		}
 		before := len(t.doomed.keys)
 		if err := t.change(m, value); err != nil {
-			return err
+			return 0, err
 		}
 		if left--; len(t.doomed.keys) > before {
 			left -= changesPerVersion - 1
 		}
 	}
 	t.reach(t.end())
-	return events.Error()
+	return 0, events.Error()
 }
 
 // trimmer finds what no read at the floor or later sees.

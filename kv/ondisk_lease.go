@@ -1,0 +1,81 @@
+package kv
+
+import (
+	"cmp"
+	"slices"
+)
+
+// moved notes that a key joins or leaves a lease at a revision. 0 stands for no lease.
+func (l *leases) moved(id, revision int64) {
+	if moved := l.byID[id]; moved != nil {
+		moved.changed.Store(revision)
+	}
+}
+
+// leaseKeys calls visit with the keys that are attached to a lease at the view's revision, in order, until that returns
+// false. The disk's index is of its newest state, which may have changes that are not shown yet, or half of a command.
+func (d *onDisk) leaseKeys(v *view, l *lease, visit func(key string) bool) {
+	done := true
+	d.read(v, func(r DiskReader) error {
+		if l.changed.Load() <= v.current { // loaded after the reader was made, so it knows of all that the reader has
+			return r.Leased(l.ID, "", func(key []byte) bool { return visit(string(key)) })
+		}
+		return readFrom(d.disk, func(versions DiskReader) error {
+			p := pastLease{newest: r, versions: versions, id: l.ID, revision: v.current}
+			if done = p.findChanged(); done && p.err == nil {
+				p.merge(visit)
+			}
+			return p.err
+		})
+	})
+	if !done {
+		d.scan(v, "", "", v.current, false, func(c *chain, ver *version) bool {
+			return ver.lease != l.ID || visit(c.key)
+		})
+	}
+}
+
+// pastLease finds the keys that a lease had at a revision, from the newest index and the changes since.
+type pastLease struct {
+	newest, versions DiskReader
+	id, revision     int64
+	changed          []string // keys of the lease that have changed since, in order
+	err              error
+}
+
+func (p *pastLease) had(key string) bool {
+	found, _, err := p.versions.Find(key, p.revision, false)
+	p.err = cmp.Or(p.err, err)
+	return found.Lease == p.id
+}
+
+// findChanged reports false if there are too many to keep in memory.
+func (p *pastLease) findChanged() bool {
+	bytes := 0
+	err := p.newest.Changes(p.revision+1, numberMax, false, func(key []byte, _ *Stored) bool {
+		if key := string(key); p.had(key) {
+			p.changed, bytes = append(p.changed, key), bytes+len(key)+32
+		}
+		return p.err == nil && bytes <= scanBytesMax
+	})
+	slices.Sort(p.changed)
+	p.changed, p.err = slices.Compact(p.changed), cmp.Or(p.err, err)
+	return bytes <= scanBytesMax
+}
+
+func (p *pastLease) merge(visit func(key string) bool) {
+	goOn := true
+	err := p.newest.Leased(p.id, "", func(b []byte) bool {
+		key, visited := string(b), false
+		for ; goOn && len(p.changed) > 0 && p.changed[0] <= key; p.changed = p.changed[1:] {
+			goOn, visited = visit(p.changed[0]), p.changed[0] == key
+		}
+		if goOn && !visited && p.had(key) {
+			goOn = visit(key)
+		}
+		return goOn && p.err == nil
+	})
+	for p.err = cmp.Or(p.err, err); goOn && p.err == nil && len(p.changed) > 0; p.changed = p.changed[1:] {
+		goOn = visit(p.changed[0])
+	}
+}

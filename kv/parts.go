@@ -1,0 +1,76 @@
+package kv
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/auth"
+)
+
+// A small command can change more than fits into memory: a delete of millions of keys, the end of their lease, puts
+// that keep large values. Such a command reaches the disk in parts, and is atomic all the same:
+//
+//   - A part has versions of the next revision, but the DiskState from before the command. No reader looks at that
+//     revision until the last batch has been committed and shown.
+//   - After a crash the disk may have some of the parts. Readers ignore them as before, and the first change removes
+//     them. So the state does not depend on whether the log still has the command, and opening writes nothing.
+//   - Meanwhile the disk has the note noteUnfinished. Balsa 0.2.0 rejects a store with a note that it does not know.
+
+// undoer is a Disk that takes commands in parts. Any other Disk gets each command in one batch.
+type undoer interface {
+	// Undo removes the versions of the revision after State().Current, as if they had never been committed. It is
+	// called as Commit is. After a crash in the middle it is called again.
+	Undo() error
+}
+
+const (
+	// noteUnfinished says that the disk may have versions of the revision after its current one.
+	noteUnfinished = "unfinished"
+	// partBytesMax is how much one command may change before that is committed as a part.
+	partBytesMax = 4 << 20
+)
+
+// commandStart is the state before the command being applied, as far as a command with parts changes it.
+type commandStart struct {
+	keys    int
+	bytes   int64
+	auth    *auth.State
+	pending int // pending.bytes
+}
+
+// commitPart commits what is pending in the middle of a command. The caller holds the lock.
+func (s *Store) commitPart() error {
+	d := s.disk
+	if err := d.failed(); err != nil {
+		return err
+	}
+	before := s.state
+	before.auth = d.start.auth
+	on := &d.batch.State // its index is still that of the entry before
+	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(d.start.keys), d.start.bytes
+	d.notes.auth = s.shownAuth.Load()
+	d.batch.Notes = append(before.write(d.notes), DiskNote{noteUnfinished, []byte{1}})
+	if err := s.commitPending(); err != nil {
+		return err
+	}
+	d.pending.reset()
+	d.any, d.inParts, d.start.pending = true, true, 0
+	return nil
+}
+
+// undoUnfinished removes the parts that a crash has left. The caller holds the lock, or is the store's only user.
+func (d *onDisk) undoUnfinished() error {
+	disk, ok := d.disk.(undoer)
+	if !ok {
+		return d.fail(errors.New("kv: the disk has an unfinished revision and cannot undo it: open it with kv/disk"))
+	}
+	err := errors.Join(d.reader.end(), disk.Undo())
+	if err == nil {
+		err = d.disk.Commit(&DiskBatch{Notes: []DiskNote{{Name: noteUnfinished}}, State: d.disk.State()})
+	}
+	if err != nil {
+		return d.fail(fmt.Errorf("kv: undo the unfinished revision: %w", err))
+	}
+	d.unfinished = false
+	return nil
+}
