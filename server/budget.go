@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"runtime"
 	"runtime/debug"
@@ -193,7 +192,7 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 			evicted = time.Now()
 		}
 		if all > told && time.Since(logged) >= memoryLogEvery {
-			log.Warn(fmt.Sprintf("%d calls were refused, because the memory is short", all-told),
+			log.Warn("rejected calls at the memory limit", "calls", all-told,
 				"limit-bytes", b.limit, "live-bytes", now.live, "held-bytes", b.Held(),
 				"room-bytes", b.Room(), "refuses", shedding(b.refuses.Load()).String())
 			told, logged = all, time.Now()
