@@ -38,6 +38,7 @@
 //	config.go       the settings
 //	identity.go     the ids of members and clusters
 //	node.go         the replicated store: what the services need of it, and how it is opened
+//	preflight.go    checks of a start that change nothing on disk
 //	member.go       what all services share, and the way of every write
 //	machine*.go     memory, disk and open files, as the operating system tells them
 //	awaitroom.go    a member whose disk is full waits until it can start again
@@ -84,6 +85,7 @@
 //	metered.go      charges the requests and responses of all methods
 //	shed.go         which calls are refused when the memory gets short despite the budget
 //	reserve.go      memory for a response is reserved before a read or a write
+//	longkeys.go     long keys are rejected while the store holds too many of them in memory
 //	rescans.go      transactions that scan the same keys too many times are rejected
 //	manydeletes.go  with the store in memory, the tombstones of a large delete are charged, too
 //	fullleases.go   with the store in memory, a lease takes no more keys than its end can delete

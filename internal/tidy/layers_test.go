@@ -105,7 +105,7 @@ var layers = []layer{
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: "cmd/balsa", thirdParty: []string{grpc, etcdAPI, "github.com/spf13/cobra", "github.com/spf13/pflag",
 		"gopkg.in/yaml.v3", "go.yaml.in/yaml", "sigs.k8s.io/yaml", "github.com/dustin/go-humanize",
-		"golang.org/x/term", "C"}},
+		"golang.org/x/term"}},
 	// What people copy imports what they can import.
 	{path: "examples/counter", only: []string{root}},
 	{path: "examples/jobs", only: []string{root}},
@@ -177,7 +177,8 @@ func mayImport(row int, f *file, p string) bool {
 		above := rowOf(dir)
 		return above >= 0 && above < row
 	case p == "C":
-		return false // Balsa is built without a C compiler
+		// Balsa builds without a C compiler. The binary may tune the malloc that Pebble uses if there is one: ADR 0021.
+		return l.path == "cmd/balsa" && strings.HasPrefix(f.ast.Comments[0].List[0].Text, "//go:build cgo && ")
 	case strings.Contains(strings.Split(p, "/")[0], "."):
 		allowed := l.thirdParty
 		if f.test {
