@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"errors"
 	"io"
 	"runtime"
 	"strings"
@@ -40,12 +41,28 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 			return nil, err
 		}
 	}
+	g.syncBeforeMarker(name)
 	f := &guardedFile{g: g, category: category}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
 		return err
 	})
 	return f, nil
+}
+
+// syncBeforeMarker fsyncs the directory before a marker is created or removed. Pebble creates a MANIFEST and its
+// marker, and removes the old marker, before one fsync. A power failure could keep a later step without the earlier.
+func (g *guard) syncBeforeMarker(name string) {
+	if !strings.HasPrefix(g.PathBase(name), "marker.") {
+		return
+	}
+	g.do(func() error {
+		dir, err := g.FS.OpenDir(g.PathDir(name))
+		if err != nil {
+			return err
+		}
+		return errors.Join(dir.Sync(), dir.Close())
+	})
 }
 
 // Open looks at the end of a file of values before Pebble does, which panics if that is damaged.
@@ -95,7 +112,7 @@ func (g *guard) Rename(from, to string) error {
 
 // Remove tells Pebble of errors: it goes on, and removes the file at the next start.
 func (g *guard) Remove(name string) error {
-	if g.stopped() != nil {
+	if g.syncBeforeMarker(name); g.stopped() != nil {
 		return nil
 	}
 	return g.FS.Remove(name)
