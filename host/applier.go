@@ -195,8 +195,8 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 		a.fail(g, err)
 		return
 	}
+	g.refilled() // first, or the snapshotter would not sync the machine
 	g.continues(m)
-	g.refilled()
 	g.unexecuted = nil // part of the snapshot
 	g.taken = s.Index
 	g.tellExecuted(s.Index, s.Term)

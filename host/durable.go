@@ -135,6 +135,9 @@ func (g *Group) sync() error {
 	if g.durable == nil {
 		return nil
 	}
+	if g.refill.lacks.Load() { // nothing was executed, and a sync may delete files that have the last copy of the state
+		return nil
+	}
 	if err := g.durable.Sync(); err != nil {
 		return fmt.Errorf("sync the state machine: %w", err)
 	}

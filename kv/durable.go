@@ -71,7 +71,8 @@ func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(
 // after that. It is synced before, so that the next start need not apply commands again.
 func (s DurableStore) Close() error {
 	s.disk.closing.Store(true)
-	if s.disk.failed() == nil {
+	d, ok := s.disk.disk.(interface{ Untouched() bool })
+	if untouched := ok && d.Untouched(); !untouched && s.disk.failed() == nil { // a rejected start changes no file
 		_ = s.Sync() // the error is kept
 	}
 	s.disk.release()

@@ -83,7 +83,7 @@ type store struct {
 // Open opens the disk of a folder, or makes an empty one. It is in the state after the last Commit that a Sync, or
 // Pebble by itself, had written when the process ended.
 //
-// Open verifies the store's metadata. No file changes until the first Commit, Trim or Successor, so a caller that
+// Open verifies the store's metadata. No file changes until the first Commit, Trim, Sync or Successor, so a caller that
 // rejects the state and closes the disk leaves the directory as it was.
 func Open(o Options) (kv.Disk, error) {
 	o.CacheBytes = orDefault(o.CacheBytes, cacheBytes)
@@ -348,11 +348,15 @@ func (s *store) Sync() error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	if s.folder.stage.Committed() { // otherwise nothing was written
+	// Also without a write: after a failed fsync, what Open has read is durable only with the staged MANIFEST.
+	if s.startWriting() == nil {
 		s.flush()
 	}
 	return s.leave()
 }
+
+// Untouched reports whether the files are still as Open has found them. Sync would change that.
+func (s *store) Untouched() bool { return !s.folder.stage.Committed() }
 
 // Successor implements kv.Disk.
 func (s *store) Successor() (kv.Disk, error) {

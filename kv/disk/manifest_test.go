@@ -9,6 +9,7 @@ import (
 
 	pebblerecord "github.com/cockroachdb/pebble/v2/record"
 
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -107,7 +108,11 @@ func TestOpenChangesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
+	s, err := kv.Open(d, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if names, _ := fs.List("d"); len(names) > 0 {

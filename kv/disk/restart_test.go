@@ -4,7 +4,9 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
@@ -64,4 +66,31 @@ func TestPowerFailureInFirstWrite(t *testing.T) {
 	for _, crashed := range crashes {
 		expectIndex(t, crashed, 1)
 	}
+}
+
+// TestSyncAfterFailedFsync: a failed fsync leaves the MANIFEST's last record in the page cache only, and a later fsync
+// does not write it. The next start reads it, so Sync must make it durable before the log is compacted.
+func TestSyncAfterFailedFsync(t *testing.T) {
+	t.Parallel()
+	fs := memfs.New()
+	d := reopen(t, fs)
+	if err := putSynced(d); err != nil {
+		t.Fatal(err)
+	}
+	fs.SetHook(func(op memfs.Op, name string) error {
+		if op == memfs.OpSync && strings.Contains(name, "MANIFEST") {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if err := errors.Join(putSynced(d), d.Close()); !errors.Is(err, syscall.EIO) {
+		t.Fatal(err)
+	}
+	fs = fs.KillClone()
+	d = reopen(t, fs)
+	defer d.Close()
+	if err := d.Sync(); err != nil || d.State().Index != 2 {
+		t.Fatal(d.State(), err)
+	}
+	expectIndex(t, fs.CrashClone(memfs.CrashConfig{}), 2)
 }
