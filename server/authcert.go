@@ -43,6 +43,9 @@ func (c seenCertificates) ServerHandshake(conn net.Conn) (net.Conn, credentials.
 			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
 		}, nil
 	}
+	if fromGateway(conn.RemoteAddr()) {
+		return c.TransportCredentials.ServerHandshake(c.meter.WrapShared(conn))
+	}
 	return c.TransportCredentials.ServerHandshake(c.meter.Wrap(conn))
 }
 

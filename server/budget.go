@@ -75,6 +75,7 @@ func newBudget(c Config) *budget {
 		read: readHeap, collect: runtime.GC,
 	}
 	b.meter.Budget, b.meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+grpcOverheadBytes
+	b.meter.ClientStreams = map[string]bool{}
 	b.meter.Streams.SetRoom(b.limit / streamsShare)
 	b.meter.Received = func(n int) { c.metrics.calls.receivedBytes.Add(float64(n)) }
 	b.meter.Sent = func(n int) { c.metrics.calls.sentBytes.Add(float64(n)) }

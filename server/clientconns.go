@@ -156,10 +156,13 @@ func withConn(h http.Handler) http.Handler {
 		sniffed.headers.held.Store(0)
 		if c != nil && r.ProtoMajor == 2 {
 			if !c.budget.beginStream(c) {
+				bytes := rejectedStreamBytes + headerMapBytes(r.Header)
+				c.charge(bytes)
+				defer afterStream(w, func() { c.charge(-bytes) })
 				rejectStream(w, r)
 				return
 			}
-			defer c.budget.endStream(c)
+			defer afterStream(w, func() { c.budget.endStream(c) })
 		}
 		switch err := c.rejection(); {
 		case sniffed.relay != nil && isGRPC(r):
@@ -171,6 +174,17 @@ func withConn(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 		}
 	})
+}
+
+// afterStream calls f when a stream of HTTP/2 has closed. After its handler, net/http keeps the request and a goroutine
+// until the client has read the response. The request's context ends before that.
+func afterStream(w http.ResponseWriter, f func()) {
+	//lint:ignore SA1019 nothing else reports the end of the stream
+	closed := w.(http.CloseNotifier).CloseNotify()
+	go func() {
+		<-closed
+		f()
+	}()
 }
 
 func isProbe(path string) bool {

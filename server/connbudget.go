@@ -48,6 +48,8 @@ const (
 	relayConnBytes  = 136 << 10 // in addition to http2ConnBytes, from the first gRPC call on
 	// http2StreamBytes is for each concurrent request on an HTTP/2 connection that net/http serves, after the first.
 	http2StreamBytes = 64 << 10
+	// rejectedStreamBytes is for each request beyond these, until the client has read its rejection.
+	rejectedStreamBytes = 24 << 10
 )
 
 const (
@@ -55,6 +57,8 @@ const (
 	connMemoryShare = 8
 	// connBytesMin keeps a member with very little memory reachable.
 	connBytesMin = 4 << 20
+	// largeConnBytes is more than any ordinary connection takes.
+	largeConnBytes = 1 << 20
 	// rejectedMax bounds the connections that are open only to learn why they are rejected.
 	rejectedMax = 64
 )
@@ -115,7 +119,8 @@ func (b *connBudget) setCountMax(n int) {
 	}
 }
 
-// evict closes one connection other than keep if the budget is exceeded, and reports whether it did.
+// evict closes one connection if the budget is exceeded, and reports whether it did. It spares keep, unless that is
+// large: a connection that keeps growing would evict all others.
 func (b *connBudget) evict(keep *clientConn) bool {
 	b.mu.Lock()
 	var victim *clientConn
@@ -123,6 +128,8 @@ func (b *connBudget) evict(keep *clientConn) bool {
 	switch {
 	case b.conns.Len() > b.countMax:
 		victim, advice = b.victim(keep, byCount), raiseDescriptorLimit
+	case b.bytes > b.bytesMax && keep != nil && keep.element != nil && keep.bytes > largeConnBytes:
+		victim, advice = keep, "raise --memory"
 	case b.bytes > b.bytesMax:
 		victim, advice = b.victim(keep, byBytes), "raise --memory"
 	}

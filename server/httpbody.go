@@ -39,9 +39,9 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		n = copy(p, b.rest)
 		b.rest = b.rest[n:]
 	} else {
-		b.call.waiting.Add(1)
+		b.call.reading.Store(true)
 		n, err = b.ReadCloser.Read(p[:min(len(p), bodyReadBytes)])
-		b.call.waiting.Add(-1)
+		b.call.reading.Store(false)
 		b.call.moved.Add(int64(n))
 	}
 	limit := int64(b.call.member.config.bodyBytesMax())

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"net/http"
 	"sync/atomic"
 )
 
@@ -31,4 +32,14 @@ func (m *headerMeter) read(b []byte) {
 		m.most = held
 		m.conn.charge(more)
 	}
+}
+
+// headerMapBytes is what parsed headers take.
+func headerMapBytes(h http.Header) (bytes int64) {
+	for name, values := range h {
+		for _, v := range values {
+			bytes += int64(len(name) + len(v) + headerLineBytes)
+		}
+	}
+	return bytes
 }

@@ -38,6 +38,9 @@ type meteredRegistrar struct {
 func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementation any) {
 	d := *service
 	d.Methods, d.Streams = nil, append([]grpc.StreamDesc(nil), d.Streams...)
+	for _, m := range service.Streams {
+		r.member.budget.meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
+	}
 	for _, m := range service.Methods {
 		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: r.member.unary(m.Handler)})
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -37,11 +38,14 @@ const (
 	httpWriteBytes = 64 << 10
 )
 
-// overHTTP reports whether a call comes from the gateway: only its connection is a net.Pipe.
+// overHTTP reports whether a call comes from the gateway.
 func overHTTP(ctx context.Context) bool {
 	p, ok := peer.FromContext(ctx)
-	return ok && p.Addr.Network() == "pipe"
+	return ok && fromGateway(p.Addr)
 }
+
+// fromGateway reports whether a remote address is the gateway's: only its connection is a net.Pipe.
+func fromGateway(remote net.Addr) bool { return remote.Network() == "pipe" }
 
 // awaitHeadroom waits until a later step of the call, which has the other account, would find bytes free. Without it,
 // calls could fill the budget with first steps, and none could take its second.
@@ -67,12 +71,14 @@ type httpCall struct {
 	address string
 	client  *client
 
-	stream   bool  // httpStreamBytes are taken instead of httpCallBytes
-	response int64 // charged for the response that is being written
+	stream   atomic.Bool // httpStreamBytes are taken instead of httpCallBytes
+	response int64       // charged for the response that is being written
 
-	waiting atomic.Int32 // reads and writes that wait for the client
+	reading atomic.Bool  // a read waits for the client
+	writing atomic.Bool  // a write does
 	moved   atomic.Int64 // bytes since the last EvictIfStalled
 	waited  bool         // owned by EvictIfStalled
+	evicted bool         // likewise
 
 	mu    sync.Mutex
 	ended bool // the ResponseWriter must not be used any more
@@ -127,7 +133,7 @@ func (c *httpCall) end() {
 	c.cancel(nil)
 	c.releaseResponse()
 	c.account.Close()
-	if c.stream {
+	if c.stream.Load() {
 		c.member.budget.meter.Streams.Give(httpStreamBytes)
 	}
 }
@@ -157,8 +163,8 @@ func streamHTTPError(ctx context.Context, err error) *status.Status {
 
 // Write implements http.ResponseWriter.
 func (c *httpCall) Write(b []byte) (n int, err error) {
-	c.waiting.Add(1)
-	defer c.waiting.Add(-1)
+	c.writing.Store(true)
+	defer c.writing.Store(false)
 	for n < len(b) && err == nil {
 		var more int
 		more, err = c.ResponseWriter.Write(b[n:min(len(b), n+httpWriteBytes)])
@@ -171,12 +177,16 @@ func (c *httpCall) Write(b []byte) (n int, err error) {
 // FlushError is for http.ResponseController. The gateway flushes after each response of a stream.
 func (c *httpCall) FlushError() error {
 	c.releaseResponse()
+	c.writing.Store(true)
+	defer c.writing.Store(false)
 	return http.NewResponseController(c.ResponseWriter).Flush()
 }
 
 // EvictIfStalled implements memory.Holder.
 func (c *httpCall) EvictIfStalled() string {
-	waits := c.waiting.Load() > 0 && c.account.Used() >= memory.StalledBytesMin
+	// The next responses of a stream are in the account of its gRPC call, and may be of any size.
+	large := c.account.Used() >= memory.StalledBytesMin
+	waits := c.reading.Load() && large || c.writing.Load() && (large || c.stream.Load())
 	stalled := c.moved.Swap(0) < memory.ProgressBytesMin && waits && c.waited
 	c.waited = waits
 	c.mu.Lock()
@@ -184,6 +194,11 @@ func (c *httpCall) EvictIfStalled() string {
 	if !stalled || c.ended {
 		return ""
 	}
+	// In HTTP/2 the deadlines below only reset the stream, which has no effect while the socket blocks.
+	if conn, ok := c.ctx.Value(sniffedConnKey{}).(net.Conn); ok && c.evicted {
+		conn.SetDeadline(time.Unix(1, 0))
+	}
+	c.evicted = true
 	control := http.NewResponseController(c.ResponseWriter)
 	control.SetReadDeadline(time.Unix(1, 0))
 	control.SetWriteDeadline(time.Unix(1, 0))
@@ -222,7 +237,7 @@ func (c *httpCall) beginStream(method string) error {
 		return c.member.budget.explainAs(refusedRequest, err)
 	}
 	c.account.Give(httpCallBytes)
-	c.stream = true
+	c.stream.Store(true)
 	return nil
 }
 

@@ -29,6 +29,8 @@ const (
 	allowanceBytes = 6 << 10
 	// headerFieldBytes is what a header takes in grpc-go's metadata besides its text.
 	headerFieldBytes = 64
+	// quotedCopies is what a byte can take in an error, after quoting and percent-encoding, with its original.
+	quotedCopies = 8
 )
 
 // Call is the memory of one call, and its context.
@@ -58,13 +60,14 @@ func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class) (*Call, e
 	call := &Call{Context: ctx, conn: c, class: class, open: true}
 	call.requests, call.responses = call.firstRequest[:0], call.firstResponse[:0]
 	call.ended = c.opening.flags&flagEndStream != 0
+	call.single = !c.meter.ClientStreams[info.FullMethodName]
 	call.account.Open(c.meter.Budget)
 	if err := call.takeFixed(); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := call.charge(headerBytes(info))
+	err := call.charge(headerBytes(info, c.opening.length))
 	if err == nil && c.closed {
 		err = memory.ErrClosed
 	}
@@ -73,19 +76,23 @@ func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class) (*Call, e
 		return nil, err
 	}
 	c.register()
+	c.last.decide()
 	c.calls[c.opening.stream] = call
 	return call, nil
 }
 
 // headerBytes counts each text twice: handlers copy metadata, and errors quote the method.
-func headerBytes(info *tap.Info) int64 {
-	n := 2 * len(info.FullMethodName)
+//
+// The rest of the header block is reserved headers, which info lacks. grpc-go's errors quote them too.
+func headerBytes(info *tap.Info, block int) int64 {
+	n, rest := 2*len(info.FullMethodName), block
 	for name, values := range info.Header {
 		for _, v := range values {
 			n += 2*(len(name)+len(v)) + headerFieldBytes
+			rest -= len(name) + len(v)
 		}
 	}
-	return int64(n)
+	return int64(n + quotedCopies*max(0, rest))
 }
 
 func (c *Call) takeFixed() error {

@@ -15,12 +15,13 @@ import (
 // Conn is a connection whose frames are charged to their calls.
 type Conn struct {
 	net.Conn
-	meter *Meter
+	meter  *Meter
+	shared bool // see WrapShared
 
 	// Owned by the goroutine that reads.
 	in        *bufio.Reader
 	left      int            // bytes of the current frame that grpc-go has not read
-	opening   frame          // the last HEADERS
+	opening   frame          // the last HEADERS; its length includes the CONTINUATION frames
 	headers   memory.Account // pays for a header block of several frames
 	continued bool           // it does so now
 
@@ -32,6 +33,7 @@ type Conn struct {
 	mu     sync.Mutex       // also guards the calls
 	calls  map[uint32]*Call // those whose streams are open; nil before the first
 	closed bool
+	last   undecided
 	// continuing is whether headers held memory at the previous EvictIfStalled.
 	continuing bool
 }
@@ -72,7 +74,9 @@ func (c *Conn) nextFrame() error {
 		return err
 	}
 	f := parseFrame(header)
-	if c.continued && f.kind != frameContinuation {
+	if f.kind == frameContinuation {
+		c.opening.length += f.length
+	} else if c.continued {
 		c.releaseHeaders()
 	}
 	switch {
@@ -86,8 +90,11 @@ func (c *Conn) nextFrame() error {
 			discard(whole)
 		}
 	case f.kind == frameHeaders:
+		if err := c.awaitDecision(f.stream); err != nil {
+			return err
+		}
 		c.opening = f
-		if c.continued = f.flags&flagEndHeaders == 0; c.continued {
+		if c.continued = f.flags&flagEndHeaders == 0 && !c.shared; c.continued {
 			c.mu.Lock()
 			c.register()
 			c.mu.Unlock()
@@ -144,6 +151,10 @@ func (c *Conn) written(b []byte) []byte {
 		*f = parseFrame(c.outHeader[:])
 		if f.kind == frameReset || f.kind == frameHeaders && f.flags&flagEndStream != 0 {
 			c.endStream(f.stream)
+			c.endWritten(*f)
+		} else if f.kind == frameGoAway {
+			c.last.draining = true
+			c.last.decide()
 		}
 	}
 	n := min(f.length, len(b))
@@ -171,7 +182,9 @@ func (c *Conn) endStream(id uint32) {
 func (c *Conn) register() {
 	if c.calls == nil && !c.closed {
 		c.calls = map[uint32]*Call{}
-		c.meter.Budget.Register(c)
+		if !c.shared {
+			c.meter.Budget.Register(c)
+		}
 	}
 }
 
@@ -179,6 +192,7 @@ func (c *Conn) register() {
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	c.closed = true
+	c.last.decide()
 	for id := range c.calls {
 		c.endStream(id)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/tap"
@@ -65,7 +66,11 @@ func (w *wire) deliver(sent []byte) (kept int) {
 		case f.kind == frameHeaders && f.stream%2 == 1 && w.conn.calls[f.stream] == nil:
 			if c, err := w.conn.Begin(context.Background(), &tap.Info{}, Class(f.stream/2%3)); err == nil {
 				w.calls = append(w.calls, c)
+				continue
 			}
+		}
+		if f.kind == frameHeaders {
+			w.conn.Write(frameOf(frameReset, 0, f.stream, make([]byte, 4)))
 		}
 	}
 }
@@ -169,4 +174,54 @@ func FuzzFrames(f *testing.F) {
 			t.Errorf("%d bytes are held after Close", w.held())
 		}
 	})
+}
+
+// TestRejectedCallsDoNotQueue: grpc-go queues thousands of rejections for a client that does not read, and each can
+// quote a header.
+func TestRejectedCallsDoNotQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWire(64 << 20)
+		read := func(stream uint32) error {
+			w.Buffer.Write(frameOf(frameHeaders, flagEndHeaders, stream, nil))
+			_, err := io.ReadFull(w.conn, make([]byte, frameHeaderBytes))
+			return err
+		}
+		read(1)
+		go func() {
+			time.Sleep(time.Second)
+			w.conn.Write(frameOf(frameHeaders, flagEndStream|flagEndHeaders, 1, nil))
+		}()
+		began := time.Now()
+		if err := read(3); err != nil || time.Since(began) != time.Second {
+			t.Errorf("the next call began after %v: %v", time.Since(began), err)
+		}
+		if time.Sleep(time.Second); read(5) == nil || w.evicted {
+			t.Error("a client that reads no rejection stays")
+		}
+		if w.conn.Write(frameOf(frameHeaders, flagEndStream, 3, nil)); !w.evicted {
+			t.Error("a connection stays with the buffer of a large rejection")
+		}
+	})
+}
+
+// TestNoWaitAfterGoAway: a server that drains ignores new calls, and must go on reading for the others.
+func TestNoWaitAfterGoAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWire(64 << 20)
+		w.conn.Write(frameOf(frameGoAway, 0, 0, make([]byte, 8)))
+		w.Buffer.Write(frameOf(frameHeaders, flagEndHeaders, 1, nil))
+		w.Buffer.Write(frameOf(frameHeaders, flagEndHeaders, 3, nil))
+		if _, err := io.ReadFull(w.conn, make([]byte, 2*frameHeaderBytes)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// TestReservedHeadersAreCharged: grpc-encoding is not in the metadata, but grpc-go keeps it, and an error quotes it.
+func TestReservedHeadersAreCharged(t *testing.T) {
+	w, part := newWire(64<<20), make([]byte, frameBytesMax)
+	w.deliver(frameOf(frameHeaders, flagEndHeaders, 1, part))
+	if w.held() < 7*frameBytesMax {
+		t.Errorf("%d bytes are held", w.held())
+	}
 }

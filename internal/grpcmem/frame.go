@@ -11,6 +11,7 @@ const (
 	frameData         = 0
 	frameHeaders      = 1
 	frameReset        = 3
+	frameGoAway       = 7
 	frameContinuation = 9
 
 	flagEndStream  = 0x1
@@ -46,6 +47,9 @@ func (f frame) unpadded(payload []byte) []byte {
 // discard makes grpc-go drop a DATA frame, by addressing it to a stream that no client can open. If the frame were left
 // out, the client would never get its connection window back.
 func discard(header []byte) { binary.BigEndian.PutUint32(header[5:], 2) }
+
+// invalidFormat is a first byte of a message with which grpc-go fails the call instead of decoding the message.
+const invalidFormat = 0xff
 
 // splitter finds the gRPC messages in the data of a stream. Each has a prefix of a flag and a length.
 type splitter struct {

@@ -28,6 +28,8 @@ type Meter struct {
 	Streams memory.Budget
 	// MessageBytesMax is the largest request.
 	MessageBytesMax int
+	// ClientStreams has the full names of the methods that take more than one request.
+	ClientStreams map[string]bool
 	// Received and Sent are told the size of each message.
 	Received, Sent func(bytes int)
 
@@ -65,5 +67,13 @@ func (m *Meter) TakeStream(class Class, bytes int64) error {
 func (m *Meter) Wrap(conn net.Conn) net.Conn {
 	c := &Conn{Conn: conn, meter: m, in: bufio.NewReaderSize(conn, readBufferBytes), left: prefaceBytes}
 	c.headers.Open(m.Budget)
+	return c
+}
+
+// WrapShared is Wrap for the connection of a proxy in this process. It carries the calls of many clients, so it is
+// never closed for one of them. The proxy has to evict its own stalled clients.
+func (m *Meter) WrapShared(conn net.Conn) net.Conn {
+	c := m.Wrap(conn).(*Conn)
+	c.shared = true
 	return c
 }

@@ -28,6 +28,8 @@ type inbox struct {
 	firstRequest [1]request
 	current      int64         // what the request holds that Receive has returned last
 	kept         int64         // the part of current that stays when the handler asks for the next request
+	single       bool          // the method takes one request
+	begun        bool          // a request has begun
 	ended        bool          // the client has sent everything
 	receiving    bool          // grpc-go reads the oldest request
 	rejected     error         // a frame was discarded, so no later request can be read
@@ -63,6 +65,12 @@ func (c *Call) arrived(f frame, data []byte) bool {
 	c.moved += len(data)
 	bytes := bufferBytes(f.length) + frameOverheadBytes
 	for prefix := false; len(data) > 0; {
+		if c.in.have == 0 {
+			if c.single && c.begun {
+				data[0] = invalidFormat // or RecvMsg, which looks for the end of the stream, would inflate it uncharged
+			}
+			c.begun = true
+		}
 		if data, prefix, _ = c.in.next(data); prefix {
 			c.requests = append(c.requests, request{length: c.in.length(), compressed: c.in.compressed()})
 			bytes += requestOverheadBytes

@@ -1,0 +1,219 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/gorilla/websocket"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/status"
+)
+
+// watchOverWebsocket watches the key "b". The function that it returns checks that the watch still has events.
+func watchOverWebsocket(t *testing.T, s *testServer) (expectAlive func()) {
+	conn, _, err := websocket.DefaultDialer.Dial("ws://"+s.address()+"/v3/watch", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	expect := func(want string) {
+		conn.SetReadDeadline(time.Now().Add(patience))
+		if _, text, err := conn.ReadMessage(); !strings.Contains(string(text), want) {
+			t.Fatalf("the watch of another client: %s %v", text, err)
+		}
+	}
+	conn.WriteMessage(websocket.TextMessage, []byte(`{"create_request":{"key":"Yg=="}}`))
+	expect(`"created"`)
+	return func() {
+		if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("b")}); err != nil {
+			t.Fatal(err)
+		}
+		expect(`"events"`)
+	}
+}
+
+// evictUntil reports a shortage and evicts stalled clients, until the condition holds.
+func (s *testServer) evictUntil(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	eventually(t, what, func() bool {
+		s.budget.Force(1)
+		s.budget.TakeWithin(1, 1)
+		s.budget.Give(1)
+		s.budget.EvictStalled()
+		return condition()
+	})
+}
+
+// stalledWriter is a ResponseWriter whose client reads nothing.
+type stalledWriter struct {
+	expired context.Context
+	expire  context.CancelFunc
+}
+
+func (stalledWriter) Header() http.Header                { return http.Header{} }
+func (stalledWriter) WriteHeader(int)                    {}
+func (stalledWriter) Write(b []byte) (int, error)        { return len(b), nil }
+func (w stalledWriter) FlushError() error                { <-w.expired.Done(); return io.ErrClosedPipe }
+func (w stalledWriter) SetWriteDeadline(time.Time) error { w.expire(); return nil }
+
+// TestStalledHTTPClientIsEvictedAlone: all calls over HTTP share the gateway's connection to the gRPC server.
+func TestStalledHTTPClientIsEvictedAlone(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	expectAlive := watchOverWebsocket(t, s)
+	if _, err := pb.NewKVClient(s.conn).Put(t.Context(),
+		&pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)}); err != nil {
+		t.Fatal(err)
+	}
+	var w stalledWriter
+	w.expired, w.expire = context.WithCancel(t.Context())
+	r, _ := http.NewRequest("POST", "/v3/watch",
+		strings.NewReader(`{"create_request":{"key":"YQ==","start_revision":1}}`))
+	go s.Calls().ServeHTTP(w, r)
+	eventually(t, "the event to be queued", func() bool { return s.budget.Allocated() >= 1<<20 })
+	s.evictUntil(t, "the event to be released", func() bool { return s.budget.Allocated() == 0 })
+	expectAlive()
+	if w.expired.Err() == nil {
+		t.Error("the stalled client was not evicted")
+	}
+}
+
+// TestLargeHTTPHeaderFailsAlone: the gateway's connection stays open when a header block finds no memory.
+func TestLargeHTTPHeaderFailsAlone(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	expectAlive := watchOverWebsocket(t, s)
+	s.setRoom(400 << 10)
+	r, _ := http.NewRequest("POST", "http://"+s.address()+"/v3/kv/range", strings.NewReader(`{"key":"YQ=="}`))
+	r.Header.Set("Grpc-Metadata-Large", strings.Repeat("~", 20<<10))
+	r.Close = true
+	response, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	expectAlive()
+}
+
+// TestSecondRequestIsNotDecoded: grpc-go looks for a second request where a method has only one, without Receive.
+func TestSecondRequestIsNotDecoded(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	stream, err := s.conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName,
+		grpc.UseCompressor(gzip.Name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream.SendMsg(&pb.PutRequest{Key: []byte("a")})
+	stream.SendMsg(&pb.PutRequest{Key: []byte("a"), Value: make([]byte, 4<<20)})
+	stream.CloseSend()
+	// Only by inflating it can grpc-go find that it is too large.
+	if err := stream.RecvMsg(&pb.PutResponse{}); status.Code(err) != codes.Internal {
+		t.Error(err)
+	}
+	s.expectNothingHeld(t)
+}
+
+// TestGrowingConnectionEvictsItself: net/http answers "OPTIONS *" without a handler, so these headers add up.
+func TestGrowingConnectionEvictsItself(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	s.conns.mu.Lock()
+	s.conns.bytesMax = connBytesMin
+	s.conns.mu.Unlock()
+	expectAlive := watchOverWebsocket(t, s)
+	conn, err := net.Dial("tcp", s.address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(patience))
+	for range 10 {
+		fmt.Fprintf(conn, "OPTIONS * HTTP/1.1\r\nHost: a\r\n%s\r\n", strings.Repeat("a:\r\n", 5000))
+		conn.Read(make([]byte, 1000))
+	}
+	expectAlive()
+}
+
+// dialHTTP2 opens a connection that net/http serves, and sends the initial window of its streams.
+func dialHTTP2(t *testing.T, window uint32) (*testServer, net.Conn) {
+	s, client := startTLS(t)
+	conn, err := tls.Dial("tcp", s.address(), offeringBoth(client.Dial("127.0.0.1")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	io.WriteString(conn, preface)
+	conn.Write(http2Frame(4, 0, 0, "\x00\x04"+string(binary.BigEndian.AppendUint32(nil, window))))
+	return s, conn
+}
+
+func http2Frame(kind, flags byte, stream uint32, payload string) []byte {
+	header := []byte{0, byte(len(payload) >> 8), byte(len(payload)), kind, flags}
+	return append(binary.BigEndian.AppendUint32(header, stream), payload...)
+}
+
+// TestUnreadHTTP2ResponsesAreCharged: net/http keeps a request after its handler, until the response is written.
+func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
+	t.Parallel()
+	s, conn := dialHTTP2(t, 0)
+	held := func() int64 {
+		s.conns.mu.Lock()
+		defer s.conns.mu.Unlock()
+		return s.conns.bytes + s.conns.streamBytes
+	}
+	s.conns.mu.Lock()
+	s.conns.bytesMax = connBytesMin // so that half of the requests are rejected
+	s.conns.mu.Unlock()
+	const requests = 34
+	for i := range uint32(requests) {
+		conn.Write(http2Frame(1, 5, 2*i+1, "\x82\x87\x04\x08/version\x01\x01a"))
+	}
+	for headers, b := 0, make([]byte, 9); headers < requests; { // they are sent when the handler has returned
+		if _, err := io.ReadFull(conn, b); err != nil {
+			t.Fatal(err)
+		}
+		io.CopyN(io.Discard, conn, int64(binary.BigEndian.Uint16(b[1:])))
+		if b[3] == 1 {
+			headers++
+		}
+	}
+	if held() < (requests/2-1)*(http2StreamBytes+rejectedStreamBytes) {
+		t.Errorf("%d bytes are held for %d responses", held(), requests)
+	}
+	conn.Close()
+	s.conn.Close()
+	eventually(t, "the budget to be empty", func() bool { return held() == 0 })
+}
+
+// TestStalledHTTP2ConnectionIsClosed: a deadline of one stream ends nothing while the socket blocks.
+func TestStalledHTTP2ConnectionIsClosed(t *testing.T) {
+	t.Parallel()
+	near, far := net.Pipe()
+	defer far.Close()
+	var w stalledWriter
+	w.expired, w.expire = context.WithCancel(t.Context())
+	c := &httpCall{ResponseWriter: w, ctx: rememberConn(t.Context(), near)}
+	c.account.Open(&memory.Budget{})
+	c.account.Force(memory.StalledBytesMin)
+	c.writing.Store(true)
+	for range 3 {
+		c.EvictIfStalled()
+	}
+	go far.Read(make([]byte, 1))
+	if _, err := near.Write([]byte{0}); err == nil {
+		t.Error("the connection stays")
+	}
+}
