@@ -38,15 +38,19 @@ func newSeenCertificates(m *grpcmem.Meter) credentials.TransportCredentials {
 // ServerHandshake implements credentials.TransportCredentials.
 func (c seenCertificates) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if state := tlsOf(conn); state != nil {
-		return c.meter.Wrap(conn), credentials.TLSInfo{
+		return c.wrap(conn), credentials.TLSInfo{
 			State:          *state,
 			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
 		}, nil
 	}
-	if fromGateway(conn.RemoteAddr()) {
-		return c.TransportCredentials.ServerHandshake(c.meter.WrapShared(conn))
+	return c.TransportCredentials.ServerHandshake(c.wrap(conn))
+}
+
+func (c seenCertificates) wrap(conn net.Conn) net.Conn {
+	if gateway := fromGateway(conn.RemoteAddr()); gateway || fromRelay(conn) {
+		return c.meter.WrapProxy(conn, gateway)
 	}
-	return c.TransportCredentials.ServerHandshake(c.meter.Wrap(conn))
+	return c.meter.Wrap(conn)
 }
 
 // Clone implements credentials.TransportCredentials.

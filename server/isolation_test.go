@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 )
@@ -216,4 +219,52 @@ func TestStalledHTTP2ConnectionIsClosed(t *testing.T) {
 	if _, err := near.Write([]byte{0}); err == nil {
 		t.Error("the connection stays")
 	}
+}
+
+// TestRejectionsThroughTheRelay: net/http's client stops reading while its write blocks. If the gRPC server stopped
+// reading until it has written a rejection, both would wait.
+func TestRejectionsThroughTheRelay(t *testing.T) {
+	t.Parallel()
+	s, client := startTLS(t)
+	s.budget.meter.Streams.SetRoom(0)
+	conn, err := grpc.NewClient("passthrough:///"+s.address(),
+		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	kv, put := pb.NewKVClient(conn), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 300<<10)}
+	ctx, stop := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop()
+	repeat := func(call func()) {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				call()
+			}
+		})
+	}
+	for range 4 {
+		repeat(func() { kv.Put(ctx, put) })
+		repeat(func() { kv.Range(ctx, &pb.RangeRequest{Key: put.Key}) })
+		repeat(func() { // the client returns the window of a cancelled call from the goroutine that reads
+			short, cancel := context.WithTimeout(ctx, rand.N(60*time.Millisecond))
+			defer cancel()
+			kv.Range(short, &pb.RangeRequest{Key: put.Key})
+		})
+	}
+	var watches sync.WaitGroup
+	for range 4 {
+		watches.Go(func() {
+			for i := 0; i < 150 && !t.Failed(); i++ {
+				w, err := pb.NewWatchClient(conn).Watch(ctx)
+				if err == nil {
+					_, err = w.Recv()
+				}
+				expectMemoryLimit(t, "a watch", err)
+			}
+		})
+	}
+	watches.Wait()
 }

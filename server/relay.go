@@ -118,6 +118,15 @@ type relayedConn struct {
 func (c relayedConn) LocalAddr() net.Addr  { return c.from.LocalAddr() }
 func (c relayedConn) RemoteAddr() net.Addr { return c.from.RemoteAddr() }
 
+// fromRelay reports whether the gRPC server has the connection from a relay.
+func fromRelay(c net.Conn) bool {
+	sniffed, ok := c.(*sniffedConn)
+	if ok {
+		_, ok = sniffed.Conn.(relayedConn)
+	}
+	return ok
+}
+
 // flushingWriter sends each write at once: a watch must not wait for its next event.
 type flushingWriter struct{ w http.ResponseWriter }
 

@@ -16,7 +16,7 @@ import (
 type Conn struct {
 	net.Conn
 	meter  *Meter
-	shared bool // see WrapShared
+	shared bool // see WrapProxy
 
 	// Owned by the goroutine that reads.
 	in        *bufio.Reader
@@ -153,7 +153,7 @@ func (c *Conn) written(b []byte) []byte {
 			c.endStream(f.stream)
 			c.endWritten(*f)
 		} else if f.kind == frameGoAway {
-			c.last.draining = true
+			c.last.noWait = true
 			c.last.decide()
 		}
 	}

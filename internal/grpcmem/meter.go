@@ -70,10 +70,11 @@ func (m *Meter) Wrap(conn net.Conn) net.Conn {
 	return c
 }
 
-// WrapShared is Wrap for the connection of a proxy in this process. It carries the calls of many clients, so it is
-// never closed for one of them. The proxy has to evict its own stalled clients.
-func (m *Meter) WrapShared(conn net.Conn) net.Conn {
+// WrapProxy is Wrap for the connection of a proxy in this process, which bounds its calls and reads their rejections.
+// A shared connection carries the calls of many clients, so it is never closed for one of them: the proxy has to evict
+// its own stalled clients.
+func (m *Meter) WrapProxy(conn net.Conn, shared bool) net.Conn {
 	c := m.Wrap(conn).(*Conn)
-	c.shared = true
+	c.shared, c.last.noWait = shared, true
 	return c
 }

@@ -15,9 +15,11 @@ const rejectionWait = 10 * time.Second
 // undecided is the last stream that the client has opened, until its call is admitted or its rejection is written. It
 // is guarded by conn.mu.
 type undecided struct {
-	stream   uint32        // zero: none
-	decided  chan struct{} // not nil while awaitDecision waits
-	draining bool          // the server has sent GOAWAY, and ignores new streams without a rejection
+	stream  uint32        // zero: none
+	decided chan struct{} // not nil while awaitDecision waits
+	// noWait is set after GOAWAY, when grpc-go ignores new streams without a rejection. It is also set for a proxy:
+	// net/http's client stops reading while its write blocks, and with small buffers a wait would deadlock.
+	noWait bool
 }
 
 func (u *undecided) decide() {
@@ -31,7 +33,7 @@ func (u *undecided) decide() {
 func (c *Conn) awaitDecision(stream uint32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last.stream != 0 && !c.closed && !c.last.draining {
+	if c.last.stream != 0 && !c.closed && !c.last.noWait {
 		decided := make(chan struct{})
 		c.last.decided = decided
 		c.mu.Unlock()
