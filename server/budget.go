@@ -80,6 +80,10 @@ func newBudget(c Config) *budget {
 	b.meter.Received = func(n int) { c.metrics.calls.receivedBytes.Add(float64(n)) }
 	b.meter.Sent = func(n int) { c.metrics.calls.sentBytes.Add(float64(n)) }
 	b.measured(b.read())
+	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Room() {
+		c.Logger.Warn("the largest requests will be rejected at the memory limit", "max-request-bytes",
+			c.MaxRequestBytes, "request-bytes-that-fit", b.Room()/grpcmem.RequestCopies, "advice", "raise --memory")
+	}
 	return b
 }
 
@@ -117,7 +121,7 @@ func (b *budget) explainAs(what refusal, err error) error {
 	case what == refusedRequest:
 		advice = "send a smaller request"
 	default:
-		advice = "ask for fewer keys at a time, with a limit, or call RangeStream"
+		advice = "ask for fewer keys at a time (a limit, fewer operations, or RangeStream)"
 	}
 	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit of %s: %v: %s, or raise --memory",
 		memory.Text(b.total), short, advice)

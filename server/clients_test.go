@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -306,7 +305,7 @@ func TestClientAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "ranges in parts wait", func() bool { return me.held[ofAnswers].Load() == 4*size })
+	eventually(t, "ranges in parts wait", func() bool { return me.held[ofAnswers].Load() >= 4*size })
 	parts, err := kv.RangeStream(t.Context(), everything)
 	if err == nil {
 		_, err = parts.Recv()
@@ -336,7 +335,6 @@ func TestClientAnswers(t *testing.T) {
 	}
 	lazy.Close()
 	eventually(t, "the connection has gone", func() bool {
-		runtime.GC() // what gRPC forgets comes back with a collection
 		return get(s.conn) == nil
 	})
 }

@@ -55,6 +55,9 @@ const (
 const (
 	// connMemoryShare is the part of the memory, one in so many, that connections may take.
 	connMemoryShare = 8
+	// Where that is more, they may take a third of the memory beyond connMemoryBase: with 1 GiB, the 2,000 TLS
+	// connections of a large Kubernetes API server must fit.
+	connMemoryBase = 256 << 20
 	// connBytesMin keeps a member with very little memory reachable.
 	connBytesMin = 4 << 20
 	// largeConnBytes is more than any ordinary connection takes.
@@ -65,8 +68,9 @@ const (
 
 func newConnBudget(c Config) *connBudget {
 	return &connBudget{
-		bytesMax: max(c.memory()/connMemoryShare, connBytesMin), countMax: connsWithin(descriptorLimit(), 0),
-		start: time.Now(), logger: c.Logger, holders: map[string]*connHolder{},
+		bytesMax: max(c.memory()/connMemoryShare, (c.memory()-connMemoryBase)/3, connBytesMin),
+		countMax: connsWithin(descriptorLimit(), 0),
+		start:    time.Now(), logger: c.Logger, holders: map[string]*connHolder{},
 	}
 }
 

@@ -187,7 +187,7 @@ func (c *httpCall) EvictIfStalled() string {
 	// The next responses of a stream are in the account of its gRPC call, and may be of any size.
 	large := c.account.Used() >= memory.StalledBytesMin
 	waits := c.reading.Load() && large || c.writing.Load() && (large || c.stream.Load())
-	stalled := c.moved.Swap(0) < memory.ProgressBytesMin && waits && c.waited
+	stalled := memory.Stalled(c.account.Used(), c.moved.Swap(0)) && waits && c.waited
 	c.waited = waits
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -62,7 +62,7 @@ func (s *kvService) sendParts(
 	if err != nil {
 		return err
 	}
-	done() // each part counts for the client until it is sent
+	defer done()
 	s.metrics.pagedRanges.Add(1)
 	pages := newPager(ctx, s.store, request)
 	kvs, err := pages.next(pageBytes)

@@ -75,7 +75,7 @@ func (g *grpcRelay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call.URL.Scheme, call.URL.Host, call.RequestURI = "http", "relay", ""
 	response, err := g.transport.RoundTrip(call)
 	if err != nil {
-		writeGRPCStatus(w, "", codes.Unavailable, "balsa: the call was interrupted; retry")
+		writeGRPCStatus(w, "", codes.Unavailable, relayInterrupted)
 		return
 	}
 	defer response.Body.Close()
@@ -87,7 +87,7 @@ func (g *grpcRelay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := flushingWriter{w}
 	out.Write(nil)
 	if _, err := io.CopyBuffer(out, response.Body, make([]byte, http2FrameBytes)); err != nil {
-		writeGRPCStatus(w, http.TrailerPrefix, codes.Unavailable, "balsa: the call was interrupted; retry")
+		writeGRPCStatus(w, http.TrailerPrefix, codes.Unavailable, relayInterrupted)
 		return
 	}
 	for name, values := range response.Trailer {
@@ -155,3 +155,5 @@ func rejectStream(w http.ResponseWriter, r *http.Request) {
 	}
 	http.Error(w, text, http.StatusTooManyRequests)
 }
+
+const relayInterrupted = "balsa: the call was interrupted; a write may or may not have been applied"

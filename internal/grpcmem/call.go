@@ -46,8 +46,8 @@ type Call struct {
 	total   int64 // of headers, requests and responses
 	open    bool  // the stream has not ended on the wire
 	serving bool  // the handler runs
-	waited  bool  // the call has been waiting for its client since before the last stalled
-	moved   int   // bytes of messages in both directions since the last stalled
+	waited  bool  // the call has been waiting for its client since before the last waiting
+	moved   int   // bytes of messages in both directions since the last waiting
 	inbox
 	outbox
 }
@@ -195,15 +195,15 @@ func (c *Call) close() {
 	}
 }
 
-// stalled returns what the call holds if it has waited for its client since the previous stalled, and zero otherwise.
-func (c *Call) stalled() int64 {
+// waiting returns what the call holds and how many bytes it has moved, if it has waited for its client since the
+// previous waiting.
+func (c *Call) waiting() (held, moved int64) {
 	waits := c.receiving || len(c.responses) > 0 || c.class == Short && !c.ended
-	stalled := waits && c.waited && c.moved < memory.ProgressBytesMin
-	c.waited, c.moved = waits, 0
-	if !stalled {
-		return 0
+	if waits && c.waited {
+		held, moved = c.account.Used(), int64(c.moved)
 	}
-	return c.account.Used()
+	c.waited, c.moved = waits, 0
+	return held, moved
 }
 
 func compresses(stream grpc.ServerStream) bool {

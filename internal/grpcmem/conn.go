@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/peer"
@@ -25,6 +26,9 @@ type Conn struct {
 	headers   memory.Account // pays for a header block of several frames
 	continued bool           // it does so now
 
+	writing atomic.Bool    // a write to the socket is in progress
+	control memory.Account // pays for the control frames that arrive meanwhile
+
 	// Owned by the goroutine that writes.
 	outHeader [frameHeaderBytes]byte
 	outHave   int   // bytes of outHeader
@@ -34,7 +38,7 @@ type Conn struct {
 	calls  map[uint32]*Call // those whose streams are open; nil before the first
 	closed bool
 	last   undecided
-	// continuing is whether headers held memory at the previous EvictIfStalled.
+	// continuing is whether headers or control held memory at the previous EvictIfStalled.
 	continuing bool
 }
 
@@ -79,6 +83,11 @@ func (c *Conn) nextFrame() error {
 	} else if c.continued {
 		c.releaseHeaders()
 	}
+	if f.kind != frameData && f.kind != frameHeaders && f.kind != frameContinuation && !c.shared {
+		if err := c.chargeControl(f); err != nil {
+			return err
+		}
+	}
 	switch {
 	case f.length > frameBytesMax: // grpc-go closes the connection
 	case f.kind == frameData:
@@ -117,6 +126,28 @@ func (c *Conn) nextFrame() error {
 	return nil
 }
 
+// controlFrameBytes is what a control frame takes in the queue of grpc-go's writer, besides its payload.
+const controlFrameBytes = 128
+
+// chargeControl charges the control frames of a client that does not read. grpc-go queues ten thousand of them, which
+// is megabytes on each connection. To stop reading instead would deadlock with net/http's client, which stops reading
+// while its write blocks.
+func (c *Conn) chargeControl(f frame) error {
+	if !c.writing.Load() {
+		return nil
+	}
+	bytes := int64(controlFrameBytes + 2*f.length)
+	if c.control.Used() < allowanceBytes {
+		c.control.Force(bytes) // an ordinary connection must not end for a window update
+	} else if err := c.control.Take(bytes); err != nil {
+		return err
+	}
+	if !c.writing.Load() { // Write may have released the account before this charge
+		c.control.Keep(0)
+	}
+	return nil
+}
+
 func (c *Conn) releaseHeaders() {
 	c.headers.Keep(0)
 	c.continued = false
@@ -137,7 +168,11 @@ func (c *Conn) Write(b []byte) (int, error) {
 		rest = c.written(rest)
 	}
 	c.mu.Unlock()
-	return c.Conn.Write(b)
+	c.writing.Store(true)
+	n, err := c.Conn.Write(b)
+	c.writing.Store(false)
+	c.control.Keep(0)
+	return n, err
 }
 
 // written consumes b up to the end of a frame. grpc-go cuts its writes anywhere, and never pads.
@@ -198,6 +233,7 @@ func (c *Conn) Close() error {
 	}
 	c.mu.Unlock()
 	c.headers.Close()
+	c.control.Close()
 	c.meter.Budget.Unregister(c)
 	return c.Conn.Close()
 }
@@ -205,16 +241,17 @@ func (c *Conn) Close() error {
 // EvictIfStalled implements memory.Holder.
 func (c *Conn) EvictIfStalled() string {
 	c.mu.Lock()
-	var held int64
+	var held, moved int64 // of all calls together: on a slow link they take turns
 	for _, call := range c.calls {
-		held += call.stalled()
+		h, m := call.waiting()
+		held, moved = held+h, moved+m
 	}
 	if c.continuing {
-		held += c.headers.Used()
+		held += c.headers.Used() + c.control.Used()
 	}
-	c.continuing = c.headers.Used() > 0
+	c.continuing = c.headers.Used()+c.control.Used() > 0
 	c.mu.Unlock()
-	if held < memory.StalledBytesMin {
+	if held < memory.StalledBytesMin || !memory.Stalled(held, moved) {
 		return ""
 	}
 	// Close could block: TLS writes an alert first. The next read fails, and grpc-go closes the connection.

@@ -137,16 +137,42 @@ func TestStalledConnection(t *testing.T) {
 	if err := w.calls[0].admit(); err != nil || w.held() < RequestCopies<<20 {
 		t.Fatalf("%d bytes are held, %v", w.held(), err)
 	}
+	send := func(frames int) {
+		for range frames {
+			w.deliver(frameOf(frameData, 0, 1, make([]byte, 8<<10)))
+		}
+	}
 	for range 3 {
 		if w.conn.EvictIfStalled(); w.evicted {
 			t.Fatal("a slow client was evicted")
 		}
-		w.deliver(frameOf(frameData, 0, 1, make([]byte, memory.ProgressBytesMin)))
+		send(5)
 	}
 	w.conn.EvictIfStalled()
-	w.deliver(frameOf(frameData, 0, 1, make([]byte, 1)))
+	send(1)
 	if w.conn.EvictIfStalled(); !w.evicted {
-		t.Error("a client that sends a byte now and then stays")
+		t.Error("a client stays that would take minutes for its request")
+	}
+}
+
+// TestControlFramesAreCharged: those that arrive while a write blocks hold memory until it has ended.
+func TestControlFramesAreCharged(t *testing.T) {
+	const room, settings = 1 << 20, 4
+	w, frames := newWire(room), bytes.Repeat(frameOf(settings, 0, 0, nil), 1000)
+	if w.deliver(frames); w.held() != 0 {
+		t.Errorf("%d bytes are held for a client that reads", w.held())
+	}
+	w.conn.writing.Store(true)
+	if w.deliver(frames); w.held() != 1000*controlFrameBytes {
+		t.Errorf("%d bytes are held while a write blocks", w.held())
+	}
+	if w.conn.Write(nil); w.held() != 0 {
+		t.Errorf("%d bytes are held after the write", w.held())
+	}
+	w.conn.writing.Store(true)
+	w.Buffer.Write(bytes.Repeat(frames, 10))
+	if _, err := io.Copy(io.Discard, struct{ io.Reader }{w.conn}); err == nil || w.held() > room {
+		t.Errorf("a flood: %d bytes are held, %v", w.held(), err)
 	}
 }
 

@@ -67,6 +67,7 @@ func (m *Meter) TakeStream(class Class, bytes int64) error {
 func (m *Meter) Wrap(conn net.Conn) net.Conn {
 	c := &Conn{Conn: conn, meter: m, in: bufio.NewReaderSize(conn, readBufferBytes), left: prefaceBytes}
 	c.headers.Open(m.Budget)
+	c.control.Open(m.Budget)
 	return c
 }
 

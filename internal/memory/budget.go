@@ -120,6 +120,10 @@ type Error struct {
 func (e *Error) Temporary() bool { return e.Need <= e.Room }
 
 func (e *Error) Error() string {
+	if !e.Temporary() {
+		return fmt.Sprintf("the call needs at least %s of memory, and all calls together may have %s",
+			Text(e.Need), Text(e.Room))
+	}
 	return fmt.Sprintf("the call needs at least %s of memory, and %s of the %s for calls are free",
 		Text(e.Need), Text(e.Free), Text(e.Room))
 }

@@ -6,11 +6,16 @@ import (
 	"sync"
 )
 
-// ProgressBytesMin is the least that counts as progress, so that a client cannot hold memory by a byte now and then.
-const ProgressBytesMin = 1 << 10
+const (
+	// StalledBytesMin is how much a connection may hold for a client that has stalled.
+	StalledBytesMin = 64 << 10
+	// A client has to move progressBytesMin in each period, and one part in progressShare of what it holds. Otherwise
+	// it could hold megabytes for hours with a few bytes now and then.
+	progressBytesMin, progressShare = 1 << 10, 256
+)
 
-// StalledBytesMin is how much a connection may hold for a client that has stalled.
-const StalledBytesMin = 256 << 10
+// Stalled reports whether a client that holds so many bytes has moved too few since the previous EvictIfStalled.
+func Stalled(held, moved int64) bool { return moved < max(progressBytesMin, held/progressShare) }
 
 // Holder holds memory for as long as a client takes to send or to read. Without eviction, a client that stops in the
 // middle of a few large messages would keep all others from sending any.
