@@ -52,8 +52,15 @@ func TestSimulatedOnDisk(t *testing.T) {
 		sim.Test(t, m, sim.Options{Trace: &traces[i]})
 	}
 	n := min(traces[0].Len(), traces[1].Len()) // the time decides how many seeds there are
-	if n == 0 || !bytes.Equal(traces[0].Bytes()[:n], traces[1].Bytes()[:n]) {
-		t.Errorf("two runs of the same seeds have other traces in their first %d bytes", n)
+	a, b := traces[0].Bytes()[:n], traces[1].Bytes()[:n]
+	if n == 0 {
+		t.Fatal("there is no trace")
+	}
+	for i := range a {
+		if a[i] != b[i] {
+			from, to := max(0, i-2000), min(n, i+500)
+			t.Fatalf("two runs of the same seeds differ at byte %d:\n%s\n\nand\n\n%s", i, a[from:to], b[from:to])
+		}
 	}
 }
 

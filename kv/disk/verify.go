@@ -41,6 +41,9 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if s.opened.Store(true); err != nil {
 		return unreadable(dir, fmt.Errorf("%w (its files are listed in %s)", firstLine{err}, name))
 	}
+	if s.folder.Deterministic {
+		s.db.TestOnlyWaitForCleaning() // or its file operations would race with the reads below
+	}
 	live, err := s.verifyFiles(o.FS, dir, name)
 	if err == nil && scan.records == 1 && len(live) > 0 {
 		err = incomplete
