@@ -25,6 +25,7 @@ type Conn struct {
 	opening   frame          // the last HEADERS; its length includes the CONTINUATION frames
 	headers   memory.Account // pays for a header block of several frames
 	continued bool           // it does so now
+	fed       *Call          // has got the current frame
 
 	writing atomic.Bool    // a write to the socket is in progress
 	control memory.Account // pays for the control frames that arrive meanwhile
@@ -73,6 +74,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 const headerBlockBytes = 4 * HeaderBytesMax
 
 func (c *Conn) nextFrame() error {
+	if c.fed != nil { // only now has grpc-go the frame: a handler that was woken earlier would block a second time
+		c.mu.Lock()
+		c.fed.signal()
+		c.fed = nil
+		c.mu.Unlock()
+	}
 	header, err := c.in.Peek(frameHeaderBytes)
 	if err != nil {
 		return err

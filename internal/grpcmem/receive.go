@@ -57,7 +57,7 @@ func (c *Call) arrived(f frame, data []byte) bool {
 	if c.rejected != nil {
 		return false
 	}
-	defer c.signal()
+	c.conn.fed = c
 	c.ended = c.ended || f.flags&flagEndStream != 0
 	if len(data) == 0 {
 		return true
