@@ -159,9 +159,6 @@ func (f *folder) openStore(number uint64, exists bool) (*store, error) {
 	if s.db == nil {
 		return nil, errors.Join(s.stopped(), err, f.done(number))
 	}
-	if f.Deterministic {
-		s.db.TestOnlyWaitForCleaning()
-	}
 	if err == nil {
 		err = wrap(s.readState())
 	}
@@ -181,7 +178,7 @@ func (s *store) openPebble(exists bool) (err error) {
 	}
 	s.diagnosis = s.folder.Dir + " is missing or empty"
 	if err = s.folder.stage.MkdirAll(dir); err == nil { // Pebble would not make its name durable
-		s.db, err = pebble.Open(dir, o)
+		s.db, err = s.openDB(dir, o)
 	}
 	return err
 }

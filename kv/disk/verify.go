@@ -37,12 +37,9 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if scan.torn {
 		s.diagnosis = fmt.Sprintf("%s is torn or corrupt at offset %d", name, scan.end)
 	}
-	s.db, err = pebble.Open(dir, o)
+	s.db, err = s.openDB(dir, o)
 	if s.opened.Store(true); err != nil {
 		return unreadable(dir, fmt.Errorf("%w (its files are listed in %s)", firstLine{err}, name))
-	}
-	if s.folder.Deterministic {
-		s.db.TestOnlyWaitForCleaning() // or its file operations would race with the reads below
 	}
 	live, err := s.verifyFiles(o.FS, dir, name)
 	if err == nil && scan.records == 1 && len(live) > 0 {

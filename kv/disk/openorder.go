@@ -1,0 +1,54 @@
+package disk
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// openDB is pebble.Open. Pebble removes its old log in the background while it goes on opening. A deterministic store
+// postpones that, or a crash after the same number of file operations would leave other files in each run.
+func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
+	if !s.folder.Deterministic {
+		return pebble.Open(dir, o)
+	}
+	files := &postponingFS{FS: o.FS}
+	o.FS = files
+	db, err := pebble.Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	db.TestOnlyWaitForCleaning()
+	files.catchUp()
+	return db, nil
+}
+
+// postponingFS removes no log before catchUp.
+type postponingFS struct {
+	pebblevfs.FS
+
+	mu       sync.Mutex
+	logs     []string
+	caughtUp bool
+}
+
+func (p *postponingFS) Remove(name string) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.caughtUp || !strings.HasSuffix(name, ".log") {
+		return p.FS.Remove(name)
+	}
+	p.logs = append(p.logs, name)
+	return nil
+}
+
+func (p *postponingFS) catchUp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, name := range p.logs {
+		_ = p.FS.Remove(name) // the next start tries again
+	}
+	p.logs, p.caughtUp = nil, true
+}
