@@ -50,19 +50,26 @@ func TestBudget(t *testing.T) {
 // TestAwait: a call waits for what others give back, but not for what will never be there.
 func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := fakeBudget(&heap{live: 600})
-		b.Take(200)
-		time.AfterFunc(memory.Wait/2, func() { b.Give(200) })
+		const room = 200 << 20
+		var b memory.Budget
+		b.SetRoom(room)
+		await := func(bytes int64) bool {
+			var a memory.Account
+			a.Open(&b)
+			return a.Await(t.Context(), bytes) == nil
+		}
+		b.Take(room)
+		time.AfterFunc(memory.Wait/2, func() { b.Give(room) })
 		began := time.Now()
-		if !b.Await(t.Context(), 200) || time.Since(began) > memory.Wait*6/10 {
-			t.Errorf("200 bytes were there after %v", time.Since(began))
+		if !await(room) || time.Since(began) > memory.Wait/2+20*time.Millisecond {
+			t.Errorf("200 MiB were there after %v", time.Since(began))
 		}
 		began = time.Now()
-		if b.Await(t.Context(), 1) || time.Since(began) < memory.Wait {
+		if await(1<<20) || time.Since(began) < memory.Wait {
 			t.Errorf("waited %v for others", time.Since(began))
 		}
 		began = time.Now()
-		if b.Await(t.Context(), 201) || time.Since(began) > 0 {
+		if await(room+1) || time.Since(began) > 0 {
 			t.Errorf("waited %v for more than there is", time.Since(began))
 		}
 	})

@@ -2,7 +2,7 @@
 //
 // A process has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or
 // to stored data charges the call's account first, at the place where it allocates. So no table of request types has
-// to foresee what a request costs. Whoever opens an account closes it, and that returns everything that was charged.
+// to foresee what a request costs. The owner of an account closes it, which returns everything that was charged.
 package memory
 
 import (
@@ -67,22 +67,12 @@ func (b *Budget) Force(bytes int64) { b.held.Add(bytes) }
 // Give returns bytes that were taken.
 func (b *Budget) Give(bytes int64) { b.held.Add(-bytes) }
 
-// MarkAllocated records that held bytes are on the heap, or with a negative number that they no longer are. Whoever
-// derives the capacity from the size of the heap would otherwise count them twice.
+// MarkAllocated records that held bytes are on the heap, or with a negative number that they no longer are. A
+// capacity that is derived from the size of the heap would otherwise count them twice.
 func (b *Budget) MarkAllocated(bytes int64) { b.allocated.Add(bytes) }
 
 // Allocated is the sum of MarkAllocated.
 func (b *Budget) Allocated() int64 { return b.allocated.Load() }
-
-// Await is Take, but it waits up to Wait for others to release memory. It does not wait for more than the capacity.
-func (b *Budget) Await(ctx context.Context, bytes int64) bool {
-	return nil == Await(ctx, func() error {
-		if b.Take(bytes) {
-			return nil
-		}
-		return &Error{Need: bytes, Room: b.Room()}
-	})
-}
 
 // Await calls charge until it succeeds or fails for good, for up to Wait. It returns the last error of charge.
 func Await(ctx context.Context, charge func() error) error {

@@ -88,7 +88,7 @@ func (g *guard) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return nil, err
 }
 
-// emptyFile hides the content of Pebble's WAL, which is disabled, and of its options. Both are written anew at each
+// emptyFile hides the content of Pebble's WAL, which is disabled, and of its options. Both are rewritten at each
 // start, so their corruption must not fail one.
 type emptyFile struct{ vfs.File }
 
