@@ -181,7 +181,9 @@ func TestSoleKeeperAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := uint64(0); n.Status().FirstIndex == 1; i++ {
+	// A compaction reaches the WAL with the next write. Without one, the next start replays the whole log.
+	for i, compacted := uint64(0), false; !compacted; i++ {
+		compacted = n.Status().FirstIndex > 1
 		if _, err := n.Propose(t.Context(), i); err != nil {
 			t.Fatal(err)
 		}
