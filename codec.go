@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // CodecFor returns the encoding that Open chooses for commands of type C: raw bytes, the type's own binary form,
@@ -19,13 +20,17 @@ func CodecFor[C any]() Codec[C] {
 	case string:
 		return any(stringCodec{}).(Codec[C])
 	}
-	switch {
-	case isBinary(&zero):
+	switch t := reflect.TypeFor[C](); {
+	case isTrustedBinary(t):
 		return binaryCodec[C]{}
-	case reflect.TypeFor[C]().Kind() == reflect.Pointer && isBinary(zero):
+	case isBinary(reflect.PointerTo(t)):
+		return checkedBinaryCodec[C]{binaryCodec[C]{}}
+	case t.Kind() != reflect.Pointer || !isBinary(t):
+		return jsonCodec[C]{lossless: isLosslessJSON(t, nil)}
+	case isTrustedBinary(t.Elem()):
 		return pointerCodec[C]{}
 	}
-	return jsonCodec[C]{}
+	return checkedBinaryCodec[C]{pointerCodec[C]{}}
 }
 
 // Coded is implemented by a state machine that brings its own encodings. Open recognises it by its method. Instead of
@@ -52,12 +57,48 @@ func CodecsFor[C, R any](m StateMachine[C, R]) (commands Codec[C], results Codec
 	return commands, results
 }
 
-// isBinary reports whether v's type has a binary form of its own.
-func isBinary(v any) bool {
-	_, decodes := v.(encoding.BinaryUnmarshaler)
-	_, appends := v.(encoding.BinaryAppender)
-	_, marshals := v.(encoding.BinaryMarshaler)
-	return decodes && (appends || marshals)
+var (
+	binaryAppender    = reflect.TypeFor[encoding.BinaryAppender]()
+	binaryMarshaler   = reflect.TypeFor[encoding.BinaryMarshaler]()
+	binaryUnmarshaler = reflect.TypeFor[encoding.BinaryUnmarshaler]()
+)
+
+// isBinary reports whether t has a binary marshaler and unmarshaler, declared or promoted.
+func isBinary(t reflect.Type) bool { return t.Implements(binaryUnmarshaler) && marshalsBinary(t) }
+
+func marshalsBinary(t reflect.Type) bool {
+	return t.Implements(binaryAppender) || t.Implements(binaryMarshaler)
+}
+
+// isTrustedBinary reports whether *t has binary methods that were written for t. Like a Codec, they are not verified.
+// A promoted method knows only the embedded field, and an UnmarshalBinary with a value receiver fills a copy.
+func isTrustedBinary(t reflect.Type) bool {
+	if !isBinary(reflect.PointerTo(t)) || t.Implements(binaryUnmarshaler) {
+		return false
+	}
+	return !embeds(t, func(e reflect.Type) bool { return marshalsBinary(e) || e.Implements(binaryUnmarshaler) })
+}
+
+// embeds reports whether t is a struct with an embedded field whose type, or a pointer to it, satisfies has.
+func embeds(t reflect.Type, has func(reflect.Type) bool) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
+		return f.Anonymous && (has(f.Type) || has(reflect.PointerTo(f.Type)))
+	})
+}
+
+// marshalBinary returns the binary encoding of what p points to. A struct that embeds a time.Time and declares
+// MarshalBinary still has the time's AppendBinary, which its UnmarshalBinary cannot read.
+func marshalBinary(p any) ([]byte, error) {
+	appended := marshalerOf(func(t reflect.Type) bool { return t.Implements(binaryAppender) },
+		func(p any) ([]byte, error) { return appendBinary(nil, p) })
+	v := reflect.ValueOf(p).Elem()
+	if m, ok := p.(encoding.BinaryMarshaler); ok && v.Kind() == reflect.Struct && isPromoted(v, appended) {
+		return m.MarshalBinary()
+	}
+	return appendBinary(nil, p)
 }
 
 func appendBinary(b []byte, v any) ([]byte, error) {
@@ -88,12 +129,14 @@ func (binaryCodec[C]) Decode(b []byte) (c C, err error) {
 	return c, err
 }
 
+var errNilCommand = errors.New("the command is nil")
+
 // pointerCodec is binaryCodec for a C that is itself a pointer.
 type pointerCodec[C any] struct{}
 
 func (pointerCodec[C]) Append(b []byte, c C) ([]byte, error) {
 	if reflect.ValueOf(c).IsNil() {
-		return b, errors.New("the command is nil")
+		return b, errNilCommand
 	}
 	return appendBinary(b, c)
 }
@@ -103,26 +146,41 @@ func (pointerCodec[C]) Decode(b []byte) (c C, err error) {
 	return c, any(c).(encoding.BinaryUnmarshaler).UnmarshalBinary(b)
 }
 
-type jsonCodec[C any] struct{}
+// checkedBinaryCodec wraps binaryCodec or pointerCodec for a type that is not trusted: see isTrustedBinary.
+type checkedBinaryCodec[C any] struct{ Codec[C] }
+
+func (codec checkedBinaryCodec[C]) Append(b []byte, c C) ([]byte, error) {
+	encode := func(c C) ([]byte, error) {
+		v := reflect.Indirect(reflect.ValueOf(c))
+		if !v.IsValid() {
+			return nil, errNilCommand
+		}
+		return marshalBinary(pointerTo(v).Interface())
+	}
+	return roundTrip(b, c, true, encode, func(data []byte, back *C) (err error) {
+		*back, err = codec.Decode(data)
+		return err
+	})
+}
+
+type jsonCodec[C any] struct {
+	lossless bool // see isLosslessJSON
+}
 
 func (codec jsonCodec[C]) Append(b []byte, c C) ([]byte, error) {
-	j, err := json.Marshal(c)
-	if err != nil {
-		return b, err
-	}
-	// Some values can be written as JSON but not read back, such as those in a field of an interface type. In the
-	// log such a command would stop every member, again at each start.
-	if _, err := codec.Decode(j); err != nil {
-		return b, fmt.Errorf("it could not be read back: %w", err)
-	}
-	// encoding/json writes this in place of bytes that are no UTF-8, so that two keys can become one.
-	if bytes.Contains(j, []byte(`\ufffd`)) {
-		back, _ := codec.Decode(j)
-		if again, err := json.Marshal(back); err != nil || !bytes.Equal(j, again) {
-			return b, errors.New("it has a string that is not UTF-8, which JSON would change: use []byte")
+	if codec.lossless {
+		if j, err := json.Marshal(c); err == nil && !hasReplacement(j) {
+			return append(b, j...), nil
 		}
 	}
-	return append(b, j...), nil
+	return roundTrip(b, c, false,
+		func(c C) ([]byte, error) { return json.Marshal(c) },
+		func(j []byte, back *C) error { return json.Unmarshal(j, back) })
+}
+
+// hasReplacement reports whether j has U+FFFD, escaped or not. encoding/json writes it for bytes that are not UTF-8.
+func hasReplacement(j []byte) bool {
+	return bytes.Contains(j, []byte(`\ufffd`)) || bytes.Contains(j, []byte("\ufffd"))
 }
 
 func (jsonCodec[C]) Decode(b []byte) (c C, err error) {

@@ -48,8 +48,8 @@ var (
 	// have no outcome yet, nobody can find out any more which of them took effect. Begin a new session.
 	ErrSessionExpired = host.ErrSessionExpired
 	// ErrAnswerLost says that a command of a session has taken effect, once, but that this member does not know
-	// its answer: there were more than 64 MiB of newer answers, or the state machine is Durable and was restarted
-	// since. Do not propose the command again; read the state.
+	// its answer: there were more than 64 MiB of newer answers, the state machine is Durable and was restarted since,
+	// or the result does not survive encoding (see Codec). Do not propose the command again; read the state.
 	ErrAnswerLost = host.ErrAnswerLost
 	// ErrStateLost is wrapped by the error of Open if a SoleKeeper lacks what it had synced, and there is no other
 	// member that could send it. Bring back its files, or begin a new cluster with a backup.

@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"bytes"
 	"cmp"
 	"encoding"
 	"encoding/json"
@@ -11,17 +12,19 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/balsa-raft/balsa/host"
 )
 
-// JSON leaves out what it cannot see, and says nothing: a command with a field "amount" arrives as zero. What follows
-// finds the types that certainly lose something.
-//
-// It says nothing about types that lose or fail with some values only. Such a value is refused when it is encoded.
+// This file judges types. It finds those that lose data in every value, which Open rejects, and those that lose none,
+// which Propose need not verify. Values of all other types are verified one by one: see roundTrip.
 
-// checkTypes returns an error if commands would lose something on their way through the log. A member that has a folder
-// already goes on with a warning: its program may not need what is lost. So does one that joins such members.
+const lossAdvice = "use exported, named fields of concrete types, or tag the field json:\"-\" if it may be lost, " +
+	"or give the type marshalers of its own, or the state machine a codec (balsa.Coded)"
+
+// checkTypes returns an error if commands would lose something on their way through the log. A member that has data
+// already only logs a warning: its log must stay readable. So does one that joins such members.
 func (m *machine[C, R]) checkTypes(c Config) error {
 	_, err := host.ReadIdentity(c.FS, c.Dir)
 	return m.checkLoss(c.Logger, c.Join == 0 && errors.Is(err, fs.ErrNotExist))
@@ -29,15 +32,29 @@ func (m *machine[C, R]) checkTypes(c Config) error {
 
 // checkLoss is checkTypes for a member that is new if strict says so.
 func (m *machine[C, R]) checkLoss(l *slog.Logger, strict bool) error {
-	m.strict = strict
-	if _, is := m.results.(jsonCodec[R]); is {
-		// What JSON cannot have at all is no silent loss: see ErrAnswerLost.
-		m.resultsLose = (&jsonWalk{seen: map[jsonSeen]bool{}, silent: true}).lostIn(reflect.TypeFor[R]())
+	m.strict, m.logger = strict, l
+	// What JSON cannot have at all is no silent loss: see ErrAnswerLost.
+	m.resultsLose = typeLoss(m.results, true)
+	return m.lose(l, "commands", typeLoss(m.codec, false))
+}
+
+// typeLoss says what a default codec loses of every value, or returns nothing. For silent, see jsonWalk.
+func typeLoss[T any](codec Codec[T], silent bool) string {
+	t := reflect.TypeFor[T]()
+	switch codec.(type) {
+	case jsonCodec[T]:
+		return jsonLoss(t, silent)
+	case checkedBinaryCodec[T]:
+		return lostBesideEmbedded(pointee(t), t.String(), "MarshalBinary", marshalsBinary, marshalBinary)
 	}
-	if _, is := m.codec.(jsonCodec[C]); is {
-		return m.lose(l, "commands", jsonLoss(reflect.TypeFor[C]()))
+	return ""
+}
+
+func pointee(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
 	}
-	return nil
+	return t
 }
 
 // checkResults is checkTypes for results, which only sessions store.
@@ -46,29 +63,25 @@ func (m *machine[C, R]) checkResults(l *slog.Logger) error {
 }
 
 func (m *machine[C, R]) lose(l *slog.Logger, what, lost string) error {
-	const advice = "export the field, or tag it json:\"-\" if it may be lost, or give the type a binary form, " +
-		"or the state machine a codec (balsa.Coded)"
 	switch {
 	case lost == "":
 		return nil
 	case m.strict:
-		return fmt.Errorf("balsa: %s are stored as JSON, and would lose something: %s: %s", what, lost, advice)
+		return fmt.Errorf("balsa: %s would lose data when they are encoded: %s: %s", what, lost, lossAdvice)
 	}
-	l.Warn(what+" are stored as JSON, and lose something", "lost", lost, "advice", advice)
+	l.Warn(what+" have a field that cannot be stored", "lost", lost, "advice", lossAdvice)
 	return nil
 }
 
 // jsonLoss says what JSON loses of every value of type t, or returns nothing. t is not addressable where it is encoded.
-func jsonLoss(t reflect.Type) string {
-	return (&jsonWalk{seen: map[jsonSeen]bool{}}).lostIn(t)
+func jsonLoss(t reflect.Type, silent bool) string {
+	return (&jsonWalk{seen: map[jsonSeen]bool{}, silent: silent}).lost(t, t.String(), false)
 }
 
 type jsonWalk struct {
 	seen   map[jsonSeen]bool
 	silent bool // look only for what is lost without an error
 }
-
-func (w *jsonWalk) lostIn(t reflect.Type) string { return w.lost(t, t.String(), false) }
 
 type jsonSeen struct {
 	t           reflect.Type
@@ -84,7 +97,7 @@ func (w *jsonWalk) lost(t reflect.Type, path string, addressable bool) string {
 	}
 	w.seen[at] = true
 	if marshalsItself(t) || addressable && marshalsItself(reflect.PointerTo(t)) {
-		return lostBesideEmbedded(t, path)
+		return lostBesideEmbedded(t, path, "MarshalJSON", marshalsItself, json.Marshal)
 	}
 	switch t.Kind() {
 	case reflect.Func, reflect.Chan, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer:
@@ -109,42 +122,115 @@ func (w *jsonWalk) lost(t reflect.Type, path string, addressable bool) string {
 }
 
 var (
-	jsonMarshaler = reflect.TypeFor[json.Marshaler]()
-	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
+	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
+	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	zeroReporter    = reflect.TypeFor[interface{ IsZero() bool }]()
 )
 
 func marshalsItself(t reflect.Type) bool {
 	return t.Implements(jsonMarshaler) || t.Implements(textMarshaler)
 }
 
-// lostBesideEmbedded looks for a field that is lost because a struct has the JSON of another one that is embedded: a
-// struct with an embedded time.Time is a time in JSON, and nothing else.
-func lostBesideEmbedded(t reflect.Type, path string) (lost string) {
-	if t.Kind() != reflect.Struct || !slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool {
-		return f.Anonymous && f.Type.Kind() == reflect.Struct && marshalsItself(f.Type)
-	}) {
+func unmarshalsItself(t reflect.Type) bool {
+	return t.Implements(jsonUnmarshaler) || t.Implements(textUnmarshaler)
+}
+
+// isJSONLeaf reports whether encoding/json encodes t, or rejects it, without looking at fields or elements.
+func isJSONLeaf(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Struct, reflect.Slice, reflect.Array, reflect.Pointer, reflect.Interface:
+		return marshalsItself(reflect.PointerTo(t))
+	case reflect.Map:
+		return marshalsItself(reflect.PointerTo(t)) || !isJSONKey(t.Key())
+	}
+	return true
+}
+
+// isIgnored reports whether a field is declared to hold no data.
+func isIgnored(f reflect.StructField) bool { return f.Tag.Get("json") == "-" || f.Name == "_" }
+
+// lostBesideEmbedded looks for a field that is lost because a struct has the marshaler of an embedded field: a struct
+// with an embedded time.Time is encoded as a time, and nothing else.
+func lostBesideEmbedded(
+	t reflect.Type, path, method string, has func(reflect.Type) bool, marshal func(any) ([]byte, error),
+) string {
+	if t.Kind() != reflect.Struct {
 		return ""
 	}
-	defer func() { recover() }() // a method of the program's own may not bear a zero
-	zero, err := json.Marshal(reflect.Zero(t).Interface())
+	encode := marshalerOf(has, marshal)
 	for i := range t.NumField() {
 		v, f := reflect.New(t).Elem(), t.Field(i)
-		if f.Anonymous || !f.IsExported() || f.Tag.Get("json") == "-" || err != nil {
+		if f.Anonymous || !f.IsExported() || isIgnored(f) {
 			continue
 		}
-		switch {
-		case v.Field(i).CanInt():
-			v.Field(i).SetInt(1)
-		case v.Field(i).CanUint():
-			v.Field(i).SetUint(1)
-		case v.Field(i).Kind() == reflect.String:
-			v.Field(i).SetString("1")
+		zero := encode(v)
+		switch field := v.Field(i); {
+		case field.CanInt():
+			field.SetInt(1)
+		case field.CanUint():
+			field.SetUint(1)
+		case field.Kind() == reflect.String:
+			field.SetString("1")
+		default:
+			continue
 		}
-		if one, err := json.Marshal(v.Interface()); err == nil && !v.IsZero() && string(one) == string(zero) {
-			return fmt.Sprintf("%s.%s is left out by the MarshalJSON of an embedded field", path, f.Name)
+		if isPromoted(v, encode) && bytes.Equal(encode(v), zero) {
+			return fmt.Sprintf("%s.%s is left out by the %s of an embedded field", path, f.Name, method)
 		}
 	}
 	return ""
+}
+
+// isLosslessJSON reports whether every value of t that encoding/json accepts decodes to itself, provided that its
+// strings are UTF-8. In doubt it reports false. within are the types that contain t: a value of a recursive type can be
+// too deep to decode.
+func isLosslessJSON(t reflect.Type, within []reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	if slices.Contains(within, t) || marshalsItself(p) || unmarshalsItself(p) || p.Implements(zeroReporter) {
+		return false
+	}
+	within = append(within, t)
+	switch t.Kind() {
+	case reflect.Pointer: // a pointer to nil is decoded as nil
+		k := t.Elem().Kind()
+		return k != reflect.Pointer && k != reflect.Slice && k != reflect.Map && isLosslessJSON(t.Elem(), within)
+	case reflect.Slice, reflect.Array:
+		return isLosslessJSON(t.Elem(), within)
+	case reflect.Map:
+		return isLosslessJSON(t.Key(), within) && isLosslessJSON(t.Elem(), within)
+	case reflect.Struct:
+		return hasLosslessFields(t, within, map[string]bool{})
+	}
+	return t.Kind() == reflect.Bool || t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64 ||
+		t.Kind() != reflect.Interface && isJSONKey(t)
+}
+
+// hasLosslessFields is isLosslessJSON for the fields of a struct. names are the JSON names that are taken.
+func hasLosslessFields(t reflect.Type, within []reflect.Type, names map[string]bool) bool {
+	for f := range t.Fields() {
+		if isIgnored(f) {
+			continue
+		}
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct {
+			if !hasLosslessFields(f.Type, within, names) {
+				return false
+			}
+			continue
+		}
+		// encoding/json ignores a tag with certain characters, and the field's own name may be taken.
+		unusual := strings.ContainsFunc(name, func(r rune) bool {
+			return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-.$@", r)
+		})
+		name = cmp.Or(name, f.Name)
+		if f.Anonymous || !f.IsExported() || unusual || names[name] || !isLosslessJSON(f.Type, within) {
+			return false
+		}
+		names[name] = true
+	}
+	return true
 }
 
 func isJSONKey(t reflect.Type) bool {
@@ -206,14 +292,11 @@ func jsonFields(t reflect.Type, within []reflect.Type) (all []jsonField) {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		tag := f.Tag.Get("json")
-		if tag == "-" || f.Name == "_" || f.Type.Size() == 0 {
+		if isIgnored(f) || f.Type.Size() == 0 {
 			continue // nobody expects anything of it
 		}
 		name, options, _ := strings.Cut(tag, ",")
-		embedded := f.Type
-		if embedded.Kind() == reflect.Pointer {
-			embedded = embedded.Elem()
-		}
+		embedded := pointee(f.Type)
 		if f.Anonymous && name == "" && embedded.Kind() == reflect.Struct && !marshalsItself(f.Type) {
 			if slices.Contains(within, embedded) {
 				continue

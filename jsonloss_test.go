@@ -81,7 +81,7 @@ func TestJSONLoss(t *testing.T) {
 			Amount int
 		}{}, ".Amount is left out by the MarshalJSON of an embedded field"},
 	} {
-		got := jsonLoss(reflect.TypeOf(test.is))
+		got := jsonLoss(reflect.TypeOf(test.is), false)
 		if (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
 			t.Errorf("%T: %q, want %q", test.is, got, test.want)
 		}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"reflect"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host"
 )
@@ -21,12 +23,15 @@ type machine[C, R any] struct {
 
 	strict      bool   // types that lose something are refused: see checkTypes
 	resultsLose string // what results lose if they are stored
+
+	logger   *slog.Logger
+	unstored atomic.Pointer[error] // the error of the latest result that could not be stored
 }
 
 // newMachine returns what the host is given for the user's machine. It fails if that has the methods of an optional
 // interface for other types than its own: they would never be called.
 func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
-	m := &machine[C, R]{user: user}
+	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
 	m.codec, m.results = CodecsFor(user)
 	m.versioned, _ = user.(Versioned[C])
 	if user == nil {
@@ -95,17 +100,37 @@ func (m *machine[C, R]) Apply(batch []host.Entry) error {
 // keepAnswers gives the host the answers to commands of sessions, as Apply has left them.
 func (m *machine[C, R]) keepAnswers() {
 	for _, a := range m.answers {
-		if !a.waiter.replied {
-			continue
-		}
-		if b, err := m.results.Append(nil, a.waiter.value); err != nil {
-			a.of.Lose() // the command was executed, and that is what counts
-		} else {
-			a.of.Keep(b)
+		if a.waiter.replied {
+			m.keepAnswer(a.of, a.waiter.value)
 		}
 	}
 	clear(m.answers)
 	m.answers = m.answers[:0]
+}
+
+func (m *machine[C, R]) keepAnswer(a *host.Answer, result R) {
+	var b []byte
+	switch err := catchPanic(func() (err error) { b, err = m.results.Append(nil, result); return err }); {
+	case len(b) == 0 && isNil(result):
+		// Without a stored result a retry returns the zero R. No bytes would decode to an empty one.
+	case err != nil:
+		m.loseAnswer(a, err)
+	default:
+		a.Keep(b)
+	}
+}
+
+// loseAnswer makes a retry fail with ErrAnswerLost. The command was applied, so the member must not stop.
+func (m *machine[C, R]) loseAnswer(a *host.Answer, why error) {
+	a.Lose()
+	if m.unstored.Swap(&why) == nil {
+		m.logger.Warn("failed to store the result of a session's command: a retry returns ErrAnswerLost", "error", why)
+	}
+}
+
+func isNil[R any](result R) bool {
+	k := reflect.TypeFor[R]().Kind()
+	return (k == reflect.Pointer || k == reflect.Slice) && reflect.ValueOf(result).IsNil()
 }
 
 // Snapshot implements host.Machine.

@@ -190,7 +190,8 @@ func (t *Ticket[C, R]) Release() { t.session.Release(t.serial) }
 //
 //   - ErrNotCommitted: no try has taken effect, or ever will.
 //   - ErrUnknownOutcome: a try may have taken effect, or may yet. Call Propose again to know.
-//   - ErrAnswerLost: the command was executed, at Result.Index, but this member does not know its answer.
+//   - ErrAnswerLost: the command was applied, at Result.Index, but this member does not know its result. A retry
+//     also fails with it if the result does not survive encoding (see Codec): it never returns another value.
 //
 // If the error also wraps ErrSessionExpired, it is of no use to call Propose again.
 func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
@@ -232,12 +233,16 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	switch {
 	case errors.Is(err, ErrAnswerLost):
 		t.err = err
+		if why := n.machine.unstored.Load(); why != nil {
+			t.err = fmt.Errorf("%w; the latest result that could not be stored: %v", err, *why)
+		}
 	case err != nil:
 		return err
 	}
 	t.ended, t.data, t.result = true, nil, Result[R]{Value: w.value, Index: index}
 	if b, kept, answered := w.Answer(); answered && kept {
-		if t.result.Value, err = n.machine.results.Decode(b); err != nil {
+		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
+		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
 			t.err = fmt.Errorf("%w: it cannot be read: %w", ErrAnswerLost, err)
 		}
 	}

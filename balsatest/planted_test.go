@@ -492,7 +492,7 @@ func (c *picky) UnmarshalBinary(b []byte) error {
 // TestPlantedEncodings: these mistakes lose something of a command between Propose and Apply.
 func TestPlantedEncodings(t *testing.T) {
 	number := func(r *rand.Rand) string { return strconv.Itoa(r.IntN(20)) }
-	plantedEncoding(t, "Members would differ", func(r *rand.Rand) hidden { return hidden{"k", number(r)} })
+	plantedEncoding(t, "hidden.amount would be lost", func(r *rand.Rand) hidden { return hidden{"k", number(r)} })
 	plantedEncoding(t, "Members would differ", func(r *rand.Rand) forgetful { return forgetful{"k", number(r)} })
 	plantedEncoding(t, "a panic: runtime error", func(r *rand.Rand) panicking { return panicking{r.Uint32()} })
 	plantedEncoding(t, "is not appended to what is there", func(r *rand.Rand) careless { return careless{number(r)} })

@@ -130,7 +130,7 @@ var ofBalsa = []mutant{
 `, ``,
 		"a codec that has failed once makes the next command fail"},
 	{"command-that-nobody-can-read", "codec.go",
-		`if _, err := codec.Decode(j); err != nil {`, `if _, err := codec.Decode(j); err != nil && len(j) == 0 {`,
+		`	if codec.lossless {`, `	if codec.lossless || len(b) == 0 {`,
 		"one command stops every member, again at each start"},
 	{"command-that-is-not-appended", "node.go",
 		`!bytes.Equal(data[:room], noHeader[:room]) {`, `!bytes.Equal(data[:0], noHeader[:0]) {`,
