@@ -26,8 +26,8 @@
 // Random commands make a history, and several machines execute it. The tests give the commands in batches of every
 // kind, replace machines by others that were restored from their snapshots, and let machines crash and go on.
 // Whatever has happened to a machine, it must answer each command in the same way. So the tests see of the state
-// only what commands answer: commands that answer nothing test little. Options.State adds what the machine's
-// readers see.
+// only what commands answer: a command without a Reply has the zero result, and tests little. Options.State adds what
+// the machine's readers see.
 //
 // A machine that has a method Close() error is closed when it is not needed any more. Histories depend only on
 // Options.Seed, so a test that has failed fails again.

@@ -36,6 +36,18 @@ func TestSound(t *testing.T) {
 			return &silent{*newTable()}
 		}, randomOrder, Options[order, struct{}]{Commands: 60})
 	})
+	t.Run("replies to some commands only", func(t *testing.T) {
+		StateMachine(t, func() balsa.StateMachine[order, string] {
+			return &planted{table: newTable(), apply: func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
+				for e := range batch {
+					if answer := t.execute(e.Command); e.Command.Op != "delete" {
+						e.Reply(answer)
+					}
+				}
+				return nil
+			}}
+		}, randomOrder, Options[order, string]{Commands: 60})
+	})
 	t.Run("pointers", func(t *testing.T) {
 		StateMachine(t, func() balsa.StateMachine[*order, string] {
 			return &journal[*order]{read: func(o *order) string { return fmt.Sprint(*o) }}
@@ -112,17 +124,19 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"no answer to some", "answers", "there was no Reply to command", func(p *planted) {
+		{"a reply only at the start of a batch", "batches", "Members would differ", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
+				first := true
 				for e := range batch {
-					if answer := t.execute(e.Command); e.Command.Op != "delete" {
+					if answer := t.execute(e.Command); first {
 						e.Reply(answer)
 					}
+					first = false
 				}
 				return nil
 			}
 		}},
-		{"answers that come too late", "answers", "there was no Reply to command", func(p *planted) {
+		{"answers that come too late", "answers", "was called after Apply had returned", func(p *planted) {
 			later := func() {}
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {

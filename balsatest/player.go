@@ -6,6 +6,7 @@ import (
 	"io"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
 )
@@ -17,6 +18,8 @@ type player[C, R any] struct {
 	machine balsa.StateMachine[C, R]
 	at      int     // entries that are part of the machine's state
 	given   []given // what the machine was given, and may still have
+
+	late atomic.Pointer[int] // the first entry whose Reply was called after Apply had returned
 }
 
 // given is the bytes of a command that a machine was given.
@@ -79,9 +82,9 @@ func (p *player[C, R]) decode(i int) C {
 // give gives the machine the next n entries. command returns their commands. The error is that of Apply.
 func (p *player[C, R]) give(n int, command func(i int) C) error {
 	from := p.at
-	b := batch[C, R]{p: p, from: from, answered: make([]bool, n), values: make([]R, n), command: command}
+	b := batch[C, R]{p: p, from: from, values: make([]R, n), command: command}
 	err := p.machine.Apply(b.each)
-	// An answer that comes too late waits for the lock, and is lost.
+	// A reply that comes too late waits for the lock, and is reported after a later batch.
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.over = true
@@ -92,11 +95,11 @@ func (p *player[C, R]) give(n int, command func(i int) C) error {
 		failf("%s: Apply has left its batch of %d commands before %s", p.name, n, p.s.describe(from+b.next))
 	}
 	p.at += n
+	if late := p.late.Load(); late != nil {
+		failf("%s: Reply to %s was called after Apply had returned\nIts caller gets the zero %T.",
+			p.name, p.s.describe(*late), *new(R))
+	}
 	for k := range n {
-		if !b.answered[k] && reflect.TypeFor[R]().Size() > 0 {
-			failf("%s: Apply has returned and there was no Reply to %s\nIts caller gets the zero %T.",
-				p.name, p.s.describe(from+k), *new(R))
-		}
 		p.compareAnswer(from+k, b.values[k], n)
 	}
 	p.look()
@@ -110,10 +113,9 @@ type batch[C, R any] struct {
 	command func(i int) C
 	next    int // the next one to give, counted from the batch's first
 
-	mu       sync.Mutex
-	answered []bool
-	values   []R
-	over     bool
+	mu     sync.Mutex
+	values []R
+	over   bool
 }
 
 func (b *batch[C, R]) each(yield func(balsa.Entry[C, R]) bool) {
@@ -130,9 +132,11 @@ func (b *batch[C, R]) each(yield func(balsa.Entry[C, R]) bool) {
 func (b *batch[C, R]) reply(k int, r R) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.over {
-		b.answered[k], b.values[k] = true, r
+	if b.over {
+		b.p.late.CompareAndSwap(nil, new(b.from+k))
+		return
 	}
+	b.values[k] = r
 }
 
 // compareAnswer compares the answer to entry i with the one that another machine has given, if there is one.

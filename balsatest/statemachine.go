@@ -61,7 +61,7 @@ func try[C, R any](
 	return nil
 }
 
-// checkAnswers: every command is answered before Apply returns, and none with an error. The bytes of the commands
+// checkAnswers: no Reply comes after Apply has returned, and Apply returns no error. The bytes of the commands
 // stay as they are, also when the machine writes a snapshot and forgets them.
 func (s *subject[C, R]) checkAnswers(uint64) {
 	p := s.player("a machine").to(s.length, s.some)
