@@ -415,6 +415,26 @@ func TestLeftoversAreReplaced(t *testing.T) {
 	expect(t, s, at(4), content)
 }
 
+// RemoveGroup succeeds only when the files are gone that earlier calls failed to remove.
+func TestRemoveGroupRetries(t *testing.T) {
+	d := memfs.New()
+	s := mustOpen(t, d)
+	mustPut(t, s, at(1), nil)
+	mustPut(t, s, at(2), nil)
+	d.SetHook(func(op memfs.Op, name string) error {
+		if op == memfs.OpRemove {
+			return syscall.EIO
+		}
+		return nil
+	})
+	is(t, s.Prune(1, 2), syscall.EIO)
+	is(t, s.RemoveGroup(1), syscall.EIO)
+	is(t, s.RemoveGroup(1), syscall.EIO)
+	d.SetHook(nil)
+	ok(t, s.RemoveGroup(1))
+	expectIndexes(t, mustOpen(t, d))
+}
+
 // A prune whose removal fails says so; the next Open finds the file again.
 func TestPruneFails(t *testing.T) {
 	d := memfs.New()

@@ -47,6 +47,7 @@ const syncBytesDefault = 8 << 20
 type group struct {
 	entries []*entry // ascending by place
 	part    *part    // nil: nothing is being received, and nothing can be resumed
+	stuck   []string // files that could not be removed; RemoveGroup tries again
 }
 
 // entry is a file with a snapshot's name.
@@ -230,7 +231,7 @@ func (s *Store) removeTaken(entries []*entry, old *part) error {
 
 // RemoveGroup removes all that there is of a group: snapshots, sound or not, and what was received of one. It must not
 // be called while a snapshot of the group is being written or received. What is being read goes when its last reader
-// closes. An error means that a file is still there; the next Open finds it again.
+// closes. An error means that a file is still there: call it again, or the next Open finds the file.
 func (s *Store) RemoveGroup(id raft.GroupID) error {
 	s.mu.Lock()
 	g := s.groups[id]
@@ -255,8 +256,22 @@ func (s *Store) RemoveGroup(id raft.GroupID) error {
 	if old != nil {
 		old.open = true
 	}
+	stuck := g.stuck
+	g.stuck = nil
 	s.mu.Unlock()
-	return s.removeTaken(unread, old)
+	return errors.Join(s.removeTaken(unread, old), s.removeStuck(id, stuck))
+}
+
+// removeStuck tries again to remove files. If one stayed, the next Open would take it for a snapshot of the member that
+// has joined the group since.
+func (s *Store) removeStuck(id raft.GroupID, names []string) (failed error) {
+	for _, name := range names {
+		if err := s.removeFile(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.noteStuck(id, name)
+			failed = err
+		}
+	}
+	return failed
 }
 
 // Remove removes a snapshot, whichever it is. If it is being read, its file goes when the last reader closes.
@@ -319,8 +334,19 @@ func (s *Store) takeOut(e *entry) (unread bool) {
 func (s *Store) removePruned(e *entry) error {
 	p := e.meta.place()
 	err := s.removeFile(p.name())
+	if err != nil {
+		s.noteStuck(e.meta.Group, p.name())
+	}
 	s.release(p)
 	return err
+}
+
+func (s *Store) noteStuck(id raft.GroupID, name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g := s.groupLocked(id); !slices.Contains(g.stuck, name) {
+		g.stuck = append(g.stuck, name)
+	}
 }
 
 // claim reserves the name of m's file for the caller, which makes it.
