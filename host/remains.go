@@ -80,10 +80,15 @@ func (h *Host) remainsOf(id raft.GroupID) (r remains, err error) {
 	if log.HardState != (raft.HardState{}) { // else the member has changed nothing since it came back
 		r.HardState = log.HardState
 	}
-	r.reach(log.Last, log.LastTerm())
-	r.reach(h.snapshots.End(id))    // it may be newer than the log, and was acknowledged all the same
+	var now remains
+	now.reach(log.Last, log.LastTerm())
+	now.reach(h.snapshots.End(id)) // it may be newer than the log, and was acknowledged all the same
+	r.reach(now.LastIndex, now.LastTerm)
 	if r.CurrentTerm < r.LastTerm { // see resetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
+	}
+	if r.LastIndex != now.LastIndex || r.LastTerm != now.LastTerm {
+		return r, nil // the members of a shorter log may be from before this one was added, and it would not vote
 	}
 	if d, err := readGroup(h.config.Dir, id, h.log, h.snapshots); err == nil && len(d.Configuration.Members) > 0 {
 		r.Members = d.Configuration.Configuration // without them the member asks nobody, and waits for the leader

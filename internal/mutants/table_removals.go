@@ -1,7 +1,7 @@
 package main
 
-// ofRemovals are what can go wrong when a host removes a group and joins it again. The seeds of TestRemovals in package
-// sim see these, and those of TestSeeds do not: there no host does that.
+// ofRemovals are what can go wrong when a host removes a group and joins it again. The simulator sees these with the
+// workloads "removals" and "groups": in the others no host does that.
 var ofRemovals = []mutant{
 	{"vote-below-the-former-log", "raft/election.go",
 		`		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) &&
@@ -38,4 +38,10 @@ var ofRemovals = []mutant{
 		return r, fmt`, `	if err := error(nil); err != nil {
 		return r, fmt`,
 		"after a loss of power the next start deletes what the member has acknowledged since it came back"},
+	{"members-of-the-shorter-log", "host/remains.go",
+		`if r.LastIndex != now.LastIndex || r.LastTerm != now.LastTerm {`, `if false {`,
+		"a member that is removed twice does not vote, and a quorum elects no leader"},
+	{"stuck-snapshot-comes-back", "snapshot/store.go",
+		`s.removeStuck(id, stuck))`, `s.removeStuck(id, stuck[:0]))`,
+		"a snapshot of a removed group stays, and the next start takes it for the new member's"},
 }
