@@ -250,6 +250,7 @@ func (g *Group) fail(err error) {
 	g.host.logger.Error("the group has stopped", "group", uint64(g.id), "error", err)
 	g.stop(err)
 	g.endCalls(err)
+	g.host.shard.stopped(g)
 	g.mu.Lock()
 	g.failed = true
 	f := g.onStop

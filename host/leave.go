@@ -61,10 +61,7 @@ func (s *Shard) leave(g *Group) {
 	g.stop(ErrLeft)
 	g.endCalls(ErrLeft)
 	s.host.uncommitted.used.Add(-g.uncommitted)
-	if g.nap.rests {
-		g.nap.rests = false
-		s.lookout.countSleeper(g, -1)
-	}
+	s.stopped(g)
 	s.groups = slices.DeleteFunc(s.groups, func(o *Group) bool { return o == g })
 	s.host.followMembers(g, nil)
 	s.host.receiver.inbox.put(receiveWork{group: g, farewell: true}, 0, 0)

@@ -360,6 +360,7 @@ func (s *Shard) carryOut(g *Group) {
 	for _, a := range e.Changes {
 		g.changeAnswered(a)
 	}
+	g.noteQuiescence(e.Messages)
 	for _, m := range e.Messages {
 		s.host.transport.Send(m.To, wire.Packet{Group: g.id, Message: m.Message})
 	}

@@ -12,6 +12,10 @@ type nap struct {
 	rests  bool   // it is not to be ticked, and counts in neighbour.sleepers
 	since  uint64 // Shard.ticks when it began to rest
 	due    bool   // it is in lookout.due
+
+	// quiesced is the term in which this member, as leader, has told followers that they may quiesce. It is zero once a
+	// later term has a leader: a quorum has then woken up to vote.
+	quiesced raft.Term
 }
 
 // awakeGroups returns the groups that are to be ticked.
@@ -24,11 +28,7 @@ func (s *Shard) awakeGroups() []*Group {
 	}
 	n := 0
 	for _, g := range s.awake {
-		stopped := g.Err() != nil
-		if stopped && g.raft.Leader() == s.host.config.ID {
-			s.lookout.lost = s.ticks
-		}
-		if g.nap.ticked = !stopped && !g.nap.rests; g.nap.ticked {
+		if g.nap.ticked = g.Err() == nil && !g.nap.rests; g.nap.ticked {
 			s.awake[n] = g
 			n++
 		}
@@ -38,15 +38,45 @@ func (s *Shard) awakeGroups() []*Group {
 	return s.awake
 }
 
+// noteQuiescence updates nap.quiesced from the effects of the group's core.
+func (g *Group) noteQuiescence(messages []raft.Envelope) {
+	if g.host.config.Sleep == 0 {
+		return
+	}
+	if g.raft.Leader() != 0 && g.raft.Term() > g.nap.quiesced {
+		g.nap.quiesced = 0
+	}
+	for i := range messages {
+		if m, ok := messages[i].Message.(raft.AppendEntries); ok && m.Sleep {
+			g.nap.quiesced = m.Term
+		}
+	}
+}
+
+// stopped is called when a group stops on this host. Followers that this member has quiesced hear nothing of that, and
+// would never elect another leader. So the next beats make their hosts check on this one.
+func (s *Shard) stopped(g *Group) {
+	if g.nap.quiesced != 0 {
+		g.nap.quiesced = 0
+		s.lookout.stops++
+	}
+	s.endRest(g)
+}
+
+// endRest takes a group out of the count of quiescent groups.
+func (s *Shard) endRest(g *Group) {
+	if g.nap.rests {
+		g.nap.rests = false
+		s.lookout.countSleeper(g, -1)
+	}
+}
+
 // getUp has a group ticked from now on. It is called before the group's core gets any input.
 func (s *Shard) getUp(g *Group) {
 	if g.raft.Asleep() {
 		g.raft.Wake(s.silenceFor(g))
 	}
-	if g.nap.rests {
-		g.nap.rests = false
-		s.lookout.countSleeper(g, -1)
-	}
+	s.endRest(g)
 	if !g.nap.ticked {
 		g.nap.ticked = true
 		s.awake = append(s.awake, g)
@@ -88,6 +118,15 @@ func (s *Shard) watched(id raft.NodeID) uint64 {
 	n := s.lookout.neighbour(id)
 	n.asked = s.ticks
 	return s.since(n.echo)
+}
+
+// mustWake reports whether a quiescent group has to wake up. If some group has stopped on the leader's host, a follower
+// wakes up as it does for a call: a leader that still runs responds long before the election timeout.
+func (s *Shard) mustWake(g *Group) bool {
+	if leader := g.raft.Leader(); leader != s.host.config.ID && s.lookout.neighbour(leader).stopped >= g.nap.since {
+		return true
+	}
+	return !g.raft.SleepsWell(s.silenceFor(g))
 }
 
 // silenceFor returns the silence of other hosts, as it concerns a group that sleeps. A leader needs hosts that hear

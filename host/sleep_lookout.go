@@ -11,13 +11,13 @@ import (
 // each interval of heartbeats, as long as one of them has a group that sleeps, or is about to, and that the other one
 // has, too. The shard owns it.
 //
-// A group wakes if a host falls silent on which it depends, or if its leader's host has begun anew. Thousands of groups
-// can depend on one host. They wake one after the other over an election timeout: had they been awake, their elections
-// would have been as far apart. A group that gets a call meanwhile wakes at once.
+// A group wakes if a host falls silent on which it depends, or if its leader's host has restarted or has stopped a
+// group. Thousands of groups can depend on one host. They wake one after the other over an election timeout: had they
+// been awake, their elections would have been as far apart. A group that gets a call meanwhile wakes at once.
 type lookout struct {
 	began      bool // the first tick has passed
 	neighbours []*neighbour
-	lost       uint64 // Shard.ticks when a group that this host led has stopped last; zero: none has
+	stops      uint64 // how many groups have stopped here whose followers may be quiescent
 
 	due     []*Group // groups that are to wake
 	portion int      // so many of them do with each tick
@@ -31,11 +31,12 @@ type neighbour struct {
 	asked    uint64 // when a group that is about to fall asleep last needed it
 	wants    uint64 // when it last said that it needs beats
 
-	boot  uint64 // raft.Beat.Boot
-	began uint64 // when that was first heard
-	at    uint64 // raft.Beat.At of its last beat
-	heard uint64 // when that beat came
-	echo  uint64 // when the last beat was sent that it has heard from this host
+	boot    uint64 // raft.Beat.Boot
+	began   uint64 // when its last restart was first heard of
+	stopped uint64 // when it was last heard to have stopped a group
+	at      uint64 // raft.Beat.At of its last beat
+	heard   uint64 // when that beat came
+	echo    uint64 // when the last beat was sent that it has heard from this host
 
 	silent, deaf bool // whether heard and echo were too long ago when the groups that sleep were last looked at
 }
@@ -72,7 +73,7 @@ func (s *Shard) watch() {
 	for _, n := range l.neighbours {
 		was := *n
 		n.silent, n.deaf = s.since(n.heard) >= timeout, s.since(n.echo) >= timeout
-		changed = changed || n.sleepers > 0 && (*n != was || n.began == s.ticks-1)
+		changed = changed || n.sleepers > 0 && (*n != was || max(n.began, n.stopped) == s.ticks-1)
 		silent = silent || n.sleepers > 0 && (n.silent || n.deaf)
 	}
 	if changed || silent && s.ticks-l.looked >= timeout {
@@ -109,7 +110,7 @@ func (s *Shard) isNext(g *Group) bool {
 
 // lookAfter has a group wake soon if it rests and must not go on.
 func (s *Shard) lookAfter(g *Group) {
-	if g.nap.rests && !g.nap.due && !g.raft.SleepsWell(s.silenceFor(g)) {
+	if g.nap.rests && !g.nap.due && s.mustWake(g) {
 		g.nap.due = true
 		s.lookout.due = append(s.lookout.due, g)
 	}
@@ -121,7 +122,7 @@ func (s *Shard) wakeDue() {
 	n := min(max(1, l.portion), len(l.due))
 	for _, g := range l.due[:n] {
 		g.nap.due = false
-		if g.nap.rests && g.Err() == nil && !g.raft.SleepsWell(s.silenceFor(g)) {
+		if g.nap.rests && g.Err() == nil && s.mustWake(g) {
 			s.activate(g)
 		}
 	}
@@ -134,7 +135,7 @@ func (s *Shard) beat(timeout uint64) {
 	for _, n := range s.lookout.neighbours {
 		needed := n.sleepers > 0 || s.since(n.asked) < timeout
 		if needed || s.since(n.wants) < timeout {
-			b := raft.Beat{Boot: epoch + s.lookout.lost, At: epoch + s.ticks, Heard: n.at, Wants: needed}
+			b := raft.Beat{Boot: epoch + s.lookout.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
 		}
 	}
@@ -147,8 +148,11 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 		return
 	}
 	n := s.lookout.neighbour(from)
-	if b.Boot != n.boot {
+	switch {
+	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= epochStep/2: // starts are epochStep apart
 		n.boot, n.began, n.at = b.Boot, s.ticks, 0
+	case b.Boot > n.boot:
+		n.boot, n.stopped = b.Boot, s.ticks
 	}
 	if b.At <= n.at {
 		return // a late copy proves nothing

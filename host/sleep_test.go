@@ -297,16 +297,47 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// TestStoppedGroupWakesOthers: a group stops on the host that leads it, because its machine fails. The host goes on,
-// and nothing tells the others but its beats.
+// TestStoppedGroupWakesOthers: a quiescent group stops on the host that leads it. The host goes on, and nothing tells
+// the others but its beats. They elect another leader for that group, and for no other.
 func TestStoppedGroupWakesOthers(t *testing.T) {
-	c := newCrowd(t, 3)
+	for name, stop := range map[string]func(*crowdHost, *Group){
+		"fails": func(h *crowdHost, g *Group) {
+			h.host.shard.inbox.put(input{kind: inputFailed, group: g, err: errors.New("broken")}, 0, 0)
+		},
+		"leaves": func(_ *crowdHost, g *Group) { g.Leave() },
+		"steps down and leaves": func(h *crowdHost, g *Group) {
+			h.host.Receive(2, []wire.Packet{{Group: g.id, Message: raft.AppendEntriesReply{Term: 2}}})
+			h.work()
+			h.c.network = nil
+			g.Leave()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCrowd(t, 30)
+			c.sleep()
+			stop(c.hosts[0], c.hosts[0].groups[0])
+			c.pass(4*crowdElection, never)
+			if !leads(c.hosts[1].groups[0]) && !leads(c.hosts[2].groups[0]) {
+				t.Errorf("the others sleep without their leader: %v", c.hosts[1].groups[0].Status())
+			}
+			if n := c.count(func(g *Group) bool { return g.id != 1 && g.Status().Term > 1 }); n > 0 {
+				t.Errorf("%d members of other groups have seen an election", n)
+			}
+		})
+	}
+}
+
+// TestOrderlyStopWakesNoOtherGroup: a leader that transfers leadership first needs no other group to wake up.
+func TestOrderlyStopWakesNoOtherGroup(t *testing.T) {
+	c := newCrowd(t, 30)
 	c.sleep()
-	leader := c.hosts[0]
-	leader.host.shard.inbox.put(input{kind: inputFailed, group: leader.groups[0], err: errors.New("broken")}, 0, 0)
-	led := func() bool { return leads(c.hosts[1].groups[0]) || leads(c.hosts[2].groups[0]) }
-	if took := c.pass(3*crowdElection, led); !led() {
-		t.Errorf("after %d ticks the others sleep without their leader: %v", took, c.hosts[1].groups[0].Status())
+	first := c.hosts[0].groups[0]
+	first.Transfer(0)
+	c.settle()
+	first.Leave()
+	otherIsAwake := func(g *Group) bool { return g.id != 1 && !isAsleep(g) }
+	if c.pass(3*crowdElection, func() bool { return c.count(otherIsAwake) > 0 }); c.count(otherIsAwake) > 0 {
+		t.Error("other groups wake up")
 	}
 }
 

@@ -147,7 +147,7 @@ type Awake struct{ Term Term }
 // no group, and no core sees it. A host names a moment by a number that rises with each of its ticks, and that no
 // other start of it has.
 type Beat struct {
-	Boot  uint64 // the moment at which its sender began, or at which it last lost a group
+	Boot  uint64 // the moment at which its sender started, plus a little for each quiescent leader that it has stopped
 	At    uint64 // the moment at which it was sent
 	Heard uint64 // At of the last Beat that its sender has heard from the receiver; zero: none
 	Wants bool   // its sender needs Beats in return

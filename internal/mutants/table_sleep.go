@@ -1,7 +1,7 @@
 package main
 
-// ofSleep are what can go wrong when groups sleep. The seeds of TestSleep in package sim see these, and those of
-// TestSeeds do not: there no group sleeps.
+// ofSleep are what can go wrong when groups sleep. The simulator sees these with the workloads "sleep" and "groups":
+// in the others no group sleeps.
 var ofSleep = []mutant{
 	{"sleep-on-without-a-leader", "raft/sleep.go",
 		`return heard(r.leader)`, `return true`,
@@ -29,9 +29,16 @@ var ofSleep = []mutant{
 		`n.echo = max(n.echo, sent)`, `n.echo = s.ticks`,
 		"a leader that nobody hears does not step down"},
 	{"stopped-group-unnoticed", "host/sleep.go",
-		`			s.lookout.lost = s.ticks
+		`		s.lookout.stops++
 `, ``,
 		"a group stops on its leader, and the others sleep on"},
+	{"stop-taken-for-a-restart", "host/sleep_lookout.go",
+		`n.boot, n.stopped = b.Boot, s.ticks`, `n.boot, n.began = b.Boot, s.ticks`,
+		"one group stops, and other groups depose their healthy leaders"},
+	{"failed-group-unnoticed", "host/group.go",
+		`	g.host.shard.stopped(g)
+`, ``,
+		"a leader's state machine fails, and the followers stay quiescent"},
 	{"failed-host-beats", "host/sleep_lookout.go",
 		` || s.host.Err() != nil { //`, ` { //`,
 		"a host whose disk has failed holds its groups back"},
