@@ -168,8 +168,8 @@ func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.O
 // The call fails if this member and those that answer it are a majority of the old cluster's voters: then nothing
 // is lost.
 //
-// Of config it reads Dir, FS, Logger, TLS and, unless it is zero, ID. done says whether the folder has become a new
-// cluster.
+// Of config it reads Dir, FS, Logger, Network, TLS and, unless it is zero, ID. done says whether the folder has become
+// a new cluster.
 func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool, err error) {
 	dir := config.Dir
 	defaults := config.withDefaults()
@@ -192,7 +192,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		for _, line := range f.lines() {
 			log.Warn(line)
 		}
-		return f.checkLost(ctx, config.TLS)
+		return f.checkLost(ctx, config)
 	})
 	if err == nil {
 		id, err = host.ReadIdentity(fsys, dir)
@@ -211,7 +211,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 
 // checkLost returns an error if a majority of the voters runs and has not lost its data. These voters can elect a
 // leader, and if this member went on alone, it would be a second half of the cluster.
-func (f Folder) checkLost(ctx context.Context, tls *TLS) error {
+func (f Folder) checkLost(ctx context.Context, config Config) error {
 	var others []Member
 	voters, there := 0, 0
 	for _, m := range f.Members {
@@ -226,7 +226,7 @@ func (f Folder) checkLost(ctx context.Context, tls *TLS) error {
 	answers := make(chan string, len(others))
 	for _, m := range others {
 		go func() {
-			place, err := tls.FindPlace(ctx, m.Address, m.Address)
+			place, err := config.FindPlace(ctx, m.Address, m.Address)
 			if err != nil || place.Cluster != f.Cluster || place.Version == 0 { // zero: its log is empty
 				answers <- ""
 				return

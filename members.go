@@ -207,7 +207,13 @@ type Place struct {
 //
 // So a server that was added under its address, and knows no more than the addresses of other members, finds its
 // Config.Join and Config.ID. FindPlace waits for two seconds at most.
-// If the members speak TLS, use TLS.FindPlace.
+// It dials plain TCP: if the members use Config.Network or Config.TLS, call Config.FindPlace.
 func FindPlace(ctx context.Context, peer, address string) (Place, error) {
-	return (*TLS)(nil).FindPlace(ctx, peer, address)
+	return Config{}.FindPlace(ctx, peer, address)
+}
+
+// FindPlace is the function FindPlace over c.Network and c.TLS. It reads no other field.
+func (c Config) FindPlace(ctx context.Context, peer, address string) (Place, error) {
+	a, err := transport.Config{Network: c.Network, TLS: c.TLS.transport()}.Ask(ctx, peer, address)
+	return Place{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
 }

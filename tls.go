@@ -53,8 +53,7 @@ type TLS struct {
 
 // FindPlace is FindPlace for a cluster whose members speak TLS. If t is nil, they do not.
 func (t *TLS) FindPlace(ctx context.Context, peer, address string) (Place, error) {
-	a, err := t.transport().Ask(ctx, peer, address)
-	return Place{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
+	return Config{TLS: t}.FindPlace(ctx, peer, address)
 }
 
 // FindMember is FindMember for a cluster whose members speak TLS. If t is nil, they do not.

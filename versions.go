@@ -143,7 +143,7 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
 	// A member with an older Balsa does not know the question, and answers that it knows no such place.
-	is, err := n.config.TLS.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
+	is, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
 	switch {
 	case err == nil && (is.Member == m.ID || is.Member == 0) && is.Version < Index(version):
 		return fmt.Sprintf("start member %x with the newer program, it knows version %d",

@@ -18,12 +18,17 @@ func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 
 // Ask is Ask for members that speak TLS. If t is nil, they do not.
 func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	return Config{TLS: t}.Ask(ctx, peer, about)
+}
+
+// Ask is the function Ask over c.Network and c.TLS, for a caller that has no Transport. It reads no other field.
+func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeoutDefault)
 	defer cancel()
-	if err := t.Check(); err != nil {
+	if err := c.TLS.Check(); err != nil {
 		return wire.Answer{}, fmt.Errorf("transport: %w", err)
 	}
-	return tcp().secured(t, func(string, error) {}).askMember(ctx, peer, about)
+	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about)
 }
 
 // Ask is the function Ask over the network of t.

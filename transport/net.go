@@ -32,6 +32,14 @@ type network struct {
 	greet func(net.Conn) (net.Conn, error)
 }
 
+// network returns c.Network, or TCP if there is none.
+func (c Config) network() network {
+	if c.Network == nil {
+		return tcp()
+	}
+	return over(c.Network)
+}
+
 // tcp relies on the net package's defaults: no delay of small writes, and keep-alive probes. It takes unix://PATH for a
 // Unix socket.
 func tcp() network {

@@ -251,12 +251,7 @@ func defaultTo[T int | time.Duration](v *T, value T) {
 }
 
 // Listen starts the transport: it listens, and dials every peer. Packets are handed to h from now on.
-func Listen(c Config, h Handler) (*Transport, error) {
-	if c.Network == nil {
-		return start(c, h, tcp())
-	}
-	return start(c, h, over(c.Network))
-}
+func Listen(c Config, h Handler) (*Transport, error) { return start(c, h, c.network()) }
 
 func start(c Config, h Handler, n network) (*Transport, error) {
 	c, err := c.withDefaults()

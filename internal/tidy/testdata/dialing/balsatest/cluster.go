@@ -1,0 +1,6 @@
+// Package balsatest runs clusters without sockets.
+package balsatest
+
+import "github.com/balsa-raft/balsa"
+
+var find = balsa.FindPlace // want "balsa.FindPlace"
