@@ -143,12 +143,18 @@ func preferring(id GroupID, members []Member) []Member {
 	if slices.ContainsFunc(members, func(m Member) bool { return m.Priority != 0 }) {
 		return members
 	}
+	members = slices.Clone(members)
+	for i := range members {
+		// Hosts that read GroupConfig.Members from a Status at different times must compute the same priorities.
+		members[i].Promoting, members[i].Leaving = false, false
+	}
 	return SpreadLeaders(id, members)
 }
 
 // SpreadLeaders returns the members with priorities that follow from the group's ID and their own. Of many groups with
 // the same members, each member leads as many as the others; and if one is down, the others share what it has led.
-// Node.ChangeMembers takes the result when members have come or gone.
+// Node.ChangeMembers takes the result when members have come or gone. A member that is Promoting counts as a voter,
+// and one that is Leaving does not.
 func SpreadLeaders(id GroupID, members []Member) []Member {
 	members = slices.Clone(members)
 	drawn := func(m Member) uint64 {
@@ -156,10 +162,11 @@ func SpreadLeaders(id GroupID, members []Member) []Member {
 		sum := sha256.Sum256(binary.LittleEndian.AppendUint64(b, uint64(m.ID)))
 		return binary.LittleEndian.Uint64(sum[:])
 	}
+	votes := func(m Member) bool { return !m.Leaving && (!m.Learner || m.Promoting) }
 	for i := range members {
 		members[i].Priority = 0
 		for _, other := range members {
-			if !members[i].Learner && !other.Learner && drawn(other) < drawn(members[i]) {
+			if votes(members[i]) && votes(other) && drawn(other) < drawn(members[i]) {
 				members[i].Priority++
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
@@ -11,7 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Member is a server of the cluster. Callers set the first four fields; Status sets all of them.
+// Member is a server of the cluster. Callers set the first four fields; Status sets all of them. An entry of
+// Status.Members that is passed to Node.ChangeMembers unedited changes nothing, also while a change is in progress.
 type Member struct {
 	ID NodeID
 	// Address is where the other members reach this one, host:port. It can change (Node.ChangeMembers).
@@ -23,11 +25,13 @@ type Member struct {
 	// and the lowest.
 	Priority uint8
 
-	// Status sets the rest. ChangeMembers and Open do not read it.
+	// Status sets the rest. Open and Join do not read it.
 
-	// Promoting: the member is still a learner, and becomes a voter as soon as it has caught up.
+	// Promoting: the member is still a learner, and becomes a voter as soon as it has caught up. In Change.Members it
+	// takes precedence over Learner: clear it to cancel the promotion.
 	Promoting bool
-	// Leaving: the change under way removes the member, or makes it a learner.
+	// Leaving: the change in progress removes the member, or makes it a learner. In Change.Members it lets that
+	// proceed, and never adds a member: clear it to keep the member as Learner says.
 	Leaving bool
 	// Incarnation is that of the member's data folder; zero until the leader has heard from the member.
 	Incarnation uint64
@@ -35,8 +39,8 @@ type Member struct {
 
 // Change says who the members shall be, for Node.ChangeMembers. Only Members is required.
 type Change struct {
-	// Members are all members that there shall be: a member that is not in the list is removed. Of each, ID,
-	// Address, Learner and Priority count. If Address is empty, the member keeps the one that it has.
+	// Members are all members that there shall be: a member that is not in the list is removed. If Address
+	// is empty, the member keeps the one that it has. Incarnation is not read.
 	Members []Member
 	// Base is the Status.MembersVersion that this change was decided on. If somebody else has changed the members
 	// since, the change is refused with ChangeStale. Zero is the version when the call begins.
@@ -68,29 +72,88 @@ type Change struct {
 //   - ErrSuperseded: a later change took the place of this one while it waited for new members.
 //
 // If ctx ends first, a change that has begun goes on.
+//
+// If c asks for the members that there are, or that the change in progress leads to, no new change starts and
+// Status.MembersVersion stays the same. The call waits for the change in progress, if there is one. To set Force or
+// Apart for that change replaces it, but its caller keeps waiting for the same members.
 func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
-	if n.in != nil {
-		c.Members = preferring(idOf(n.number), withoutAddresses(c.Members))
+	if len(c.Members) == 0 {
+		return errors.New("balsa: Change.Members is empty: it is all members that there shall be")
 	}
-	change, err := c.raft()
-	if err != nil {
-		return err
+	if n.in != nil {
+		c.Members = withoutAddresses(c.Members)
+	}
+	now := n.group.Configuration().Configuration
+	want := n.resolve(c, now)
+	if !want.changesNothing(now) {
+		// Invalid input must not wait for a quorum. A leaving member may share its address with its replacement.
+		staying := slices.DeleteFunc(slices.Clone(c.Members), isLeaving)
+		if err := validateMembers("Change.Members", staying, true); err != nil {
+			return err
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	// What this member knows may be from before a change that the caller has already seen the end of on another
-	// member.
-	if c.Base == 0 {
+	// member. In a joint configuration a read needs both quorums, and c may be meant to replace one that is lost.
+	leaving := slices.ContainsFunc(c.Members, isLeaving)
+	if c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now)) {
 		if _, err := n.Read(ctx, Linearizable); err != nil {
 			return fmt.Errorf("balsa: the members are not changed: this member cannot learn who they are: %w", err)
 		}
+		now = n.group.Configuration().Configuration
+		want = n.resolve(c, now)
+	}
+	switch {
+	case leaving && want.Base != membersVersion(now): // only the configuration of that version resolves Leaving
+		return &ChangeError{Reason: ChangeStale, Detail: "Change.Base is outdated; read the members again"}
+	case !want.changesNothing(now):
+		return n.startChange(ctx, want, now)
+	case now.Change == 0: // the first members
+		return nil
+	}
+	return n.awaitChange(ctx, want, following(now))
+}
+
+// startChange validates the resolved change c, submits it and waits.
+func (n *Node[C, R]) startChange(ctx context.Context, c Change, now raft.Configuration) error {
+	if err := validateMembers("Change.Members", c.Members, true); err != nil {
+		return err
 	}
 	if n.in == nil {
-		if err := n.checkAddresses(c.Members); err != nil {
+		if err := checkAddresses(c.Members, now); err != nil {
 			return err
 		}
 	}
+	return n.awaitChange(ctx, c, c.raft())
+}
+
+// following returns the request that only waits for the change that has led to now.
+func following(now raft.Configuration) raft.Change {
+	return raft.Change{ID: now.Change, Base: now.Change}
+}
+
+// awaitChange submits change, and waits until the members are those of c, also if another change with the same goal
+// replaces it.
+func (n *Node[C, R]) awaitChange(ctx context.Context, c Change, change raft.Change) error {
+	err := n.submitChange(ctx, c, change)
+	for errors.Is(err, ErrSuperseded) && ctx.Err() == nil {
+		now := n.group.Configuration().Configuration
+		if !leadsTo(now, c.Members) {
+			break
+		}
+		next := n.submitChange(ctx, c, following(now))
+		if errors.As(next, new(*ChangeError)) {
+			break // a ChangeError would claim that nothing has changed
+		}
+		err = next
+	}
+	return err
+}
+
+// submitChange passes change to the group, and waits as long as c.Begin says.
+func (n *Node[C, R]) submitChange(ctx context.Context, c Change, change raft.Change) error {
 	wish := n.group.ChangeMembers(change)
 	begun := wish.Begun()
 	if !c.Begin {
@@ -112,8 +175,7 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 }
 
 // checkAddresses returns an error if there is a new member without an address. Nobody could reach it.
-func (n *Node[C, R]) checkAddresses(members []Member) error {
-	known := n.group.Configuration()
+func checkAddresses(members []Member, known raft.Configuration) error {
 	for _, m := range members {
 		if _, is := known.Member(m.ID); !is && m.Address == "" {
 			return fmt.Errorf("balsa: Change.Members has a new member %x without an Address", uint64(m.ID))
@@ -122,14 +184,8 @@ func (n *Node[C, R]) checkAddresses(members []Member) error {
 	return nil
 }
 
-func (c Change) raft() (raft.Change, error) {
+func (c Change) raft() raft.Change {
 	change := raft.Change{Base: c.Base, Force: c.Force, Ready: c.Ready, Apart: c.Apart}
-	if len(c.Members) == 0 {
-		return change, errors.New("balsa: Change.Members is empty: it is all members that there shall be")
-	}
-	if err := validateMembers("Change.Members", c.Members, true); err != nil {
-		return change, err
-	}
 	for _, m := range c.Members {
 		member := raft.Member{ID: m.ID, Address: m.Address, Priority: m.Priority, Suffrage: raft.Voter}
 		if m.Learner {
@@ -137,7 +193,7 @@ func (c Change) raft() (raft.Change, error) {
 		}
 		change.Members = append(change.Members, member)
 	}
-	return change, nil
+	return change
 }
 
 // validateMembers returns an error about the first member that cannot be. If keep is set, addresses may be empty.

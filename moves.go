@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -115,7 +114,7 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 func (n *Node[C, R]) listedAt() (address string, version uint64, committed bool) {
 	s := n.group.Status()
 	self, _ := s.Configuration.Member(n.config.ID)
-	return self.Address, cmp.Or(s.Configuration.Change, host.FirstBase), s.Configuration.Index <= s.CommitIndex
+	return self.Address, membersVersion(s.Configuration.Configuration), s.Configuration.Index <= s.CommitIndex
 }
 
 // isReached reports whether others reach this member at the address here, and none of them reaches it where it is

@@ -20,7 +20,8 @@ func configsInMemory(n int) (configs []balsa.Config) {
 	network := memnet.New()
 	var members []balsa.Member
 	for id := 1; id <= n; id++ {
-		members = append(members, balsa.Member{ID: balsa.NodeID(id), Address: fmt.Sprintf("127.0.0.1:%d", id)})
+		address := fmt.Sprintf("127.0.0.1:%d", 27300+id)
+		members = append(members, balsa.Member{ID: balsa.NodeID(id), Address: address})
 	}
 	for _, m := range members {
 		configs = append(configs, balsa.Config{

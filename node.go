@@ -2,7 +2,6 @@ package balsa
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -212,7 +211,7 @@ func (n *Node[C, R]) Status() Status {
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
 		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
 		Members:        n.located(membersOf(s.Configuration.Configuration)),
-		MembersVersion: cmp.Or(s.Configuration.Change, host.FirstBase), MembersPending: s.ChangeWaits,
+		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: s.ChangeWaits,
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
 		Unsafe: n.unsafe(), Refused: n.transport.Refused(),
 		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),

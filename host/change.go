@@ -16,6 +16,7 @@ type MembersChange struct {
 	change raft.Change
 
 	// Owned by the shard.
+	follows  bool      // another call has started the change, and this one only waits
 	term     raft.Term // in which a leader was asked for it last
 	asked    int       // ticks since then
 	asks     int       // how often leaders were asked
@@ -35,6 +36,9 @@ const FirstBase = math.MaxUint64
 
 // ChangeMembers makes the members what c wants. It can be called on any member. Of c the caller sets Members,
 // Force, Ready, Apart and Base; if Base is zero, it becomes that of the configuration that is in force here.
+//
+// If c.ID is set and equals c.Base, nothing is requested: the result follows the change with that ID, which is in force
+// here already.
 func (g *Group) ChangeMembers(c raft.Change) *MembersChange {
 	ch := newMembersChange(c)
 	g.wait(ch)
@@ -89,6 +93,11 @@ func (c *MembersChange) begin(g *Group) {
 		c.end(fmt.Errorf("%w: %d changes of the members wait here", ErrOverloaded, changesMax))
 		return
 	}
+	if c.follows = c.change.ID != 0 && c.change.ID == c.change.Base; c.follows {
+		c.taken = true
+		c.observe(g.committed)
+		return
+	}
 	for c.change.ID == 0 || c.change.ID == FirstBase {
 		c.change.ID = g.host.config.Rand.Uint64()
 	}
@@ -113,6 +122,14 @@ func (c *MembersChange) ask(g *Group) {
 
 // tick asks again if no answer came, or if another leader has to be asked.
 func (c *MembersChange) tick(g *Group) {
+	if c.follows {
+		// A configuration that is not committed can be truncated, and the log would then never report it.
+		if !c.seen && g.raft.Configuration().Change != c.change.ID {
+			c.end(&raft.ChangeError{ID: c.change.ID, Reason: raft.ChangeStale,
+				Detail: "the change in progress was replaced; read the members again"})
+		}
+		return
+	}
 	c.asked++
 	again := c.asked >= g.raft.HeartbeatTicks()
 	if c.accepted {
@@ -128,7 +145,7 @@ func (c *MembersChange) tick(g *Group) {
 // changeAnswered takes in what the leader says of a change.
 func (g *Group) changeAnswered(a raft.ChangeAnswer) {
 	for c := range waitersOf[*MembersChange](g) {
-		if c.change.ID == a.ID {
+		if c.change.ID == a.ID && !c.follows {
 			c.answered(g, a.Err)
 		}
 	}
@@ -165,16 +182,21 @@ func (g *Group) configured(at raft.ConfigurationAt) {
 		g.member = true
 	}
 	for c := range waitersOf[*MembersChange](g) {
-		switch {
-		case at.Change == c.change.ID && at.AtRest():
-			c.end(nil)
-		case at.Change == c.change.ID:
-			c.hasBegun()
-		case c.seen:
-			c.end(fmt.Errorf("%w before it had come to its end", ErrSuperseded))
-		case c.stale != nil && at.Change != c.change.Base:
-			c.end(c.stale)
-		}
+		c.observe(at)
+	}
+}
+
+// observe updates the change with a configuration that is committed and applied.
+func (c *MembersChange) observe(at raft.ConfigurationAt) {
+	switch {
+	case at.Change == c.change.ID && at.AtRest():
+		c.end(nil)
+	case at.Change == c.change.ID:
+		c.hasBegun()
+	case c.seen:
+		c.end(fmt.Errorf("%w before it had come to its end", ErrSuperseded))
+	case c.stale != nil && at.Change != c.change.Base:
+		c.end(c.stale)
 	}
 }
 

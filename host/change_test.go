@@ -532,3 +532,20 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 		}
 	}
 }
+
+// TestFollowChange: a call that only follows a change ends with that change, or when its configuration is gone.
+func TestFollowChange(t *testing.T) {
+	c := newCluster(t, 3).startAll()
+	g := c.member(1).group
+	without3(c, func() bool { return g.raft.Configuration().Change != 0 })
+	id := g.raft.Configuration().Change
+	follower, truncated := g.ChangeMembers(raft.Change{ID: id, Base: id}), g.ChangeMembers(raft.Change{ID: 9, Base: 9})
+	c.member(1).work()
+	g.tickWaiters()
+	expect(t, "begun before its commit", isClosed(follower.Begun()), false)
+	expect(t, "a change that is not in force is stale", errors.As(truncated.Err(), new(*raft.ChangeError)), true)
+	c.settle()
+	expect(t, "at its end", isClosed(follower.Done()), true)
+	expect(t, "its outcome", follower.Err(), nil)
+	expect(t, "the last change", g.committed.Change, id)
+}

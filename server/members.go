@@ -39,10 +39,9 @@ func (s *member) roster() roster {
 			r.leaving = append(r.leaving, id)
 			continue
 		}
-		learner := isLearner(m)
-		r.want = append(r.want, balsa.Member{ID: m.ID, Address: m.Address, Learner: learner, Priority: m.Priority})
+		r.want = append(r.want, m)
 		r.members = append(r.members, &pb.Member{
-			ID: id, Name: known[id].Name, IsLearner: learner,
+			ID: id, Name: known[id].Name, IsLearner: isLearner(m),
 			ClientURLs: known[id].ClientURLs, PeerURLs: s.peerURLsOf(m, known[id].PeerURLs),
 		})
 	}

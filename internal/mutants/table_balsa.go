@@ -56,7 +56,7 @@ var ofBalsa = []mutant{
 	// members
 
 	{"change-of-members-of-before", "members.go",
-		`if c.Base == 0 {`, `if c.Base == 1 {`,
+		`if c.Base != membersVersion(now) ||`, `if c.Base == 1 ||`,
 		"a change that is asked for at a member that lags is refused, and nobody else has made any"},
 	{"change-is-waited-for-for-ever", "members.go",
 		`	n.group.AbandonChange(wish)
@@ -101,8 +101,8 @@ var ofBalsa = []mutant{
 	{"failed-to-open-and-still-locked", "process.go",
 		`err = errors.Join(err, p.host.Close())`, `err = errors.Join(err)`,
 		"the address is taken once, and the folder cannot be opened until the process ends"},
-	{"first-members-without-a-version", "node.go",
-		`cmp.Or(s.Configuration.Change, host.FirstBase)`, `cmp.Or(s.Configuration.Change, 0)`,
+	{"first-members-without-a-version", "writeback.go",
+		`cmp.Or(c.Change, host.FirstBase)`, `cmp.Or(c.Change, host.FirstBase&0)`,
 		"of two changes that were decided on the first members the second undoes the first"},
 	{"anybody-is-admitted", "config.go",
 		`Admit: h.Admit,`, `Admit: func(NodeID, uint64) error { return nil },`,
