@@ -18,11 +18,15 @@ var ErrNoConversation = transport.ErrNoConversation
 // ctx bounds only the opening. The conversation ends when one side closes it or its Node, when the other member's
 // process has restarted, and when the other member is removed from the cluster. If the other machine vanishes
 // without a word, Balsa does not end the conversation: the program's protocol must notice that, or use deadlines.
+//
+// On a Host, the connection goes to the Listener of the same group. If the other host has never called Listener for
+// that group, or either host runs 0.2.0, any of its listeners accepts it. The connection belongs to the hosts, and
+// outlives the Nodes of the group.
 func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 	if err := n.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := n.transport.Dial(ctx, to)
+	conn, err := n.transport.DialGroup(ctx, to, n.route())
 	if err != nil && n.Err() != nil {
 		return nil, n.Err()
 	}
@@ -34,5 +38,20 @@ func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 // no conversations. Accept fails, with an error that wraps net.ErrClosed, once the listener or the node is closed.
 //
 // Another member can have 64 open conversations that it has begun with this one. From all members together, 64 can
-// wait to be accepted. Beyond these limits Dial fails.
-func (n *Node[C, R]) Listener() net.Listener { return n.transport.Listener() }
+// wait for one listener. Beyond these limits Dial fails.
+//
+// Each group of a Host has its own listener, and closing it does not affect the others.
+func (n *Node[C, R]) Listener() net.Listener {
+	if n.in == nil {
+		return n.transport.Listener()
+	}
+	return n.transport.GroupListener(n.listening, n.number)
+}
+
+// route returns the group whose listener Dial asks for. A process that Open has started has only one listener.
+func (n *Node[C, R]) route() GroupID {
+	if n.in == nil {
+		return 0
+	}
+	return n.number
+}

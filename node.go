@@ -28,6 +28,10 @@ type replica struct {
 	in       *Host       // nil if the process was started with this group: the two end together
 	astray   atomic.Bool // Host.stray has dealt with it
 
+	// listening ends when the Node of a Host's group is closed. Otherwise Accept would wait until the Host closes.
+	listening     context.Context
+	stopListening context.CancelFunc
+
 	leave patientOnce // the first Close hands over and drains before done is closed
 	done  chan struct{}
 	once  sync.Once
@@ -81,6 +85,7 @@ func newNode[C, R any](p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R
 	n := &Node[C, R]{
 		process: p, replica: replica{number: id, versions: newVersions(), done: make(chan struct{})}, machine: m,
 	}
+	n.listening, n.stopListening = context.WithCancel(context.Background())
 	if id != hostsGroup {
 		n.source = &source{feed: p.feed, group: id, status: n.Status}
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -96,6 +98,11 @@ func (p *peer) recheckConversations() {
 // to the caller, which sees by its own protocol, or by deadlines, whether the other end is still there. It ends
 // when the peer does, has restarted, or is refused by Config.Admit. ctx bounds the opening alone.
 func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) {
+	return t.DialGroup(ctx, to, 0)
+}
+
+// DialGroup is Dial for the peer's GroupListener of a group. A peer of 0.2.0 has one listener for all groups.
+func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.GroupID) (net.Conn, error) {
 	if t.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
@@ -106,7 +113,7 @@ func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) 
 	if p == nil {
 		return nil, fmt.Errorf("transport: no address of member %x is known", uint64(to))
 	}
-	c, err := p.converse(ctx)
+	c, err := p.converse(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("transport: no conversation with member %x: %w", uint64(to), err)
 	}
@@ -115,7 +122,7 @@ func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) 
 
 // converse dials the peer's places in turn, first the one where it is connected. The error is that of the likeliest
 // place, or the peer's own.
-func (p *peer) converse(ctx context.Context) (c *conversation, err error) {
+func (p *peer) converse(ctx context.Context, group raft.GroupID) (c *conversation, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(p.ctx, func() { cancel(errMoved) })()
@@ -126,7 +133,7 @@ func (p *peer) converse(ctx context.Context) (c *conversation, err error) {
 	}
 	err = errors.New("it has told no address")
 	for i, address := range places {
-		c, failure := p.converseAt(ctx, address, address == connected)
+		c, failure := p.converseAt(ctx, group, address, address == connected)
 		if failure == nil {
 			return c, nil
 		}
@@ -144,7 +151,7 @@ func (p *peer) converse(ctx context.Context) (c *conversation, err error) {
 }
 
 // converseAt opens a conversation at one place. known says that the peer is there.
-func (p *peer) converseAt(ctx context.Context, address string, known bool) (*conversation, error) {
+func (p *peer) converseAt(ctx context.Context, group raft.GroupID, address string, known bool) (*conversation, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.config.HandshakeTimeout)
 	defer cancel()
 	if err := p.t.vet(ctx, p.id, address, false); err != nil {
@@ -155,7 +162,7 @@ func (p *peer) converseAt(ctx context.Context, address string, known bool) (*con
 		return nil, plain(err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	c, err := p.begin(conn, known)
+	c, err := p.begin(conn, group, known)
 	if !stop() && err == nil {
 		c.Close()
 		return nil, ctx.Err() // conn has the deadline now
@@ -173,7 +180,7 @@ func (p *peer) converseAt(ctx context.Context, address string, known bool) (*con
 }
 
 // begin asks the program at the other end of conn whether it knows conversations, and says hello.
-func (p *peer) begin(conn net.Conn, known bool) (*conversation, error) {
+func (p *peer) begin(conn net.Conn, group raft.GroupID, known bool) (*conversation, error) {
 	t := p.t
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
@@ -192,7 +199,11 @@ func (p *peer) begin(conn net.Conn, known bool) (*conversation, error) {
 	case a.Member == 0:
 		return nil, errors.New("whoever is at its address does not say who it is")
 	}
-	if _, err := conn.Write(wire.AppendHello(nil, t.hello(p.id, wire.Conversation))); err != nil {
+	var hellos []byte
+	if group != 0 && a.At >= routesByGroup {
+		hellos = wire.AppendHello(nil, wire.Hello{Address: forGroup + strconv.FormatUint(uint64(group), 16)})
+	}
+	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {
 		return nil, err
 	}
 	if a, err = wire.ReadAnswer(conn); err != nil {
@@ -212,24 +223,40 @@ func (p *peer) begin(conn net.Conn, known bool) (*conversation, error) {
 	return c, nil
 }
 
-// agree answers the question before a conversation, and returns the hello that follows it.
-func (t *Transport) agree(conn net.Conn) (wire.Hello, error) {
+const (
+	// routesByGroup is Answer.At of a member that reads forGroup. A member of 0.2.0 sends zero, and would close the
+	// connection at that question.
+	routesByGroup = 1
+	// forGroup, followed by a group in hexadecimal, is the address of a question that gets no response. It names the
+	// listener for the hello that follows.
+	forGroup = "+group:"
+)
+
+// agree answers the question before a conversation, and returns the hello that follows it, and its group.
+func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := wire.Answer{
 		Verdict: wire.Told, ClusterID: t.config.ClusterID, Member: t.config.ID, Incarnation: t.config.Incarnation,
+		At: routesByGroup,
 	}
 	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
-		return wire.Hello{}, errAnswered
+		return wire.Hello{}, 0, errAnswered
 	}
+	var group uint64
 	h, err := wire.ReadHello(conn)
+	if hex, ok := strings.CutPrefix(h.Address, forGroup); ok && h.Question() {
+		if group, err = strconv.ParseUint(hex, 16, 64); err == nil {
+			h, err = wire.ReadHello(conn)
+		}
+	}
 	if errors.Is(err, io.EOF) {
 		err = errAnswered // that was all it wanted to know
 	}
-	return h, err
+	return h, raft.GroupID(group), err
 }
 
 // take gives the program a conversation that the sender of h begins on conn.
-func (t *Transport) take(conn net.Conn, h wire.Hello) {
-	l := t.program.Load()
+func (t *Transport) take(conn net.Conn, h wire.Hello, group raft.GroupID) {
+	l := t.queues.of(group)
 	if err := l.reserve(); err != nil {
 		t.notTaken(conn, err)
 		return

@@ -367,6 +367,7 @@ func TestHostileConversations(t *testing.T) {
 	for name, next := range map[string][]byte{
 		"nothing":            nil,
 		"no hello":           []byte("GET / HTTP/1.1\r\n\r\n"),
+		"no group":           wire.AppendHello(nil, wire.Hello{Address: forGroup + "x"}),
 		"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
 	} {
 		f := dialAs(t, one, wire.Hello{Address: wire.AboutConversations})
@@ -388,4 +389,30 @@ func TestHostileConversations(t *testing.T) {
 	if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
 		t.Errorf("%+v, %d refused before", s, before)
 	}
+}
+
+// A member of 0.2.0 would close the connection at a question that names a group, so it gets the hello alone.
+func TestGroupIsNotNamedToOlderMembers(t *testing.T) {
+	inMemory(t, func(t *testing.T, n *memory) {
+		older, _ := n.listen("older:1")
+		defer older.Close()
+		one := n.start(t, 1, "n1:1", func(c *Config) { c.Peers = map[raft.NodeID]string{2: "older:1"} })
+		go func() {
+			for conn, err := older.Accept(); err == nil; conn, err = older.Accept() {
+				if h, _ := wire.ReadHello(conn); h.Address == wire.AboutConversations {
+					conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: 2}))
+					if h, _ := wire.ReadHello(conn); h.Class == wire.Conversation {
+						conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Accepted}))
+						io.Copy(io.Discard, conn)
+					}
+				}
+				conn.Close()
+			}
+		}()
+		conn, err := one.DialGroup(t.Context(), 2, 7)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Close()
+	})
 }

@@ -95,7 +95,7 @@ func (t *Transport) serve(accepted *stranger) {
 	conn, h, err := t.greet(accepted)
 	t.forget(accepted)
 	if err == nil && h.Class == wire.Conversation {
-		t.take(conn, h)
+		t.take(conn, h, accepted.group)
 		return
 	}
 	defer conn.Close()
@@ -181,7 +181,7 @@ func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, erro
 		return h, errSaidNothing
 	}
 	if err == nil && h.Question() && h.Address == wire.AboutConversations {
-		h, err = t.agree(conn)
+		h, accepted.group, err = t.agree(conn)
 	}
 	if errors.Is(err, wire.ErrVersion) {
 		t.refuse(conn, wire.WrongVersion, err)

@@ -1,22 +1,37 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"sync"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
-// listener hands the program the conversations that peers begin.
+// listener is the accept queue of one group, or the queue that all groups share.
 type listener struct {
 	t      *Transport
+	group  raft.GroupID
+	shared *listener          // has the conversations of groups that never had a listener; nil in that queue itself
 	seats  chan struct{}      // one taken for each conversation that is not accepted yet
 	ready  chan *conversation // never full: each has a seat
+	ctx    context.Context    // ends when the listener is closed
+	cancel context.CancelFunc
 	once   sync.Once
-	closed chan struct{}
 }
 
-// waitingMax bounds the conversations that the program has not accepted yet.
+// acceptQueues routes conversations to listeners.
+type acceptQueues struct {
+	mu sync.Mutex
+	// byGroup keeps nil for a group whose listener was closed, so that no other group accepts its conversations.
+	byGroup map[raft.GroupID]*listener
+	shared  *listener // nil while open is zero
+	open    int       // listeners that accept from shared
+}
+
+// waitingMax bounds the conversations that wait in one accept queue.
 const waitingMax = 64
 
 var (
@@ -28,20 +43,59 @@ var (
 // Listener returns the listener for conversations that peers begin with Dial. They are refused before the first call of
 // Listener, and after the listener was closed until the next one. There is one at a time: while it is open, each call
 // returns it. Its Accept fails once it, or the transport, is closed, with an error that wraps net.ErrClosed.
-func (t *Transport) Listener() net.Listener {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := t.program.Load()
-	if l == nil || l.isClosed() {
-		l = &listener{
-			t:      t,
-			seats:  make(chan struct{}, waitingMax),
-			ready:  make(chan *conversation, waitingMax),
-			closed: make(chan struct{}),
-		}
-		t.program.Store(l)
+func (t *Transport) Listener() net.Listener { return t.GroupListener(context.Background(), 0) }
+
+// GroupListener is Listener for the conversations that peers open with DialGroup. It is closed when ctx ends.
+// Conversations for a group that has never had a listener go to any listener that accepts.
+func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.Listener {
+	if ctx.Err() != nil {
+		return t.newListener(ctx) // closed, and must not replace the listener of a later caller
 	}
+	q := &t.queues
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l := q.byGroup[group]; l != nil && !l.isClosed() {
+		return l
+	}
+	if q.byGroup == nil {
+		q.byGroup = map[raft.GroupID]*listener{}
+	}
+	if q.open++; q.shared == nil {
+		q.shared = t.newListener(context.Background())
+	}
+	l := t.newListener(ctx)
+	l.group, l.shared, q.byGroup[group] = group, q.shared, l
+	context.AfterFunc(l.ctx, func() { l.Close() })
 	return l
+}
+
+func (t *Transport) newListener(ctx context.Context) *listener {
+	l := &listener{t: t, seats: make(chan struct{}, waitingMax), ready: make(chan *conversation, waitingMax)}
+	l.ctx, l.cancel = context.WithCancel(ctx)
+	return l
+}
+
+// of returns the queue for the conversations of a group, or nil.
+func (q *acceptQueues) of(group raft.GroupID) *listener {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l, known := q.byGroup[group]; known {
+		return l
+	}
+	return q.shared
+}
+
+// remove unregisters a closed listener, and reports whether it was the last one.
+func (q *acceptQueues) remove(l *listener) (last bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.byGroup[l.group] == l {
+		q.byGroup[l.group] = nil
+	}
+	if q.open--; q.open == 0 {
+		q.shared = nil
+	}
+	return q.open == 0
 }
 
 // Accept waits for the next conversation.
@@ -51,16 +105,24 @@ func (l *listener) Accept() (net.Conn, error) {
 		case c := <-l.ready:
 			l.release()
 			return c, nil
-		case <-l.closed:
+		case c := <-l.shared.ready:
+			l.shared.release()
+			return c, nil
+		case <-l.ctx.Done():
 		case <-l.t.ctx.Done():
 		}
 	}
 	return nil, fmt.Errorf("transport: no more conversations are accepted: %w", net.ErrClosed)
 }
 
-// Close ends the conversations that wait. Those that were accepted go on.
+// Close ends the conversations that wait, unless another listener can accept them. Those that were accepted go on.
 func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
+	l.cancel()
+	l.once.Do(func() {
+		if l.shared != nil && l.t.queues.remove(l) {
+			l.shared.Close()
+		}
+	})
 	l.dismiss()
 	return nil
 }
@@ -68,18 +130,9 @@ func (l *listener) Close() error {
 // Addr is where this member listens for its peers.
 func (l *listener) Addr() net.Addr { return l.t.listeners[0].Addr() }
 
-func (l *listener) isClosed() bool {
-	select {
-	case <-l.closed:
-		return true
-	case <-l.t.ctx.Done():
-		return true
-	default:
-		return false
-	}
-}
+func (l *listener) isClosed() bool { return l.ctx.Err() != nil || l.t.ctx.Err() != nil }
 
-// reserve takes a seat for a conversation. l is nil if the program has never asked for one.
+// reserve takes a seat for a conversation. l is nil if there is no listener.
 func (l *listener) reserve() error {
 	if l == nil || l.isClosed() {
 		return errNoListener

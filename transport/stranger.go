@@ -4,13 +4,16 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // stranger is an accepted connection that has not identified itself yet.
 type stranger struct {
 	net.Conn
 	host  string
-	spoke atomic.Bool // it has sent something
+	spoke atomic.Bool  // it has sent something
+	group raft.GroupID // whose listener it has asked for; zero: none
 }
 
 func (s *stranger) Read(b []byte) (int, error) {

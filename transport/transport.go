@@ -136,7 +136,7 @@ type Transport struct {
 	peers          atomic.Pointer[map[raft.NodeID]*peer]
 	droppedUnknown atomic.Uint64
 	refused        atomic.Uint64
-	program        atomic.Pointer[listener] // for conversations; nil until the program asks for it
+	queues         acceptQueues // for conversations
 
 	mu        sync.Mutex
 	closed    bool
