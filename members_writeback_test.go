@@ -81,7 +81,8 @@ func (at changer) writeBack(t *testing.T, c balsa.Change) (bumped bool) {
 func (at changer) expectVoters(t *testing.T, want ...balsa.NodeID) {
 	t.Helper()
 	members, _ := at.read()
-	if !slices.Equal(ids(members), want) || slices.ContainsFunc(members, func(m balsa.Member) bool { return m.Learner }) {
+	anyLearner := slices.ContainsFunc(members, func(m balsa.Member) bool { return m.Learner })
+	if !slices.Equal(ids(members), want) || anyLearner {
 		t.Errorf("the members are %+v, want the voters %v", members, want)
 	}
 }
@@ -129,12 +130,13 @@ func TestWriteBackDuringReplacement(t *testing.T) {
 // TestAppendDuringReplacement: a second join does not undo the promotion or the removal that is in progress.
 func TestAppendDuringReplacement(t *testing.T) {
 	withChangers(t, func(t *testing.T, all []balsa.Member, at changer, join func(balsa.NodeID)) {
-		ctx := simulatedMinute(t)
-		if err := at.change(ctx, balsa.Change{Members: []balsa.Member{all[0], all[1], all[3]}, Begin: true}); err != nil {
+		ctx, members := simulatedMinute(t), []balsa.Member{all[0], all[1], all[3]}
+		if err := at.change(ctx, balsa.Change{Members: members, Begin: true}); err != nil {
 			t.Fatal(err)
 		}
 		members, version := at.read()
-		if err := at.change(ctx, balsa.Change{Members: append(members, all[4]), Base: version, Begin: true}); err != nil {
+		members = append(members, all[4])
+		if err := at.change(ctx, balsa.Change{Members: members, Base: version, Begin: true}); err != nil {
 			t.Fatal(err)
 		}
 		members, _ = at.read()

@@ -21,7 +21,7 @@ func TestDialingPlanted(t *testing.T) {
 var (
 	// ownSockets matches, by import path, the names that dial or listen without a Config.
 	ownSockets = map[string]*regexp.Regexp{
-		"net":                     regexp.MustCompile(`^(Dial.*|Listen(|Config|TCP|UDP|Unix.*|IP|Packet|Multicast.*))$`),
+		"net":                     regexp.MustCompile(`^(Dial.*|Listen(|Config|TCP|UDP|Unix.*|IP|Packet|Multi.*))$`),
 		"crypto/tls":              regexp.MustCompile(`^(Dial.*|Listen)$`),
 		"net/http":                regexp.MustCompile(`^(Client|Transport|Default.*|Get|Head|Post.*|ListenAnd.*)$`),
 		"net/rpc":                 regexp.MustCompile(`^Dial`),
