@@ -20,6 +20,9 @@ import (
 
 // NodeID names a member. It must not change, and no other server may ever use it in the same cluster. Zero names
 // none.
+//
+// Errors, events and logs show member IDs and cluster numbers in hexadecimal, as etcd does: ID 10 is "member a". Print
+// an ID with NodeID.Hex or %x to match them. fmt.Sprint gives the decimal number, as for any integer.
 type NodeID = raft.NodeID
 
 // Index numbers the entries of the log from 1.

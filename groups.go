@@ -67,7 +67,7 @@ func (c GroupConfig) validate() error {
 		return errors.New("balsa: GroupConfig.Members and GroupConfig.Join exclude each other: " +
 			"a member that joins is told by the others who they are")
 	case c.Join != 0 && idOf(raft.GroupID(c.Join)) != c.ID:
-		return fmt.Errorf("balsa: GroupConfig.Join %d is not the Status.Cluster of a group with the ID %d",
+		return fmt.Errorf("balsa: GroupConfig.Join %x is not the Status.Cluster of a group with the ID %d",
 			c.Join, c.ID)
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }):
 		return errors.New("balsa: GroupConfig.Members are all learners: nobody would vote")

@@ -268,8 +268,8 @@ func (h *Host) stray(from NodeID, of raft.GroupID) {
 	if r == nil || number == of || r.astray.Swap(true) {
 		return
 	}
-	err := fmt.Errorf("%w: host %x has a group %d that began with other members, as %d: GroupConfig.Members are those "+
-		"of the beginning, also when others have come since", ErrFailed, uint64(from), idOf(of), of)
+	err := fmt.Errorf("%w: host %x has a group %d that began with other members, as cluster %x: GroupConfig.Members "+
+		"are those of the beginning, also when others have come since", ErrFailed, uint64(from), idOf(of), of)
 	if r.group.Status().LastIndex > 0 {
 		h.hosts.config.Logger.Warn("two groups have the same ID", "group", idOf(of), "error", err)
 		return
@@ -291,7 +291,7 @@ func (h *Host) numberOf(config GroupConfig) (raft.GroupID, error) {
 	case !known:
 		return number, nil
 	case named && has != number:
-		return 0, fmt.Errorf("balsa: this host has a group %d that began with other members, as %d: "+
+		return 0, fmt.Errorf("balsa: this host has a group %d that began with other members, as cluster %x: "+
 			"GroupConfig.Members are those of the beginning, also when others have come since", config.ID, has)
 	case joined:
 		return 0, fmt.Errorf("%w: group %d; close its Node first", host.ErrJoined, config.ID)

@@ -145,7 +145,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	}
 	if now.Joint() {
 		if now.Index <= r.commitIndex {
-			return refuse(ChangeBusy, "a change is under way, %v", now)
+			return refuse(ChangeBusy, "a change is in progress, to %s", names(now.Voters()))
 		}
 		// The joint configuration is not committed, but an entry of this term is. So the configuration is of this
 		// term, and no other leader has gone on from it. It can be taken back: see "Taking back a joint

@@ -18,8 +18,9 @@ func TestIDsPlanted(t *testing.T) {
 }
 
 var (
-	// decimalID is a format that writes the ID of a member in another way than %x.
-	decimalID = regexp.MustCompile(`\b(member|peer|leader|node|voter|learner|id) n?%[dv]|\bn%[dvx]`)
+	// decimalID is a format that writes the ID of a member, or the number of a cluster, in another way than %x.
+	decimalID = regexp.MustCompile(
+		`\b(member|peer|leader|node|voter|learner|id|host) n?%[dv]|\bn%[dvx]|\b((of|as|to|in) cluster|Cluster|Join) %d`)
 	// otherKeys are keys under which a log could have an ID as well. A member's name can have "member".
 	otherKeys = []string{"id", "node", "peer", "to", "leader", "peer-id", "node-id", "memberID", "cluster", "clusterID"}
 	// inTranscripts are the files that write the names of the simulator's and the core's transcripts, as n2, and those
