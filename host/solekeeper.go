@@ -127,7 +127,7 @@ func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 }
 
 // pinSmall has the snapshotter make a small snapshot as of entry i, of term t, the last one that was applied. It
-// reports false if the machine wants a whole one.
+// reports false if the machine wants a whole one, or only a whole one can be made.
 func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	stateBytes, yes := g.sole.KeepsAlone()
 	if !yes {
@@ -137,6 +137,9 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	g.compaction.fit(stateBytes)
 	if !g.placed {
 		// The machine was restored, and its place is not known before it executes a command.
+		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
+			return false
+		}
 		g.compaction.postpone()
 		return true
 	}
@@ -149,6 +152,20 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 		spare:   keep,
 	})
 	return true
+}
+
+// canSendNewest reports whether the newest snapshot is neither known to be corrupt nor of a former cluster.
+func (g *Group) canSendNewest() bool {
+	m, _, err := g.host.snapshots.Latest(g.id)
+	if err != nil {
+		return false
+	}
+	file, err := g.host.snapshots.Stream(m)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return !file.Former()
 }
 
 // spare says how much of the log is kept to spare other members a snapshot.

@@ -304,6 +304,35 @@ func TestDamagedOfferIsReplaced(t *testing.T) {
 	expect(t, "whole snapshots that were taken", leader.keeper.snapshots, 2)
 }
 
+// TestCorruptSnapshotOfARestoredKeeper: the leader has applied no command since its restore, so it cannot take a small
+// snapshot. It replaces a corrupt one with a whole one.
+func TestCorruptSnapshotOfARestoredKeeper(t *testing.T) {
+	c := keepingAlone(t, 3).startAll()
+	first, restored, away := c.elect(1), c.member(2), c.member(3)
+	away.kill()
+	c.fill(first, 0, 200)
+	restored.keeper.wantsWhole = true
+	restored.group.CompactSoon()
+	c.pass(1)
+	restored.kill()
+	if err := (&keeper{disk: restored.fs}).begin(keeperState{}); err != nil {
+		t.Fatal(err)
+	}
+	restored.start()
+	restored.expectRestores(1)
+	names, err := restored.fs.List("data/snapshots")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := restored.fs.Flip("data/snapshots/"+names[len(names)-1], 1500, 1); err != nil {
+		t.Fatal(err)
+	}
+	first.kill()
+	away.start()
+	c.pass(1500)
+	away.expectRestores(1)
+}
+
 // TestRefusedOfferHoldsNoLog: a leader that can make no offer, again and again, compacts its log all the same.
 func TestRefusedOfferHoldsNoLog(t *testing.T) {
 	c := keepingAlone(t, 1).startAll()
