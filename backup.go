@@ -57,7 +57,7 @@ var ErrBadBackup = host.ErrBadBackup
 // Config.MaySnapshot is asked about it. A member gives four backups at a time; others fail with ErrOverloaded.
 //
 // After an error, what w has got is no backup, and Restore refuses it. If ctx ends, Backup returns as soon as w takes
-// or refuses what it was given.
+// or refuses what it was given, and the state machine's writer fails.
 func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level Level) (Backup, error) {
 	began := time.Now()
 	least, err := n.Read(ctx, level)
@@ -174,7 +174,7 @@ func Restore(config Config, r io.Reader) (Backup, error) {
 //	node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: 43}, machine)
 //
 // The ID must be one that no group had before. The group knows the sessions of the one that the backup is of, as after
-// the function Restore. If Host.Restore fails, there is no such group.
+// the function Restore. If Host.Restore fails, there is no such group. Host.Close interrupts it between two reads of r.
 func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if id == 0 || id > GroupIDMax {
 		return Backup{}, fmt.Errorf("balsa: the group's ID %d is not within 1..%d", id, GroupIDMax)

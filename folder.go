@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/cancelfs"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -187,7 +188,11 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 	if config.ID != 0 && config.ID != id.Member {
 		return false, fmt.Errorf("balsa: %s belongs to member %x, not to %x", dir, uint64(id.Member), uint64(config.ID))
 	}
-	done, err = host.ForceNewCluster(fsys, dir, newRand().Uint64()|1, func(data host.Folder) error {
+	files := cancelfs.New(ctx, fsys)
+	done, err = host.ForceNewCluster(files, dir, newRand().Uint64()|1, func(data host.Folder) error {
+		if err := files.Detach(); err != nil { // once the directory changes, the call runs to its end
+			return err
+		}
 		f := config.folder(data)
 		for _, line := range f.lines() {
 			log.Warn(line)

@@ -77,7 +77,8 @@ func (c GroupConfig) validate() error {
 
 // Join makes this host a member of a group, with a state machine of its own, while the other groups go on. It restores
 // the machine from what the data folder has of the group, and returns as soon as this member is running, which may be
-// before there is a leader. The member runs until its Node or the host is closed, also if ctx ends.
+// before there is a leader. If ctx ends or the host is closed before that, Join interrupts the restore and fails; it
+// can be called again. After Join has returned, the member runs until its Node or the host is closed, also if ctx ends.
 //
 // A closed Node's data stays, and Join goes on with them. To delete them, see Host.Remove.
 func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
@@ -96,7 +97,7 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	if err := m.checkLoss(h.hosts.config.Logger, config.Join == 0 && !h.has(number)); err != nil {
 		return nil, err
 	}
-	n := newNode(h.hosts.process, number, m)
+	n := newNode(ctx, h.hosts.process, number, m)
 	n.in = h
 	forGroup := n.config.raft()
 	forGroup.Configuration = config.configuration()
@@ -104,6 +105,7 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	if n.group, err = n.host.Join(number, forGroup, n.machine.forHost()); err != nil {
 		return nil, err
 	}
+	m.group.Store(n.group)
 	if err := h.enter(&n.replica); err != nil {
 		n.group.Leave()
 		return nil, err

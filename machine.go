@@ -1,12 +1,14 @@
 package balsa
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"reflect"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/host"
 )
@@ -20,6 +22,10 @@ type machine[C, R any] struct {
 	versioned Versioned[C] // user, if it is one
 
 	mayWrite func(int64) error // Config.MaySnapshot
+
+	joinErr  func() error               // of the context of Open or Join
+	group    atomic.Pointer[host.Group] // nil until Open or Join has it, and in LoadFolder
+	batchMax int                        // how many commands the next call of user.Apply gets, if more than batchMin
 
 	strict      bool   // types that lose something are refused: see checkTypes
 	resultsLose string // what results lose if they are stored
@@ -66,12 +72,63 @@ type waiter[R any] struct {
 	ctx     context.Context // of Node.Propose; nil in a session, whose replies must be equal on all members
 }
 
+// JoinErr interrupts host.Join once the caller's context has ended.
+func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
+
+// stopped returns why the group has stopped, or nil.
+func (m *machine[C, R]) stopped() error {
+	if g := m.group.Load(); g != nil {
+		return g.Err()
+	}
+	return nil
+}
+
+// A state machine that collects its batch before it works can be interrupted only between batches. So large batches
+// are split, into parts that take about batchTime. They do not get smaller than batchMin commands, or a state machine
+// with a slow fsync for each batch would lose its throughput.
+const (
+	batchMin  = 256
+	batchTime = 250 * time.Millisecond
+)
+
 // Apply implements host.Machine.
 func (m *machine[C, R]) Apply(batch []host.Entry) error {
+	for len(batch) > batchMin {
+		n, started := min(len(batch), max(m.batchMax, batchMin)), time.Now()
+		if err := m.apply(batch[:n]); err != nil {
+			return err
+		}
+		if took := time.Since(started); took > batchTime {
+			m.batchMax = n / 2
+		} else if took < batchTime/2 {
+			m.batchMax = max(m.batchMax, 2*n)
+		}
+		if batch = batch[n:]; len(batch) == 0 {
+			return nil
+		}
+	}
+	return m.apply(batch)
+}
+
+// apply is one call of the state machine's Apply. If the group stops meanwhile, the iterator ends early. To the state
+// machine that is a shorter batch like any other: it is not empty, and each pass over it yields the same entries.
+// Otherwise a Durable one could store an index that its state does not have.
+func (m *machine[C, R]) apply(batch []host.Entry) error {
+	stopped := m.stopped()
+	if stopped != nil {
+		return stopped
+	}
 	var bad error
 	given, ended := 0, false // entries that the machine was given, and whether it has asked for more than there are
+	furthest := 0            // the last entry that any pass has reached
 	err := m.user.Apply(func(yield func(Entry[C, R]) bool) {
 		for i := range batch {
+			if i > furthest {
+				if stopped = m.stopped(); stopped != nil {
+					break
+				}
+				furthest = i
+			}
 			given = i
 			e, err := m.decode(&batch[i])
 			if err != nil {
@@ -94,7 +151,7 @@ func (m *machine[C, R]) Apply(batch []host.Entry) error {
 		return fmt.Errorf("apply entry %d: %w", batch[given].Index, err)
 	}
 	m.keepAnswers()
-	return nil
+	return stopped
 }
 
 // keepAnswers gives the host the answers to commands of sessions, as Apply has left them.
@@ -145,7 +202,11 @@ func (m *machine[C, R]) Snapshot() (func(io.Writer) error, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(w io.Writer) error { return write(&askingWriter{w: w, may: m.mayWrite}) }, nil
+	return func(w io.Writer) error {
+		asking := &askingWriter{w: w, may: m.mayWrite}
+		err := write(asking)
+		return cmp.Or(err, asking.err) // if write ignores the writer's error, the snapshot is truncated
+	}, nil
 }
 
 // Restore implements host.Machine.

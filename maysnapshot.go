@@ -10,14 +10,15 @@ type askingWriter struct {
 	w              io.Writer
 	may            func(written int64) error
 	written, asked int64
+	err            error // of may; all further writes fail with it
 }
 
 func (w *askingWriter) Write(b []byte) (int, error) {
-	if w.written-w.asked >= askBytes {
-		if err := w.may(w.written); err != nil {
-			return 0, err
-		}
-		w.asked = w.written
+	if w.err == nil && w.written-w.asked >= askBytes {
+		w.err, w.asked = w.may(w.written), w.written
+	}
+	if w.err != nil {
+		return 0, w.err
 	}
 	n, err := w.w.Write(b)
 	w.written += int64(n)

@@ -21,6 +21,31 @@ func (large) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
+// heedless ignores the errors of its writer.
+type heedless struct{ large }
+
+func (h heedless) Snapshot() (func(io.Writer) error, error) {
+	write, err := h.large.Snapshot()
+	return func(w io.Writer) error { write(w); return nil }, err
+}
+
+// TestMaySnapshotIgnored: a truncated snapshot fails even if the state machine reports no error.
+func TestMaySnapshotIgnored(t *testing.T) {
+	m := &machine[int, string]{user: heedless{}, mayWrite: func(written int64) error {
+		if written > 0 {
+			return io.ErrShortWrite
+		}
+		return nil
+	}}
+	write, err := m.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := write(io.Discard); err != io.ErrShortWrite {
+		t.Errorf("the snapshot ends with %v", err)
+	}
+}
+
 // TestMaySnapshot: the question comes before the snapshot and after each MiB, and a no ends it.
 func TestMaySnapshot(t *testing.T) {
 	no := errors.New("no")

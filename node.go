@@ -43,9 +43,11 @@ const soleGroup = 1
 
 // Open starts this member. It recovers the member's log from config.Dir, or starts a new one, replays it into the
 // state machine and takes part in the cluster. It returns as soon as the member is running, which may be before
-// there is a leader. The member runs until Close, also if ctx ends.
+// there is a leader. If ctx ends before that, Open interrupts the recovery or the restore, and returns an error that
+// wraps that of ctx. After Open has returned, the member runs until Close, also if ctx ends.
 //
-// If Open rejects the directory, the state machine or the configuration, it has changed no file in config.Dir.
+// If Open is interrupted, or rejects the directory, the state machine or the configuration, it has changed no file in
+// config.Dir.
 //
 // The member has config.Dir and its address for itself. For many groups in one process, see OpenHost.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
@@ -67,20 +69,20 @@ func open[C, R any](
 	if err := m.checkTypes(config); err != nil {
 		return nil, err
 	}
-	p, err := openFolder(config)
+	p, err := openFolder(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	n := newNode(p, id, m)
-	if err := n.begin(id); err != nil {
+	n := newNode(ctx, p, id, m)
+	if err := n.begin(ctx, id); err != nil {
 		return nil, p.abandon(err)
 	}
 	n.tell()
 	return n, nil
 }
 
-func newNode[C, R any](p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R] {
-	m.mayWrite = p.config.MaySnapshot
+func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R] {
+	m.mayWrite, m.joinErr = p.config.MaySnapshot, ctx.Err
 	p.versionsKnown.Store(id, m.CommandVersion())
 	n := &Node[C, R]{
 		process: p, replica: replica{number: id, versions: newVersions(), done: make(chan struct{})}, machine: m,
@@ -100,7 +102,7 @@ func (n *Node[C, R]) tell() {
 }
 
 // begin makes n a member of the process's first group, and starts the process.
-func (n *Node[C, R]) begin(id raft.GroupID) (err error) {
+func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
 	config := n.config.raft()
 	if config.Configuration, err = n.founders(config.Configuration); err != nil {
 		return err
@@ -113,6 +115,10 @@ func (n *Node[C, R]) begin(id raft.GroupID) (err error) {
 	if n.group, err = n.host.Join(id, config, n.machine.forHost()); err != nil {
 		return err
 	}
+	if err := ctx.Err(); err != nil { // the last point at which no file has changed
+		return err
+	}
+	n.machine.group.Store(n.group)
 	n.group.OnStop(n.end)
 	if err := n.connect(n.group); err != nil {
 		return err
@@ -247,6 +253,9 @@ func (n *Node[C, R]) Err() error {
 // A leader first hands over to another member, so that the others need no election, and calls of Propose get their
 // outcome. This takes a few round trips, or at most three election timeouts if it does not succeed. A second Close
 // waits for the first, and returns the same.
+//
+// Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Calls of Propose that wait for
+// the state machine get half a second, and then end with ErrUnknownOutcome.
 //
 // If the member was started by Join, its host and all other groups go on.
 func (n *Node[C, R]) Close() error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/cancelfs"
 	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -46,7 +47,7 @@ type process struct {
 }
 
 // openFolder locks the data folder and reads the log. Either connect or abandon must follow.
-func openFolder(config Config) (*process, error) {
+func openFolder(ctx context.Context, config Config) (*process, error) {
 	bound, bindErr := config.bind()
 	if bindErr != nil {
 		// If a process runs on this directory, that is the cause, and ErrLocked the error.
@@ -54,7 +55,8 @@ func openFolder(config Config) (*process, error) {
 			return nil, bindErr
 		}
 	}
-	p := &process{config: config, feed: newFeed(), stage: stagefs.New(config.FS), bound: bound}
+	files := cancelfs.New(ctx, config.FS)
+	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
 	forHost := config.host()
 	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).tell
 	p.alone.changed = make(chan struct{}, 1)
@@ -70,6 +72,9 @@ func openFolder(config Config) (*process, error) {
 	var err error
 	if p.host, err = host.Open(forHost); err == nil {
 		err = bindErr
+	}
+	if canceled := files.Detach(); canceled != nil { // an interrupted read says nothing about the file
+		err = fmt.Errorf("balsa: recovery of %s was interrupted: %w", config.Dir, canceled)
 	}
 	if err != nil {
 		return nil, p.abandon(err)

@@ -22,15 +22,18 @@ type StateMachine[C, R any] interface {
 	// An error means that this member cannot go on: the member stops, and nothing after the batch is applied.
 	// Apply must return: Close waits for it, and so do the callers whose commands are in the batch. It must not
 	// call the Node.
+	//
+	// When the member stops, the batch ends early, after one entry at least. Apply treats it like any other batch.
 	Apply(batch iter.Seq[Entry[C, R]]) error
 	// Snapshot pins the state as it is between two batches, and returns a function that writes that state. Balsa
 	// calls the function exactly once, from another goroutine, while Apply goes on. So the function must work on
 	// what Snapshot has pinned: a copy, or a structure whose old versions stay readable. Apply must not wait for it,
 	// or this member would execute nothing until the state is written. After an error of Snapshot or of the
-	// function, the log is kept, and a snapshot is tried again later.
+	// function, the log is kept, and a snapshot is tried again later. When the member stops, the writer fails.
 	Snapshot() (write func(io.Writer) error, err error)
 	// Restore replaces the whole state by one that Snapshot's function has written, here or on another member. An
-	// error stops this member.
+	// error stops this member. r fails when the member stops, or when the context of Open or Join ends. Return that
+	// error: the state is not used then, and the next start restores it again.
 	Restore(r io.Reader) error
 }
 

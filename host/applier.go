@@ -92,7 +92,11 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	}
 	if err != nil {
 		g.broken = true // at once: more batches may wait here before the shard hears of the failure
-		// The commands are committed, but were not executed here.
+		// The commands are committed, but some or all were not applied here.
+		if stopped := g.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
+			g.endApplied(fmt.Errorf("%w: %w", ErrUnknownOutcome, stopped))
+			return
+		}
 		g.endApplied(fmt.Errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
 		a.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
@@ -116,7 +120,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	g.compaction.count(es)
 	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
 	// that of the last entry, but of a later one.
-	if last.Index >= g.kept {
+	if last.Index >= g.kept && g.Err() == nil {
 		a.compact(g, last.Index, last.Term)
 	}
 }
@@ -245,8 +249,7 @@ func (g *Group) restore(m snapshot.Meta) error {
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	err = g.restoreSessions(state, m.Index)
 	if err == nil && m.Index > g.kept && !r.Meta().Small {
-		err = restoreMachine(g.machine, state, m.Index, m.Term)
-		g.placed = false
+		err = g.restoreState(state, m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)

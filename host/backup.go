@@ -2,6 +2,7 @@ package host
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -113,7 +114,11 @@ func (b *Backup) Write(w io.Writer, state io.Reader) error {
 var ErrBadBackup = errors.New("the backup cannot be used")
 
 func badBackup(format string, args ...any) error {
-	return fmt.Errorf("balsa: %w: %w", ErrBadBackup, fmt.Errorf(format, args...))
+	err := fmt.Errorf(format, args...)
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) { // the backup may be fine
+		return fmt.Errorf("balsa: reading the backup was interrupted: %w", err)
+	}
+	return fmt.Errorf("balsa: %w: %w", ErrBadBackup, err)
 }
 
 // BackupReader reads the state and the sessions of a backup. They are complete, and what was written, only where Read
@@ -214,16 +219,16 @@ func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup,
 	if err != nil {
 		return Backup{}, Identity{}, err
 	}
-	begins.with(r)
+	begins.with(r.Backup, r)
 	id, err := Begin(fsys, dir, begins)
 	return r.Backup, id, err
 }
 
 // with takes the state and its place from a backup.
-func (b *Beginning) with(r *BackupReader) {
-	b.Index, b.Term, b.WithSessions = b.far(r.Index), r.Term, true
+func (b *Beginning) with(backup Backup, state io.Reader) {
+	b.Index, b.Term, b.WithSessions = b.far(backup.Index), backup.Term, true
 	b.State = func(w io.Writer) error {
-		_, err := io.Copy(w, r)
+		_, err := io.Copy(w, state)
 		return err
 	}
 }
@@ -245,8 +250,13 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.identity.Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
-	begins.with(r)
+	begins.with(r.Backup, &interruptibleReader{from: r, interrupted: h.directory.err})
+	begins.Check = func(written io.Reader) error {
+		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.directory.err})
+		return err
+	}
 	if _, err := begins.writeTo(h.snapshots); err != nil {
+		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
 		return r.Backup, fmt.Errorf("balsa: restore group %d: %w", uint64(id), err)
 	}
 	return r.Backup, nil

@@ -31,6 +31,7 @@ type crew[W any] struct {
 type line[W any] struct {
 	work   []W
 	listed bool // it is in ready, or somebody does its work
+	ending bool // its remaining work does not wait for a turn: see finish
 }
 
 const (
@@ -57,6 +58,24 @@ func (c *crew[W]) put(l *line[W], w W) {
 	l.listed = true
 	c.ready = append(c.ready, l)
 	c.callAndUnlock()
+}
+
+// finish adds the last work of a line, and has all that is in the line done without waiting for a free goroutine: by
+// the one that is working on the line, or else by the caller.
+func (c *crew[W]) finish(l *line[W], w W) {
+	c.mu.Lock()
+	l.work, l.ending = append(l.work, w), true
+	c.waiting++
+	i := slices.Index(c.ready, l)
+	if i >= 0 {
+		c.ready = slices.Delete(c.ready, i, i+1)
+	}
+	taken := l.listed && i < 0
+	l.listed = true
+	c.mu.Unlock()
+	if !taken {
+		c.serve(l, c.done(l, nil))
+	}
 }
 
 // callAndUnlock sees to it that a goroutine is on its way if a line waits. One is enough: it calls the next before it
@@ -105,30 +124,39 @@ func (c *crew[W]) take() (l *line[W], work []W) {
 	return l, work
 }
 
-// done gives back a line whose work was done, and the room in which that was.
-func (c *crew[W]) done(l *line[W], work []W) {
+// done gives back a line whose work was done, and the room in which that was. Of a line that is ending it returns
+// the remaining work instead, as long as there is any.
+func (c *crew[W]) done(l *line[W], work []W) (remaining []W) {
 	clear(work)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.spare) < sparesMax && cap(work) <= spareMax {
+	if work != nil && len(c.spare) < sparesMax && cap(work) <= spareMax {
 		c.spare = append(c.spare, work[:0])
 	}
-	if l.listed = len(l.work) > 0; l.listed {
+	switch l.listed = len(l.work) > 0; {
+	case l.ending:
+		remaining, l.work = l.work, nil
+		c.waiting -= len(remaining)
+	case l.listed:
 		c.ready = append(c.ready, l)
 	}
+	return remaining
 }
 
 // work does what waits in one line. It reports whether there was any.
 func (c *crew[W]) work() bool {
 	l, work := c.take()
-	if l == nil {
-		return false
+	c.serve(l, work)
+	return l != nil
+}
+
+// serve does the work that was taken from a line.
+func (c *crew[W]) serve(l *line[W], work []W) {
+	for ; len(work) > 0; work = c.done(l, work) {
+		for i := range work {
+			c.do(&work[i])
+		}
 	}
-	for i := range work {
-		c.do(&work[i])
-	}
-	c.done(l, work)
-	return true
 }
 
 // step does all work that waits now. It reports whether there is more by then.

@@ -67,7 +67,7 @@
 //	                   groupfounders.go
 //	groups that sleep  sleep.go, sleep_lookout.go
 //	a group            group.go, machine.go, durable.go, solekeeper.go, compaction.go, compactsoon.go, offer.go,
-//	                   refill.go, taking.go
+//	                   refill.go, taking.go, interrupt.go
 //	calls              proposal.go, order.go, gather.go, read.go, level.go, monotonic.go, waiter.go, transfer.go,
 //	                   drain.go, pools.go
 //	members            change.go, members.go, admission.go, shown.go, vouch.go, find.go

@@ -1,15 +1,24 @@
 package host
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// drainApplyMax bounds how long a drain waits for the state machine, whose restore or replay may take minutes.
+const drainApplyMax = 500 * time.Millisecond
 
 // drain is a wait until all proposals of a group have ended.
 type drain struct {
 	ending
-	ticks int
+	ticks    int
+	applying time.Duration // how long committed entries have waited for the state machine
 }
 
 // Drain refuses proposals from now on, and waits until those that are here have ended, but for an election timeout
-// at most. A host that is closed after that leaves no caller without an outcome that it could have had.
+// at most, and for the state machine no longer than drainApplyMax. Unless it gives up, a host that is closed after that
+// leaves no caller without an outcome that it could have had.
 //
 // From now on the member declines leadership transfers. If it is a candidate already, Drain also waits for the
 // election: if it stopped after the others had voted, they would have no leader for an election timeout.
@@ -27,9 +36,12 @@ func (g *Group) beginDrain() *drain {
 // begin does nothing: the same step calls followDrains.
 func (d *drain) begin(*Group) {}
 
-// tick gives up after an election timeout. Drain does not tell its caller.
+// tick gives up when the time is over. Drain does not tell its caller.
 func (d *drain) tick(g *Group) {
-	if d.ticks++; d.ticks >= g.raft.ElectionTicks() {
+	if g.applied < g.raft.Status().CommitIndex {
+		d.applying += g.host.config.Tick
+	}
+	if d.ticks++; d.ticks >= g.raft.ElectionTicks() || d.applying >= drainApplyMax {
 		d.end(nil)
 	}
 }

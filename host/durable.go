@@ -113,7 +113,7 @@ func (g *Group) isStateOf(s *raft.LogState, i, later raft.Index) (same bool, err
 	same = true
 	err = g.eachEntry(i+1, later, func(e *raft.Entry) error {
 		same = same && e.Type != raft.EntryCommand
-		return nil
+		return g.interrupted()
 	})
 	return same && err == nil, err
 }

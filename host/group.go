@@ -31,6 +31,9 @@ type Group struct {
 
 	cameBack bool // after a removal from this host: its log may be far behind what this folder once had
 
+	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
+	halted     chan struct{} // closed when the group stops
+
 	shardSide
 	applierSide
 	toApply     line[applyWork]
@@ -234,6 +237,7 @@ func (g *Group) stop(err error) {
 	}
 	g.stopped = err
 	g.down.Store(true)
+	close(g.halted)
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		if p := g.waiting[id]; p != nil { // else its order was broken by one before it
 			g.finish(p, 0, fmt.Errorf("%w: %w", g.undecided(p), err))

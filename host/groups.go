@@ -84,6 +84,16 @@ func (d *directory) close() {
 	d.joining.Wait()
 }
 
+// err returns ErrClosed from the call of close on.
+func (d *directory) err() error {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if d.closed {
+		return ErrClosed
+	}
+	return nil
+}
+
 // find returns a group, or nil.
 func (d *directory) find(id raft.GroupID) *Group {
 	d.mu.RLock()

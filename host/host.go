@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"path"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -204,6 +203,7 @@ func Open(config Config) (_ *Host, err error) {
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
 	h.makeParts()
+	snapshots.InterruptReceivers(h.interrupted)
 	if err := h.finishRemovals(); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
@@ -386,10 +386,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 
 // shutdown ends every wait, and closes the data folder. It is called when no part is stepped any more.
 func (h *Host) shutdown() error {
-	// The shard may not have heard yet that one of its groups leaves, and that another one was joined.
-	for _, g := range slices.Concat(h.shard.groups, h.directory.all()) {
-		g.stop(ErrClosed)
-	}
+	h.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
 	h.directory.endLeaving(ErrClosed)

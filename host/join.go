@@ -54,7 +54,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		origin = h.config.Rand.Uint64()
 	}
 	g := &Group{
-		id: id, host: h, machine: machine, origin: origin,
+		id: id, host: h, machine: machine, origin: origin, halted: make(chan struct{}),
 		shardSide:   shardSide{readers: readers{asked: map[raft.ReadID]asked{}}},
 		applierSide: applierSide{sessions: newSessions(), compaction: compaction{options: h.config.Compaction}},
 		guarded:     guarded{waiting: map[uint64]*Proposal{}},

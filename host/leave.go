@@ -32,8 +32,8 @@ type Leaving struct {
 // before that (Transfer), and let its proposals end (Drain).
 //
 // The group has left when Done is closed. Its machine is not called any more then, and the group can be joined again,
-// in this process or another one. If the machine blocks, that takes as long. Leave can be called again: it returns the
-// same.
+// in this process or another one. A restore or a snapshot is interrupted; if the machine blocks, Leave takes as long.
+// Leave can be called again: it returns the same.
 func (g *Group) Leave() *Leaving {
 	l := &Leaving{ending: newEnding(), group: g}
 	if !g.leaving.CompareAndSwap(nil, l) {
@@ -76,7 +76,8 @@ func (r *Receiver) farewell(g *Group) {
 // farewell is called when the machine executes nothing any more.
 func (a *Applier) farewell(g *Group) {
 	g.unexecuted = nil
-	a.host.snapshotter.put(snapshotWork{group: g, farewell: true})
+	// Not put: all workers may be busy with the snapshots of other groups, for as long as those take.
+	a.host.snapshotter.crew.finish(&g.toSnapshot, snapshotWork{group: g, farewell: true})
 }
 
 // farewell is called when the machine writes no snapshot any more.

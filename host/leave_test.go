@@ -3,12 +3,14 @@ package host
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -74,6 +76,9 @@ func TestLeaveWaitsForTheParts(t *testing.T) {
 		if p == PartReader || p == PartPreparer || p == PartRest {
 			continue // they do nothing for which a later Join would have to wait
 		}
+		if p == PartSnapshotter {
+			continue // see TestLeaveWaitsForItsOwnSnapshot
+		}
 		m := newCluster(t, 1).startAll().elect(1)
 		s := m.sit(5)
 		do(m.c, []*seat{s}, "a")
@@ -85,6 +90,33 @@ func TestLeaveWaitsForTheParts(t *testing.T) {
 		m.work()
 		expect(t, fmt.Sprintf("left when the %v goes on", p), isClosed(leaving.Done()), true)
 	}
+}
+
+// TestLeaveWaitsForItsOwnSnapshot: a group has not left while its snapshot is being written. One that only waits for a
+// worker is released at once.
+func TestLeaveWaitsForItsOwnSnapshot(t *testing.T) {
+	m := newCluster(t, 1).startAll().elect(1)
+	writing, waiting := m.sit(5).group, m.sit(6).group
+	m.work()
+	m.stalled[PartSnapshotter] = true
+	released := 0
+	put := func(g *Group, write func(io.Writer) error) {
+		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.machineAt}
+		m.host.snapshotter.put(snapshotWork{group: g, meta: meta, write: write})
+	}
+	put(writing, func(io.Writer) error {
+		writing.Leave()
+		waiting.Leave()
+		m.work()
+		expect(t, "left while its snapshot is being written", isClosed(writing.Leave().Done()), false)
+		expect(t, "left while its snapshot waits", isClosed(waiting.Leave().Done()), true)
+		return ErrLeft
+	})
+	put(waiting, func(io.Writer) error { released++; return ErrLeft })
+	m.host.snapshotter.Step()
+	m.work()
+	expect(t, "left after its snapshot", isClosed(writing.Leave().Done()), true)
+	expect(t, "calls of the waiting snapshot's function", released, 1)
 }
 
 // TestLeaveEnds: nobody waits for a group to leave a host that has stopped, also if that was before.

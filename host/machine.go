@@ -10,13 +10,15 @@ import (
 // function that Snapshot returns, and Sync of a Durable machine, run beside them.
 type Machine interface {
 	// Apply executes entries in order. The slice is used again after it returns. The commands' bytes may be kept,
-	// but nobody ever changes them. An error stops the group.
+	// but nobody ever changes them. An error stops the group. Once the group has stopped, Apply may give up the rest
+	// of its batch and return Group.Err. That is no failure, and no entry of the batch counts as applied.
 	Apply(batch []Entry) error
 	// Snapshot pins the state as it is between two batches. The function that it returns writes that state while
 	// Apply goes on; it is called exactly once. An error means that there is no snapshot this time: the log is
 	// kept, and it is tried again later.
 	Snapshot() (write func(io.Writer) error, err error)
-	// Restore replaces the state by what a snapshot holds. An error stops the group.
+	// Restore replaces the state by what a snapshot holds. An error stops the group. r fails once the group has
+	// stopped, as does the writer of a snapshot.
 	Restore(r io.Reader) error
 }
 

@@ -122,8 +122,8 @@ func (s *Sender) lookAtOffer(st *stream, now time.Duration) {
 	meta := st.file.Meta()
 	o := s.offerOf(st.group)
 	if o != nil && o.meta.Index == meta.Index {
-		err := s.host.offers.Load().Verify(meta)
-		if err == nil {
+		err := st.group.verify(s.host.offers.Load(), meta)
+		if err == nil || st.group.Err() != nil {
 			return
 		}
 		s.host.logger.Error("a snapshot that was made for other members is damaged; another one will be made",

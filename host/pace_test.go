@@ -119,7 +119,7 @@ func TestSnapshotsOutrunTheLog(t *testing.T) {
 func TestOffersOutrunTheLog(t *testing.T) {
 	rests := func(growsInEach uint64) (n int) {
 		leader, away := needingSnapshot(t, 4, 0)
-		leader.host.snapshotter.rest = func() func() error {
+		leader.host.snapshotter.rest = func(*Group) func() error {
 			return func() error {
 				n++
 				leader.host.writer.appended.Add(growsInEach)

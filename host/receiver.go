@@ -59,6 +59,10 @@ func (r *Receiver) take(work *receiveWork) {
 	}
 	whole := g.incoming.isWhole(meta)
 	offset, err := r.write(g, meta, c)
+	if err != nil && r.host.interrupted(g.id) != nil {
+		g.incoming.drop()
+		return
+	}
 	if err != nil {
 		r.host.logger.Warn("a snapshot could not be received; its leader will try again",
 			"group", uint64(g.id), "index", uint64(meta.Index), "error", err)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -22,6 +21,8 @@ import (
 //
 // If the group was removed from this host before, former is what remains of its member then.
 func (g *Group) recover(former remains) (raft.LogState, error) {
+	g.recovering = true
+	defer func() { g.recovering = false }()
 	state := logState(g.host.log.Group(g.id))
 	if state.HardState == (raft.HardState{}) { // else the log has gone on from it
 		state.HardState = former.HardState
@@ -65,9 +66,9 @@ func (g *Group) recover(former remains) (raft.LogState, error) {
 	if err := g.keep(&state, newest); err != nil {
 		return state, err
 	}
-	if g.host.checksFirst() && g.durable != nil && newest.Index > g.kept && !newest.Small {
+	if g.durable != nil && newest.Index > g.kept && !newest.Small {
 		// A restore that fails halfway may leave the machine's own files without any state.
-		if err := g.host.snapshots.Verify(newest); err != nil {
+		if err := g.verify(g.host.snapshots, newest); err != nil {
 			return state, adviseOn(err)
 		}
 	}
@@ -191,22 +192,13 @@ func holds(s raft.LogState, m snapshot.Meta) bool {
 	return m.Index <= s.Last && term == m.Term
 }
 
-// checksFirst reports whether a Join that fails must change nothing, which package balsa promises. The price is that a
-// snapshot is read twice.
-func (h *Host) checksFirst() bool {
-	_, staged := h.config.FS.(*stagefs.FS)
-	return staged
-}
-
-// checkReset returns the error that recover would have after it has reset the log to the snapshot m.
+// checkReset returns the error that recover would have after it has reset the log to the snapshot m. So a Join that
+// fails changes nothing, at the price of reading the snapshot twice.
 func (g *Group) checkReset(reset raft.LogState, m snapshot.Meta) error {
-	if !g.host.checksFirst() {
-		return nil
-	}
 	if err := g.askPlace(&reset, m); err != nil {
 		return err
 	}
-	return adviseOn(g.host.snapshots.Verify(m))
+	return adviseOn(g.verify(g.host.snapshots, m))
 }
 
 // resetLog replaces the log by an empty one that begins after the snapshot.

@@ -107,7 +107,7 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	held := g.unexecuted
 	g.unexecuted = nil
 	for _, work := range held {
-		if !g.broken {
+		if !g.broken && g.Err() == nil {
 			a.apply(g, work.entries, work.since)
 		}
 	}
@@ -129,8 +129,7 @@ func (g *Group) restoreMachine(m snapshot.Meta) error {
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
 	if _, err = ReadSessionTable(state); err == nil {
-		err = restoreMachine(g.machine, state, m.Index, m.Term)
-		g.placed = false
+		err = g.restoreState(state, m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)

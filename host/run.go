@@ -13,12 +13,12 @@ import (
 type shells struct {
 	stop    chan struct{}
 	stopped sync.WaitGroup
-	turn    sync.Mutex // held by the one of several snapshots that takes a rest
+	turn    chan struct{} // a semaphore, held by the one of several snapshots that takes a rest
 }
 
 // Start sets the host going.
 func (h *Host) Start() {
-	h.shells.stop = make(chan struct{})
+	h.shells.stop, h.shells.turn = make(chan struct{}), make(chan struct{}, 1)
 	h.applier.yield = runtime.Gosched
 	start := time.Now()
 	if h.config.Meter != nil {
@@ -29,7 +29,7 @@ func (h *Host) Start() {
 	runCrew(h, h.applier.crew)
 	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.wake, h.reader.Step) })
 	h.shells.stopped.Go(h.preparer.run)
-	h.snapshotter.rest = func() func() error { return (&rest{host: h, since: time.Now()}).take }
+	h.snapshotter.rest = func(g *Group) func() error { return (&rest{group: g, since: time.Now()}).take }
 	runCrew(h, h.snapshotter.crew)
 	h.shells.stopped.Go(h.sender.run)
 	h.shells.stopped.Go(func() { h.loop(h.receiver.inbox.wake, h.receiver.Step) })
@@ -114,7 +114,8 @@ func (s *Shard) run(start time.Time) {
 		case <-ticker.C:
 		}
 	}
-	s.lendTo(nil) // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever
+	s.lendTo(nil)       // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever
+	s.host.stopGroups() // else Close would wait for their restores, batches and snapshots
 }
 
 // lendTo lets other goroutines step the shard, by the given clock. If clock is nil, none may.
@@ -159,8 +160,9 @@ func (h *Host) stopping() bool {
 	}
 }
 
-// Close stops the host and ends every wait. The caller closes the transport first, or messages go nowhere. Another
-// Close waits for the first one, and returns the same error.
+// Close stops the host, ends every wait, and interrupts restores and snapshots, also those of Join and RestoreGroup.
+// The caller closes the transport first, or messages go nowhere. Another Close waits for the first one, and returns the
+// same error.
 func (h *Host) Close() error {
 	h.closing.Do(func() {
 		h.directory.close()
@@ -218,7 +220,7 @@ func (s *Sender) run() {
 // processors to the work that callers wait for. Where these are slow or busy, each piece takes longer, and so does
 // the rest after it.
 type rest struct {
-	host  *Host
+	group *Group
 	since time.Time // when the piece of work before this rest began
 }
 
@@ -228,18 +230,23 @@ const (
 	restMax   = 100 * time.Millisecond // else a piece during which the machine stood still would hold up the next one
 )
 
-// take rests. It fails with ErrClosed once the host is closing: work that is not finished by then never will be.
+// take rests. It fails with ErrClosed once the group has stopped: work that is not finished by then never will be.
 func (r *rest) take() error {
 	length := min(restShare*time.Since(r.since), restMax)
-	r.host.shells.turn.Lock() // one at a time rests, so all together do no more than one would
-	defer r.host.shells.turn.Unlock()
+	turn := r.group.host.shells.turn
+	select {
+	case turn <- struct{}{}: // one at a time rests, so all together do no more than one would
+		defer func() { <-turn }()
+	case <-r.group.halted:
+		return ErrClosed
+	}
 	timer := time.NewTimer(length)
 	defer timer.Stop()
 	defer func() { r.since = time.Now() }()
 	select {
 	case <-timer.C:
 		return nil
-	case <-r.host.shells.stop:
+	case <-r.group.halted:
 		return ErrClosed
 	}
 }

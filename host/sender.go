@@ -240,7 +240,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 		return
 	}
 	meta := st.file.Meta()
-	if err := s.host.snapshots.Verify(meta); err != nil {
+	if err := st.group.verify(s.host.snapshots, meta); err != nil && st.group.Err() == nil {
 		s.host.logger.Error("a snapshot that is being sent is damaged; another one will be written",
 			"group", uint64(st.group.id), "error", err)
 		st.giveUp(now)

@@ -695,10 +695,11 @@ func TestBadSessionTables(t *testing.T) {
 	// A member that is restored from such a snapshot must not take the machine's state and leave the table.
 	m := newCluster(t, 1).startAll().member(1)
 	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.machineAt}
-	if _, err := m.host.snapshotter.store(m.host.snapshots, meta, func(w io.Writer) error {
+	work := snapshotWork{group: m.group, write: func(w io.Writer) error {
 		_, err := w.Write(append([]byte(sessionsMagic), make([]byte, sessionsHead)...))
 		return err
-	}); err != nil {
+	}}
+	if _, err := m.host.snapshotter.store(m.host.snapshots, meta, &work); err != nil {
 		t.Fatal(err)
 	}
 	err := m.group.restore(meta)

@@ -516,7 +516,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		rests = append(rests, 0)
 		return nil
 	}
-	m.host.snapshotter.rest = func() func() error { return rest }
+	m.host.snapshotter.rest = func(*Group) func() error { return rest }
 	for range 5 {
 		c.fill(m, 0, 1)
 		m.propose(strings.Repeat("x", pieceBytes))
@@ -528,7 +528,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Fatalf("the newest is %v: %v", latest, err)
 	}
 
-	m.host.snapshotter.rest = func() func() error { return func() error { return ErrClosed } }
+	m.host.snapshotter.rest = func(*Group) func() error { return func() error { return ErrClosed } }
 	for range 5 {
 		m.propose(strings.Repeat("x", pieceBytes))
 		c.settle()

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"io"
 
@@ -13,9 +14,9 @@ import (
 type Snapshotter struct {
 	host *Host
 	crew *crew[snapshotWork]
-	// rest returns what is called between two pieces of a snapshot. That fails once the host is closing. If rest is
+	// rest returns what is called between two pieces of a snapshot. That fails once the group has stopped. If rest is
 	// nil, there are no rests.
-	rest func() func() error
+	rest func(*Group) func() error
 
 	copies copies
 }
@@ -82,7 +83,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		return
 	}
 	began := s.host.now()
-	size, err := s.store(s.host.snapshots, m, work.write)
+	size, err := s.store(s.host.snapshots, m, work)
 	g.unwritten = err
 	if err == nil {
 		s.host.tookSince(trace.Snapshotting, 0, began)
@@ -112,7 +113,7 @@ func (s *Snapshotter) writeOffer(work *snapshotWork) {
 	g, m := work.group, work.meta
 	s.host.logger.Info("a snapshot is being made for members that need one",
 		"group", uint64(g.id), "index", uint64(m.Index))
-	size, err := s.store(s.host.offers.Load(), m, work.write)
+	size, err := s.store(s.host.offers.Load(), m, work)
 	if err != nil {
 		size = 0
 	}
@@ -151,35 +152,41 @@ func (s *Snapshotter) close() {
 	}
 }
 
-// store writes a snapshot and makes it durable.
-func (s *Snapshotter) store(
-	in *snapshot.Store, m snapshot.Meta, write func(io.Writer) error,
-) (size int64, err error) {
+// interrupted returns ErrClosed if nobody needs the snapshot any more.
+func (w *snapshotWork) interrupted() error {
+	if w.group.Err() != nil || w.taking != nil && w.taking.left.Load() {
+		return ErrClosed
+	}
+	return nil
+}
+
+// store writes a snapshot and makes it durable. It fails with ErrClosed if it is interrupted.
+func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotWork) (size int64, err error) {
 	w, err := in.Create(m)
 	if err != nil {
-		return 0, errors.Join(err, write(failingWriter{err}))
+		return 0, errors.Join(err, work.write(failingWriter{err}))
 	}
-	counted := pieceWriter{w: w}
+	counted := pieceWriter{w: w, interrupted: work.interrupted}
 	if s.rest != nil {
-		counted.rest = s.rest()
+		counted.rest = s.rest(work.group)
 		if in == s.host.offers.Load() {
 			counted.rest = s.whileAhead(counted.rest)
 		}
 	}
-	if err := write(&counted); err != nil {
+	// A state machine may ignore the writer's error. The log must not be compacted for a truncated snapshot.
+	if err := work.write(&counted); err != nil || counted.err != nil {
 		w.Abort()
-		return 0, err
+		return 0, cmp.Or(counted.err, err)
 	}
 	return counted.n, w.Commit()
 }
 
 // whileAhead leaves out the rests after pieces that were not written snapshotLead times as fast as the log grows.
-// A host that closes ends the work in a rest, so that one is never left out.
 func (s *Snapshotter) whileAhead(rest func() error) func() error {
 	appended := &s.host.writer.appended
 	allowed := appended.Load()
 	return func() error {
-		if allowed += pieceBytes / snapshotLead; appended.Load() > allowed && !s.host.stopping() {
+		if allowed += pieceBytes / snapshotLead; appended.Load() > allowed {
 			return nil
 		}
 		return rest()
@@ -195,15 +202,18 @@ type pieceWriter struct {
 	n      int64
 	rest   func() error
 	rested int64 // n at the last rest
+
+	interrupted func() error
+	err         error // of interrupted or rest; all further writes fail with it
 }
 
 func (p *pieceWriter) Write(b []byte) (written int, err error) {
 	for len(b) > 0 && err == nil {
-		if p.n-p.rested >= pieceBytes && p.rest != nil {
-			if err := p.rest(); err != nil {
-				return written, err
-			}
-			p.rested = p.n
+		if p.err = cmp.Or(p.err, p.interrupted()); p.err == nil && p.n-p.rested >= pieceBytes && p.rest != nil {
+			p.err, p.rested = p.rest(), p.n
+		}
+		if p.err != nil {
+			return written, p.err
 		}
 		var n int
 		n, err = p.w.Write(b[:min(len(b), pieceBytes)])

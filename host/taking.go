@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"sync"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -28,7 +29,7 @@ type Taking struct {
 	failed error            // why there is no snapshot, once it is over
 	meta   snapshot.Meta    // of the snapshot
 	reader *snapshot.Reader // of a copy
-	left   bool             // the caller needs nothing any more
+	left   atomic.Bool      // the caller needs nothing any more
 }
 
 // takingState is how far a Taking is.
@@ -79,14 +80,13 @@ func (t *Taking) Index() raft.Index { return t.meta.Index }
 // on this member's disk are an error.
 func (t *Taking) Read(b []byte) (int, error) { return t.reader.Read(b) }
 
-// Close ends the call. Nothing is left of a copy then.
+// Close ends the call. Nothing is left of a copy then, and one that is being written is interrupted.
 func (t *Taking) Close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.left {
+	if t.left.Swap(true) {
 		return
 	}
-	t.left = true
 	if t.reads {
 		t.group.copies.Add(-1)
 	}
@@ -110,7 +110,7 @@ func (t *Taking) begin(g *Group) { t.tick(g) }
 // tick implements waiter. It asks the applier again if the machine could take no snapshot when it was last asked.
 func (t *Taking) tick(g *Group) {
 	t.mu.Lock()
-	state, left, err := t.state, t.left, t.failed
+	state, left, err := t.state, t.left.Load(), t.failed
 	if state == takingWaits {
 		t.state = takingAsked
 	}
@@ -137,7 +137,7 @@ func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.state, t.meta, t.reader, t.failed = takingOver, m, r, err
-	if t.left {
+	if t.left.Load() {
 		t.drop()
 	}
 }
@@ -203,7 +203,7 @@ func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
 		return nil, err
 	}
 	m := snapshot.Meta{Group: work.group.id, Index: number, Term: 1}
-	if _, err := s.store(in, m, work.write); err != nil {
+	if _, err := s.store(in, m, work); err != nil {
 		return nil, err
 	}
 	r, err := in.Read(m)

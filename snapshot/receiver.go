@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -48,6 +49,23 @@ func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 		return nil, r.fail(err)
 	}
 	return r, nil
+}
+
+// InterruptReceivers lets Receive and Commit end early: they verify all received data, which takes long for a large
+// snapshot. They call interrupted before each block, and if it returns an error, they fail and keep the data for the
+// next Receive. InterruptReceivers must be called before the first Receive.
+func (s *Store) InterruptReceivers(interrupted func(raft.GroupID) error) { s.interrupted = interrupted }
+
+var errInterrupted = errors.New("interrupted")
+
+func (r *Receiver) interrupted() error {
+	if r.store.interrupted == nil {
+		return nil
+	}
+	if err := r.store.interrupted(r.meta.Group); err != nil {
+		return fmt.Errorf("snapshot: receiving that of %v was %w: %w", r.meta, errInterrupted, err)
+	}
+	return nil
 }
 
 // claimPart reserves the group's place for a transfer, and the snapshot's name. old is what was there before.
@@ -109,7 +127,7 @@ func (r *Receiver) resume(old *part) (err error) {
 	}
 	r.scan.have = min(trusted, has, r.scan.size)
 	// Whatever is not valid there, of another snapshot perhaps or lost in a crash, can be sent again.
-	err = r.scan.run()
+	err = r.scan.run(r.interrupted)
 	if err != nil && err != errMore && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupported) {
 		return err
 	}
@@ -161,7 +179,7 @@ func (r *Receiver) Write(offset int64, data []byte) error {
 			}
 		}
 	}
-	if err := r.scan.run(); err != nil && err != errMore {
+	if err := r.scan.run(nil); err != nil && err != errMore {
 		return r.fail(err)
 	}
 	return nil
@@ -197,7 +215,7 @@ func (r *Receiver) Commit() error {
 	all := scan{
 		file: r.file, name: r.scan.name, header: r.scan.header, size: r.scan.size, have: r.scan.size, buf: r.scan.buf,
 	}
-	if err := all.run(); err != nil {
+	if err := all.run(r.interrupted); err != nil {
 		return r.fail(err)
 	}
 	r.err = ErrClosed
@@ -232,6 +250,9 @@ func (r *Receiver) Abort() {
 }
 
 func (r *Receiver) fail(err error) error {
+	if errors.Is(err, errInterrupted) {
+		return errors.Join(err, r.Close())
+	}
 	err = fmt.Errorf("snapshot: receive that of %v, which is given up: %w", r.meta, err)
 	r.discard(err)
 	return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"syscall"
@@ -39,6 +40,25 @@ func TestReceive(t *testing.T) {
 			expect(t, mustOpen(t, d), at(5), content)
 		}
 	}
+}
+
+// TestReceiverInterrupted: an interrupted Commit or Receive keeps the received data.
+func TestReceiverInterrupted(t *testing.T) {
+	content := contentOf(at(5), 3*blockBytes)
+	file := fileOf(t, at(5), content)
+	s := mustOpen(t, memfs.New())
+	var interruption error
+	s.InterruptReceivers(func(raft.GroupID) error { return interruption })
+	r := mustReceive(t, s, at(5), len(file))
+	ok(t, send(r, file, len(file), blockBytes))
+	interruption = io.ErrClosedPipe
+	is(t, r.Commit(), interruption)
+	_, err := s.Receive(at(5), int64(len(file)))
+	is(t, err, interruption)
+	expectIndexes(t, s)
+	interruption = nil
+	ok(t, mustReceive(t, s, at(5), len(file)).Commit())
+	expect(t, s, at(5), content)
 }
 
 // C6: a broken transfer goes on where it was, wherever that is: in the same process, after the process was killed, and

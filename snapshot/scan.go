@@ -147,8 +147,14 @@ func (s *scan) corrupt(reason string) error {
 }
 
 // run checks all that is there. It returns nil if that is a complete snapshot, errMore if it can still become one.
-func (s *scan) run() error {
+// interrupted is asked before each block; it may be nil.
+func (s *scan) run(interrupted func() error) error {
 	for {
+		if interrupted != nil {
+			if err := interrupted(); err != nil {
+				return err
+			}
+		}
 		if _, err := s.next(); err == io.EOF {
 			return nil
 		} else if err != nil {

@@ -29,7 +29,9 @@ type Store struct {
 	dir       string
 	clusterID uint64
 	former    []uint64
-	syncBytes int64
+
+	interrupted func(raft.GroupID) error // see InterruptReceivers; may be nil
+	syncBytes   int64
 
 	mu     sync.Mutex // guards what follows and the entries; held across no I/O
 	groups map[raft.GroupID]*group

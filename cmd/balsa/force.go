@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/cancelfs"
 	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
@@ -42,7 +43,7 @@ func (c *serverSettings) forceNewCluster(ctx context.Context, log *slog.Logger) 
 // dryRun returns the error that the start would have after forceNewCluster has changed the data directory. There is no
 // way back to the old cluster from there, so a survivor with a corrupt store must be rejected before.
 func (c *serverSettings) dryRun(ctx context.Context) (err error) {
-	stage := stagefs.New(vfs.OS())
+	stage := stagefs.New(cancelfs.New(ctx, vfs.OS()))
 	defer stage.Discard()
 	if c.forceNew {
 		_, err = host.ForceNewCluster(stage, c.config.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })

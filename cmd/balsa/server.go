@@ -297,6 +297,9 @@ func (a *app) runServer(ctx context.Context, c *serverSettings, warnings []strin
 		return err
 	}
 	if err := c.forceNewCluster(ctx, c.config.Logger); err != nil {
+		if ctx.Err() != nil {
+			return nil // stopped before it was open
+		}
 		return err
 	}
 	if err := c.config.LimitMemory(); err != nil {

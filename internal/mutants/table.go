@@ -1038,10 +1038,10 @@ func (c Configuration) ids`,
 		`if crc != binary.LittleEndian.Uint32(b[4:]) {`, `if crc == 0 && binary.LittleEndian.Uint32(b[4:]) == 0 {`,
 		"a damaged snapshot is restored"},
 	{"received-and-not-checked-again", "snapshot/receiver.go",
-		`	if err := all.run(); err != nil {
+		`	if err := all.run(r.interrupted); err != nil {
 		return r.fail(err)
 	}
-	r.err = ErrClosed`, `	if err := all.run(); err == errMore {
+	r.err = ErrClosed`, `	if err := all.run(r.interrupted); err == errMore {
 		return r.fail(err)
 	}
 	r.err = ErrClosed`, "a snapshot that was damaged while it came counts as there"},

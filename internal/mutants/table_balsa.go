@@ -166,6 +166,14 @@ var ofBalsa = []mutant{
 		`				bad = fmt.Errorf("the state machine left its batch before entry %d", batch[i].Index)
 `, ``,
 		"a state machine with a fault lacks commands, and goes on"},
+	{"passes-over-a-batch-differ", "machine.go",
+		`if i > furthest {`, `if i > furthest || i > 0 {`,
+		"a state machine that is interrupted stores an index that its state does not have"},
+	{"interrupted-batch-is-applied", "machine.go",
+		`	m.keepAnswers()
+	return stopped`, `	m.keepAnswers()
+	return nil`,
+		"commands that Close has kept from the state machine are acknowledged with an empty result"},
 	{"answers-without-a-session", "machine.go",
 		`	m.answers = m.answers[:0]
 `, ``,

@@ -41,6 +41,7 @@ var layers = []layer{
 	{path: "internal/tidy", only: []string{}},
 	{path: "vfs", only: []string{"internal/must"}},
 	{path: "vfs/vfstest", only: []string{"vfs"}}, // what every file system must pass
+	{path: "internal/cancelfs", only: []string{"vfs"}},
 	{path: "internal/stagefs", only: []string{"vfs"}},
 	{path: "raft", only: []string{"internal/must"}},
 	{path: "wire", only: []string{"internal/must", "raft"}},
