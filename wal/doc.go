@@ -125,7 +125,7 @@
 // as moved, if few of the oldest segments' bytes are alive; move.go has the rule, and what it bounds. A moved
 // record is whatever is alive of one record, supersedes nothing, and is written while nobody else appends: whether
 // it is on disk or not, the log holds the same. Recovery takes it for the entries that it moved, wherever these
-// were.
+// were. With Options.BytesMax, entries are also moved whenever the files exceed that budget: see budget.go.
 //
 // # Groups
 //

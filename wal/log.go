@@ -19,6 +19,9 @@ type Options struct {
 	// begins later, several segments can go at once, and all of them are needed again soon. The fewer are kept,
 	// the more zeros are written.
 	SparesMax int
+	// BytesMax is a budget for the log's files; none if zero. It holds, roughly, while the live entries take less than
+	// three quarters of it, and is never less than eight segments. A small budget lowers the two defaults above.
+	BytesMax int64
 	// ID tells logs apart: one that was written under another ID is refused.
 	ID uint64
 	// Written, if it is set, is called between the write of a batch, or of moved entries, and its sync. The log is
@@ -32,6 +35,7 @@ type Options struct {
 }
 
 func (o *Options) validate() error {
+	o.fitBudget()
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = segmentBytesDefault
 	}
@@ -86,6 +90,8 @@ type Log struct {
 	prepareErr    error      // of the last try
 	prepareFailed uint64     // Stats.Written then
 	moveMark      uint64     // Stats.Written when entries were last moved, or need not be
+	leastDebt     int64      // see mayMove
+	lacks         int64      // the size of the segment that moving waits for: see hasRoom
 
 	writing   sync.Mutex // held by Append; guards what follows
 	buf       []byte     // the frame that is being made; reused

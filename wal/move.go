@@ -23,8 +23,13 @@ const (
 // move appends what is alive in the oldest segment again, if that is little: in this call about as much as was appended
 // since the last one, so that it keeps pace.
 func (l *Log) move() error {
+	var pieces []piece
 	frameBytes := l.options.SegmentBytes / moveParts
-	pieces := l.movable(max(frameBytes, int64(l.Stats().Written-l.moveMark)))
+	if l.options.BytesMax > 0 {
+		pieces, frameBytes = l.movableForBudget(), budgetFrameBytes
+	} else {
+		pieces = l.movable(max(frameBytes, int64(l.Stats().Written-l.moveMark)))
+	}
 	for len(pieces) > 0 {
 		n, bytes := 0, int64(0)
 		for n < len(pieces) && (n == 0 || bytes+int64(pieces[n].length) <= frameBytes) {
@@ -135,12 +140,18 @@ func (l *Log) encodeMoved(p piece, es []raft.Entry) {
 }
 
 // hasRoom reports whether a frame of so many bytes fits into the segment in use or into the one that is prepared.
+// If not, a log with a budget prepares a larger one: an entry may be larger than its segments, and would keep them all.
 func (l *Log) hasRoom(frameBytes int64) bool {
 	if l.offset+frameBytes <= l.tail.size {
 		return true
 	}
 	restated, _ := l.restate()
+	size := blockBytes + roundUp(int64(len(restated))) + frameBytes
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
-	return l.next != nil && blockBytes+roundUp(int64(len(restated)))+frameBytes <= l.next.size
+	fits := l.next != nil && size <= l.next.size
+	if !fits && l.options.BytesMax > 0 {
+		l.lacks = size
+	}
+	return fits
 }

@@ -31,7 +31,8 @@ type spare struct {
 // need not wait for one.
 //
 // Call it after every few batches, or the log grows. If there is nothing to do, it costs nothing. Otherwise it
-// blocks for as long as writing a segment takes, and Append goes on meanwhile.
+// blocks for as long as writing a segment takes, and Append goes on meanwhile. With Options.BytesMax, call it again
+// while it changes Stats.Moved or Stats.Bytes.
 //
 // If it fails with an error that wraps ErrFailed, the log has stopped. After any other error, such as a full disk,
 // the log goes on while its segment has room. Calls that follow return the same error until trying again makes
@@ -42,6 +43,7 @@ func (l *Log) Prepare() error {
 	if err := l.failure(); err != nil {
 		return err
 	}
+	l.lacks = 0
 	if err := l.move(); err != nil {
 		return err
 	}
@@ -88,6 +90,7 @@ func (l *Log) wantsSpare(s *segment) bool {
 	if l.isLight() {
 		size, sparesMax = segmentBytesLight, min(sparesMax, sparesMaxLight)
 	}
+	size = max(size, l.leastSegmentBytes())
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	ready := len(l.spares)
@@ -149,12 +152,12 @@ func (l *Log) recycle(s *segment) error {
 	return nil
 }
 
-// prepareNext makes the next segment ready if there is none.
+// prepareNext makes the next segment ready if there is none, or if it is too small for what is to be moved.
 func (l *Log) prepareNext() error {
 	l.rotation.Lock()
-	ready, tailBytes := l.next != nil, l.tail.size
+	ready, tailBytes := l.next != nil && l.next.size >= l.lacks, l.tail.size
 	var s spare
-	if n := len(l.spares); !ready && n > 0 {
+	if n := len(l.spares); !ready && n > 0 && l.spares[n-1].size >= l.lacks {
 		s, l.spares = l.spares[n-1], l.spares[:n-1]
 	}
 	l.rotation.Unlock()
@@ -169,6 +172,12 @@ func (l *Log) prepareNext() error {
 	}
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
+	if small := l.next; small != nil {
+		l.next = nil
+		if err := small.file.Close(); err != nil {
+			return l.fail(errors.Join(err, s.file.Close()))
+		}
+	}
 	seq := l.tail.seq + 1
 	if err := l.name(s.temp, seq); err != nil {
 		// What the folder holds after a crash is unknown now, and a later success would say nothing of it.
@@ -188,6 +197,7 @@ func (l *Log) makeSpare(tailBytes int64) (s spare, err error) {
 	if l.isLight() {
 		s.size = min(s.size, segmentBytesLight)
 	}
+	s.size = max(s.size, l.lacks, l.leastSegmentBytes())
 	if s.file, s.zeroed, err = l.createBlank(s.temp, s.size); err != nil {
 		l.prepareErr, l.prepareFailed = fmt.Errorf("wal: prepare a segment: %w", err), written
 		return spare{}, l.prepareErr

@@ -1,0 +1,79 @@
+package wal
+
+import "math/bits"
+
+// With Options.BytesMax the segments are sized to the budget, and Prepare moves entries out of the oldest segment
+// whenever the files exceed it. The caller keeps the live entries below three quarters of it.
+const (
+	// budgetSegments is how many segments a budget is divided into, and budgetSegmentsMin how many it has room for in
+	// any case: with fewer, the last segment and the spares would use it up.
+	budgetSegments    = 16
+	budgetSegmentsMin = 8
+	// segmentBytesPerGroup keeps the frame that restates all groups to a tenth of a segment.
+	segmentBytesPerGroup = 512
+	// moveCredit is how many bytes may be moved for each one appended. Records that pack badly can keep the files over
+	// the budget, and would be moved forever.
+	moveCredit = 4
+	// budgetFrameBytes is the size of a frame of moved entries. A part of a small segment would be mostly padding.
+	budgetFrameBytes = 256 << 10
+)
+
+// fitBudget sets the defaults that follow from BytesMax.
+func (o *Options) fitBudget() {
+	if o.BytesMax <= 0 {
+		return
+	}
+	if o.SegmentBytes == 0 {
+		o.SegmentBytes = min(max(roundUp(o.BytesMax/budgetSegments), segmentBytesSmall), segmentBytesDefault)
+	}
+	if o.SparesMax == 0 {
+		o.SparesMax = int(min(max(o.BytesMax/o.SegmentBytes/budgetSegmentsMin, sparesMaxLight), sparesMaxDefault))
+	}
+}
+
+// leastSegmentBytes returns the smallest segment that suits the number of groups; zero without a budget. It is a power
+// of two, so that spares still fit after a few more groups.
+func (l *Log) leastSegmentBytes() int64 {
+	if l.options.BytesMax <= 0 {
+		return 0
+	}
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return min(int64(1)<<bits.Len(uint(len(l.order)*segmentBytesPerGroup)), segmentBytesMax)
+}
+
+// isOverBudget reports whether the segments in use leave too little of the budget for the spares, and a quarter of them
+// can be reclaimed.
+func (l *Log) isOverBudget() bool {
+	size := max(l.options.SegmentBytes, l.leastSegmentBytes())
+	budget := max(l.options.BytesMax, budgetSegmentsMin*size) - int64(l.options.SparesMax)*size
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	var bytes, live int64
+	for _, s := range l.segments[:len(l.segments)-1] {
+		bytes, live = bytes+s.size, live+s.live
+	}
+	return bytes+size > budget && 4*live < 3*bytes
+}
+
+// mayMove reports whether there is credit left for moving. A log starts with enough to move all its entries.
+func (l *Log) mayMove(s Stats) bool {
+	debt := int64(s.Moved) - moveCredit*int64(s.Written-s.Moved)
+	l.leastDebt = min(l.leastDebt, debt) // or a long run would save up credit without bound
+	return debt-l.leastDebt <= 2*s.Live
+}
+
+// movableForBudget is movable for a log with a budget. It lists all of the oldest segment, because no Append may follow
+// to pace the moves.
+func (l *Log) movableForBudget() []piece {
+	if !l.mayMove(l.Stats()) {
+		return nil
+	}
+	over := l.isOverBudget()
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if !over && !l.isWorthMoving() {
+		return nil
+	}
+	return l.piecesIn(l.segments[0], l.segments[0].size)
+}
