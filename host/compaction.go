@@ -24,10 +24,12 @@ type CompactionOptions struct {
 	// EntryBytesPerSecond bounds what is read back from the log for members that lag; 8 MiB by default. If the log
 	// itself grows more than half as fast, the bound is twice its growth.
 	EntryBytesPerSecond int64
-	// SharedTimes is how many times LogBytes all groups keep together, about; by default there is no such bound. Beyond
-	// it those with the most log write snapshots before their time, and keep no tail: see sharedlog.go.
+	// SharedTimes is how many times LogBytes the WAL of all groups takes on disk, about; by default there is no such
+	// bound. To stay within it, those with the most log write snapshots early, and keep no tail: see sharedlog.go.
 	SharedTimes int64
 }
+
+func (o CompactionOptions) sharedBytes() int64 { return o.SharedTimes * o.LogBytes }
 
 func (o CompactionOptions) withDefaults() CompactionOptions {
 	if o.LogBytes == 0 {
@@ -58,6 +60,7 @@ type compaction struct {
 
 	busy         atomic.Bool  // a snapshot is being written
 	snapshotSize atomic.Int64 // of the last one
+	squeezing    atomic.Bool  // the applier has yet to handle a request of the preparer: see sharedlog.go
 }
 
 type mark struct {

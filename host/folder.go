@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"math"
 	"path"
 	"slices"
 
@@ -106,12 +108,15 @@ func readFolder(fsys vfs.FS, dir string, o owner) (Folder, error) {
 // readGroups adds the groups to f.
 func (c stored) readGroups(f *Folder) error {
 	log, snapshots := c.log, c.snapshots
-	ids := snapshots.Groups()
-	for _, g := range slices.DeleteFunc(log.Groups(), isFounders) {
+	ids, err := storedGroups(log, snapshots)
+	if err != nil {
+		return err
+	}
+	for _, g := range slices.DeleteFunc(log.Groups(), isFounders) { // also those that have only a vote
 		ids = append(ids, g.Group)
 	}
 	slices.Sort(ids)
-	removed, _, err := readRemoved(c.fsys, c.dir)
+	removed, rejoined, err := readRemoved(c.fsys, c.dir)
 	if err != nil {
 		return err
 	}
@@ -120,10 +125,37 @@ func (c stored) readGroups(f *Folder) error {
 			continue // a crash has left something of it
 		}
 		d, err := readGroup(c.dir, id, log, snapshots)
+		// The founders say nothing of a group that has had a log here before.
+		if _, back := slices.BinarySearch(rejoined, id); err == nil && !back && len(d.Configuration.Members) == 0 {
+			d.Configuration.Configuration, _, err = keptFounders(log, id)
+		}
 		if err != nil {
 			return err
 		}
 		f.Groups = append(f.Groups, d)
+	}
+	return c.addHostsGroup(f)
+}
+
+// addHostsGroup gives the group of all hosts of balsa.OpenHost its founders, if other groups have started before it.
+// ForceNewCluster would otherwise leave the lost hosts in it, and no host could ever be added.
+func (c stored) addHostsGroup(f *Folder) error {
+	const hosts, marked raft.GroupID = math.MaxUint64, 1 << 48
+	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
+		return nil
+	}
+	content, err := foundersFile.readContent(c.fsys, c.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if f.Groups[len(f.Groups)-1].ID != hosts {
+		f.Groups = append(f.Groups, GroupData{ID: hosts, Log: raft.LogState{First: 1}})
+	}
+	if d := &f.Groups[len(f.Groups)-1]; err == nil && len(d.Configuration.Members) == 0 {
+		d.Configuration.Configuration, err = decodeFounders(content)
+	}
+	if err != nil {
+		return foundersFile.wrong(c.dir, err)
 	}
 	return nil
 }

@@ -52,8 +52,6 @@ type shardSide struct {
 	nap    nap
 	active bool // has had input since its effects were last carried out
 
-	unsavedFounders []byte // see groupfounders.go
-
 	// Proposals that wait to be given to the core.
 	held        []*Proposal
 	heldBytes   int
@@ -243,6 +241,12 @@ func (g *Group) stop(err error) {
 			g.finish(p, 0, fmt.Errorf("%w: %w", g.undecided(p), err))
 		}
 	}
+}
+
+// Fail stops the group on this host, as a failure of its machine would: its calls end with an error that wraps
+// ErrFailed and err. It does not wait. Leave must still follow.
+func (g *Group) Fail(err error) {
+	g.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
 
 // fail stops the group because of err. Called by the shard.

@@ -1,24 +1,26 @@
 package host
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math"
+	"sync"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// A young group's log may have entries, and not yet the members, or not this member's data folder. A member that is
-// joined again without the founders could not vote then, and a majority of such members would wait for ever. So the
-// host keeps the founders (Config.KeepFounders).
+// A young group may have nothing in the log, or entries but not yet the members, or not this member's data directory. A
+// restart would forget the first kind. The others could not vote if they were joined again without the founders, and a
+// majority of such members would wait forever. So Join stores a record of the group (Config.KeepFounders).
 //
-// A file for each group would cost two syncs. They are in the log instead, as the only entry of a group that nobody
-// joins, and go to the disk before the group's first save, mostly with the same write:
+// A file for each group would cost two fsyncs. The record is in the WAL instead, as the only entry of a group that
+// nobody joins:
 //
 //	id:     0xffff, then the lower 48 bits of the group's id (zeros, if these are all ones)
 //	state:  term 1, and a vote of all ones
-//	entry:  the group's id u64 | the founders, as a configuration
+//	entry:  the group's id u64 | the founders, as a configuration; no members if this host is to be added
 
 const foundersIDs raft.GroupID = 0xffff << 48
 
@@ -36,55 +38,113 @@ func isFounders(found wal.Recovered) bool {
 	return found.Group >= foundersIDs && found.HardState == foundersState
 }
 
-// founders returns the founders that the group is joined with: the given ones, or else those that the log has kept.
-func (g *Group) founders(given raft.Configuration) (raft.Configuration, error) {
-	h := g.host
-	if !h.config.KeepFounders || g.id >= foundersIDs {
-		return given, nil
+// groupFounders returns the founders that a group is joined with: the given ones, or else the stored ones. record is
+// for saveFounders; nil if there is nothing to save.
+func (h *Host) groupFounders(id raft.GroupID, given raft.Configuration) (c raft.Configuration, record []byte, _ error) {
+	if !h.config.KeepFounders || id >= foundersIDs {
+		return given, nil, nil
 	}
-	last, _ := h.snapshots.End(g.id)
-	isNew := last == 0 && h.log.Group(g.id).LastIndex == 0
+	kept, found, err := keptFounders(h.log, id)
 	switch {
-	case len(given.Members) > 0:
-		if isNew {
-			g.unsavedFounders = raft.AppendConfiguration(binary.LittleEndian.AppendUint64(nil, uint64(g.id)), given)
+	case err != nil || found && len(given.Members) == 0:
+		return kept, nil, err
+	case h.hasEntries(id):
+		return given, nil, nil
+	}
+	if record = foundersRecord(id, given); found && bytes.Equal(record, foundersRecord(id, kept)) {
+		record = nil
+	}
+	return given, record, nil
+}
+
+func foundersRecord(id raft.GroupID, c raft.Configuration) []byte {
+	return raft.AppendConfiguration(binary.LittleEndian.AppendUint64(nil, uint64(id)), c)
+}
+
+// joinQueue is group commit for the records of Join. It bypasses the writer, because a simulator calls Join between
+// two steps. It holds one record for each call that waits.
+type joinQueue struct {
+	turn chan struct{} // holds a token while a batch is written
+
+	mu   sync.Mutex
+	next *joinBatch // nil if no record waits
+}
+
+type joinBatch struct {
+	saves []wal.Save
+	done  chan struct{}
+	err   error // written before done is closed
+}
+
+// saveFounders makes a group's record durable, unless it is nil.
+func (h *Host) saveFounders(id raft.GroupID, record []byte) error {
+	if record == nil {
+		return nil
+	}
+	q := &h.joins
+	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: record}
+	b := q.add(wal.Save{Group: foundersID(id), HardState: foundersState, Entries: []raft.Entry{entry}})
+	select {
+	case <-b.done:
+	case q.turn <- struct{}{}:
+		if q.take(b) {
+			b.err = h.log.Append(b.saves)
+			close(b.done)
+			h.preparer.poke()
 		}
-		return given, nil
-	case isNew: // nothing has come of an earlier Join with founders, and this member is to be added
-		return given, h.forgetFounders(g.id)
+		<-q.turn
 	}
-	return h.keptFounders(g.id)
+	return b.err
 }
 
-// saveFounders comes before the group's first save. Called by the shard.
-func (g *Group) saveFounders() {
-	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: g.unsavedFounders}
-	g.unsavedFounders = nil
-	save := wal.Save{Group: foundersID(g.id), HardState: foundersState, Entries: []raft.Entry{entry}}
-	g.host.writer.inbox.ride(saveWork{save: save}) // that save wakes the writer
+func (q *joinQueue) add(s wal.Save) *joinBatch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == nil {
+		q.next = &joinBatch{done: make(chan struct{})}
+	}
+	q.next.saves = append(q.next.saves, s)
+	return q.next
 }
 
-// keptFounders returns the founders of a group, or no members if the log does not have them.
-func (h *Host) keptFounders(id raft.GroupID) (c raft.Configuration, err error) {
-	if found := h.log.Group(foundersID(id)); !isFounders(found) || found.FirstIndex != 1 || found.LastIndex != 1 {
-		return c, nil
+// take closes b to further records. It reports false if an earlier turn has written b.
+func (q *joinQueue) take(b *joinBatch) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	waits := q.next == b
+	if waits {
+		q.next = nil
 	}
-	es, err := h.log.Entries(foundersID(id), 1, 1, 0)
-	if err != nil {
-		return c, err
+	return waits
+}
+
+// readFoundersRecord returns the group that the record under an id is of, and its encoded founders; zero if there is no
+// record.
+func readFoundersRecord(log recoveredLog, at raft.GroupID) (of raft.GroupID, founders []byte, _ error) {
+	if found := log.Group(at); !isFounders(found) || found.FirstIndex != 1 || found.LastIndex != 1 {
+		return 0, nil, nil
 	}
-	data := es[0].Data
-	if len(data) < 8 || binary.LittleEndian.Uint64(data) != uint64(id) {
-		return c, nil // of an earlier group with the same lower bits
+	es, err := log.Entries(at, 1, 1, 0)
+	if err != nil || len(es[0].Data) < 8 {
+		return 0, nil, err
 	}
-	if c, err = raft.DecodeConfiguration(data[8:]); err != nil {
-		return c, fmt.Errorf("balsa: %s: the founders of group %d: %w", h.config.Dir, uint64(id), err)
+	return raft.GroupID(binary.LittleEndian.Uint64(es[0].Data)), es[0].Data[8:], nil
+}
+
+// keptFounders returns the founders in a group's record, and whether there is one.
+func keptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, found bool, _ error) {
+	of, founders, err := readFoundersRecord(log, foundersID(id))
+	if err != nil || of == 0 || of != id { // it may be of another group with the same lower bits
+		return c, false, err
 	}
-	return c, nil
+	if c, err = raft.DecodeConfiguration(founders); err != nil {
+		return c, false, fmt.Errorf("balsa: the founders of group %d: %w", uint64(id), err)
+	}
+	return c, true, nil
 }
 
 func (h *Host) forgetFounders(id raft.GroupID) error {
-	if c, err := h.keptFounders(id); err != nil || len(c.Members) == 0 {
+	if _, found, err := keptFounders(h.log, id); !found {
 		return err
 	}
 	return h.log.Remove(foundersID(id))

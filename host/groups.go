@@ -11,14 +11,18 @@ import (
 // directory is the list of the host's groups, for all who look for one: the transport's goroutines, and callers. The
 // shard has a list of its own, of the groups that it steps.
 type directory struct {
+	// trimming is held while the preparer writes the logs of groups that are not joined, so that none of them is
+	// claimed meanwhile. It is locked before mu.
+	trimming sync.RWMutex
+
 	mu     sync.RWMutex
 	byID   map[raft.GroupID]*Group // nil: the group is being joined, is leaving, or is being removed
 	order  []*Group                // those that can be found, in the order in which they were joined
 	closed bool
 
 	leaving []*Leaving
-	epochs  map[raft.GroupID]uint64 // of groups that have left: the next time that they are joined
-	removed map[raft.GroupID]bool   // groups that were removed from this host: whether they were joined again since
+	epoch   uint64                // is after the request numbers of all groups that have left
+	removed map[raft.GroupID]bool // groups that were removed from this host: whether they were joined again since
 
 	// running: the shard may be stepped already, so a group is handed to it by its inbox.
 	running bool
@@ -26,13 +30,13 @@ type directory struct {
 }
 
 func newDirectory() *directory {
-	return &directory{
-		byID: map[raft.GroupID]*Group{}, epochs: map[raft.GroupID]uint64{}, removed: map[raft.GroupID]bool{},
-	}
+	return &directory{byID: map[raft.GroupID]*Group{}, removed: map[raft.GroupID]bool{}}
 }
 
 // claim reserves an id for a group that is about to be joined or removed. Enter or giveUp must follow.
 func (d *directory) claim(id raft.GroupID) error {
+	d.trimming.RLock()
+	defer d.trimming.RUnlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
@@ -99,6 +103,14 @@ func (d *directory) find(id raft.GroupID) *Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.byID[id]
+}
+
+// isClaimed reports whether a group is joined, or is being joined, is leaving, or is being removed.
+func (d *directory) isClaimed(id raft.GroupID) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	_, claimed := d.byID[id]
+	return claimed
 }
 
 // first returns the group that was joined first, of those that have not left; nil if there is none.

@@ -59,9 +59,9 @@ type Config struct {
 	// SharedBytesMax bounds the proposals that wait in all groups together, and also what leaders here have accepted
 	// and not committed. By default there is no bound but that of each group.
 	SharedBytesMax int
-	// KeepFounders lets a group be joined again without its founders, however young it is. The ids of the groups must
-	// differ in their lower 48 bits, and these must not be zero. Of the ids that begin with 0xffff only the largest
-	// can be a group's, and its founders are not kept.
+	// KeepFounders makes Join durable: the group is in Stored from then on, and can be joined again without its
+	// founders. The ids of the groups must differ in their lower 48 bits, and these must not be zero. Of the ids that
+	// start with 0xffff only the largest can be a group's, and its founders are not kept.
 	KeepFounders bool
 
 	Log        wal.Options
@@ -118,6 +118,7 @@ type Host struct {
 	telling sync.Mutex                     // held while Config.Progress is called
 
 	directory *directory
+	joins     joinQueue
 	shown     shown
 
 	shard    *Shard
@@ -216,6 +217,9 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 	if o.ID == 0 {
 		o.ID = incarnation // so that a log that was copied from another folder is refused
 	}
+	if o.BytesMax == 0 {
+		o.BytesMax = c.Compaction.sharedBytes()
+	}
 	if tracer, id := c.Tracer, c.ID; tracer != nil {
 		o.Written = func() { tracer.Hop(trace.Hop{Step: trace.Written, Node: id}) }
 	}
@@ -234,6 +238,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 
 func (h *Host) makeParts() {
 	h.directory = newDirectory()
+	h.joins.turn = make(chan struct{}, 1)
 	h.shard = &Shard{host: h, inbox: newInbox[input](), tick: h.config.Tick}
 	h.writer = &Writer{host: h, inbox: newInbox[saveWork](), bytesMax: writeBytesMax}
 	h.applier = newApplier(h)

@@ -23,6 +23,9 @@ var ErrJoined = errors.New("balsa: the host has joined this group already, or ha
 // The machine is empty, unless it is Durable. Join restores it from the newest snapshot, in the caller's goroutine,
 // while the other groups go on. After that the machine is given the entries that follow.
 //
+// With Config.KeepFounders the first Join of a group waits for an fsync of the WAL, which concurrent calls share. A
+// later Join with an empty Configuration gets the same founders. To drop them, Remove the group.
+//
 // A group that was removed from this host (Remove) can be joined again, as by a new member.
 //
 // An error is mostly about this group alone, such as that the machine could not be restored. Only if the log itself has
@@ -46,7 +49,7 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 
 // open makes a group of what the data folder has of it.
 func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Group, error) {
-	config.ID, config.Epoch, config.Rand = h.config.ID, h.directory.epochOf(id, h.config.Epoch), h.config.Rand
+	config.ID, config.Epoch, config.Rand = h.config.ID, h.directory.epochAfter(h.config.Epoch), h.config.Rand
 	config.Promise, config.Promised = raft.Nanos(h.config.Promise), raft.Nanos(h.promised)
 	config.Lease = raft.Nanos(h.config.Lease)
 	origin := h.config.Rand.Uint64()
@@ -64,7 +67,8 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		return nil, err
 	}
-	if config.Configuration, err = g.founders(config.Configuration); err != nil {
+	var record []byte
+	if config.Configuration, record, err = h.groupFounders(id, config.Configuration); err != nil {
 		return nil, err
 	}
 	_, g.began = config.Configuration.Member(h.config.ID)
@@ -76,6 +80,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	state.Former = former.Former
 	g.cameBack = !former.isNothing()
 	if err := g.raft.Init(config, state); err != nil {
+		return nil, err
+	}
+	if err := h.saveFounders(id, record); err != nil { // last, so that a Join that fails leaves no group
 		return nil, err
 	}
 	g.taken = state.Applied

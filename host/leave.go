@@ -3,8 +3,6 @@ package host
 import (
 	"errors"
 	"slices"
-
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // A group that leaves its host stops as if its process had ended: what the log has stays, and what was not written yet
@@ -120,7 +118,7 @@ func (d *directory) left(g *Group) {
 	}
 	d.leaving = slices.Delete(d.leaving, i, i+1)
 	delete(d.byID, g.id)
-	d.epochs[g.id] = g.raft.NextEpoch()
+	d.epoch = max(d.epoch, g.raft.NextEpoch())
 	l.end(nil)
 }
 
@@ -134,9 +132,9 @@ func (d *directory) endLeaving(err error) {
 	d.leaving = nil
 }
 
-// epochOf returns the epoch of a group that is joined: a later one than that of the host if it was joined before.
-func (d *directory) epochOf(id raft.GroupID, epoch uint64) uint64 {
+// epochAfter returns the epoch for a Join: a later one than the host's if the group may have been joined before.
+func (d *directory) epochAfter(epoch uint64) uint64 {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	return max(epoch, d.epochs[id])
+	return max(epoch, d.epoch)
 }

@@ -121,7 +121,10 @@ func finishNewCluster(fsys vfs.FS, dir string, o *owner) error {
 	}
 	var batch []wal.Save // one batch is durable as a whole, or not at all
 	for _, g := range f.Groups {
-		batch = append(batch, g.alone(o.Identity))
+		// A host that still waits to be added to a group is no survivor of it: it would serve an empty state.
+		if _, member := g.Configuration.Member(o.Member); member || g.Log.HardState.CurrentTerm > 0 {
+			batch = append(batch, g.alone(o.Identity))
+		}
 	}
 	if err := errors.Join(log.Append(batch), log.Close()); err != nil {
 		return err

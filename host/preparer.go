@@ -14,7 +14,9 @@ type Preparer struct {
 	appends uint64           // when Rest was last called
 	failing bool             // the last try failed, and that was reported
 
-	relieveAt int64 // see sharedlog.go
+	// See sharedlog.go.
+	relieveAt int64
+	rests     uint64 // calls of Rest since the last append
 }
 
 func (p *Preparer) poke() { p.inbox.poke() }
@@ -28,7 +30,7 @@ func (p *Preparer) Step() {
 	if p.host.Err() != nil {
 		return
 	}
-	err := p.host.log.Prepare()
+	err := p.prepare()
 	if errors.Is(err, wal.ErrFailed) {
 		p.host.fail(err) // the log has stopped, and would say so only at the next write
 		return
@@ -51,6 +53,7 @@ func (p *Preparer) Rest() {
 	appends := p.host.log.Stats().Appends
 	idle := appends == p.appends
 	p.appends = appends
+	p.relieveAtRest(idle)
 	if !idle || p.host.Err() != nil {
 		return
 	}

@@ -169,7 +169,7 @@ func (g *Group) undecided(p *Proposal) error {
 	case p.term != 0:
 		return ErrUnknownOutcome
 	case g.leader.Load() == 0:
-		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrNoLeader)
+		return fmt.Errorf("%w: %w", ErrNotCommitted, g.errNoLeader())
 	}
 	return ErrNotCommitted
 }

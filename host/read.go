@@ -44,7 +44,7 @@ func (r *Read) Abandon() error {
 		return fmt.Errorf("balsa: this member has executed entry %d, and not yet entry %d",
 			r.group.Executed(), r.level.index)
 	case r.group.leader.Load() == 0:
-		return ErrNoLeader
+		return r.group.errNoLeader()
 	}
 	return errNotConfirmed
 }

@@ -121,6 +121,15 @@ func (h *Host) comeBack(id raft.GroupID) (r remains, err error) {
 	return r, err
 }
 
+// errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
+func (g *Group) errNoLeader() error {
+	if !g.cameBack || g.Executed() > 0 {
+		return ErrNoLeader
+	}
+	return fmt.Errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
+		"if too many members have removed it, start a group with a new ID", ErrNoLeader)
+}
+
 // outgrown forgets what remains of a group's former member. The new one's log has come as far.
 func (h *Host) outgrown(id raft.GroupID) {
 	if err := h.config.FS.Remove(path.Join(h.removedDir(), rejoinedName(id))); err != nil {

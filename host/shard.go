@@ -365,9 +365,6 @@ func (s *Shard) carryOut(g *Group) {
 		s.host.transport.Send(m.To, wire.Packet{Group: g.id, Message: m.Message})
 	}
 	if e.Save != nil {
-		if g.unsavedFounders != nil {
-			g.saveFounders()
-		}
 		s.host.writer.put(g, e.Save)
 	}
 	if e.Restore != nil {

@@ -84,10 +84,12 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	began := s.host.now()
 	size, err := s.store(s.host.snapshots, m, work)
-	g.unwritten = err
 	if err == nil {
 		s.host.tookSince(trace.Snapshotting, 0, began)
+	} else if last, _ := s.host.snapshots.End(g.id); errors.Is(err, snapshot.ErrExists) && last == m.Index {
+		err = nil // nothing was applied since that snapshot, and the log can be compacted up to it all the same
 	}
+	g.unwritten = err
 	if err != nil || m.Small {
 		g.compaction.done(0)
 	} else {

@@ -22,7 +22,7 @@ type Writer struct {
 }
 
 type saveWork struct {
-	group *Group // nil: no core waits for it
+	group *Group
 	seq   uint64
 	save  wal.Save
 	bytes int
@@ -107,9 +107,6 @@ func (w *Writer) report() {
 	for i := range w.batch {
 		if w.batch[i].farewell {
 			w.host.directory.left(w.batch[i].group)
-			continue
-		}
-		if w.batch[i].group == nil {
 			continue
 		}
 		// A group's later save covers its earlier ones.
