@@ -179,11 +179,13 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if id == 0 || id > GroupIDMax {
 		return Backup{}, fmt.Errorf("balsa: the group's ID %d is not within 1..%d", id, GroupIDMax)
 	}
-	h.mu.Lock()
-	_, known := h.numbers[id]
-	h.mu.Unlock()
-	if known {
+	release, err := h.claim(id)
+	if err != nil {
 		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, id)
+	}
+	defer release()
+	if err := h.deleteEmpty(id); err != nil {
+		return Backup{}, err
 	}
 	// The mark is drawn, because nobody else begins with this group. So it is hardly ever taken for another group to
 	// which somebody has given the same ID.

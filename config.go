@@ -128,7 +128,8 @@ type Config struct {
 
 	// SnapshotLogBytes is how much log must come after a snapshot before the state machine writes the next one,
 	// which takes the place of that log. If the last snapshot was larger than this, it is that snapshot's size
-	// instead. Zero is 64 MiB. All groups of a Host together keep about 16 times as much.
+	// instead. Zero is 64 MiB. The WAL of a Host takes about 16 times as much on disk, for all groups together;
+	// docs/embedding-groups.md lists the exceptions.
 	SnapshotLogBytes int64
 	// LogTailBytes is how much of the log before a snapshot is kept, for members that were away only briefly. Zero
 	// is 16 MiB.
@@ -323,7 +324,7 @@ func (c Config) host() host.Config {
 	return h
 }
 
-// sharedLogTimes is how many times SnapshotLogBytes of log all groups of a Host keep together.
+// sharedLogTimes is how many times SnapshotLogBytes the WAL of a Host takes on disk.
 const sharedLogTimes = 16
 
 func (c Config) raft() raft.Config {

@@ -1,10 +1,12 @@
 package balsa
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/cancelfs"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -46,6 +49,10 @@ type Folder struct {
 
 	// Written is when the log was last written; zero if Config.FS is not the operating system's.
 	Written time.Time
+
+	// Groups is nil unless this is the data directory of a Host. Then it has each group of Host.Groups, with Cluster
+	// as in the group's Status. The fields above then describe the list of all hosts.
+	Groups map[GroupID]Folder
 }
 
 // ReadFolder returns what the data folder config.Dir holds. It changes nothing. It fails with an error that wraps
@@ -56,7 +63,7 @@ func ReadFolder(config Config) (Folder, error) {
 	if err != nil {
 		return Folder{}, noFolder(config.Dir, err)
 	}
-	return config.folder(data), nil
+	return config.folder(data)
 }
 
 // noFolder adds to err what it means if dir has no identity.
@@ -68,21 +75,61 @@ func noFolder(dir string, err error) error {
 }
 
 // folder returns what operators need to know of a data folder. The defaults of c must not be set yet.
-func (c Config) folder(data host.Folder) Folder {
+func (c Config) folder(data host.Folder) (Folder, error) {
 	f := Folder{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	if c.FS == nil {
 		f.Written = lastWritten(c.Dir)
 	}
+	var stored []raft.GroupID
 	for _, g := range data.Groups {
-		if g.ID != soleGroup {
+		if g.ID != soleGroup || g.Log.Last > 0 {
+			stored = append(stored, g.ID)
+		}
+	}
+	kinds, err := kindsOf(c.withDefaults().FS, c.Dir, stored)
+	own := raft.GroupID(soleGroup)
+	// Of two kinds, the host's counts if it has a group: nobody must take such a directory for an empty one.
+	isGroup := func(id raft.GroupID) bool { return id != soleGroup && id != hostsGroup }
+	if slices.Equal(kinds, []string{hostKind}) || slices.ContainsFunc(stored, isGroup) {
+		own, f.Groups = hostsGroup, map[GroupID]Folder{}
+	}
+	for _, g := range data.Groups {
+		if g.ID == own {
+			f.describe(g)
+		}
+	}
+	if f.Groups != nil {
+		f.addGroups(data.Groups)
+	}
+	return f, err
+}
+
+// describe sets the fields that are about the log and the snapshot of one group.
+func (f *Folder) describe(g host.GroupData) {
+	f.Members = membersOf(g.Configuration.Configuration)
+	f.LastTerm, f.LastIndex = g.LastTerm(), g.Log.Last
+	f.SnapshotTerm, f.SnapshotIndex = g.Snapshot.Term, g.Snapshot.Index
+	f.StateElsewhere = g.Snapshot.Small
+}
+
+// addGroups fills Groups of a host's directory. The members get the addresses of their hosts.
+func (f *Folder) addGroups(groups []host.GroupData) {
+	addresses := map[NodeID]string{}
+	for _, m := range f.Members {
+		addresses[m.ID] = m.Address
+	}
+	for _, g := range groups {
+		// 0.2.0 leaves the vote of a mistaken Join beside the group that has the ID now.
+		if g.ID == hostsGroup || g.ID == soleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
 			continue
 		}
-		f.Members = membersOf(g.Configuration.Configuration)
-		f.LastTerm, f.LastIndex = g.LastTerm(), g.Log.Last
-		f.SnapshotTerm, f.SnapshotIndex = g.Snapshot.Term, g.Snapshot.Index
-		f.StateElsewhere = g.Snapshot.Small
+		group := Folder{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
+		group.describe(g)
+		for i := range group.Members {
+			group.Members[i].Address = addresses[group.Members[i].ID]
+		}
+		f.Groups[idOf(g.ID)] = group
 	}
-	return f
 }
 
 // lastWritten returns when the newest file of the log was written.
@@ -100,6 +147,9 @@ func lastWritten(dir string) (newest time.Time) {
 func (f Folder) String() string { return strings.Join(f.lines(), "\n") }
 
 func (f Folder) lines() []string {
+	if f.Groups != nil {
+		return f.hostLines()
+	}
 	lines := []string{fmt.Sprintf("%s is the data folder of member %x of cluster %x.",
 		f.Dir, uint64(f.Member), f.Cluster)}
 	if f.LastIndex == 0 {
@@ -125,6 +175,41 @@ func (f Folder) lines() []string {
 			"last entry has the highest term, and of those with the same term the one with the highest index.",
 		"It keeps all its entries. What others had acknowledged after its last entry is lost. The other members are "+
 			"dropped: their servers have to join again, with empty data folders.")
+}
+
+// hostLines is lines for the directory of a Host.
+func (f Folder) hostLines() []string {
+	first := fmt.Sprintf("%s is the data directory of host %x of cluster %x. Number of groups: %d.",
+		f.Dir, uint64(f.Member), f.Cluster, len(f.Groups))
+	if !f.Written.IsZero() {
+		first += fmt.Sprintf(" Its WAL was last written at %s.", f.Written.UTC().Format(time.DateTime+" MST"))
+	}
+	lines := []string{first, "List of hosts: " + f.summary()}
+	for _, id := range slices.Sorted(maps.Keys(f.Groups)) {
+		lines = append(lines, fmt.Sprintf("Group %d: %s", id, f.Groups[id].summary()))
+	}
+	return append(lines, "Compare surviving hosts group by group: the one whose last entry has the highest term has "+
+		"the most, and of those with the same term the one with the highest index. A host that goes on alone keeps "+
+		"its own entries. What only the other hosts have is lost.")
+}
+
+// summary describes one group in a line.
+func (f Folder) summary() string {
+	s := "no entries"
+	if f.LastIndex > 0 {
+		s = fmt.Sprintf("last entry at term %d, index %d", f.LastTerm, f.LastIndex)
+	}
+	if f.SnapshotIndex > 0 {
+		s += fmt.Sprintf("; snapshot at term %d, index %d", f.SnapshotTerm, f.SnapshotIndex)
+	}
+	if f.StateElsewhere {
+		s += ", with the state in the state machine's own files"
+	}
+	var members []string
+	for _, m := range f.Members {
+		members = append(members, fmt.Sprintf("%x", uint64(m.ID)))
+	}
+	return s + "; members " + cmp.Or(strings.Join(members, ", "), "unknown") + "."
 }
 
 // agreed says how much of the log a majority is known to have agreed on.
@@ -163,6 +248,9 @@ func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.O
 // last entry is lost. So compare the survivors first, with ReadFolder. ForceNewCluster logs the same before it
 // changes anything.
 //
+// On the data directory of a Host it does this for the list of hosts and for every group, and fails if any of them
+// still has a quorum. Stop all other hosts first.
+//
 // The new cluster has another ID (Status.Cluster). So members of the old cluster that come back cannot disturb the
 // new one: they are refused, and told why. Open takes the folder with the same Config as before.
 //
@@ -193,7 +281,10 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		if err := files.Detach(); err != nil { // once the directory changes, the call runs to its end
 			return err
 		}
-		f := config.folder(data)
+		f, err := config.folder(data)
+		if err != nil {
+			return err
+		}
 		for _, line := range f.lines() {
 			log.Warn(line)
 		}
@@ -218,38 +309,55 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 // leader, and if this member went on alone, it would be a second half of the cluster.
 func (f Folder) checkLost(ctx context.Context, config Config) error {
 	var others []Member
-	voters, there := 0, 0
 	for _, m := range f.Members {
-		switch {
-		case m.Learner:
-		case m.ID == f.Member:
-			voters, there = voters+1, there+1
-		default:
-			voters, others = voters+1, append(others, m)
+		if m.ID != f.Member && (!m.Learner || f.Groups != nil) { // a learner among the hosts may vote in a group
+			others = append(others, m)
 		}
 	}
-	answers := make(chan string, len(others))
+	answers := make(chan NodeID, len(others))
 	for _, m := range others {
 		go func() {
 			place, err := config.FindPlace(ctx, m.Address, m.Address)
 			if err != nil || place.Cluster != f.Cluster || place.Version == 0 { // zero: its log is empty
-				answers <- ""
+				answers <- 0
 				return
 			}
-			answers <- fmt.Sprintf("%x (%s)", uint64(m.ID), m.Address)
+			answers <- m.ID
 		}()
 	}
-	var heard []string
+	running := map[NodeID]bool{}
 	for range others {
-		if a := <-answers; a != "" {
-			heard = append(heard, a)
+		running[<-answers] = true
+	}
+	err := f.checkQuorum(running, "")
+	for _, id := range slices.Sorted(maps.Keys(f.Groups)) {
+		if err == nil {
+			err = f.Groups[id].checkQuorum(running, fmt.Sprintf(" of group %d", id))
 		}
 	}
-	if len(others) == 0 || there+len(heard) <= voters/2 { // a cluster of one loses nothing by it
-		return ctx.Err()
+	return cmp.Or(err, ctx.Err())
+}
+
+// checkQuorum returns an error if this member and others that are running are a majority of the voters.
+func (f Folder) checkQuorum(running map[NodeID]bool, of string) error {
+	var heard []string
+	voters, there := 0, 0
+	for _, m := range f.Members {
+		switch {
+		case m.Learner:
+			continue
+		case m.ID == f.Member:
+			there++
+		case running[m.ID]:
+			heard = append(heard, fmt.Sprintf("%x (%s)", uint64(m.ID), m.Address))
+		}
+		voters++
+	}
+	if len(heard) == 0 || there+len(heard) <= voters/2 { // a cluster of one loses nothing by it
+		return nil
 	}
 	slices.Sort(heard)
 	return fmt.Errorf("balsa: %s does not become a new cluster: members %s answer, and with this one they are a "+
-		"majority, so that nothing is lost: start this member as ever, or stop them first",
-		f.Dir, strings.Join(heard, ", "))
+		"majority%s, so that nothing is lost: start this member as ever, or stop them first",
+		f.Dir, strings.Join(heard, ", "), of)
 }

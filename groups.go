@@ -80,13 +80,22 @@ func (c GroupConfig) validate() error {
 // before there is a leader. If ctx ends or the host is closed before that, Join interrupts the restore and fails; it
 // can be called again. After Join has returned, the member runs until its Node or the host is closed, also if ctx ends.
 //
-// A closed Node's data stays, and Join goes on with them. To delete them, see Host.Remove.
+// A Join that has returned is durable: Host.Groups has the group after a restart or a power cut. The first Join of a
+// group costs one fsync for that, which concurrent calls share. A closed Node's data stays, and Join goes on with it.
+// To delete it, see Host.Remove. While a group has no entry here, a Join with another GroupConfig corrects the last.
+//
+// Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed.
 func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
 	config.Members = withoutAddresses(config.Members)
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return nil, err
 	}
-	number, err := h.numberOf(config)
+	release, err := h.claim(config.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	number, mistaken, err := h.numberOf(ctx, config)
 	if err != nil {
 		return nil, err
 	}
@@ -97,12 +106,20 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	if err := m.checkLoss(h.hosts.config.Logger, config.Join == 0 && !h.has(number)); err != nil {
 		return nil, err
 	}
+	if mistaken != 0 {
+		if err := h.delete(mistaken); err != nil {
+			return nil, err
+		}
+	}
 	n := newNode(ctx, h.hosts.process, number, m)
 	n.in = h
 	forGroup := n.config.raft()
 	forGroup.Configuration = config.configuration()
 	forGroup.FirstLeader = preferred(forGroup.Configuration)
 	if n.group, err = n.host.Join(number, forGroup, n.machine.forHost()); err != nil {
+		if !h.has(number) {
+			n.versionsKnown.Delete(number)
+		}
 		return nil, err
 	}
 	m.group.Store(n.group)

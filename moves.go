@@ -195,6 +195,7 @@ const (
 	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
 	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
 	versionOf   = "%" // before a group, in hexadecimal: asks for the version of commands that the member itself knows
+	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
 )
 
 // answer answers the questions of other servers: who is at an address or, if about is empty, who this member is.
@@ -214,6 +215,9 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 			return 0, 0, c.Index
 		}
 		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
+	}
+	if group, is := strings.CutPrefix(about, anyEntries); is {
+		return p.answerEntries(group)
 	}
 	if id, is := strings.CutPrefix(about, byID); is {
 		wanted, _ := strconv.ParseUint(id, 16, 64)

@@ -49,7 +49,8 @@ const soleGroup = 1
 // If Open is interrupted, or rejects the directory, the state machine or the configuration, it has changed no file in
 // config.Dir.
 //
-// The member has config.Dir and its address for itself. For many groups in one process, see OpenHost.
+// The member has config.Dir and its address for itself. For many groups in one process, see OpenHost: Open rejects
+// the data directory of a host.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
 	return open(ctx, config, soleGroup, user)
 }
@@ -103,6 +104,9 @@ func (n *Node[C, R]) tell() {
 
 // begin makes n a member of the process's first group, and starts the process.
 func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
+	if err := n.checkKind(); err != nil {
+		return err
+	}
 	config := n.config.raft()
 	if config.Configuration, err = n.founders(config.Configuration); err != nil {
 		return err

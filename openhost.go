@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -28,6 +27,7 @@ type Host struct {
 	joined map[raft.GroupID]*replica // by the group's number
 	// numbers are those of the groups that are joined, or of which the data folder has something.
 	numbers map[GroupID]raft.GroupID
+	claimed map[GroupID]bool // by a call of Join or Restore: see claim
 }
 
 // hostsGroup is the number of the group of all hosts. No other group can have it: see GroupConfig.Cluster.
@@ -46,14 +46,17 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // group only if the group fails, or if the Logger takes debug messages.
 //
 // OpenHost returns as soon as the host is running, which may be before any other host is. The host runs until Close,
-// also if ctx ends.
+// also if ctx ends. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
 	hosts, err := open(ctx, config, hostsGroup, nothing{})
 	if err != nil {
 		return nil, err
 	}
-	h := &Host{hosts: hosts, joined: map[raft.GroupID]*replica{}, numbers: map[GroupID]raft.GroupID{}}
+	h := &Host{
+		hosts: hosts, joined: map[raft.GroupID]*replica{}, numbers: map[GroupID]raft.GroupID{},
+		claimed: map[GroupID]bool{},
+	}
 	for _, number := range hosts.host.Stored() {
 		if number != hostsGroup {
 			h.numbers[idOf(number)] = number
@@ -171,8 +174,8 @@ func (nothing) Snapshot() (func(io.Writer) error, error) {
 
 func (nothing) Restore(io.Reader) error { return nil }
 
-// Groups returns the IDs of the groups that this host takes part in, or has data of. After a restart a program joins
-// them again, and needs no more than the ID for that:
+// Groups returns the IDs of the groups that this host has joined or restored, and has not removed. After a restart a
+// program joins them again, and needs no more than the ID for that:
 //
 //	for _, id := range host.Groups() {
 //		node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: id}, newMachine(id))
@@ -195,7 +198,9 @@ var ErrNoGroup = errors.New("balsa: this host has no such group")
 //
 // The group can come back: Join makes this host a member again, with an empty state machine, as it does with any other
 // host. The member is sent all that it lacks. But if the group was removed from all its hosts, or from so many that
-// nobody can be sure to have the newest state, it is gone, and its ID with it: members that join then wait for ever.
+// nobody can be sure to have the newest state, it is gone, and its ID with it: Join fails, or finds no leader.
+//
+// A small file stays for each removed group, with the term and the vote of its member.
 func (h *Host) Remove(id GroupID) error {
 	h.mu.Lock()
 	number, known := h.numbers[id]
@@ -210,22 +215,25 @@ func (h *Host) Remove(id GroupID) error {
 			return err
 		}
 	}
+	return h.delete(number)
+}
+
+// delete deletes the data of a group that is not joined.
+func (h *Host) delete(number raft.GroupID) error {
 	if err := h.hosts.host.Remove(number); err != nil {
 		return err
 	}
+	h.hosts.versionsKnown.Delete(number)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.numbers, id)
+	if h.numbers[idOf(number)] == number { // else a Join has corrected it meanwhile
+		delete(h.numbers, idOf(number))
+	}
 	return nil
 }
 
 // has reports whether this host has anything of a group.
-func (h *Host) has(number raft.GroupID) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	has, known := h.numbers[idOf(number)]
-	return known && has == number
-}
+func (h *Host) has(number raft.GroupID) bool { return h.stored(idOf(number)) == number }
 
 // enter makes the replica one of this host's.
 func (h *Host) enter(r *replica) error {
@@ -247,9 +255,6 @@ func (h *Host) leave(r *replica) error {
 	defer h.mu.Unlock()
 	if h.joined[r.number] == r { // it may have been joined again, by another Node
 		delete(h.joined, r.number)
-		if r.group.Status().LastIndex == 0 { // so it may begin with other members, too
-			delete(h.numbers, idOf(r.number))
-		}
 	}
 	if err := leaving.Err(); !errors.Is(err, ErrClosed) {
 		return err
@@ -268,33 +273,11 @@ func (h *Host) stray(from NodeID, of raft.GroupID) {
 	if r == nil || number == of || r.astray.Swap(true) {
 		return
 	}
-	err := fmt.Errorf("%w: host %x has a group %d that began with other members, as cluster %x: GroupConfig.Members "+
-		"are those of the beginning, also when others have come since", ErrFailed, uint64(from), idOf(of), of)
+	err := fmt.Errorf("host %x has a group %d that started with other members, as cluster %x: GroupConfig.Members "+
+		"are the initial members, even if others were added since", uint64(from), idOf(of), of)
 	if r.group.Status().LastIndex > 0 {
 		h.hosts.config.Logger.Warn("two groups have the same ID", "group", idOf(of), "error", err)
 		return
 	}
-	r.end(err)
-	r.group.Leave()
-}
-
-// numberOf returns the number of the group that config means.
-func (h *Host) numberOf(config GroupConfig) (raft.GroupID, error) {
-	h.mu.Lock()
-	has, known := h.numbers[config.ID]
-	joined := h.joined[has] != nil
-	h.mu.Unlock()
-	named := config.Join != 0 || len(config.Members) > 0
-	switch number := raft.GroupID(config.Cluster()); {
-	case !known && !named:
-		return 0, fmt.Errorf("balsa: this host has nothing of group %d yet: set Members, or Join", config.ID)
-	case !known:
-		return number, nil
-	case named && has != number:
-		return 0, fmt.Errorf("balsa: this host has a group %d that began with other members, as cluster %x: "+
-			"GroupConfig.Members are those of the beginning, also when others have come since", config.ID, has)
-	case joined:
-		return 0, fmt.Errorf("%w: group %d; close its Node first", host.ErrJoined, config.ID)
-	}
-	return has, nil
+	r.group.Fail(err)
 }

@@ -105,8 +105,8 @@ func (w nowhere) Write([]byte) (int, error) { return 0, w.err }
 // machine must have the state itself, and be given a copy of the member's files: LoadFolder executes all commands in
 // the log, and a member could not start with that. Any other machine is refused with ErrStateElsewhere.
 //
-// The last commands may have an outcome that nobody knows: see Folder. LoadFolder fails as ReadFolder does. Of
-// config it reads Dir, FS and Progress.
+// The last commands may have an outcome that nobody knows: see Folder. LoadFolder fails as ReadFolder does, and
+// rejects the data directory of a Host. Of config it reads Dir, FS and Progress.
 func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error) {
 	m, err := newMachine(user)
 	if err != nil {
@@ -116,5 +116,10 @@ func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error
 	if err != nil {
 		return Folder{}, noFolder(config.Dir, err)
 	}
-	return config.folder(data), nil
+	f, err := config.folder(data)
+	if err == nil && f.Groups != nil {
+		return Folder{}, fmt.Errorf("balsa: %s is the data directory of a host with many groups: "+
+			"open it with OpenHost, and read a group by Join or Node.Backup", config.Dir)
+	}
+	return f, err
 }

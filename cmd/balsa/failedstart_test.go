@@ -333,3 +333,41 @@ func TestForceNewClusterThatFails(t *testing.T) {
 		c.s.expectFiles(t, before, c.args)
 	}
 }
+
+// TestDirectoryOfAHost: balsa folder lists the groups, and all other commands reject the directory and change nothing.
+func TestDirectoryOfAHost(t *testing.T) {
+	t.Parallel()
+	s := &stopped{dir: t.TempDir(), peer: loopback.Address(t)}
+	self := []balsa.Member{{ID: 1, Address: s.peer}}
+	h, err := balsa.OpenHost(t.Context(), balsa.Config{
+		Dir: s.dir, ID: 1, Members: self, Logger: slog.New(slog.DiscardHandler),
+	})
+	noError(t, err)
+	n, err := balsa.Join[kv.Command, kv.Response](t.Context(), h, balsa.GroupConfig{ID: 42, Members: self}, kv.New())
+	noError(t, err)
+	_, err = n.Read(t.Context(), balsa.Linearizable)
+	noError(t, errors.Join(err, h.Close()))
+
+	before := s.files(t)
+	for want, format := range map[string]string{"Group 42: last entry": "simple", `"groups":{"42":`: "json"} {
+		if got := try(t, "", "folder", s.dir, "-w", format); got.code != exitOK || !strings.Contains(got.out, want) {
+			t.Errorf("%s: %+v", format, got)
+		}
+	}
+	serve := []string{
+		"server", "--data-dir", s.dir, "--listen-peer-urls", "http://" + s.peer,
+		"--listen-client-urls", "http://" + loopback.Address(t),
+	}
+	for _, args := range [][]string{
+		append(slices.Clip(serve), "--store", "disk"),
+		append(slices.Clip(serve), "--store", "memory"),
+		append(slices.Clip(serve), "--force-new-cluster"),
+		{"snapshot", "status", s.dir},
+		{"snapshot", "restore", s.dir, "--data-dir", filepath.Join(t.TempDir(), "new")},
+	} {
+		if got := try(t, "", args...); got.code == exitOK || !strings.Contains(got.err, "a host with many groups") {
+			t.Errorf("%v: %+v", args, got)
+		}
+		s.expectFiles(t, before, args)
+	}
+}

@@ -44,6 +44,8 @@ type folderJSON struct {
 	KeysInStore    bool           `json:"keys_in_store,omitempty"` // the snapshot is without them: see whereKeysAre
 	Written        string         `json:"written,omitempty"`
 	Members        []folderMember `json:"members"`
+	// Groups is there only for the directory of a host with many groups.
+	Groups map[balsa.GroupID]folderJSON `json:"groups,omitzero"`
 }
 
 type folderMember struct {
@@ -72,8 +74,12 @@ func (a *app) showFolder(dir, format string) error {
 		}
 		return nil
 	}
+	return (&printer{w: a.stdout}).json(newFolderJSON(f))
+}
+
+func newFolderJSON(f balsa.Folder) folderJSON {
 	out := folderJSON{
-		Dir: dir, Cluster: f.Cluster, FormerClusters: f.Former, Member: uint64(f.Member), Members: []folderMember{},
+		Dir: f.Dir, Cluster: f.Cluster, FormerClusters: f.Former, Member: uint64(f.Member), Members: []folderMember{},
 		LastTerm: uint64(f.LastTerm), LastIndex: uint64(f.LastIndex), SnapshotTerm: uint64(f.SnapshotTerm),
 		SnapshotIndex: uint64(f.SnapshotIndex), KeysInStore: f.StateElsewhere,
 	}
@@ -83,7 +89,13 @@ func (a *app) showFolder(dir, format string) error {
 	for _, m := range f.Members {
 		out.Members = append(out.Members, folderMember{ID: uint64(m.ID), Address: m.Address, IsLearner: m.Learner})
 	}
-	return (&printer{w: a.stdout}).json(out)
+	if f.Groups != nil {
+		out.Groups = map[balsa.GroupID]folderJSON{}
+	}
+	for id, group := range f.Groups {
+		out.Groups[id] = newFolderJSON(group)
+	}
+	return out
 }
 
 // whereKeysAre says where a server has its keys whose newest snapshot is without them.

@@ -53,6 +53,10 @@ func (c *serverSettings) dryRun(ctx context.Context) (err error) {
 	if err != nil || !stage.Changed() {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
+	if f, err := balsa.ReadFolder(balsa.Config{Dir: c.config.Dir}); err == nil && f.Groups != nil {
+		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: "+
+			"name another one with --data-dir", c.config.Dir)
+	}
 	if err := c.dryRunRecovery(stage); err != nil {
 		return err
 	}
