@@ -22,6 +22,7 @@ type machine[C, R any] struct {
 	versioned Versioned[C] // user, if it is one
 
 	mayWrite func(int64) error // Config.MaySnapshot
+	node     *Node[C, R]       // for AskVersion
 
 	joinErr  func() error               // of the context of Open or Join
 	group    atomic.Pointer[host.Group] // nil until Open or Join has it, and in LoadFolder

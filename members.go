@@ -98,7 +98,8 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	// What this member knows may be from before a change that the caller has already seen the end of on another
 	// member. In a joint configuration a read needs both quorums, and c may be meant to replace one that is lost.
 	leaving := slices.ContainsFunc(c.Members, isLeaving)
-	if c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now)) {
+	unsure := c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now))
+	if unsure && !n.group.Status().LacksState { // without state no read ends, and c may be the way to get it back
 		if _, err := n.Read(ctx, Linearizable); err != nil {
 			return fmt.Errorf("balsa: the members are not changed: this member cannot learn who they are: %w", err)
 		}

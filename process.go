@@ -115,8 +115,8 @@ func (p *process) connect(members *host.Group) (err error) {
 	}
 	close(listening)
 	p.host.Connect(p.transport)
-	p.host.Start()
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.host.Start()
 	if s := members.Status().Configuration; s.Index > 0 {
 		self, _ := s.Member(p.config.ID)
 		p.wasAt = self.Address

@@ -130,6 +130,9 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 		}
 	}
 	asked.Wait()
+	if ctx.Err() == nil && !slices.Equal(members, n.Status().Members) {
+		return n.askVersions(ctx, version) // a member that was not asked may have started, and been promoted
+	}
 	todo = slices.DeleteFunc(todo, func(what string) bool { return what == "" })
 	if len(todo) == 0 {
 		return nil

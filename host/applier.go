@@ -109,6 +109,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	g.taken = last.Index
 	g.tellExecuted(last.Index, last.Term)
 	g.executed.Store(uint64(max(last.Index, g.kept)))
+	g.noteFeatureLevel()
 	a.ending.Store(true)
 	// If other groups wait, callers of one are no reason to pause: there is no end to pauses with a thousand groups.
 	if ended := g.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.crew.idle()) {

@@ -177,6 +177,9 @@ func (c *MembersChange) answered(g *Group, err error) {
 // configured takes in a configuration that is committed and applied. It is called with all of them in order,
 // except those that a snapshot took the place of.
 func (g *Group) configured(at raft.ConfigurationAt) {
+	if at.Index < g.committed.Index {
+		return // followCommitted was ahead of the applier
+	}
 	g.committed = at
 	if _, ok := at.Member(g.host.config.ID); ok {
 		g.member = true
@@ -197,6 +200,15 @@ func (c *MembersChange) observe(at raft.ConfigurationAt) {
 		c.end(fmt.Errorf("%w before it had come to its end", ErrSuperseded))
 	case c.stale != nil && at.Change != c.change.Base:
 		c.end(c.stale)
+	}
+}
+
+// followCommitted stands in for the applier while the state machine has no state. Otherwise no change that was asked
+// for here would end, not even the one that brings the state back.
+func (g *Group) followCommitted() {
+	c := &g.status.Configuration // only the shard writes status
+	if g.refill.lacks.Load() && g.committed.Index < c.Index && c.Index <= g.status.CommitIndex {
+		g.configured(*c)
 	}
 }
 

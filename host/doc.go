@@ -72,7 +72,7 @@
 //	                   drain.go, pools.go
 //	members            change.go, members.go, admission.go, shown.go, vouch.go, find.go
 //	sessions           session.go, session_apply.go, session_entry.go, session_snapshot.go
-//	new commands       version.go
+//	new commands       version.go, report.go
 //	other beginnings   beginning.go, backup.go, newcluster.go, load.go
 //	what others see    observer.go, notice.go, trace.go, meter.go, record.go
 package host

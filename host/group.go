@@ -25,6 +25,7 @@ type Group struct {
 	machine Machine
 	durable Durable       // machine, if it keeps its state itself
 	sole    SoleKeeper    // machine, if small snapshots may do for it
+	leveled leveled       // machine, if it records the version of commands itself
 	origin  uint64        // marks the proposals of this start
 	began   bool          // this member is one of those that the cluster began with
 	resumed snapshot.Meta // from which the machine was restored by Join; zero: from none
@@ -75,6 +76,8 @@ type shardSide struct {
 	silence   int                  // ticks since a leader was heard, or since stranger was set
 	stranger  raft.NodeID          // a member that has said since then that this server is no member; or zero
 
+	report raft.MachineReport // what the core was last told about the state machine
+
 	applied raft.Index
 	told    raft.Index // the Tracer knows that all entries up to here are committed
 	waits   waits      // what a leader measures for the Meter
@@ -124,6 +127,7 @@ type shared struct {
 	executed       atomic.Uint64 // the last entry that the machine reflects
 	sessionsKnown  atomic.Int64  // in the table
 	commandVersion atomic.Uint32 // in the table
+	featureLevel   atomic.Uint32 // see leveled
 
 	statusMu      sync.Mutex
 	status        raft.Status // written by the shard
@@ -190,7 +194,7 @@ func (g *Group) Status() Status {
 		Status: core, LeaderChanges: g.leaderChanges, Pending: pending, Reads: int(g.readsWaiting.Load()),
 		Sessions: int(g.sessionsKnown.Load()), LacksState: g.refill.lacks.Load(),
 		SnapshotBytes: g.compaction.snapshotSize.Load(), Outcomes: outcomes,
-		Disk: valueOf(g.diskError()), Lag: g.lag.err(),
+		Disk: valueOf(g.diskError()), Lag: g.lagError(),
 	}
 }
 

@@ -85,6 +85,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err := h.saveFounders(id, record); err != nil { // last, so that a Join that fails leaves no group
 		return nil, err
 	}
+	g.startReports()
 	g.taken = state.Applied
 	g.awaitExecution(state)
 	if !g.refill.lacks.Load() { // otherwise a read would be answered from an empty machine

@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,8 @@ var (
 	errDiskStuck = errors.New("balsa: the disk is stuck: it has been busy with one write for an election timeout")
 	errLags      = errors.New("balsa: this member lags: it executes commands more than an election timeout after " +
 		"their commit, because its disk, state machine or connection to the leader is slow")
+	errAwaitsState = fmt.Errorf("balsa: %w, and applies nothing until it has restored a snapshot from another member: "+
+		"start a member that has the state; if none has, restore a backup", ErrStateLost)
 )
 
 // tellChanges notifies the program of what has changed since the last call. The shard calls it after each step of the
@@ -93,7 +96,7 @@ func (g *Group) tellChanges(events []raft.Event) {
 	}
 	g.outline = is
 	if g.lag.follow(g) {
-		g.notify(NoticeLag, g.lag.committed, g.lag.err())
+		g.notify(NoticeLag, g.lag.committed, g.lagError())
 	}
 }
 
@@ -138,7 +141,7 @@ func (l *lag) follow(g *Group) bool {
 	}
 	late := l.late.Load()
 	switch {
-	case l.awaited > 0 && now-l.since > timeout:
+	case g.refill.lacks.Load(), l.awaited > 0 && now-l.since > timeout:
 		l.lateAt, late = now, true
 	case now-l.lateAt > 2*timeout:
 		late = false
@@ -146,9 +149,12 @@ func (l *lag) follow(g *Group) bool {
 	return l.late.Swap(late) != late
 }
 
-// err is nil unless this member lags.
-func (l *lag) err() error {
-	if l.late.Load() {
+// lagError is nil unless this member lags.
+func (g *Group) lagError() error {
+	if g.refill.lacks.Load() {
+		return errAwaitsState
+	}
+	if g.lag.late.Load() {
 		return errLags
 	}
 	return nil

@@ -80,9 +80,11 @@ func (s *Sender) offered(g *Group, peer raft.NodeID, least raft.Index, now time.
 	return file, nil
 }
 
-// hears reports whether a peer has answered this member, which leads, within an election timeout.
+// hears reports whether a peer has answered this member, which leads, within an election timeout, or is the
+// leader.
 func (g *Group) hears(peer raft.NodeID) bool {
-	return slices.ContainsFunc(g.Status().Peers, func(p raft.PeerStatus) bool { return p.ID == peer && p.Active })
+	s := g.Status()
+	return s.Leader == peer || slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool { return p.ID == peer && p.Active })
 }
 
 func (s *Sender) offerOf(g *Group) *offer {

@@ -78,6 +78,9 @@ func (r *Receiver) take(work *receiveWork) {
 			r.host.tookSince(trace.Receiving, work.from, g.incoming.began)
 		}
 		g.arrived(meta)
+		if c.LeaderID == r.host.config.ID {
+			return // this member asked for it as the leader, and only its state machine needs it
+		}
 		final := *c
 		final.Data = nil
 		r.host.shard.inbox.put(input{kind: inputMessage, group: g, from: work.from, message: final}, 0, 0)

@@ -13,12 +13,13 @@ import (
 
 // A machine that has lost its state, and of which this member has no copy, gets a whole snapshot from the leader.
 //
-// The member itself has lost nothing: it has its log, its term and its vote. So it goes on voting and appending, and
-// the others need not know. Only its machine executes nothing until the snapshot is there. That is of an entry at or
-// after the member's own small snapshot. The host then goes over the entries up to there by itself, as it does at a
-// start, and gives the machine those that come after.
+// The member itself has lost nothing: it has its log, its term and its vote. So it goes on voting and appending. Only its
+// machine applies nothing until the snapshot is there. That is of an entry at or after the member's own small snapshot.
+// The host then goes over the entries up to there by itself, as it does at a start, and gives the machine those that
+// come after.
 //
-// A member in this state hands leadership over, because it answers nobody.
+// Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads all the
+// same, because no voter has state, it gets the snapshot from a learner.
 
 // refill is where the machine of a member is that has lost its state. Its values are atomic.
 type refill struct {
@@ -58,7 +59,7 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 	return nil
 }
 
-// askForState asks the leader for a snapshot now and then, for a machine that has lost its state. Called by the
+// askForState asks for a snapshot now and then, for a machine that has lost its state. Called by the
 // shard at each tick.
 func (g *Group) askForState() {
 	r := &g.refill
@@ -69,14 +70,14 @@ func (g *Group) askForState() {
 		return
 	}
 	r.ticks = 0
-	switch leader := g.raft.Leader(); leader {
-	case 0:
-	case g.host.config.ID:
-		g.raft.TransferLeadership(0) // if that fails, it is tried again
-	default:
-		// An answer about no snapshot, which says from where on one is wanted. Leaders of releases that do not know
-		// such answers leave them alone.
-		g.host.transport.Send(leader, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
+	holder := g.raft.Leader()
+	if holder == g.host.config.ID {
+		holder = g.raft.StateHolder(r.least)
+	}
+	if holder != 0 {
+		// An answer about no snapshot, which says from where on one is wanted. 0.1.0 ignores it, and so does 0.2.0
+		// unless it leads.
+		g.host.transport.Send(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 			Term: g.raft.Term(), Offset: uint64(r.least),
 		}})
 	}

@@ -45,7 +45,8 @@ type sendWork struct {
 type stream struct {
 	group   *Group
 	peer    raft.NodeID
-	term    raft.Term // of our leadership; the stream ends with it
+	term    raft.Term   // the stream ends with it
+	leader  raft.NodeID // of term: this member, or a peer that has lost its state
 	file    *snapshot.Stream
 	sent    uint64
 	served  uint64 // Sender.served at its last chunk
@@ -85,7 +86,7 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 		case work.reply == nil:
 			s.begin(work.group, work.peer, 1, now)
 		case work.reply.LastIncludedIndex == 0: // see askForState
-			if work.group.leads(work.reply.Term) {
+			if work.group.leaderFor(work.peer, work.reply.Term) != 0 {
 				s.begin(work.group, work.peer, raft.Index(work.reply.Offset), now)
 			}
 		default:
@@ -138,7 +139,9 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	if s.find(g, peer) != nil || g.leaving.Load() != nil {
 		return
 	}
-	if !g.hears(peer) { // the core asks for members that are down, too, and asks again with a later heartbeat
+	term := raft.Term(g.term.Load())
+	leader := g.leaderFor(peer, term)
+	if leader == 0 || !g.hears(peer) { // the core asks for members that are down, too, and again with a later heartbeat
 		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
@@ -169,7 +172,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	s.streams = append(s.streams, &stream{
-		group: g, peer: peer, term: raft.Term(g.term.Load()), file: file, began: now, moved: now, offered: offered,
+		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now, offered: offered,
 	})
 	s.host.logger.Info("a snapshot is being sent", "group", uint64(g.id), "member-id", peer.Hex(),
 		"index", uint64(file.Meta().Index), "bytes", file.Size())
@@ -252,7 +255,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 func (s *Sender) move(st *stream, now time.Duration) bool {
 	g := st.group
 	stopped := s.host.Err() != nil || g.Err() != nil // the host may have failed while the shard does not know of it yet
-	if !g.leads(st.term) || stopped || st.there >= st.size() || now-st.moved > streamTimeout {
+	if g.leaderFor(st.peer, st.term) != st.leader || stopped || st.there >= st.size() || now-st.moved > streamTimeout {
 		return s.end(st, now)
 	}
 	// Chunks are sent again once in a while, and not whenever the allowance has room: a member that does not
@@ -271,9 +274,16 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 	return true
 }
 
-// leads reports whether this member leads term t.
-func (g *Group) leads(t raft.Term) bool {
-	return raft.Term(g.term.Load()) == t && raft.NodeID(g.leader.Load()) == g.host.config.ID
+// leaderFor returns the leader of term t if that is the current term, and the leader is this member or peer. Otherwise
+// it returns zero, and no snapshot goes to peer. The two are read together: a snapshot that names this member as the
+// leader of another member's term would stop its receiver with a SafetyError.
+func (g *Group) leaderFor(peer raft.NodeID, t raft.Term) raft.NodeID {
+	g.statusMu.Lock()
+	defer g.statusMu.Unlock()
+	if s := &g.status; s.Term == t && (s.Leader == s.ID || s.Leader == peer) {
+		return s.Leader
+	}
+	return 0
 }
 
 func (s *Sender) sendChunk(st *stream) bool {
@@ -285,7 +295,7 @@ func (s *Sender) sendChunk(st *stream) bool {
 		return false
 	}
 	s.host.transport.Send(st.peer, wire.Packet{Group: st.group.id, Message: raft.InstallSnapshot{
-		Term: st.term, LeaderID: s.host.config.ID,
+		Term: st.term, LeaderID: st.leader,
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
 		Size: st.size(), Offset: st.sent, Data: data,
 	}})

@@ -33,6 +33,8 @@ const (
 	inputJoined // a group was joined while the host is running
 	inputLeave  // a group leaves the host
 	inputBeat   // another host gives a sign of life
+
+	inputVersion // a learner was asked for its command version
 )
 
 // input is one thing that has come in for a group. Its kind says which of the fields after the first two are set.
@@ -48,6 +50,7 @@ type input struct {
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
 	incarnation   uint64                // inputIntroduced: of the data folder of from
+	version       uint32                // inputVersion: that from knows; zero if it did not respond
 	seq           uint64                // inputPersisted: raft.Save.Seq of the last save that is durable
 	applied       raft.Index            // inputApplied, inputRefilled: the last entry that was applied
 	compact       raft.Index            // inputSnapshotted: up to here the log can go
@@ -151,6 +154,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.dropAbandonedReads()
 	g.dropFinished()
 	g.tickWaiters()
+	g.followCommitted()
 	g.checkRemoval()
 	g.askForState()
 	s.maySleep(g)
@@ -248,11 +252,15 @@ func (s *Shard) accept(in *input) {
 		}
 	case inputApplied:
 		g.applied = in.applied
+		g.reportMachine()
 		g.raft.Applied(in.applied)
 		g.endReady()
 	case inputRefilled:
 		g.applied = in.applied
+		g.reportMachine()
 		g.endReady()
+	case inputVersion:
+		g.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
 		g.raft.Loaded(in.load, in.entries)
 	case inputSnapshotted:
@@ -356,6 +364,9 @@ func (s *Shard) carryOut(g *Group) {
 	}
 	if e.Vouch.ID != 0 {
 		g.vouchedFor(e.Vouch)
+	}
+	for _, peer := range e.AskVersion {
+		g.askVersion(peer)
 	}
 	for _, a := range e.Changes {
 		g.changeAnswered(a)

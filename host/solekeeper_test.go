@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -230,7 +231,7 @@ func TestLostStateComesFromTheLog(t *testing.T) {
 }
 
 // TestLostStateComesFromTheLeader: all that a machine had is gone. Until it has a state again its member answers no
-// read that waits for an entry, does not stay leader, and makes no snapshots.
+// read that waits for an entry, does not become leader, and makes no snapshots.
 func TestLostStateComesFromTheLeader(t *testing.T) {
 	c := keepingAlone(t, 3).startAll()
 	c.fill(c.elect(1), 0, 100)
@@ -250,7 +251,11 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	c.pass(100)
 	for _, m := range c.members {
 		if m.role() == raft.Leader {
-			m.group.Transfer(lost.id)
+			transfer := m.group.Transfer(lost.id)
+			m.work()
+			if err := transfer.Err(); err == nil || !strings.Contains(err.Error(), "has no state") {
+				t.Errorf("a transfer to it: %v", err)
+			}
 		}
 	}
 	led := false
@@ -258,7 +263,7 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 		c.pass(1)
 		led = led || lost.role() == raft.Leader
 	}
-	if !led || lost.role() == raft.Leader {
+	if led {
 		t.Errorf("it has led: %v, and is %v", led, lost.group.Status())
 	}
 	lost.host.applier.put(applyWork{group: lost.group, offer: 1})

@@ -61,8 +61,8 @@ func (g *Group) followTransfers(e raft.Event) {
 func (t *Transfer) follow(e raft.Event) {
 	switch {
 	case e.Kind == raft.EventTransferEnded:
-		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable or too slow; this member goes on",
-			uint64(e.Node)))
+		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable, too slow or without state; "+
+			"this member goes on", uint64(e.Node)))
 	case e.Term <= t.term:
 	case e.Kind == raft.EventLeader:
 		t.end(errors.New("balsa: the lead was given up, and this member was elected again"))

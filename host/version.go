@@ -41,12 +41,16 @@ func (g *Group) takeVersion(i raft.Index) error {
 	return nil
 }
 
+func knownVersion(m Machine) uint32 {
+	if v, ok := m.(Versioned); ok {
+		return v.CommandVersion()
+	}
+	return 1
+}
+
 // knows returns an error unless a machine knows the commands of a version, which the cluster uses from entry i on.
 func knows(m Machine, version uint32, i raft.Index) error {
-	known := uint32(1)
-	if v, ok := m.(Versioned); ok {
-		known = v.CommandVersion()
-	}
+	known := knownVersion(m)
 	if version <= known {
 		return nil
 	}

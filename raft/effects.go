@@ -26,6 +26,9 @@ type Effects struct {
 	// Vouch says with which data folder a voter knows its leader, by a committed configuration that is not in this
 	// server's log. Its ID is zero if there is none.
 	Vouch Vouch
+	// AskVersion names learners that do not report their command version. They are not promoted until the host has
+	// asked them in another way, and has called ReportMachine.
+	AskVersion []NodeID
 }
 
 // ChangeAnswer says that a change has begun, or with Err, a *ChangeError, that it has not. The same answer may

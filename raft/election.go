@@ -237,7 +237,9 @@ func (r *Raft) tickLeader() {
 	if r.role != Leader {
 		return
 	}
+	r.tickStateless()
 	r.tickPreference()
+	r.askVersions()
 	if r.heartbeatElapsed++; r.heartbeatElapsed >= r.config.HeartbeatTicks {
 		r.heartbeatElapsed = 0
 		r.beginLeaseRound()

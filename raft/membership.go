@@ -167,7 +167,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	}
 	for _, m := range next.Members {
 		was, _ := now.Member(m.ID) // a server that was to become a voter before may go on catching up
-		if lacks := r.lacks(m); lacks != "" && c.Ready && !was.isPromoting() {
+		if lacks := r.notReady(m); lacks != "" && c.Ready && !was.isPromoting() {
 			return refuse(ChangeNotReady, "member %x %s", m.ID, lacks)
 		}
 	}
@@ -310,7 +310,7 @@ func (r *Raft) enter(c Configuration) (Configuration, bool) {
 	}
 	now := c.retarget(late, Learner) // a server that is late stays a learner for now
 	anyVoter := slices.ContainsFunc(now.Members, func(m Member) bool { return m.Target == Voter })
-	if !now.Pending() || !anyVoter || !r.maySettle(now) {
+	if !now.Pending() || !anyVoter || !r.maySettle(now) || r.dropsLastState(now) {
 		return c, false
 	}
 	return now.afterPending().retarget(late, Voter), true
@@ -339,9 +339,33 @@ func (r *Raft) lacks(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
-	switch p := r.peer(m.ID); {
+	if lacks := r.behind(m); lacks != "" {
+		return lacks
+	}
+	return r.onProbation(r.peer(m.ID))
+}
+
+// notReady is lacks for Change.Ready, before the change starts. A probation is no reason to reject the change: the
+// host asks for the learner's version only once it has started.
+func (r *Raft) notReady(m Member) string {
+	if !m.isPromoting() || m.ID == r.config.ID {
+		return ""
+	}
+	lacks := r.behind(m)
+	if lacks == "" && r.appliesLate(r.peer(m.ID)) {
+		return "applies entries more than an election timeout after the leader"
+	}
+	return lacks
+}
+
+// behind says in what a learner's log or state machine is behind, or is empty.
+func (r *Raft) behind(m Member) string {
+	p := r.peer(m.ID)
+	switch {
 	case p == nil:
 		return "is not a learner yet"
+	case r.tooOld(m, p) != "": // first: it has most likely stopped because of that
+		return r.tooOld(m, p)
 	case !r.hears(p):
 		return "is not heard"
 	case m.Incarnation == 0:
@@ -349,7 +373,7 @@ func (r *Raft) lacks(m Member) string {
 	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // without that entry it does not vote: see mayVote
 		return "is catching up"
 	}
-	return ""
+	return r.machineLacks(p)
 }
 
 // recordIncarnations writes the data folders that members have shown into the configuration. That changes no
@@ -418,6 +442,9 @@ func (r *Raft) ChangeWaits() string {
 	}
 	if silent := r.silentVoters(c.Configuration); len(silent) > 0 && !c.Forced {
 		waits = append(waits, names(silent)+" are not heard")
+	}
+	if len(waits) == 0 && r.dropsLastState(c.Configuration) {
+		return "for one of the new voters to have the state, which only members that are leaving have"
 	}
 	return strings.Join(waits, "; ")
 }

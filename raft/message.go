@@ -60,6 +60,11 @@ type AppendEntriesReply struct {
 	// ReadSeq on (§6.4.1).
 	Promise Nanos
 	Asleep  bool // its sender has fallen asleep, as the request has let it
+
+	// With Success, the sender reports on its state machine. 0.1.0 and 0.2.0 do not: all three fields are zero.
+	LacksState     bool   // it has lost its state, or is restoring a snapshot
+	CommandVersion uint32 // the newest that it knows; at least 1
+	Applied        Index
 }
 
 // TimeoutNow asks a follower to stand for election at once (§3.10). LastLogIndex is where the leader's log ended.

@@ -169,6 +169,7 @@ func (e *encoder) message(m Message) {
 		e.index(m.ConflictIndex)
 		e.number(m.ReadSeq)
 		e.number(uint64(m.Promise))
+		e.machineReport(m.CommandVersion != 0, m.LacksState, m.Applied)
 	case InstallSnapshot:
 		e.b = append(e.b, 's')
 		e.index(m.LastIncludedIndex) // the rest is the snapshot's: see explorer.post
@@ -186,6 +187,11 @@ func (e *encoder) message(m Message) {
 	default:
 		violate("model", "no model sends %T", m)
 	}
+}
+
+func (e *encoder) machineReport(reports, lacksState bool, applied Index) {
+	e.flags(reports, lacksState)
+	e.index(applied)
 }
 
 // core writes down everything that a core's future depends on. log is its whole log, of which it keeps only a part
@@ -268,6 +274,7 @@ func (e *encoder) peers(r *Raft) {
 		e.number(p.doubt.round)
 		e.index(p.doubt.match)
 		e.number(p.since)
+		e.machineReport(p.machine.reports, p.machine.lacksState, p.machine.applied)
 	})
 }
 
@@ -341,6 +348,10 @@ var notInKey = map[string]string{
 	".sleep": "no model sleeps", ".peers[].watched": "no model sleeps", ".peers[].gone": "no model sleeps",
 	".peers[].asleep": "no model sleeps",
 	".refusals":       "nobody passes a change on", ".preference.last": "without priorities nobody asks",
+	".machine":                 "no model loses state, takes time to restore or has versions",
+	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
+	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
+	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
 	".stalls.last":   "no model waits so long",
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".forwards.unanswered": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
@@ -398,6 +409,7 @@ var notInMessageKey = map[string]string{
 	"RequestVoteReply.Leader.Index":       "no model has data folders",
 	"InstallSnapshot.Offset":              "no model has a use for it",
 	"InstallSnapshot.Data":                "no model has a use for it",
+	"AppendEntriesReply.CommandVersion":   "but for being zero",
 	"AppendEntries.Sleep":                 "no model sleeps",
 	"AppendEntriesReply.Asleep":           "no model sleeps",
 }

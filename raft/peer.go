@@ -40,6 +40,8 @@ type peer struct {
 
 	steadySince uint64 // Raft.ticks since when the peer has kept up
 
+	machine peerMachine
+
 	// Sleep, as the leader last looked at it.
 	watched bool // the peer's host watches this one
 	gone    bool // the peer is down, and the others sleep without it

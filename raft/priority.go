@@ -37,7 +37,7 @@ func (r *Raft) preferred() (best *peer) {
 		steady := r.ticks-p.steadySince >= uint64(preferTimeouts*r.config.ElectionTicks)
 		// It has everything that is committed. So it is not the server that the others wait for, and nobody will
 		// have to wait while it catches up.
-		if steady && r.isNewVoter(p.id) && p.matchIndex >= r.commitIndex && r.priority(p.id) > highest {
+		if steady && r.mayLead(p) && p.matchIndex >= r.commitIndex && !r.appliesLate(p) && r.priority(p.id) > highest {
 			best, highest = p, r.priority(p.id)
 		}
 	}

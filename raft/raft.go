@@ -66,6 +66,7 @@ type Raft struct {
 	applying      Index // the last one handed out
 	applyingBytes uint64
 	applyLoading  bool // a Load for the state machine is under way
+	machine       machine
 
 	reads      reads
 	lease      lease
@@ -239,7 +240,7 @@ func (r *Raft) Tick() {
 		r.tickLeader()
 		return
 	}
-	if r.electionElapsed >= r.electionTimeout && !r.awaitPromise() {
+	if r.electionElapsed >= r.electionTimeout+r.campaignDelay() && !r.awaitPromise() {
 		r.timeOut()
 	}
 }
@@ -248,7 +249,9 @@ func (r *Raft) Tick() {
 func (r *Raft) Applied(i Index) {
 	must.Be2(i > r.lastApplied, "applied %d was not applied before, up to %d", i, r.lastApplied)
 	must.Be2(i <= r.applying, "applied %d was handed out, up to %d", i, r.applying)
+	before := r.lastApplied
 	r.lastApplied = i
+	r.announceApplied(before)
 	r.commitDue = max(r.commitDue, i)
 	if i == r.applying {
 		r.applyingBytes = 0
@@ -285,7 +288,7 @@ func (r *Raft) Unreachable(id NodeID) {
 			r.probe(p, p.matchIndex+1) // what was under way may be lost
 		}
 		if id == r.transfer.to {
-			r.targetUnreachable()
+			r.dropTarget()
 		}
 		return // the next heartbeat repeats a lost probe; repeated at once, a peer that is down would keep us busy
 	}

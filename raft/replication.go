@@ -222,6 +222,7 @@ func (r *Raft) sendAcknowledgement() {
 	r.sendWhenTermDurable(r.leader, AppendEntriesReply{
 		Term: r.currentTerm, Success: true, MatchIndex: min(r.ack.match, r.disk.index),
 		PrevLogIndex: r.ack.prev, ReadSeq: r.ack.readSeq, Promise: r.config.Promise, Asleep: r.sleep.asleep,
+		LacksState: r.lacksState(), CommandVersion: max(1, r.machine.version), Applied: r.lastApplied,
 	})
 }
 
@@ -240,9 +241,13 @@ func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 	r.countPromise(p, m)
 	r.confirmReads()
 	if m.Success {
+		r.onMachineReport(p, m)
 		r.onMatch(p, m)
 	} else {
 		r.onConflict(p, m)
+	}
+	if from == r.transfer.to && p.machine.lacksState {
+		r.dropTarget()
 	}
 }
 

@@ -105,6 +105,7 @@ func (r *Raft) install(index Index, term Term, configuration []byte) {
 	}
 	r.commitIndex, r.applying, r.applyingBytes = index, index, 0
 	r.effects.Apply = nil // not begun, and part of the snapshot
+	r.machine.restoring = index
 	r.effects.Restore = &Restore{Index: index, Term: term}
 	r.event(EventInstalled, 0, index)
 }

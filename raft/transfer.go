@@ -1,6 +1,9 @@
 package raft
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Leadership transfer: §3.10.
 
@@ -57,6 +60,8 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 		p = r.successor(anyPeer)
 	}
 	switch {
+	case p == nil && to == 0 && slices.ContainsFunc(r.peers, func(p *peer) bool { return p.machine.lacksState }):
+		return refuse("no other voter that has state has been heard lately")
 	case p == nil && to == 0:
 		return refuse("no other server has been heard lately")
 	case p == nil || !r.isNewVoter(p.id):
@@ -67,6 +72,8 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 		return refuse("it needs a snapshot first")
 	case p.unreachable:
 		return refuse("it is unreachable")
+	case p.machine.lacksState:
+		return refuse("its state machine has no state yet; try again when it has restored a snapshot")
 	}
 	r.beginTransfer(p, transfer{anyTarget: to == 0})
 	return nil
@@ -98,23 +105,31 @@ func (r *Raft) isNewVoter(id NodeID) bool {
 // successor returns the peer that is best placed to lead, of those that are alive and eligible, or nil.
 func (r *Raft) successor(eligible func(*peer) bool) (best *peer) {
 	for _, p := range r.peers {
-		alive := r.isNewVoter(p.id) && p.heardWithin(r.ticks, r.config.ElectionTicks) && p.nextIndex >= r.log.first
-		if alive && !p.unreachable && eligible(p) && (best == nil || r.leadsBetter(p, best)) {
+		if r.mayLead(p) && eligible(p) && (best == nil || r.leadsBetter(p, best)) {
 			best = p
 		}
 	}
 	return best
 }
 
+// mayLead reports whether p is a voter that is alive, needs no snapshot, and is not known to lack state.
+func (r *Raft) mayLead(p *peer) bool {
+	alive := p.heardWithin(r.ticks, r.config.ElectionTicks) && !p.unreachable
+	return alive && r.isNewVoter(p.id) && p.nextIndex >= r.log.first && !p.machine.lacksState
+}
+
 func anyPeer(*peer) bool { return true }
 
 // leadsBetter reports whether p is better placed to lead than q. Servers that have missed heartbeats come last: they
-// may be paused or partitioned. Servers that have everything that is committed come first, by priority, and then the
-// server that would be the first to catch up.
+// may be paused or partitioned. Before them come those that apply late. Servers that have everything that is committed
+// come first, by priority, and then the server that would be the first to catch up.
 func (r *Raft) leadsBetter(p, q *peer) bool {
 	lately := targetHeartbeats*r.config.HeartbeatTicks + 1
 	if responsive := p.heardWithin(r.ticks, lately); responsive != q.heardWithin(r.ticks, lately) {
 		return responsive
+	}
+	if late := r.appliesLate(p); late != r.appliesLate(q) {
+		return !late
 	}
 	ready := p.matchIndex >= r.commitIndex
 	if ready != (q.matchIndex >= r.commitIndex) {
@@ -178,8 +193,9 @@ func (r *Raft) tickTransfer() {
 	}
 }
 
-// targetUnreachable tries the next voter, or ends the transfer so that writes do not wait for a dead target.
-func (r *Raft) targetUnreachable() {
+// dropTarget tries the next voter, or ends the transfer so that writes do not wait for a target that is dead or has no
+// state.
+func (r *Raft) dropTarget() {
 	if p := r.successor(func(p *peer) bool { return !p.tried }); p != nil && r.transfer.anyTarget {
 		r.setTarget(p)
 		return
@@ -203,7 +219,7 @@ func (r *Raft) abortTransfer() {
 func (r *Raft) onTimeoutNow(from NodeID, m TimeoutNow) {
 	r.updateTerm(m.Term)
 	if m.Term == r.currentTerm && r.role == Follower && r.leader == from && r.log.last == m.LastLogIndex &&
-		r.mayStand() && !r.stalled() {
+		r.mayStand() && !r.stalled() && !r.lacksState() {
 		r.startElection(true)
 	}
 }

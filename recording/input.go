@@ -36,6 +36,7 @@ type (
 	Slept              struct{}
 	MaySleep           struct{ After uint64 }
 	Wake               struct{}
+	ReportMachine      struct{ Report raft.MachineReport }
 )
 
 // inputs and messages are recorded by their places in these lists. What is new comes last.
@@ -43,7 +44,7 @@ var (
 	inputs = []any{
 		Clock{}, Tick{}, Effects{}, Receive{}, Propose{}, Persisted{}, Applied{}, Loaded{}, ReadIndex{}, ReadLease{},
 		Unreachable{}, ChangeMembers{}, Introduce{}, TransferLeadership{}, Compact{}, SnapshotSent{},
-		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{},
+		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{}, ReportMachine{},
 	}
 	messages = []any{
 		raft.RequestVote{}, raft.RequestVoteReply{}, raft.AppendEntries{}, raft.AppendEntriesReply{},
@@ -108,6 +109,8 @@ func give(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
 		r.MaySleep(in.After, silence)
 	case Wake:
 		r.Wake(silence)
+	case ReportMachine:
+		r.ReportMachine(in.Report)
 	default:
 		panic("recording: an input has no method")
 	}
@@ -287,4 +290,13 @@ func (c *Core) Wake(silence raft.Silence) {
 		return
 	}
 	c.record(Wake{}, silence)
+}
+
+// ReportMachine is [raft.Raft.ReportMachine].
+func (c *Core) ReportMachine(report raft.MachineReport) {
+	if c.tapes == nil {
+		c.Raft.ReportMachine(report)
+		return
+	}
+	c.record(ReportMachine{report}, nil)
 }

@@ -184,6 +184,9 @@ func (s *member) mayUse(ctx, waiting context.Context, command kv.Command) error 
 		}
 	}
 	members := s.survey(waiting)
+	for waiting.Err() == nil && !members.covers(s.node.Status().Members) {
+		members = s.survey(waiting) // a member that did not count may have started, and been promoted
+	}
 	if slices.ContainsFunc(members, support.downgrades) {
 		s.adoptDowngrade()
 	}
@@ -196,6 +199,11 @@ func (s *member) mayUse(ctx, waiting context.Context, command kv.Command) error 
 
 // survey is what all members support at one time.
 type survey []support
+
+// covers reports whether the members are still those that were surveyed.
+func (s survey) covers(members []balsa.Member) bool {
+	return slices.EqualFunc(s, members, func(asked support, m balsa.Member) bool { return asked.Member == m })
+}
 
 // support is a member's response to a survey.
 type support struct {
@@ -258,9 +266,11 @@ func (s *member) judge(members survey, level int) error {
 
 // hasStarted is false for a member that was added and has most likely never run.
 func (s *member) hasStarted(m balsa.Member) bool {
-	return m.Incarnation != 0 || slices.ContainsFunc(s.store.Members(), func(a kv.MemberAttributes) bool {
-		return a.ID == uint64(m.ID) && hasPublished(a)
-	})
+	return m.Incarnation != 0 || isPublished(s.store.Members(), m.ID)
+}
+
+func isPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
+	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool { return a.ID == uint64(id) && hasPublished(a) })
 }
 
 // levelsService tells other members the highest level that this member understands. They can also cap it: see
@@ -278,6 +288,31 @@ func levelsService(m *member) *grpc.ServiceDesc {
 			return &emptypb.Empty{}, m.setDowngrade(ctx, capped.Value)
 		}),
 	}}
+}
+
+// levelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
+type levelReporter struct{ store *kv.Store }
+
+// FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
+func (r levelReporter) FeatureLevels() (known, inUse uint32) {
+	return kv.LevelMax, uint32(r.store.Level())
+}
+
+// FeatureLevelOf returns the level of a learner of 0.1.0 or 0.2.0, or zero if it is unknown. Such a learner does not
+// report how far it has applied the log. But it publishes itself after a linearizable read, so until then its level
+// does not count.
+func (r levelReporter) FeatureLevelOf(
+	ctx context.Context, n *balsa.Node[kv.Command, kv.Response], id balsa.NodeID,
+) uint32 {
+	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
+	defer cancel()
+	switch level, err := levelOf(ctx, n, id); {
+	case errors.Is(err, balsa.ErrNoConversation):
+		return 1
+	case err == nil && isPublished(r.store.Members(), id):
+		return uint32(level)
+	}
+	return 0
 }
 
 // levelOf asks a member for the highest level that it understands.

@@ -119,7 +119,7 @@ func openNode(ctx context.Context, config Config) (node, store, error) {
 func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	if config.OpenStore == nil {
 		st := kv.New()
-		return st, st, nil
+		return st, memoryStore{st, levelReporter{st}}, nil
 	}
 	disk, err := config.OpenStore()
 	if err != nil {
@@ -132,12 +132,19 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 	if d, ok := disk.(interface{ KeyMemory() int64 }); ok {
 		config.disk.keyMemory = d.KeyMemory
 	}
-	return st.Store, diagnosedStore{st, disk}, nil
+	return st.Store, diagnosedStore{st, levelReporter{st.Store}, disk}, nil
+}
+
+// memoryStore is a store that keeps its keys in memory.
+type memoryStore struct {
+	*kv.Store
+	levelReporter
 }
 
 // diagnosedStore is a store that can name the file that has left it behind the log.
 type diagnosedStore struct {
 	kv.DurableStore
+	levelReporter
 	disk kv.Disk
 }
 

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/bits"
 
 	"github.com/balsa-raft/balsa/internal/must"
@@ -84,8 +85,13 @@ func AppendPacket(b []byte, p Packet) []byte {
 	case raft.AppendEntriesReply:
 		b = head(b, kindAppendEntriesReply, p.Group)
 		b = append(b, bit(m.Success, flagSuccess)|bit(m.Promise > 0, flagPromise)|bit(m.Asleep, flagAsleep))
-		b = uvarints(b, uint64(m.Term), uint64(m.MatchIndex), uint64(m.PrevLogIndex), uint64(m.ConflictTerm),
-			uint64(m.ConflictIndex), m.ReadSeq)
+		b = uvarints(b, uint64(m.Term), uint64(m.MatchIndex), uint64(m.PrevLogIndex))
+		if m.Success {
+			// In place of the conflict, which 0.1.0 and 0.2.0 send as zeros and do not read after a success.
+			b = uvarints(b, uint64(m.CommandVersion)<<1|uint64(bit(m.LacksState, 1)), uint64(m.Applied), m.ReadSeq)
+		} else {
+			b = uvarints(b, uint64(m.ConflictTerm), uint64(m.ConflictIndex), m.ReadSeq)
+		}
 		if m.Promise > 0 {
 			b = uvarints(b, uint64(m.Promise))
 		}
@@ -423,15 +429,22 @@ func (r *reader) checkEntries(m *raft.AppendEntries) {
 func (r *reader) appendEntriesReply() raft.Message {
 	f := r.flags(flagSuccess | flagPromise | flagAsleep)
 	m := raft.AppendEntriesReply{
-		Success:       f&flagSuccess != 0,
-		Asleep:        f&flagAsleep != 0,
-		Term:          r.term("term"),
-		MatchIndex:    r.index("match index"),
-		PrevLogIndex:  r.index("previous log index"),
-		ConflictTerm:  r.term("conflict term"),
-		ConflictIndex: r.index("conflict index"),
-		ReadSeq:       r.uint("read seq"),
+		Success:      f&flagSuccess != 0,
+		Asleep:       f&flagAsleep != 0,
+		Term:         r.term("term"),
+		MatchIndex:   r.index("match index"),
+		PrevLogIndex: r.index("previous log index"),
 	}
+	if m.Success {
+		machine := r.uint("state machine")
+		if machine>>1 > math.MaxUint32 {
+			r.fail("command version %d", machine>>1)
+		}
+		m.CommandVersion, m.LacksState, m.Applied = uint32(machine>>1), machine&1 != 0, r.index("applied index")
+	} else {
+		m.ConflictTerm, m.ConflictIndex = r.term("conflict term"), r.index("conflict index")
+	}
+	m.ReadSeq = r.uint("read seq")
 	if f&flagPromise != 0 {
 		if m.Promise = raft.Nanos(r.uint("promise")); m.Promise == 0 {
 			r.fail("a promise of no time")

@@ -79,6 +79,9 @@ var packets = []struct {
 	{"AppendEntriesReply conflict", Packet{
 		2, raft.AppendEntriesReply{Term: 7, PrevLogIndex: 127, ConflictTerm: 4, ConflictIndex: 90, ReadSeq: 42},
 	}},
+	{"AppendEntriesReply state machine", Packet{2, raft.AppendEntriesReply{
+		Term: 7, Success: true, MatchIndex: 130, ReadSeq: 42, LacksState: true, CommandVersion: 2, Applied: 90,
+	}}},
 	{"AppendEntriesReply promise", Packet{
 		2, raft.AppendEntriesReply{Term: 7, Success: true, MatchIndex: 130, ReadSeq: 42, Promise: 1_000_000_000},
 	}},
@@ -282,12 +285,18 @@ var message = rapid.OneOf(
 	}),
 	rapid.Custom(appendEntriesMessage),
 	rapid.Custom(func(t *rapid.T) raft.Message {
-		return raft.AppendEntriesReply{
+		m := raft.AppendEntriesReply{
 			Term: term(t), Success: rapid.Bool().Draw(t, "success"), MatchIndex: index(t), PrevLogIndex: index(t),
-			ConflictTerm: term(t), ConflictIndex: index(t),
 			ReadSeq: number.Draw(t, "seq"), Promise: raft.Nanos(number.Draw(t, "promise")),
 			Asleep: rapid.Bool().Draw(t, "asleep"),
 		}
+		if m.Success {
+			m.CommandVersion, m.LacksState = rapid.Uint32().Draw(t, "version"), rapid.Bool().Draw(t, "lacks state")
+			m.Applied = index(t)
+		} else {
+			m.ConflictTerm, m.ConflictIndex = term(t), index(t)
+		}
+		return m
 	}),
 	rapid.Custom(func(t *rapid.T) raft.Message { return raft.Awake{Term: term(t)} }),
 	rapid.Custom(func(t *rapid.T) raft.Message {

@@ -70,6 +70,12 @@ func Given(s recording.Step) string {
 		return "No call waits, so it may sleep."
 	case recording.Wake:
 		return "It is woken."
+	case recording.ReportMachine:
+		if in.Report.LacksState {
+			return "Its state machine has lost its state."
+		}
+		return fmt.Sprintf("The state machine of member %x knows command version %d.",
+			in.Report.ID, in.Report.CommandVersion)
 	}
 	return fmt.Sprintf("It is given %T.", s.Input)
 }
