@@ -49,6 +49,7 @@ type server struct {
 	disk   disk
 	folder uint64 // the number of its data folder, Config.Incarnation; zero: it has none
 	joins  bool   // it starts with the empty configuration, and waits for a leader
+	old    bool   // like 0.2.0, it does not report on its state machine
 
 	// log is the log as the core has it: the one on disk with all saves under way laid over it.
 	log   []Entry
@@ -334,7 +335,14 @@ func (c *cluster) carryOut(s *server, e Effects) {
 		c.beginSave(s, e.Save)
 	}
 	c.checks.leads(c, s)
+	for _, id := range e.AskVersion {
+		c.say("n%d asks n%d for its command version", s.id, id)
+	}
 	for _, m := range e.Messages {
+		if reply, ok := m.Message.(AppendEntriesReply); ok && s.old {
+			reply.LacksState, reply.CommandVersion, reply.Applied = false, 0, 0
+			m.Message = reply
+		}
 		c.checks.sent(s, m)
 		if v, ok := m.Message.(RequestVote); ok && v.Transfer {
 			c.seen["votes for a transfer"]++

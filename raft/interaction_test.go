@@ -32,6 +32,9 @@ import (
 //	introduce 1 4 [folder=402]                   4 shows 1 its data folder; hosts do that by themselves
 //	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data folder
 //	forget 4 [joins=false]                       the host of 4, which is down, removes the group and joins it again
+//	machine 1 [lost=true] [version=2] [in-use=2] 1's host reports on its state machine
+//	          [of=4]                             or on the version of 4's
+//	old 4 5                                      they do not report on their state machines, like 0.2.0
 //	transfer 1 [2]                               1 hands over to 2, or to the server that it chooses
 //	rand 1 3                                     1's election timeout is the shortest and 3 ticks; 5 otherwise
 //	tick [1 2] [n=]; campaign 1; unreachable 1 2 (at 1, of 2)
@@ -196,6 +199,17 @@ func (i *interpreter) server(cmd script.Command) {
 		}
 		i.answer(s, s.raft.TransferLeadership(to))
 		c.settle(s)
+	case "machine":
+		s := i.up(cmd)
+		s.raft.ReportMachine(MachineReport{
+			ID: NodeID(cmd.Uint("of", uint64(s.id))), LacksState: cmd.Bool("lost", false),
+			CommandVersion: uint32(cmd.Uint("version", 1)), VersionInUse: uint32(cmd.Uint("in-use", 1)),
+		})
+		c.settle(s)
+	case "old":
+		for _, s := range i.named(cmd, 0) {
+			s.old = true
+		}
 	case "unreachable":
 		s := i.up(cmd)
 		s.raft.Unreachable(NodeID(cmd.ArgUint(1)))
