@@ -58,9 +58,9 @@ type RestorerAt interface {
 //
 // What such a machine gives up is the second copy:
 //
-//   - If its files are lost, or it finds less than it had synced, this member has no copy. It executes nothing until
-//     the leader has sent it a whole snapshot. A cluster of one member has only its backups then, and Open fails
-//     with ErrStateLost.
+//   - If its files are lost, or it finds less than it had synced, this member has no copy. It applies nothing until
+//     another member has sent it a whole snapshot, and Status.Lag says so. A cluster of one member has only its backups
+//     then, and Open fails with ErrStateLost.
 //   - Its place must be exact: that of the last entry that Apply was given, also if the command changed nothing.
 //   - A data folder is not enough any more to read the state or to back it up: that takes the machine's files, too.
 //   - Releases of Balsa that do not know SoleKeeper cannot open the data folder any more.

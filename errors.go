@@ -52,7 +52,8 @@ var (
 	// or the result does not survive encoding (see Codec). Do not propose the command again; read the state.
 	ErrAnswerLost = host.ErrAnswerLost
 	// ErrStateLost is wrapped by the error of Open if a SoleKeeper lacks what it had synced, and there is no other
-	// member that could send it. Bring back its files, or begin a new cluster with a backup.
+	// member that could send it. Bring back its files, or begin a new cluster with a backup. While a member
+	// waits for another one to send the state, the error of EventLag wraps it.
 	ErrStateLost = host.ErrStateLost
 	// ErrStateElsewhere is wrapped by the error of LoadFolder if the state is not in the folder, but in the files of
 	// the state machine.

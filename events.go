@@ -27,7 +27,8 @@ const (
 	// Err is nil once the disk is well again. If it was full, that shows when the member next writes.
 	EventDisk = EventKind(host.NoticeDisk)
 	// EventLag: this member executes commands more than an ElectionTimeout after their commit. Event.Err is nil once it
-	// has caught up. A member without a leader does not know whether it lags.
+	// has caught up. A member without a leader does not know whether it lags. If its state machine has lost its state,
+	// Event.Err wraps ErrStateLost.
 	EventLag = EventKind(host.NoticeLag)
 	// EventSnapshotTaken: this member has written a snapshot of its state machine, as of Event.Index. If Event.Err is
 	// set, it could not: the log is kept, and grows until a later snapshot succeeds.

@@ -62,8 +62,9 @@ type Change struct {
 
 // ChangeMembers makes the members what c wants. In one step (thesis ch. 4, joint consensus) it can add, remove,
 // promote and demote any number of members, and give them other addresses. It works on every member. New voters
-// first catch up as learners. A new server is started with Config.Join. A leader that is removed hands over first;
-// a removed member stops with ErrRemoved.
+// first catch up as learners, until their state machines have applied all that came before the change. The last member
+// that has the state is not removed. A new server is started with Config.Join. A leader that is removed hands over
+// first; a removed member stops with ErrRemoved.
 //
 // It returns nil once the whole change is made. If it fails, see what the error wraps:
 //

@@ -202,7 +202,8 @@ func (n *Node[C, R]) Read(ctx context.Context, level Level) (Index, error) {
 }
 
 // Transfer hands the lead over to the member to, which must be a voter that is alive and has almost all of the
-// log. Zero lets this member choose, and try another voter if the first does not take over. Call it on the leader.
+// log. Its state machine must not have lost its state, or be restoring a snapshot. Zero lets this member choose, and
+// try another voter if the first does not take over. Call it on the leader.
 //
 // Transfer returns nil once another member leads. If the lead cannot be handed over, or the other member does not
 // take it within an election timeout, it returns an error, and this member goes on leading. Commands that are

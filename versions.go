@@ -23,7 +23,8 @@ import (
 //
 // From the first command of a version on, a member of an older program that starts, or joins, stops before that
 // command. Node.Err, or the error of Open, says which version it needs. It never executes or skips what it does not
-// understand. Until then, each member can go back to the older program.
+// understand, and a learner of that program is not promoted. Until that first command, each member can go back to
+// the older program.
 //
 // A machine that does not implement Versioned knows version 1.
 type Versioned[C any] interface {

@@ -84,7 +84,8 @@ func (s *Sender) offered(g *Group, peer raft.NodeID, least raft.Index, now time.
 // leader.
 func (g *Group) hears(peer raft.NodeID) bool {
 	s := g.Status()
-	return s.Leader == peer || slices.ContainsFunc(s.Peers, func(p raft.PeerStatus) bool { return p.ID == peer && p.Active })
+	isActive := func(p raft.PeerStatus) bool { return p.ID == peer && p.Active }
+	return s.Leader == peer || slices.ContainsFunc(s.Peers, isActive)
 }
 
 func (s *Sender) offerOf(g *Group) *offer {

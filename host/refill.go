@@ -13,10 +13,10 @@ import (
 
 // A machine that has lost its state, and of which this member has no copy, gets a whole snapshot from the leader.
 //
-// The member itself has lost nothing: it has its log, its term and its vote. So it goes on voting and appending. Only its
-// machine applies nothing until the snapshot is there. That is of an entry at or after the member's own small snapshot.
-// The host then goes over the entries up to there by itself, as it does at a start, and gives the machine those that
-// come after.
+// The member itself has lost nothing: it has its log, its term and its vote. So it goes on voting and appending. Only
+// its machine applies nothing until the snapshot is there. That is of an entry at or after the member's own small
+// snapshot. The host then goes over the entries up to there by itself, as it does at a start, and gives the machine
+// those that come after.
 //
 // Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads all the
 // same, because no voter has state, it gets the snapshot from a learner.

@@ -24,6 +24,7 @@
 //	SnapshotSent   no more of a snapshot will be sent
 //	Persisted      the saves up to this one are durable
 //	Applied        the state machine has executed the entries up to this one
+//	ReportMachine  whether the state machine has lost its state, and which version of commands it knows
 //	Loaded         the entries that a Load asked for
 //	Unreachable    the connection to this server broke
 //	MaySleep, Wake, SleepsWell
@@ -50,7 +51,7 @@
 //		disk <- e.Save         // one writer, so that saves keep their order; then it says saved <- Save.Seq
 //		send(e.Messages)       // at once, whatever becomes of Save
 //		machine <- e.Apply     // one executor; then it says executed <- the last index
-//		// and Restore, Load, Send, Reads, Aborted, Refused, Changes, Configuration, Events
+//		// and Restore, Load, Send, Reads, Aborted, Refused, Changes, Configuration, AskVersion, Events
 //	}
 //
 // # The contract of effects
@@ -90,6 +91,7 @@
 //	read.go         §6.4 linearizable reads
 //	lease.go        §6.4.1 promises and leases
 //	transfer.go     §3.10 leadership transfer; stall.go, priority.go: two reasons for one
+//	machine.go      what promotions and transfers need to know about state machines
 //	snapshot.go     ch. 5 log compaction and snapshots
 //	proposal.go     §6.2 commands on their way to the log
 //	forward.go      §6.2 commands on their way to the leader
@@ -191,13 +193,13 @@
 //   - its disk is stuck, and others can do better (tickStall).
 //   - a configuration in which it is not a voter is committed (tendMembers, §4.2.2).
 //   - a voter of a higher priority has shown that it can lead (tickPreference).
+//   - its state machine has no state, and another voter's may have (tickStateless).
 //   - its host asks for it ([Raft.TransferLeadership], §3.10).
 //
-// In the last four cases it hands over: it asks another voter to stand for election, so that there is no election
+// In the last five cases it hands over: it asks another voter to stand for election, so that there is no election
 // timeout without a leader. For a stuck disk, or a configuration without it, it steps down in any case (stepDown):
-// as soon as it has asked, and after an election timeout at the latest. For a priority or its host it steps down
-// when the other voter begins the election. If that does not happen within an election timeout, it goes on
-// leading.
+// as soon as it has asked, and after an election timeout at the latest. In the other cases it steps down when the
+// other voter starts the election. If that does not happen within an election timeout, it goes on leading.
 //
 // Unless the target was named, the leader tries another voter when the target's connection breaks, or when the
 // target has not taken over within two heartbeats. If the connection breaks and no other voter may be asked, the
@@ -221,13 +223,30 @@
 // it, and takes each step once. If the voters stay the same, there is no joint configuration.
 //
 // A change waits in the pending configuration until all new voters have caught up: until their last round
-// (§4.2.1), and the one under way, have taken less than an election timeout. It may wait for ever, which harms
-// nobody, and another change can take its place. With Change.Apart no server waits for the others: the joint
-// configuration is entered with those that are ready, and again when more are.
+// (§4.2.1), and the one under way, have taken less than an election timeout, and their state machines are ready (see
+// "State machines"). It may wait for ever, which harms nobody, and another change can take its place. With
+// Change.Apart no server waits for the others: the joint configuration is entered with those that are ready, and again
+// when more are.
 //
 // A change names the change that it was decided on (Change.Base). So if two people change the members and know
 // nothing of each other, one of them is refused. A change also has an id, so that it can be asked for again until
 // there is an answer.
+//
+// # State machines
+//
+// Each acknowledgement says how far its sender has applied the log, which version of commands it knows, and whether it
+// lacks state: it has lost it ([Raft.ReportMachine]), or is restoring a snapshot. No rule of safety depends on that.
+//
+//   - A learner is promoted only when it has state, has applied all that came before the change, and knows the version
+//     of commands in use.
+//   - A change that removes or demotes a member with state waits until one of the new voters has state.
+//   - A server without state is not the target of a transfer, and ignores TimeoutNow.
+//   - It still votes, and campaigns two election timeouts after the others. If it wins, it replicates as any leader
+//     does, and transfers leadership to a voter with state. If there is none, its host fetches a snapshot from a
+//     learner ([Raft.StateHolder]).
+//
+// Servers of 0.1.0 and 0.2.0 report nothing. As voters they are assumed to have state. As learners they have to keep up
+// for three election timeouts, and the host asks them for their version (Effects.AskVersion).
 //
 // # Taking back a joint configuration
 //

@@ -270,7 +270,9 @@ func (s *member) hasStarted(m balsa.Member) bool {
 }
 
 func isPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
-	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool { return a.ID == uint64(id) && hasPublished(a) })
+	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool {
+		return a.ID == uint64(id) && hasPublished(a)
+	})
 }
 
 // levelsService tells other members the highest level that this member understands. They can also cap it: see

@@ -34,8 +34,8 @@ func (m *mutant) room() room {
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
-var mutants = slices.Concat(ofCore, ofSleep, ofRemovals, ofTransport, ofBalsa, ofKV, ofDisk, ofAuth, ofWatch, ofLease,
-	ofRequests, ofBackup, ofAudit, ofServer, ofClients)
+var mutants = slices.Concat(ofCore, ofSleep, ofRemovals, ofMachines, ofTransport, ofBalsa, ofKV, ofDisk, ofAuth,
+	ofWatch, ofLease, ofRequests, ofBackup, ofAudit, ofServer, ofClients)
 
 // ofCore are what can go wrong in raft, host, wal and snapshot.
 var ofCore = []mutant{
@@ -429,7 +429,7 @@ func (c Configuration) ids`,
 	r.votedFor = 0 // a vote belongs`,
 		"a server hears of a later term, and votes while its leader counts on it"},
 	{"promise-binds-only-towards-others", "raft/raft.go",
-		`r.electionElapsed >= r.electionTimeout && !r.awaitPromise() {`, `r.electionElapsed >= r.electionTimeout {`,
+		`+r.campaignDelay() && !r.awaitPromise() {`, `+r.campaignDelay() {`,
 		"a server elects itself while its leader counts on it"},
 	{"promise-cut-short", "raft/lease.go",
 		`r.lease.now+r.config.Promise)`, `r.lease.now+r.config.Promise/4)`,
@@ -450,7 +450,7 @@ func (c Configuration) ids`,
 		`t.to != 0 && r.ticks-t.since >= uint64(r.config.ElectionTicks)`, `t.to != 0 && r.ticks-t.since >= 1<<40`,
 		"the target dies, and no write is taken any more"},
 	{"transfer-to-an-unreachable-member", "raft/transfer.go",
-		`if alive && !p.unreachable &&`, `if alive &&`,
+		`r.config.ElectionTicks) && !p.unreachable`, `r.config.ElectionTicks)`,
 		"a leader that stops just after a follower costs an election timeout without writes"},
 	{"transfer-has-one-target", "raft/transfer.go",
 		`r.ticks-t.targetSince < patience {`, `r.ticks-t.targetSince < patience<<30 {`,

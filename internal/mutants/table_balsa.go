@@ -56,7 +56,7 @@ var ofBalsa = []mutant{
 	// members
 
 	{"change-of-members-of-before", "members.go",
-		`if c.Base != membersVersion(now) ||`, `if c.Base == 1 ||`,
+		`:= c.Base != membersVersion(now) ||`, `:= c.Base == 1 ||`,
 		"a change that is asked for at a member that lags is refused, and nobody else has made any"},
 	{"write-back-cancels-a-promotion", "writeback.go",
 		`if m.Learner && !m.Promoting {`, `if m.Learner {`,
