@@ -110,8 +110,29 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
+// joinWith adds a server of a release to a new cluster of one voter. 0.1.0 cannot read its log and exits: as a voter it
+// would take the quorum with it.
+func joinWith(t *testing.T, r released.Release, old string) {
+	n := newNursery(t, 2)
+	first := n.found()
+	second := n.make("--join", first.client)
+	second.binary = old
+	if r.Name != "0.1.0" {
+		n.start(second)
+		n.awaitVoters(2)
+		return
+	}
+	second.start(t)
+	second.wait()
+	n.do("put", "k", "v")
+	if got := n.do("members"); !strings.Contains(got, "catching up") {
+		t.Errorf("the members are %s", got)
+	}
+}
+
 func upgradeFrom(t *testing.T, r released.Release) {
 	old, today := r.Build(t, "./cmd/balsa"), binary(t)
+	t.Run("joins", func(t *testing.T) { joinWith(t, r, old) })
 	u := &upgrade{t: t, c: startClusterOf(t, old)}
 	joined := u.join(old)
 	u.load = startLoad(u.c, 4)
