@@ -54,7 +54,7 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 		return fmt.Errorf("balsa: %s: %w, and there is no other member: bring back the machine's files, "+
 			"or restore a backup", g.host.config.Dir, lost)
 	}
-	g.host.logger.Error("the state machine has lost its state, and executes nothing until a leader has sent a snapshot",
+	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
 		"group", uint64(g.id), "had", uint64(g.refill.least), "error", lost)
 	return nil
 }
