@@ -143,8 +143,8 @@ func MessageNames() []string { return plan.MessageNames() }
 type Options = plan.Options
 
 // Workloads are the names of what clients can do: mostly write, mostly read, give commands of sessions, do next to
-// nothing, or come so seldom that the group falls asleep, which it does in no other run. With the last one, clients do
-// as the seed decides, and hosts remove the group and join it again.
+// nothing, or come so seldom that the group quiesces. With "removals", clients do as the seed decides, and hosts remove
+// the group and join it again. With "groups", each host runs many groups, which are created, moved and removed.
 var Workloads = plan.Workloads
 
 // Coverage says which situations runs have been in. How long the simulator ran says little: a situation that never

@@ -13,6 +13,13 @@
 //	go test ./sim -seeds=1000             # many runs
 //	go test ./sim -run Seeds -seed=42 -v  # one again, told step by step
 //
+// # Many groups
+//
+// With the workload "groups" each member is a host with many groups, which are created, quiesce, move and are removed,
+// under the same faults. docs/testing.md says what is checked.
+//
+//	go test ./sim -run Seeds -workload=groups -seeds=1000
+//
 // # Your own machine
 //
 // Test does all this with the state machine of a program that embeds Balsa, in that program's tests. It compares
@@ -91,6 +98,7 @@
 //	internal/client    clients, sessions and reads
 //	internal/fault     what goes wrong: a table of faults
 //	internal/scene     short plays on a mended cluster: a table of scenes
+//	internal/groups    further groups on the same hosts, with their own clients, operator and checks
 //	internal/hand      what people do to a run by hand, between two of its steps
 //	internal/shrink    smaller runs that fail in the same way
 //	internal/whole     a run from its beginning to its end

@@ -25,7 +25,7 @@ var (
 	membersFlag  = flag.Int("members", 0, "with -seed: so many members")
 	durationFlag = flag.Duration("duration", 0, "with -seed: so much time with faults")
 	faultsFlag   = flag.String("faults", "", "with -seed: these faults")
-	workloadFlag = flag.String("workload", "", "with -seed: this workload")
+	workloadFlag = flag.String("workload", "", "this workload")
 	withoutFlag  = flag.String("without", "", "with -seed: without these decisions")
 	allFlag      = flag.Bool("all", false, "with -seed and -v: the story leaves nothing out")
 	onlyFlag     = flag.String("only", "", "with -seed: with these decisions alone")
@@ -65,29 +65,12 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	total := total{events: make(map[raft.EventKind]int)}
-	golden := readGolden(t)
-	start := time.Now()
-	var next atomic.Uint64
-	next.Store(*firstFlag)
-	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) { // runs share nothing
-		workers.Go(func() {
-			for !t.Failed() {
-				seed := next.Add(1) - 1
-				if seed >= *firstFlag+uint64(*seedsFlag) {
-					return
-				}
-				r := runSeed(t, Options{Seed: seed})
-				total.add(r)
-				golden.add(r)
-				if *twiceFlag && !t.Failed() {
-					compareRuns(t, r, runSeed(t, Options{Seed: seed}))
-				}
-			}
-		})
+	if *workloadFlag != "" {
+		runWorkload(t, *workloadFlag, *seedsFlag)
+		return
 	}
-	workers.Wait()
+	golden, start := readGolden(t), time.Now()
+	total := runSeeds(t, "", *seedsFlag, golden.add)
 	t.Logf("%d seeds in %v, slowest recovery %v: %+v, events %v; reads answered of those asked:%v",
 		total.runs, time.Since(start), total.recovery, total.counts, total.events, &total.reads)
 	if t.Failed() {
@@ -102,6 +85,29 @@ func TestSeeds(t *testing.T) {
 		total.checkReads(t)
 	}
 	golden.check(t)
+}
+
+// runSeeds runs seeds from -first on, side by side, and shows each report to seen.
+func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *total {
+	all := &total{events: make(map[raft.EventKind]int)}
+	var next atomic.Uint64
+	next.Store(*firstFlag)
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) { // runs share nothing
+		workers.Go(func() {
+			for seed := next.Add(1) - 1; seed < *firstFlag+uint64(seeds) && !t.Failed(); seed = next.Add(1) - 1 {
+				o := Options{Seed: seed, Workload: workload}
+				r := runSeed(t, o)
+				all.add(r)
+				seen(r)
+				if *twiceFlag && !t.Failed() {
+					compareRuns(t, r, runSeed(t, o))
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return all
 }
 
 // runSeed runs one, and checks what its clients saw.

@@ -2,43 +2,59 @@ package sim
 
 import (
 	"flag"
-	"runtime"
-	"sync"
-	"sync/atomic"
+	"slices"
+	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // TestSleep runs clusters whose group sleeps whenever nobody calls.
 func TestSleep(t *testing.T) {
-	runWorkload(t, "sleep", record.Sleeps, record.WakesForLeader, record.SleepsWithout)
+	runWorkload(t, "sleep", seedsOr(20), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }
 
 // TestRemovals runs clusters whose hosts remove the group, and join it again.
 func TestRemovals(t *testing.T) {
-	runWorkload(t, "removals", record.LacksFormerLog, record.VotesWithoutLog)
+	runWorkload(t, "removals", seedsOr(20), record.LacksFormerLog, record.VotesWithoutLog)
 }
 
-// runWorkload runs as many seeds as TestSeeds is told, and few by default. Of many seeds, some must reach each state.
-func runWorkload(t *testing.T, name string, reached ...record.State) {
-	seeds := uint64(*seedsFlag)
-	if flag.Lookup("seeds").DefValue == flag.Lookup("seeds").Value.String() {
-		seeds = 20
+// TestGroups runs hosts with many groups.
+func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(40)) }
+
+// TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
+func TestGroupsCoverage(t *testing.T) {
+	missing := []string{
+		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
+		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": falls asleep",
+		": version 2 is proposed: <nil>", "with the newer program", "injected failure", "is paused", "loses power",
 	}
-	total := total{events: make(map[raft.EventKind]int)}
-	var next atomic.Uint64
-	next.Store(*firstFlag)
-	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		workers.Go(func() {
-			for seed := next.Add(1) - 1; seed < *firstFlag+seeds && !t.Failed(); seed = next.Add(1) - 1 {
-				total.add(runSeed(t, Options{Seed: seed, Workload: name}))
-			}
-		})
+	for seed := uint64(1); seed <= 30 && len(missing) > 0; seed++ {
+		var story strings.Builder
+		told := runSeed(t, Options{Seed: seed, Workload: "groups", Story: &story, All: true})
+		if seed == 1 {
+			compareRuns(t, told, runSeed(t, Options{Seed: seed, Workload: "groups"}))
+		}
+		missing = slices.DeleteFunc(missing, func(line string) bool { return strings.Contains(story.String(), line) })
 	}
-	workers.Wait()
+	if len(missing) > 0 {
+		t.Errorf("no story has %q", missing)
+	}
+}
+
+// seedsOr returns the value of -seeds if that flag is set.
+func seedsOr(seeds int) int {
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "seeds" {
+			seeds = *seedsFlag
+		}
+	})
+	return seeds
+}
+
+// runWorkload runs seeds of a workload. Of many seeds, some must reach each state.
+func runWorkload(t *testing.T, name string, seeds int, reached ...record.State) {
+	total := runSeeds(t, name, seeds, func(*Report) {})
 	for _, s := range reached {
 		if total.runs >= 50 && total.coverage.States[s] == 0 {
 			t.Errorf("over %d seeds there was never state %d", total.runs, s)

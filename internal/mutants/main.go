@@ -6,6 +6,7 @@
 //	go run ./internal/mutants -seeds 2000            # random seeds of the simulator, for raft, host, wal and snapshot
 //	go run ./internal/mutants -seeds 2000 -blind     # the same, with only what clients see
 //	go run ./internal/mutants -seeds 2000 -only lease,raft/read.go
+//	go run ./internal/mutants -seeds 300 -workload groups -only host/sleep,host/refill.go,host/rem
 //
 // It keeps the results in internal/mutants/RESULTS.md.
 package main
@@ -30,6 +31,7 @@ func main() {
 	flag.StringVar(&o.run, "run", "",
 		"with -tests: those tests alone; that they do not notice a fault is not written down")
 	flag.IntVar(&o.seeds, "seeds", 0, "run seeds of the simulator, at most so many")
+	flag.StringVar(&o.workload, "workload", "", "with -seeds: the workload of the simulator, such as groups")
 	flag.BoolVar(&o.blind, "blind", false, "with -seeds: leave only what clients see, without assertions and without "+
 		"what the simulator knows of the members")
 	flag.BoolVar(&o.again, "again", false, "also those that the page has a result of")
@@ -53,6 +55,7 @@ type options struct {
 	tests     bool
 	run       string
 	seeds     int
+	workload  string
 	blind     bool
 	again     bool
 	survivors bool

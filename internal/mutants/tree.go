@@ -182,7 +182,7 @@ func (t *tree) trySeeds(ctx context.Context, o options, m *mutant) (string, erro
 	for first, next := 1, seedsFirst; first <= o.seeds; first, next = first+next, min(2*next, seedsAtOnce) {
 		n := min(next, o.seeds-first+1)
 		out, failed := t.command(ctx, binary, "-test.run=^TestSeeds$", "-shrink=0", "-seeds", strconv.Itoa(n),
-			"-first", strconv.Itoa(first), "-test.timeout=60s")
+			"-first", strconv.Itoa(first), "-workload", o.workload, "-test.timeout=120s")
 		switch {
 		case ctx.Err() != nil:
 			return fmt.Sprintf("%s of %d", survives, first-1), nil

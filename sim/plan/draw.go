@@ -66,6 +66,8 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		k.drawSleep(o)
 	case workloadRemovals:
 		k.drawRemovals(o)
+	case workloadGroups:
+		k.drawGroups(o)
 	}
 	var ids []raft.NodeID
 	for id := 1; id <= k.Members; id++ {
@@ -109,6 +111,24 @@ func (k *Knobs) drawRemovals(o Options) {
 	k.RemovalEvery = loop.Between(r, time.Second, 15*time.Second)
 	k.Faults &^= FaultWipe | FaultRecycle | FaultRot
 	k.Drawn, k.Keeps, k.Alone = k.Faults, false, Alone{}
+}
+
+// drawGroups has the hosts run many groups, from a source of its own. The hosts stay the same and keep their data
+// directories, and no clock jumps further than leases tolerate.
+func (k *Knobs) drawGroups(o Options) {
+	k.drawSleep(o)
+	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfGroups)))
+	if o.Members == 0 {
+		k.Members = loop.Pick(r, 3, 4, 4, 5)
+	}
+	k.Spares, k.Groups = 0, 6+r.IntN(6)
+	k.Clients, k.SessionClients, k.Think = 1, 0, loop.Pick(r, time.Second/2, 2*time.Second)
+	k.OperateEvery = loop.Pick(r, time.Second, 4*time.Second)
+	k.Raft.FirstLeader = 0
+	k.Compaction.ChunkBytes = max(k.Compaction.ChunkBytes, 200)
+	k.Compaction.SharedTimes = loop.Pick[int64](r, 2, 16)
+	k.Faults &^= FaultMembers | FaultWipe | FaultRecycle | FaultRot | FaultJump
+	k.Drawn = k.Faults
 }
 
 // drawAlone decides whether machines that keep their state want no copy of it, from a source of its own.

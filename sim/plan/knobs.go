@@ -17,6 +17,9 @@ type Knobs struct {
 	Drawn    Faults // kinds of faults, by the seed or by the options
 	Faults   Faults // Drawn without those that are left out
 
+	Groups       int           // that the hosts start with, besides the first; zero: there is only the first
+	OperateEvery time.Duration // on average, an operator does something to one of these
+
 	RemovalEvery  time.Duration // on average, a host removes the group and joins it again; zero: none does
 	Sleep         time.Duration // as in host.Config
 	Raft          raft.Config   // without ID, Epoch and Rand, which the host sets

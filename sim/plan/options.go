@@ -106,9 +106,12 @@ func (o Options) Flags(dashes string) string {
 const membersMax = 9
 
 // Workloads are the names of what clients can do: mostly write, mostly read, give commands of sessions, do next to
-// nothing, or come so seldom that the group falls asleep, which it does in no other run. With the last one, clients do
-// as the seed decides, and hosts remove the group and join it again.
-var Workloads = []string{"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals}
+// nothing, or come so seldom that the group quiesces. With "removals", clients do as the seed decides, and hosts remove
+// the group and join it again. With "groups", each host runs many groups, which are created, moved and removed.
+var Workloads = []string{"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups}
+
+// workloadGroups has hosts with many groups.
+const workloadGroups = "groups"
 
 // workloadSleep has clients that come seldom, and a group that sleeps when nobody does.
 const workloadSleep = "sleep"

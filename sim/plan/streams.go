@@ -43,4 +43,5 @@ const (
 	OfRemovals
 	OfHands
 	OfEmbeddedErrors
+	OfGroups
 )

@@ -35,7 +35,7 @@ var tidies = cluster.NewProcessNote[tidy]()
 
 // CheckNamed takes in that a snapshot gets its name.
 func CheckNamed(m *cluster.Member, op memfs.Op, name string) error {
-	if op == memfs.OpRename && cluster.OfSnapshots(name) {
+	if op == memfs.OpRename && cluster.OfSnapshots(name) && !isOfFurtherGroup(path.Base(name)) {
 		checkSynced(m, name)
 		tidies.Of(m).named(name, m.Part)
 	}
@@ -55,10 +55,17 @@ func CountUnremoved(m *cluster.Member, op memfs.Op, _ string) {
 	tidies.Of(m).unremoved += cluster.Bit(op == memfs.OpRemove)
 }
 
-// parseSnapshot reads the name of a snapshot's file.
+// isOfFurtherGroup reports whether a snapshot's file belongs to another group than the first.
+func isOfFurtherGroup(name string) bool {
+	var g raft.GroupID
+	_, err := fmt.Sscanf(name, "snap-%16x-", &g)
+	return err == nil && g != cluster.Group
+}
+
+// parseSnapshot reads the name of a file that is a snapshot of the first group.
 func parseSnapshot(name string) (i raft.Index, suffix string, ok bool) {
 	var g, t uint64
-	if _, err := fmt.Sscanf(name, "snap-%16x-%16x-%16x", &g, &i, &t); err != nil {
+	if _, err := fmt.Sscanf(name, "snap-%16x-%16x-%16x", &g, &i, &t); err != nil || isOfFurtherGroup(name) {
 		return 0, "", false
 	}
 	return i, path.Ext(name), true

@@ -16,7 +16,7 @@ const (
 	LogDir       = "data/wal"
 	SnapshotsDir = "data/snapshots"
 
-	Group      = raft.GroupID(1) // the only one
+	Group      = raft.GroupID(1) // the first group; only the workload "groups" has further ones
 	BlockBytes = 4096            // each frame of the log takes a multiple of it
 )
 

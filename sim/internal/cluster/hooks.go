@@ -134,6 +134,15 @@ type Hooks struct {
 
 	// Commits: a leader has committed something for the first time. Called by package check, which finds that out.
 	Commits []func(by *Member, term raft.Term)
+
+	// Further groups, within a step. The hooks above see the events, saves and messages of the first group alone.
+
+	// GroupEvents: the core of a further group reports an event.
+	GroupEvents []func(m *Member, id raft.GroupID, e raft.Event)
+	// GroupSaves: the writer gives a save of a further group to the log, and later: that save is durable.
+	GroupSaves []func(m *Member, s *wal.Save, durable bool)
+	// GroupSends: a member sends a message of any group, the first one included.
+	GroupSends []func(from *Member, to raft.NodeID, id raft.GroupID, m raft.Message)
 }
 
 // Fate is what becomes of a message that leaves its sender. Of several answers the greatest counts.

@@ -25,7 +25,7 @@ func (m *Member) config() host.Config {
 	promise, lease := k.Promises(m.W.Rand)
 	m.Promise = promise
 	return host.Config{
-		Promise: promise, Lease: lease, Sleep: k.Sleep,
+		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0,
 		FS: m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
 		Rand:  rand.New(rand.NewPCG(m.W.Rand.Uint64(), m.W.Rand.Uint64())),
 		Epoch: m.wallClock(),
@@ -42,8 +42,14 @@ func (m *Member) LogOptions() wal.Options {
 }
 
 // Event implements host.Observer.
-func (m *Member) Event(_ raft.GroupID, e raft.Event) {
+func (m *Member) Event(id raft.GroupID, e raft.Event) {
 	m.W.Mix(uint64(m.ID), uint64(e.Kind), uint64(e.Term), uint64(e.Node), uint64(e.Index))
+	if isFurther(id) {
+		for _, f := range m.W.Hooks.GroupEvents {
+			f(m, id, e)
+		}
+		return
+	}
 	m.W.TellEvent(m.ID, e)
 	m.W.RecordAll(record.Happening{Event: e, TraceLine: record.TraceLine{
 		Kind: record.TraceEvent, Node: m.ID, What: record.EventNames[e.Kind],
@@ -54,9 +60,27 @@ func (m *Member) Event(_ raft.GroupID, e raft.Event) {
 	}
 }
 
+// isFurther reports whether an ID is that of a further group. Messages between hosts have the ID zero.
+func isFurther(id raft.GroupID) bool { return id > Group }
+
+// splitSaves gives the saves of further groups to their hooks, and returns a new slice with those of the first group.
+func (m *Member) splitSaves(batch []wal.Save, durable bool) (first []wal.Save) {
+	for i := range batch {
+		if !isFurther(batch[i].Group) {
+			first = append(first, batch[i])
+			continue
+		}
+		for _, f := range m.W.Hooks.GroupSaves {
+			f(m, &batch[i], durable)
+		}
+	}
+	return first
+}
+
 // Saving implements host.Observer.
 func (m *Member) Saving(batch []wal.Save) {
-	m.Disk.Saving, m.Disk.Writes = append([]wal.Save(nil), batch...), 0
+	batch = m.splitSaves(batch, false)
+	m.Disk.Saving, m.Disk.Writes = batch, 0
 	for _, f := range m.W.Hooks.Saving {
 		f(m, batch)
 	}
@@ -65,6 +89,9 @@ func (m *Member) Saving(batch []wal.Save) {
 // Saved implements host.Observer.
 func (m *Member) Saved(batch []wal.Save) {
 	m.W.Report.Saves++
+	if batch = m.splitSaves(batch, true); len(batch) == 0 {
+		return
+	}
 	if m.W.Story != nil {
 		m.Tell("has made durable %s", record.DescribeSaves(batch))
 	}

@@ -36,7 +36,7 @@ func ReadImage(fs *memfs.FS, o wal.Options) (Image, error) {
 	}
 	defer l.Close()
 	g := Image{First: 1}
-	for _, found := range l.Groups() {
+	if found := l.Group(Group); found.FirstIndex > 0 {
 		g.HardState, g.First, g.Base = found.HardState, found.FirstIndex, found.BaseTerm
 		g.Entries = make([]EntrySum, g.First-1)
 		if g.First > 1 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -33,6 +34,7 @@ type Packet struct {
 	Incarnation uint64        // of its sender's data folder
 	At          time.Duration // when it was sent
 	Bytes       []byte
+	group       raft.GroupID // may be zero for the first group
 }
 
 // Message returns the number that the packet's message has in the trace.
@@ -72,8 +74,11 @@ func (n *Network) Link(from, to raft.NodeID) *Link { return &n.links[from-1][to-
 
 // send takes a packet from a member.
 func (n *Network) send(from *Member, to raft.NodeID, p wire.Packet) {
-	w := n.W
-	for _, f := range w.Hooks.Sends {
+	w, hooks := n.W, n.hooksOf(p.Group)
+	for _, f := range w.Hooks.GroupSends {
+		f(from, to, p.Group, p.Message)
+	}
+	for _, f := range hooks.Sends {
 		f(from, to, p.Message)
 	}
 	if w.Failure != nil {
@@ -87,12 +92,37 @@ func (n *Network) send(from *Member, to raft.NodeID, p wire.Packet) {
 	w.Trace = loop.MixBytes(w.Trace, b)
 	w.Report.Messages++
 	n.remember(from, to, b, p)
-	w.RecordMessage(record.TraceSend, from.ID, to, uint64(w.Report.Messages), p.Message)
+	n.record(record.TraceSend, from.ID, to, uint64(w.Report.Messages), p)
 	l, kind := n.Link(from.ID, to), plan.KindOf(p.Message)
 	l.sent[kind]++
 	w.With(w.Stream(plan.OfLink, uint64(from.ID)<<16|uint64(to), uint64(l.sent[kind])<<8|uint64(kind+1)), func() {
-		n.leave(from, to, p.Message, b)
+		n.leave(from, to, p, b)
 	})
+}
+
+// hooksOf returns the hooks that see the messages of a group.
+func (n *Network) hooksOf(id raft.GroupID) *Hooks {
+	if isFurther(id) {
+		return &noHooks
+	}
+	return &n.W.Hooks
+}
+
+var noHooks Hooks
+
+// record adds a message to the trace, which is about the first group.
+func (n *Network) record(kind string, from, to raft.NodeID, id uint64, p wire.Packet) {
+	if !isFurther(p.Group) {
+		n.W.RecordMessage(kind, from, to, id, p.Message)
+	}
+}
+
+// tell adds a message to the story. how says what became of it, unless it has arrived.
+func (n *Network) tell(how string, from, to raft.NodeID, p wire.Packet) {
+	if n.W.Story != nil && isFurther(p.Group) {
+		how = strings.TrimSpace(fmt.Sprintf("%s in group %d", how, p.Group))
+	}
+	n.W.TellMessage(how, from, to, p.Message)
 }
 
 // remember keeps a packet for Echo, and shows it to the hooks.
@@ -102,8 +132,9 @@ func (n *Network) remember(from *Member, to raft.NodeID, b []byte, what wire.Pac
 		*sent = append((*sent)[:0], (*sent)[echoMax:]...)
 	}
 	p := n.PacketOf(from, b)
+	p.group = what.Group
 	*sent = append(*sent, p)
-	for _, f := range n.W.Hooks.Sent {
+	for _, f := range n.hooksOf(what.Group).Sent {
 		f(n.W, p, to, what)
 	}
 }
@@ -130,18 +161,19 @@ func (n *Network) drawMessageFault(from, to raft.NodeID, kind int) (lost, late, 
 }
 
 // leave puts a message on its way, or loses it.
-func (n *Network) leave(from *Member, to raft.NodeID, m raft.Message, b []byte) {
-	w, l := n.W, n.Link(from.ID, to)
+func (n *Network) leave(from *Member, to raft.NodeID, what wire.Packet, b []byte) {
+	w, l, m, hooks := n.W, n.Link(from.ID, to), what.Message, n.hooksOf(what.Group)
 	lost, late, twice, lateCopy := n.drawMessageFault(from.ID, to, plan.KindOf(m))
 	p := n.PacketOf(from, b)
+	p.group = what.Group
 	if l.Cut || lost || n.isLost(p, to, m) {
 		w.Report.Lost++
-		w.RecordMessage(record.TraceLost, from.ID, to, uint64(w.Report.Messages), m)
+		n.record(record.TraceLost, from.ID, to, p.id, what)
 		if l.Cut {
 			l.Connection = connection{}
 		} else {
 			w.Strikes(plan.FaultLoss, from)
-			w.TellMessage("is lost", from.ID, to, m)
+			n.tell("is lost", from.ID, to, what)
 		}
 		return
 	}
@@ -149,27 +181,27 @@ func (n *Network) leave(from *Member, to raft.NodeID, m raft.Message, b []byte) 
 		w.Strikes(plan.FaultDelay, from)
 	}
 	is := GoesOn
-	for _, f := range w.Hooks.Leaves {
+	for _, f := range hooks.Leaves {
 		if is = max(is, f(from, to, p, m)); is == IsGone {
 			return
 		}
 	}
 	if is == GoesOn {
-		n.carry(from.ID, to, b, late)
+		n.carry(p, to, late)
 	}
 	if twice {
 		w.Strikes(plan.FaultDuplicate, from)
 		w.Report.Duplicated++
-		n.carry(from.ID, to, b, lateCopy)
+		n.carry(p, to, lateCopy)
 	}
-	for _, f := range w.Hooks.Left {
+	for _, f := range hooks.Left {
 		f(from, to, m)
 	}
 }
 
 // isLost asks the hooks whether one of them loses a message that has not been lost by chance.
 func (n *Network) isLost(p Packet, to raft.NodeID, m raft.Message) bool {
-	for _, f := range n.W.Hooks.Loses {
+	for _, f := range n.hooksOf(p.group).Loses {
 		if f(n.W, p, to, m) {
 			return true
 		}
@@ -185,8 +217,8 @@ const LatencyCalm = 20 * time.Millisecond
 const LatencyAttack = 10 * time.Millisecond
 
 // carry makes a message arrive after a while.
-func (n *Network) carry(from, to raft.NodeID, b []byte, late bool) {
-	w, l := n.W, n.Link(from, to)
+func (n *Network) carry(p Packet, to raft.NodeID, late bool) {
+	w, l := n.W, n.Link(p.From, to)
 	latency := w.Knobs.Latency
 	if !w.Chaos {
 		latency = min(latency, LatencyCalm)
@@ -206,12 +238,13 @@ func (n *Network) carry(from, to raft.NodeID, b []byte, late bool) {
 		delay = l.free - w.Now
 	default:
 		if w.Now+delay < l.last {
-			w.Strikes(plan.FaultReorder, w.Member(from))
+			w.Strikes(plan.FaultReorder, w.Member(p.From))
 		}
 		l.last = max(l.last, w.Now+delay)
 	}
-	p := n.PacketOf(w.Member(from), b)
-	w.RecordWay(from, to, p.id, w.Now+delay)
+	if !isFurther(p.group) {
+		w.RecordWay(p.From, to, p.id, w.Now+delay)
+	}
 	w.After(delay, func() { n.Arrive(p, to) })
 }
 
@@ -224,7 +257,7 @@ func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 	}
 	if !m.Up || n.areParted(sender, m) || n.isSevered(sent, to) || !n.admits(sender, m, sent.Incarnation) {
 		w.Report.Lost++
-		w.RecordMessage(record.TraceLost, from, to, sent.id, nil)
+		n.record(record.TraceLost, from, to, sent.id, wire.Packet{Group: sent.group})
 		return
 	}
 	p, err := wire.DecodePacket(slices.Clone(sent.Bytes))
@@ -232,15 +265,16 @@ func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 		w.Fail("Assertion", "a packet from n%d to n%d cannot be decoded: %v", from, to, err)
 		return
 	}
-	w.TellMessage("", from, to, p.Message)
-	w.RecordMessage(record.TraceArrive, from, to, sent.id, p.Message)
-	for _, f := range w.Hooks.Arrives {
+	n.tell("", from, to, p)
+	n.record(record.TraceArrive, from, to, sent.id, p)
+	hooks := n.hooksOf(p.Group)
+	for _, f := range hooks.Arrives {
 		if f(m, sent, p.Message) {
 			return
 		}
 	}
 	m.Host.Receive(from, []wire.Packet{p})
-	for _, f := range w.Hooks.Received {
+	for _, f := range hooks.Received {
 		f(m, p.Message)
 	}
 	m.Wake()

@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/client"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/fault"
+	"github.com/balsa-raft/balsa/sim/internal/groups"
 	"github.com/balsa-raft/balsa/sim/internal/operator"
 	"github.com/balsa-raft/balsa/sim/internal/scene"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -72,6 +73,7 @@ func live(w *cluster.World) {
 	fault.DrawPlot(w)
 	operator.TakeBackups(w)
 	operator.RemoveGroups(w)
+	groups.Start(w)
 	w.Run(w.Knobs.Duration, nil)
 	if fault.Nemeses.Of(w).Plot != nil {
 		fault.Nemeses.Of(w).Plot.End()
@@ -79,10 +81,11 @@ func live(w *cluster.World) {
 	if w.Attempt.Hurry {
 		return
 	}
-	if w.Failure == nil {
+	alone := w.Knobs.Groups == 0 // the scenes, and the recovery from a lost quorum, know the first group alone
+	if w.Failure == nil && alone {
 		operator.LoseMajority(w)
 	}
-	if w.Failure == nil {
+	if w.Failure == nil && alone {
 		client.BeginWithBackup(w)
 	}
 	if w.Failure == nil && fault.IsRuined(w) {
@@ -92,6 +95,7 @@ func live(w *cluster.World) {
 	}
 	if w.Failure == nil {
 		switch {
+		case !alone:
 		case accompanied(w): // companions keep the cluster busy, so members that lag might never catch up
 		case w.Knobs.RemovalEvery > 0: // those that are cut off may have what others need to elect a leader
 		case w.Chance(400):
@@ -117,11 +121,15 @@ func live(w *cluster.World) {
 	if w.Failure == nil {
 		scene.DemandProgress(w)
 	}
-	scene.PlayAll(w)
+	if alone {
+		scene.PlayAll(w)
+	} else if groups.Exercise(w); w.Failure == nil {
+		scene.DemandProgress(w)
+	}
 	if w.Failure == nil {
 		scene.DemandPeace(w)
 	}
-	if w.Failure == nil {
+	if w.Failure == nil && alone {
 		check.CheckFolders(w)
 	}
 	lookAtEmbedder(w)

@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/client"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/fault"
+	"github.com/balsa-raft/balsa/sim/internal/groups"
 	"github.com/balsa-raft/balsa/sim/internal/hand"
 	"github.com/balsa-raft/balsa/sim/internal/operator"
 	"github.com/balsa-raft/balsa/sim/internal/scene"
@@ -28,7 +29,7 @@ var wiring = cluster.Hooks{
 	Started:  inOrder(operator.ListSelf, client.AskAfterStart, companionStarts),
 	Stops:    inOrder(operator.Stops, fault.StartsDamaged),
 	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByRoom, fault.EmbeddedSaysDamaged),
-	Dies:     inOrder(check.CoverDeath),
+	Dies:     inOrder(check.CoverDeath, groups.Dies),
 	PowerCut: inOrder(check.CoverTorn),
 	Died:     inOrder(operator.ForgetRequests, client.Died),
 	Mended:   inOrder(fault.MendDisk, hand.Mended),
@@ -37,7 +38,8 @@ var wiring = cluster.Hooks{
 	Steps:    inOrder(check.CoverStep, scene.LoadsFirst),
 	Observes: inOrder(check.Observe, fault.AttackJointLease, operator.CheckOld, followStall),
 	Stepped:  inOrder(logRests, deliverRefusals, fault.AmbushReceived),
-	Polls:    inOrder(operator.FollowTransfers, operator.FollowWishes, pollClients, operator.FollowTakings),
+	Polls: inOrder(operator.FollowTransfers, operator.FollowWishes, pollClients, operator.FollowTakings,
+		groups.Poll),
 
 	// What the host does.
 	Events: inOrder(check.Event, fault.AmbushAt, fault.CountStall, clientsHearOfLeader, fault.HearAgain,
@@ -70,6 +72,11 @@ var wiring = cluster.Hooks{
 	Received: inOrder(scene.ReceivesLate),
 
 	Commits: inOrder(fault.CommittedWithout),
+
+	// Further groups.
+	GroupEvents: inOrder(groups.Event),
+	GroupSaves:  inOrder(groups.Saving),
+	GroupSends:  inOrder(groups.Sent),
 }
 
 // inOrder is a list of functions that are called one after the other.

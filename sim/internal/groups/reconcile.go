@@ -1,0 +1,181 @@
+package groups
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/plan"
+)
+
+// tick reconciles all groups at intervals, until the run ends. It makes no call on a group that is as it should be, so
+// it does not wake quiescent groups.
+func (r *run) tick() {
+	for _, g := range r.groups {
+		for _, p := range g.replicas {
+			p.reconcile()
+		}
+		g.askForTarget()
+		g.checkStateless()
+	}
+	r.w.After(2*plan.Tick, r.tick)
+}
+
+// reconcile joins, stops or removes the replica. It is called between steps.
+func (p *replica) reconcile() {
+	m := p.m
+	if !m.Up || m.Paused() || m.W.Now < m.StuckUntil || m.W.Failure != nil || m.Host.Err() != nil {
+		return
+	}
+	switch {
+	case p.leaving:
+	case p.live == nil:
+		m.Guard(p.maintain)
+	case p.live.Err() != nil:
+		p.checkStopped(p.live.Err())
+		p.stopFor(max(p.stoppedUntil-m.W.Now, m.W.Knobs.ElectionTimeout()/2))
+	case !p.wanted():
+		p.close()
+	default:
+		p.reached = max(p.reached, p.live.Executed())
+	}
+}
+
+// stopFor has the replica leave its host for a while.
+func (p *replica) stopFor(d time.Duration) {
+	p.leaving, p.stoppedUntil = true, p.w.Now+d
+	live := p.live
+	leaving := live.Leave()
+	p.await(leaving.Done(), func(died bool) {
+		if !died && leaving.Err() == nil && p.live == live {
+			p.tell("has left")
+			p.live, p.leaving = nil, false
+			p.w.After(0, p.reconcile)
+		}
+	})
+}
+
+// maintain does what can only be done while the replica is stopped, and then starts it if it should run.
+func (p *replica) maintain() {
+	remove, wipe := p.remove, p.wipe
+	p.remove, p.wipe = false, false
+	if p.stored && (!p.wanted() || p.removing || remove && p.mayRemove()) && !p.removeData() {
+		return
+	}
+	if wipe && p.kind != inMemory && p.mayWipe() {
+		p.tell("has lost its state machine's files")
+		p.disk, p.reached = machineDisk{}, 0
+	}
+	if p.upgrade {
+		p.knows = 2
+	}
+	if p.wanted() && p.w.Now >= p.stoppedUntil {
+		p.join()
+	}
+}
+
+// removeData reports whether the host has removed the group.
+func (p *replica) removeData() bool {
+	p.tell("removes its data")
+	p.beforeRemoval()
+	if err := p.m.Host.Remove(p.id); err != nil {
+		p.checkStopped(err)
+		return false
+	}
+	p.disk, p.stored, p.removing = machineDisk{}, false, false
+	p.checkRemoved()
+	if leader := p.leader(); leader != nil && p.wanted() && p.mayDisturb() && p.w.Chance(300) {
+		leader.tell("operation: abort") // the others must then elect a leader with the vote of a member without a log
+		leader.abort()
+	}
+	return true
+}
+
+func (p *replica) join() {
+	config := p.w.Knobs.Raft
+	config.Configuration, config.FirstLeader = raft.Configuration{}, 0
+	// An application joins by the ID alone what the host has stored, and a group that is serving by its number.
+	known := slices.Contains(p.m.Host.Stored(), p.id) || !p.stored && len(p.applied) > 0
+	if p.founder && (!known || p.w.Chance(500)) {
+		config.Configuration = p.founders
+		config.FirstLeader = slices.MaxFunc(p.founders.Members, func(a, b raft.Member) int {
+			return int(a.Priority) - int(b.Priority)
+		}).ID
+	}
+	p.stored = true
+	live, err := p.m.Host.Join(p.id, config, p.newMachine())
+	if err != nil {
+		p.checkStopped(err)
+		return
+	}
+	p.live = live
+	p.tell("joins: %v", live.Status().Status)
+	p.checkJoined()
+	p.m.Wake()
+}
+
+// checkStopped checks the reason why the replica has stopped, or cannot be joined or removed.
+func (p *replica) checkStopped(err error) {
+	p.tell("fails: %v", err)
+	switch {
+	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, host.ErrRemoved) && p.wasOut:
+	case p.knows < p.version && strings.Contains(err.Error(), "with the newer program"):
+		p.upgrade = p.w.Chance(300) // an operator needs a while to notice
+	default:
+		p.violates("Fail Stop", "it fails without a cause: %v", err)
+	}
+}
+
+// askForTarget asks for the change of the members that is in progress, again and again until a call succeeds.
+func (g *group) askForTarget() {
+	if g.target == nil || g.asking {
+		return
+	}
+	p := g.any(func(p *replica) bool { return p.runs() && p.wanted() && p.live.Status().Leader != 0 })
+	if p == nil {
+		p = g.any(func(p *replica) bool { return p.runs() && p.wanted() })
+	}
+	if p == nil {
+		return
+	}
+	live := p.live
+	change := live.ChangeMembers(raft.Change{Members: slices.Clone(g.target)})
+	g.asking = true
+	p.within(10*g.w.Knobs.ElectionTimeout(), change.Done(), func() { live.AbandonChange(change) })
+	p.await(change.Done(), func(died bool) {
+		g.asking = false
+		if died || g.target == nil {
+			return
+		}
+		if p.tell("the change of the members ends: %v", change.Err()); change.Err() == nil {
+			g.members, g.target = g.target, nil
+			for _, o := range g.replicas {
+				o.founder = o.founder && o.wanted()
+			}
+		}
+	})
+}
+
+// Dies records that a host's process is about to end.
+func Dies(m *cluster.Member, d cluster.Death) {
+	for _, g := range runs.Of(m.W).groups {
+		p := g.on(m.ID)
+		if d.Power {
+			p.disk.keep(int(d.Keep * float64(len(p.disk.unsynced))))
+		}
+		p.live, p.leaving = nil, false
+		// The application may forget that it was removing the group. Then the host has all of it, or nothing.
+		p.removing = p.removing && (p.kind != inMemory || m.W.Chance(500))
+	}
+	calls := *inFlight.Of(m)
+	*inFlight.Of(m) = nil
+	for _, c := range calls {
+		c.then(true)
+	}
+}
