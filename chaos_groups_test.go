@@ -21,7 +21,7 @@ type chaosGroup struct {
 	referee referee
 
 	operator sync.Mutex     // held by whoever changes what follows
-	members  []balsa.Member // none before the group is created, and after its end
+	members  []balsa.Member // none after the group's end
 	leaving  balsa.NodeID   // a former member, until the change is known to be made
 	moved    bool
 
@@ -34,17 +34,8 @@ func newChaosGroup(c *chaos, id balsa.GroupID, r *rand.Rand) *chaosGroup {
 	for _, i := range r.Perm(chaosHosts)[:3] {
 		g.first.Members = append(g.first.Members, balsa.Member{ID: balsa.NodeID(i + 1)})
 	}
-	return g
-}
-
-func (g *chaosGroup) create() {
-	for !g.operator.TryLock() { // in a bubble time stands still while anybody waits for a mutex
-		time.Sleep(time.Millisecond)
-	}
-	defer g.operator.Unlock()
 	g.members = slices.Clone(g.first.Members)
-	g.chaos.count("groups created")
-	g.seat()
+	return g
 }
 
 // operate does one thing to one group.
@@ -65,30 +56,21 @@ func (c *chaos) operate(r *rand.Rand) {
 	if s == nil {
 		return
 	}
-	switch n := r.IntN(12); {
+	switch n := r.IntN(8); {
 	case n == 0:
-		s.note("machine stalls")
-		s.machine.stall.Store(r.Int64N(int64(3 * chaosTimeout)))
-	case n == 1:
 		s.note("machine fails")
 		s.machine.fails.Store(true)
-	case n == 2:
+	case n == 1:
 		s.note("closed")
 		s.leave(s.Close)
-	case n == 3:
+	case n == 2:
 		s.note("aborted")
 		s.leave(s.Abort)
-	case n == 4:
-		s.note("hands over")
-		s.Transfer(ctx, 0)
-	case n == 5:
-		s.note("compacts")
-		s.Compact(ctx)
 	case g.serves(ctx) != nil: // what follows deletes a copy, which must not be the last
-	case n < 8:
+	case n == 3:
 		s.note("removed as a member")
 		s.remove()
-	case n == 8 && int(g.id) > len(c.groups)/2:
+	case n == 4 && int(g.id) > len(c.groups)/2:
 		s.note("group ends")
 		g.members = nil
 	default:

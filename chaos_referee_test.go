@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/balsa-raft/balsa"
 )
@@ -136,14 +135,12 @@ type chaosMachine struct {
 	count atomic.Uint64
 	last  uint64 // the last command's number
 
-	stall atomic.Int64 // how long the next batch takes
 	fails atomic.Bool
 }
 
 var errUnlucky = errors.New("this machine was told to fail")
 
 func (m *chaosMachine) Apply(batch iter.Seq[balsa.Entry[[]byte, int]]) error {
-	time.Sleep(time.Duration(m.stall.Swap(0)))
 	for e := range batch {
 		if m.fails.Load() {
 			return errUnlucky

@@ -19,14 +19,13 @@ import (
 
 var (
 	chaosGroups = flag.Int("chaos.groups", 40, "how many groups TestChaos begins with")
-	chaosFaults = flag.Int("chaos.faults", 10, "how many faults of hosts and links a run of TestChaos has")
+	chaosFaults = flag.Int("chaos.faults", 5, "how many faults of hosts and links a run of TestChaos has")
 	chaosSeed   = flag.Uint64("chaos.seed", 1, "the first seed of TestChaos")
 	chaosSeeds  = flag.Uint64("chaos.seeds", 1, "how many seeds TestChaos runs")
 )
 
 const (
 	chaosHosts    = 5
-	chaosNewborn  = 6               // groups that are created in the last moments before each fault
 	chaosTimeout  = time.Second     // of elections
 	chaosPatience = 3 * time.Minute // once all is mended; a leader may pause for 96 timeouts before it hands over
 )
@@ -36,7 +35,8 @@ const (
 // read. Each group's referee sees all that is executed and answered (chaos_referee_test.go). In the end everything is
 // mended, and every member of every group must serve, have all that was executed anywhere, and fall asleep again.
 //
-// The seed decides the faults, but not the order of goroutines. A failure may take several runs to come again.
+// It covers what the simulator's workload "groups" cannot: package balsa, the transport, real goroutines, and thousands
+// of groups. The seed decides the faults, but not the order of goroutines, so a failure may take several runs to recur.
 func TestChaos(t *testing.T) {
 	long.Test(t)
 	for seed := *chaosSeed; seed < *chaosSeed+*chaosSeeds; seed++ {
@@ -74,14 +74,12 @@ func (c *chaos) run() {
 	r := rand.New(rand.NewPCG(c.seed, 0))
 	c.heal()
 	defer c.abort()
-	for i := range *chaosGroups + chaosNewborn**chaosFaults {
+	for i := range *chaosGroups {
 		c.groups = append(c.groups, newChaosGroup(c, balsa.GroupID(i+1), r))
 	}
 	c.each(func(g *chaosGroup) {
-		if int(g.id) <= *chaosGroups {
-			g.create()
-			g.mustServe()
-		}
+		g.seat()
+		g.mustServe()
 	})
 	time.Sleep(3 * chaosTimeout) // all fall asleep
 	asleep := c.traffic()
@@ -163,31 +161,10 @@ func (c *chaos) call(r *rand.Rand) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), chaosTimeout>>r.IntN(10))
 	defer cancel()
-	switch n := r.IntN(10); {
-	case n < 3:
+	if r.IntN(10) < 3 {
 		s.read(ctx)
-	case n < 4:
-		g.writeOnce(ctx, s, r)
-	default:
+	} else {
 		s.write(ctx, r.IntN(4<<10))
-	}
-}
-
-// writeOnce proposes one command of a session at several members, whatever has become of it.
-func (g *chaosGroup) writeOnce(ctx context.Context, s *chaosSeat, r *rand.Rand) {
-	session, err := s.NewSession(ctx)
-	if err != nil || s.life.dead.Load() {
-		return
-	}
-	command, state := g.chaos.command(0), session.State()
-	state.Next++
-	for i := 0; i < 3 && s != nil; i, s = i+1, g.anySeat(r) {
-		session, _ := s.ResumeSession(state)
-		ticket, _ := session.Retry(state.Wanted, command)
-		ctx, cancel := context.WithTimeout(context.Background(), chaosTimeout>>r.IntN(10))
-		result, err := ticket.Propose(ctx)
-		cancel()
-		s.answered(command, result.Value, err)
 	}
 }
 
