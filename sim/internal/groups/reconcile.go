@@ -100,7 +100,11 @@ func (p *replica) join() {
 	config := p.w.Knobs.Raft
 	config.Configuration, config.FirstLeader = raft.Configuration{}, 0
 	// An application joins by the ID alone what the host has stored, and a group that is serving by its number.
-	known := slices.Contains(p.m.Host.Stored(), p.id) || !p.stored && len(p.applied) > 0
+	stored := slices.Contains(p.m.Host.Stored(), p.id)
+	if p.joined && !stored && p.m.Host.Err() == nil && !p.m.DiskFailed {
+		p.violates("Recovery", "it was joined, and the host does not list it")
+	}
+	known := stored || !p.stored && len(p.applied) > 0
 	if p.founder && (!known || p.w.Chance(500)) {
 		config.Configuration = p.founders
 		config.FirstLeader = slices.MaxFunc(p.founders.Members, func(a, b raft.Member) int {

@@ -77,6 +77,7 @@ type replicaFacts struct {
 	saving    *logEnd    // given to the WAL, and not known to be durable; nil: nothing is
 	offered   logEnd     // the most that it may have acknowledged, ever
 
+	joined      bool   // Host.Join has succeeded since the last removal
 	removing    bool   // Host.Remove has been called, and has not returned nil
 	removedAt   uint64 // run.commands at its last removal, plus one; zero: it has applied a later command since
 	former      logEnd // offered, at its last removal
@@ -255,7 +256,7 @@ func (p *replica) checkPromotions(e *raft.Entry) {
 
 // beforeRemoval records that the replica's data is about to be deleted.
 func (p *replica) beforeRemoval() {
-	p.removing, p.removedAt, p.former = true, runs.Of(p.w).commands+1, p.offered
+	p.joined, p.removing, p.removedAt, p.former = false, true, runs.Of(p.w).commands+1, p.offered
 	p.reached, p.mostCount, p.saved, p.saving = 0, 0, logEnd{}, nil
 }
 
@@ -282,5 +283,5 @@ func (p *replica) checkJoined() {
 	case end.before(p.saved) && p.saving == nil:
 		p.violates("Recovery", "it starts with a log up to %+v, and had synced up to %+v", end, p.saved)
 	}
-	p.mustBeEmpty, p.saved, p.saving, p.lacksSince, p.leadsSince = false, end, nil, 0, 0
+	p.joined, p.mustBeEmpty, p.saved, p.saving, p.lacksSince, p.leadsSince = true, false, end, nil, 0, 0
 }
