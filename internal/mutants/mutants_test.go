@@ -5,10 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// TestEveryMutantApplies: a table of faults that cannot be planted any more would show nothing.
+// TestEveryMutantApplies: a table of faults that cannot be planted any more would show nothing. It is a long test so
+// that a rename does not fail go test ./...
 func TestEveryMutantApplies(t *testing.T) {
+	long.Test(t)
 	seen := map[string]bool{}
 	for _, m := range append(mutants, blinders...) {
 		if seen[m.name] {

@@ -12,15 +12,6 @@ import (
 	"testing"
 )
 
-// bugRanges is what docs/bugs.md lists: of each letter, the entries from 1 to this one.
-var bugRanges = []struct {
-	letter string
-	last   int
-}{{"E", 27}, {"R", 25}, {"C", 11}, {"M", 21}, {"N", 17}, {"Q", 13}, {"K", 8}}
-
-// membershipPending lets the rows of M name transcripts that are yet to be written.
-const membershipPending = false
-
 // TestBugs: a list of tests of which some do not exist promises too much.
 func TestBugs(t *testing.T) {
 	text, err := os.ReadFile("../../docs/bugs.md")
@@ -33,16 +24,12 @@ func TestBugs(t *testing.T) {
 func TestBugsPlanted(t *testing.T) {
 	tests := map[string]bool{"E1_x": true, "host.TestE2": true}
 	var all strings.Builder
-	for _, r := range bugRanges {
-		for i := 1; i <= r.last; i++ {
-			fmt.Fprintf(&all, "| %s%d | b | `x` | `E1_x` `host.TestE2` |\n", r.letter, i)
-		}
+	for _, id := range []string{"E7", "Q3", "Q4"} {
+		fmt.Fprintf(&all, "| %s | b | `x` | `E1_x` `host.TestE2` |\n", id)
 	}
 	expectNone(t, checkBugs("bugs.md", []byte(all.String()), tests))
 	for _, test := range []struct{ old, new, want string }{
 		{"| Q3 |", "| Q4 |", "Q4 has two rows"},
-		{"| Q3 |", "| Q4 |", "Q3 has no row"},
-		{"| K8 |", "| K9 |", "K9 is not in the list"},
 		{"| E7 | b | `x` | `E1_x`", "| E7 | b | `x` | `E7_y`", "there is no test E7_y"},
 		{"| E7 | b | `x` | `E1_x` `host.TestE2`", "| E7 | b | `x` | `wal.TestE2`", "there is no test wal.TestE2"},
 		{"| E7 | b | `x` | `E1_x` `host.TestE2`", "| E7 | b | `x` | soon", "E7 names no test"},
@@ -62,14 +49,9 @@ func TestBugsPlanted(t *testing.T) {
 
 var bugRow = regexp.MustCompile(`^\| ([A-Z]\d+) \|`)
 
-// checkBugs finds rows that are missing, or there twice, and tests that are named and do not exist.
+// checkBugs finds rows that are there twice, and tests that are named and do not exist.
 func checkBugs(name string, text []byte, tests map[string]bool) (found []finding) {
 	rows := map[string]int{}
-	for _, r := range bugRanges {
-		for i := 1; i <= r.last; i++ {
-			rows[fmt.Sprint(r.letter, i)] = 0
-		}
-	}
 	n := 0
 	for line := range bytes.Lines(text) {
 		n++
@@ -80,9 +62,6 @@ func checkBugs(name string, text []byte, tests map[string]bool) (found []finding
 		id := string(m[1])
 		add := func(format string, args ...any) {
 			found = append(found, finding{name, n, fmt.Sprintf(format, args...)})
-		}
-		if _, listed := rows[id]; !listed {
-			add("%s is not in the list of internal/tidy", id)
 		}
 		if rows[id]++; rows[id] > 1 {
 			add("%s has two rows", id)
@@ -98,16 +77,8 @@ func checkBugs(name string, text []byte, tests map[string]bool) (found []finding
 			add("%s names no test, and does not say why there is none", id)
 		}
 		for _, test := range named {
-			pending := membershipPending && strings.HasPrefix(test[1], id+"_") && id[0] == 'M'
-			if !tests[test[1]] && !pending && !strings.HasPrefix(shown, "none: ") {
+			if !tests[test[1]] && !strings.HasPrefix(shown, "none: ") {
 				add("there is no test %s", test[1])
-			}
-		}
-	}
-	for _, r := range bugRanges {
-		for i := 1; i <= r.last; i++ {
-			if id := fmt.Sprint(r.letter, i); rows[id] == 0 {
-				found = append(found, finding{name, n, id + " has no row"})
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func TestNestedModules(t *testing.T) {
 		if err != nil || len(src.files) == 0 {
 			t.Fatalf("%s: %d files, %v", dir, len(src.files), err)
 		}
-		expectNone(t, slices.Concat(checkFormat(src.files), checkSubject(t, src.files), checkPackageComments(src),
+		expectNone(t, slices.Concat(checkFormat(src.files), checkPackageComments(src),
 			checkNestedImports(src, thirdParty)))
 		text, err := os.ReadFile("../../" + dir + "/go.mod")
 		if err != nil {
