@@ -62,7 +62,7 @@ const (
 	nextPages       = 9
 	// fillRate and overwriteRate are keys a second on a slow machine, for estimates.
 	fillRate, overwriteRate = 60_000, 30_000
-	// joinRate is how many bytes a second a new member is sent, about: see docs/limits.md.
+	// joinRate is how many bytes a second a new member is sent, about: see docs/reference/limits.md.
 	joinRate = 16 * mib
 )
 

@@ -19,7 +19,7 @@ import (
 )
 
 // Backup is what a backup says of itself. It is a stream that a new cluster can begin with: the state of a group's
-// machine after some entry, and the sessions. docs/formats.md has its bytes.
+// machine after some entry, and the sessions. docs/internals/formats.md has its bytes.
 type Backup struct {
 	Cluster uint64       // of the member that wrote it
 	Member  raft.NodeID  // that wrote it

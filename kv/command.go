@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// docs/formats.md describes the bytes of a command. Fields that are zero are left out, and flags say which fields
-// are there. So a decoder that does not know a flag refuses the command, and does not misread it.
+// docs/internals/formats.md describes the bytes of a command. Fields that are zero are left out, and flags say which
+// fields are there. So a decoder that does not know a flag refuses the command, and does not misread it.
 const commandFormat = 1
 
 // The kinds of commands.

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// A snapshot is a few blocks, each with its checksum (docs/formats.md has every field):
+// A snapshot is a few blocks, each with its checksum (docs/internals/formats.md has every field):
 //
 //	"BLSk" format | revisions | members | leases | alarms | keys | keys | ... | peer URLs | auth | end
 //

@@ -2,7 +2,7 @@
 //
 // All that the pages need is in this package, so they work without a network. They are plain files: static/play.html is
 // the page, main.js what begins, style.css what other pages share. The simulator is static/play.wasm.gz, which
-// "bash page/build" builds of package page/play/wasm; docs/playground.md says when that is needed.
+// "bash page/build" builds of package page/play/wasm; docs/internals/playground.md says when that is needed.
 //
 // Embedders do not get this into their programs: only cmd/balsa imports it.
 package page

@@ -4,8 +4,8 @@
 //
 // It is written to be read beside Diego Ongaro's thesis, "Consensus: Bridging Theory and Practice". § is one of
 // its sections, and Figure 3.1 is its one-page summary (Figure 2 of the shorter paper). Names are that figure's.
-// docs/paper.md is the dictionary, and explains the few words that are not the thesis'. The stories in testdata
-// show each rule at work: they are the quickest way to learn what this package does.
+// docs/internals/paper.md is the dictionary, and explains the few words that are not the thesis'. The stories in
+// testdata show each rule at work: they are the quickest way to learn what this package does.
 //
 // # Inputs and effects
 //

@@ -45,7 +45,8 @@ func (g *ghost) write(e *encoder, m *model, names int) {
 	e.b = append(e.b, g.reads[:]...)
 }
 
-// follow takes in a step, and checks what takes several servers to check. docs/testing.md lists the properties.
+// follow takes in a step, and checks what takes several servers to check. docs/internals/testing.md lists the
+// properties.
 func (g *ghost) follow(m *model, out *outcome) {
 	s := out.next
 	if out.crashed {

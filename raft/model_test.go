@@ -119,7 +119,7 @@ var models = []struct {
 // elected: n1 has become leader of term 1.
 var elected = []happening{{server: 1, input: input{inputCampaign, 0}}}
 
-// TestModel explores every schedule of a few servers within bounds: see docs/testing.md.
+// TestModel explores every schedule of a few servers within bounds: see docs/internals/testing.md.
 func TestModel(t *testing.T) {
 	for _, of := range models {
 		t.Run(of.name, func(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package recording keeps what the core of a running member is given and what it decides, and takes the same decisions
-// again later. docs/recording.md is the manual, and docs/formats.md has the bytes.
+// again later. docs/internals/recording.md is the manual, and docs/internals/formats.md has the bytes.
 //
 //	Core    is a raft.Raft that notes each input on its tapes. A host drives it in place of the bare one.
 //	Tape    carries the notes from the core's goroutine to a writer, and never makes the core wait.

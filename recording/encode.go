@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// encoder writes values by their shapes: see docs/formats.md. Equal values have equal bytes.
+// encoder writes values by their shapes: see docs/internals/formats.md. Equal values have equal bytes.
 type encoder struct{ b []byte }
 
 func (e *encoder) put(s *shape, pointer any) { e.value(s, reflect.ValueOf(pointer).Elem()) }

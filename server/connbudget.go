@@ -38,7 +38,7 @@ type connHolder struct {
 	newer              int // scratch of victim
 }
 
-// What a connection takes of the heap and of goroutine stacks, rounded up. docs/limits.md has the method.
+// What a connection takes of the heap and of goroutine stacks, rounded up. docs/reference/limits.md has the method.
 const (
 	silentConnBytes = 8 << 10  // every connection, from accept on
 	tlsConnBytes    = 40 << 10 // in addition, from the first byte of a TLS handshake on: see also handshakeConn.Read

@@ -20,7 +20,7 @@ import (
 
 // metrics is what this member counts and times as it happens. metricsread.go has what is read only when somebody
 // asks for the metrics. Names, labels and buckets are etcd's, so that etcd's dashboards and alerts work as they
-// are. The names of Balsa's own metrics begin with balsa_. docs/metrics.md describes them all.
+// are. The names of Balsa's own metrics begin with balsa_. docs/reference/metrics.md describes them all.
 //
 // Each member has a registry of its own, because several may run in one process.
 type metrics struct {

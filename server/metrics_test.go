@@ -220,9 +220,9 @@ var (
 	pageRow       = regexp.MustCompile("(?m)^\\| `((?:balsa|etcd|grpc|os)_[a-z_]+)` \\| ([^|]*)\\|")
 )
 
-// TestMetricsPage: docs/metrics.md has each metric with its labels, and no other.
+// TestMetricsPage: docs/reference/metrics.md has each metric with its labels, and no other.
 func TestMetricsPage(t *testing.T) {
-	text, err := os.ReadFile("../docs/metrics.md")
+	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,12 +243,12 @@ func TestMetricsPage(t *testing.T) {
 	}
 	for _, w := range want {
 		if !slices.Contains(got, w) {
-			t.Errorf("docs/metrics.md lacks %s", w)
+			t.Errorf("docs/reference/metrics.md lacks %s", w)
 		}
 	}
 	for _, g := range got {
 		if !slices.Contains(want, g) {
-			t.Errorf("docs/metrics.md has %s, which there is none of", g)
+			t.Errorf("docs/reference/metrics.md has %s, which there is none of", g)
 		}
 	}
 }

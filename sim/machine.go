@@ -85,8 +85,8 @@ type Machine[C, R any] struct {
 //	-sim.seeds=500  so many seeds, however long it takes
 //	-sim.shrink=1m  how long to look for a smaller run that fails in the same way; 2s by default, 0 for not at all
 //
-// A failure begins with a summary on one screen, which docs/reading-a-failure.md explains. It is of a smaller run
-// if there is one. Then comes a line that runs that again, with flags that leave out what the failure does not
+// A failure begins with a summary on one screen, which docs/internals/reading-a-failure.md explains. It is of a smaller
+// run if there is one. Then comes a line that runs that again, with flags that leave out what the failure does not
 // need (-sim.members, -sim.duration, -sim.faults, -sim.without, -sim.only, -sim.add).
 //
 // The same seed is the same run as long as the machine and Command are not changed, and depend on nothing but what

@@ -10,5 +10,5 @@
 // of memory for a byte of input. What they return shares the input's memory; nobody may change either afterwards.
 //
 // Integers are unsigned varints in their shortest form unless a width is named; those with a width are little-endian.
-// docs/formats.md has the tables.
+// docs/internals/formats.md has the tables.
 package wire

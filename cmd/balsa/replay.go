@@ -218,7 +218,7 @@ func (r *replayer) tellFailure(err error) {
 
 // recordedCommand says what the beginning of a command in the log is. It shows no hash of a password.
 func recordedCommand(data string) string {
-	const headerBytes = 16 // docs/formats.md, "Commands in the log"
+	const headerBytes = 16 // docs/internals/formats.md, "Commands in the log"
 	data = data[min(len(data), headerBytes):]
 	var c kv.Command
 	switch {

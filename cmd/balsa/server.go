@@ -27,7 +27,7 @@ func (a *app) serverCommand() *cobra.Command {
 BALSA_NAME or ETCD_NAME in the environment, or in a configuration file under
 its own name. A flag wins over the environment, that over the file, but neither
 a flag nor an ETCD_ variable may weaken the file. "balsa config check" shows
-what comes out, docs/settings.md has all of it.
+what comes out, docs/reference/settings.md has all of it.
 
 --initial-cluster begins a cluster; all its members are started with the same.
 --join adds this server to a cluster that runs. To start a server again, give

@@ -410,7 +410,7 @@ func (a *app) simReplayCommand() *cobra.Command {
 		Long: `Run one seed again, and tell its story: a line for everything that happens, with the simulated time. ` +
 			`The same seed and flags are the same run, with
 the same program. When something does not hold, the story begins with a summary. --trace writes the run as data, a ` +
-			`line of JSON each; docs/formats.md describes
+			`line of JSON each; docs/internals/formats.md describes
 them. --from takes the seed and the flags from a trace; flags that are given beside it count instead of its own.
 
 ` + simNames(),

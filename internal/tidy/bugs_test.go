@@ -14,11 +14,11 @@ import (
 
 // TestBugs: a list of tests of which some do not exist promises too much.
 func TestBugs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/bugs.md")
+	text, err := os.ReadFile("../../docs/internals/bugs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectNone(t, checkBugs("docs/bugs.md", text, bugTests(t, loadModule(t))))
+	expectNone(t, checkBugs("docs/internals/bugs.md", text, bugTests(t, loadModule(t))))
 }
 
 func TestBugsPlanted(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 
 // TestDictionary: a dictionary with words that nobody speaks any more is worse than none.
 func TestDictionary(t *testing.T) {
-	text, err := os.ReadFile("../../docs/paper.md")
+	text, err := os.ReadFile("../../docs/internals/paper.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectNone(t, checkDictionary(loadModule(t), "docs/paper.md", text))
+	expectNone(t, checkDictionary(loadModule(t), "docs/internals/paper.md", text))
 }
 
 func TestDictionaryPlanted(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 )
 
 // formatKinds are the numbers that stand in files and messages: constants that begin with prefix, and how
-// docs/formats.md shows each, without blanks and capitals.
+// docs/internals/formats.md shows each, without blanks and capitals.
 var formatKinds = []struct{ prefix, shown string }{
 	{"kv.kind", "kind%d%s"},                 // commands
 	{"kv.block", "|%d|%s|"},                 // of a snapshot
@@ -25,11 +25,11 @@ var noKinds = []string{"kv.blockHeadBytes", "kv.blockSumBytes"}
 
 // TestFormats: what is on a disk or between members, and on no page, nobody else can read.
 func TestFormats(t *testing.T) {
-	text, err := os.ReadFile("../../docs/formats.md")
+	text, err := os.ReadFile("../../docs/internals/formats.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectNone(t, checkFormats("docs/formats.md", string(text), loadValues(t)))
+	expectNone(t, checkFormats("docs/internals/formats.md", string(text), loadValues(t)))
 }
 
 func TestFormatsPlanted(t *testing.T) {

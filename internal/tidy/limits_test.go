@@ -38,14 +38,14 @@ var noRow = []string{
 
 // TestLimits: a limit that no test shows is a hope, and one that is not what the code says is worse.
 func TestLimits(t *testing.T) {
-	text, err := os.ReadFile("../../docs/limits.md")
+	text, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	src := loadModule(t)
 	v := loadValues(t)
-	expectNone(t, checkLimits("docs/limits.md", text, bugTests(t, src), v))
-	expectNone(t, checkMissingLimits("docs/limits.md", text, v))
+	expectNone(t, checkLimits("docs/reference/limits.md", text, bugTests(t, src), v))
+	expectNone(t, checkMissingLimits("docs/reference/limits.md", text, v))
 }
 
 func TestLimitsPlanted(t *testing.T) {

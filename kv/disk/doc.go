@@ -20,7 +20,7 @@
 // Numbers of a fixed length are big-endian, and ^ turns all bits, so that the newest version of a key comes first. n is
 // the length of the suffix. It takes no part in the order, nor do the numbers: what is known of a version but its
 // value. So a search for the bare key finds its newest version, one for the key with a revision finds what a read there
-// sees, and neither reads the value. docs/formats.md has the details.
+// sees, and neither reads the value. docs/internals/formats.md has the details.
 //
 // Each version has its event, and both are removed together. An event names the version that it has made superfluous,
 // so Trim looks for none.

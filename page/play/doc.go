@@ -1,8 +1,9 @@
 // Package play plays a simulated cluster for a page that shows it: package sim's runs, moment by moment.
 //
 // A page opens a Run, takes Moments from its Player with On, and acts with Do. Moments have the lines of the run's
-// trace, which docs/formats.md describes, and nothing else is needed to draw them. To go back, a page shows what it
-// has again. To act there, it opens the same Run once more, with the deeds until then: the same run comes of it.
+// trace, which docs/internals/formats.md describes, and nothing else is needed to draw them. To go back, a page shows
+// what it has again. To act there, it opens the same Run once more, with the deeds until then: the same run comes of
+// it.
 //
 // A Story is a run of its own, with words that come when something happens.
 //

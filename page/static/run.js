@@ -1,5 +1,5 @@
 // Runs that the page can play. Each gives moments ({step, t, deed, say, lines}): t and all times are in milliseconds
-// here, lines are those of a trace (docs/formats.md).
+// here, lines are those of a trace (docs/internals/formats.md).
 //
 // Simulated is a run of the simulator, in this page. Recorded is a trace from a file, in which one cannot act. A run of
 // another kind needs the same: header, over, told, more and, if one can act, act and again.

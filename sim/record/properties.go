@@ -110,7 +110,7 @@ var Properties = map[string]property{
 	"Room": {
 		"A member's folders hold what it knows of, what it takes for alive is so, and of the rest there is no" +
 			" more than bounds say.",
-		"packages wal and snapshot; docs/limits.md", aboutDisk,
+		"packages wal and snapshot; docs/reference/limits.md", aboutDisk,
 	},
 
 	// Members.
@@ -138,7 +138,7 @@ var Properties = map[string]property{
 	"Outcome": {
 		"A proposal that is said to be applied is where its outcome says; one that is refused never takes" +
 			" effect.",
-		"docs/limits.md; host.ErrNotCommitted", aboutHistory | aboutEntry,
+		"docs/reference/limits.md; host.ErrNotCommitted", aboutHistory | aboutEntry,
 	},
 	"Exactly Once": {
 		"No write takes effect twice.",
@@ -158,7 +158,7 @@ var Properties = map[string]property{
 	},
 	"Quota": {
 		"A leader that cannot commit what it has takes no more than its quota.",
-		"raft.Config.UncommittedBytesMax, docs/limits.md", aboutEntry,
+		"raft.Config.UncommittedBytesMax, docs/reference/limits.md", aboutEntry,
 	},
 	"Backup": {
 		"A backup has all that was committed when it was asked for. A new cluster that begins with it has that, too," +

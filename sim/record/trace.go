@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// A run as data: lines of JSON. The first is a TraceHeader, each of the others a TraceLine. docs/formats.md
+// A run as data: lines of JSON. The first is a TraceHeader, each of the others a TraceLine. docs/internals/formats.md
 // describes them.
 
 // TraceVersion is the version of the lines. It rises when a field changes its meaning. New fields and kinds of

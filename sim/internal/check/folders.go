@@ -258,8 +258,8 @@ func checkNoticed(m *cluster.Member, fs *memfs.FS, log, name string, at int64) {
 	}
 }
 
-// lastFrame finds the last frame of a log that has records. docs/formats.md describes the bytes. The frame is in
-// the last segment that has such a frame, because each segment begins with one. The segment before may have a
+// lastFrame finds the last frame of a log that has records. docs/internals/formats.md describes the bytes. The frame is
+// in the last segment that has such a frame, because each segment begins with one. The segment before may have a
 // frame with a later number: what a crash has left of an interrupted write.
 func lastFrame(fs *memfs.FS) (name string, at int64) {
 	names, _ := fs.List(cluster.LogDir)

@@ -32,7 +32,7 @@ type logEntry struct {
 	tag    host.SessionCommand
 }
 
-// The kinds of entries that concern sessions, as in docs/formats.md.
+// The kinds of entries that concern sessions, as in docs/internals/formats.md.
 const (
 	entryRegister byte = iota + 1
 	entryCommand
