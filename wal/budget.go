@@ -56,9 +56,10 @@ func (l *Log) isOverBudget() bool {
 	return bytes+size > budget && 4*live < 3*bytes
 }
 
-// mayMove reports whether there is credit left for moving. A log starts with enough to move all its entries.
+// mayMove reports whether there is credit left for moving. A log starts with enough to move all its entries. Only
+// Append earns credit: the segment headers that moving itself causes would keep it going forever.
 func (l *Log) mayMove(s Stats) bool {
-	debt := int64(s.Moved) - moveCredit*int64(s.Written-s.Moved)
+	debt := int64(s.Moved) - moveCredit*l.appended.Load()
 	l.leastDebt = min(l.leastDebt, debt) // or a long run would save up credit without bound
 	return debt-l.leastDebt <= 2*s.Live
 }

@@ -74,6 +74,16 @@ func TestBudgetThatCannotBeMet(t *testing.T) {
 	}
 }
 
+// TestMovingEarnsNoCredit: with tiny segments every move starts a segment. If that counted as an append, an idle log
+// would move its entries forever.
+func TestMovingEarnsNoCredit(t *testing.T) {
+	l := mustOpen(t, memfs.New(), Options{SegmentBytes: 3 * blockBytes, BytesMax: 1, ID: 7})
+	for i := range raft.GroupID(12) {
+		mustAppend(t, l, put(i+1, 1, 1, "x"))
+	}
+	settle(t, l)
+}
+
 // TestSegmentsGrowWithGroups: the frame that restates the groups must not fill a segment that a budget has made small.
 func TestSegmentsGrowWithGroups(t *testing.T) {
 	l := mustOpen(t, memfs.New(), budgeted)

@@ -3,6 +3,7 @@ package wal
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/must"
@@ -86,6 +87,8 @@ type Log struct {
 	options  Options
 	firstSeq uint64 // of the oldest segment at Open: spans count from it
 
+	appended atomic.Int64 // bytes of the frames of Append: see mayMove
+
 	preparing     sync.Mutex // held by Prepare; guards what follows
 	prepareErr    error      // of the last try
 	prepareFailed uint64     // Stats.Written then
@@ -153,6 +156,7 @@ func (l *Log) Append(batch []Save) error {
 	if records == 0 {
 		return nil
 	}
+	l.appended.Add(roundUp(int64(len(l.buf))))
 	return l.commit(records)
 }
 

@@ -126,6 +126,7 @@ func (k *Knobs) drawGroups(o Options) {
 	k.OperateEvery = loop.Pick(r, time.Second, 4*time.Second)
 	k.Raft.FirstLeader = 0
 	k.Compaction.ChunkBytes = max(k.Compaction.ChunkBytes, 200)
+	k.SegmentBytes = max(k.SegmentBytes, 32<<10) // or most of a run's time goes into moving entries between segments
 	k.Compaction.SharedTimes = loop.Pick[int64](r, 2, 16)
 	k.Faults &^= FaultMembers | FaultWipe | FaultRecycle | FaultRot | FaultJump
 	k.Drawn = k.Faults
