@@ -287,6 +287,35 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	c.expectNumbered(120)
 }
 
+// TestLostStateComesFromALearner: the only voter has lost its state. It can change the members meanwhile, and it stays
+// the leader of its term while it receives the learner's snapshot.
+func TestLostStateComesFromALearner(t *testing.T) {
+	c := keepingAlone(t, 2)
+	members := c.raft.Configuration.Members
+	members[1].Suffrage, members[1].Target = raft.Learner, raft.Learner
+	lost := c.startAll().elect(1)
+	c.fill(lost, 0, 100)
+	lost.kill()
+	if err := (&keeper{disk: lost.fs}).begin(keeperState{}); err != nil {
+		t.Fatal(err)
+	}
+	lost.start()
+	lost.stalled[PartReceiver] = true
+	change := lost.group.ChangeMembers(raft.Change{Members: members})
+	c.pass(30)
+	if s := lost.group.Status(); !isClosed(change.Done()) || change.Err() != nil || !errors.Is(s.Lag, ErrStateLost) {
+		t.Fatalf("the change has ended: %v, with %v; the lag is %v", isClosed(change.Done()), change.Err(), s.Lag)
+	}
+	term := lost.term()
+	lost.stalled[PartReceiver] = false
+	c.pass(300)
+	lost.expectRestores(1)
+	c.fill(lost, 100, 20)
+	c.pass(20)
+	c.expectNumbered(120)
+	expect(t, "the term", lost.term(), term)
+}
+
 // TestDamagedOfferIsReplaced: a snapshot that was made for others rots on the leader's disk. The leader makes another.
 func TestDamagedOfferIsReplaced(t *testing.T) {
 	c := keepingAlone(t, 3).startAll()
