@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -121,8 +122,9 @@ func finishNewCluster(fsys vfs.FS, dir string, o *owner) error {
 	}
 	var batch []wal.Save // one batch is durable as a whole, or not at all
 	for _, g := range f.Groups {
-		// A host that still waits to be added to a group is no survivor of it: it would serve an empty state.
-		if _, member := g.Configuration.Member(o.Member); member || g.Log.HardState.CurrentTerm > 0 {
+		// A host that still waits for its first entry or snapshot of a group is no survivor of it: it would serve an
+		// empty state. The group of all hosts has no state, and without it no host could be added.
+		if _, member := g.Configuration.Member(o.Member); member || g.Log.Last > 0 || g.ID == math.MaxUint64 {
 			batch = append(batch, g.alone(o.Identity))
 		}
 	}
