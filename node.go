@@ -266,6 +266,11 @@ func (n *Node[C, R]) Err() error {
 // If the member was started by Join, its host and all other groups go on.
 func (n *Node[C, R]) Close() error {
 	n.retire()
+	return n.release()
+}
+
+// release stops the group, which ends a leadership transfer and a drain, and frees what the member holds.
+func (n *Node[C, R]) release() error {
 	if n.in != nil {
 		return n.in.leave(&n.replica)
 	}
@@ -305,4 +310,11 @@ func (o *patientOnce) do(work func()) {
 	}
 	defer close(done)
 	work()
+}
+
+// skip keeps later calls of do from doing their work. It does not wait for work that is in progress.
+func (o *patientOnce) skip() {
+	done := make(chan struct{})
+	close(done)
+	o.done.CompareAndSwap(nil, &done)
 }
