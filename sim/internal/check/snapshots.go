@@ -247,7 +247,7 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 	k := &c.W.Knobs
 	i, ok := c.filled[ballot{to.ID, to.Identity.Incarnation, t}]
-	if !ok || cluster.HadRot(to) {
+	if !ok || cluster.HadRot(to) || k.Compaction.SharedTimes > 0 { // the bound of a shared WAL comes first
 		return
 	}
 	entryBytesMax := int64(k.ValueBytes + 200)
