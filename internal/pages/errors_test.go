@@ -16,14 +16,14 @@ import (
 
 // TestErrorsTable: the manual's table has each error that the package exports, and no other.
 func TestErrorsTable(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/embedding.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/start/library.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const head = "| error | of |"
 	_, table, found := strings.Cut(string(text), head)
 	if !found {
-		t.Fatalf("docs/embedding.md has no table that begins with %q", head)
+		t.Fatalf("docs/start/library.md has no table that begins with %q", head)
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	var shown []string
