@@ -16,14 +16,15 @@ import (
 
 // TestErrorsTable: the manual's table has each error that the package exports, and no other.
 func TestErrorsTable(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/start/library.md"))
+	const page = "docs/embed/errors-retries.md"
+	text, err := os.ReadFile(filepath.Join(root, page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	const head = "| error | of |"
+	const head = "| Error | Returned by |"
 	_, table, found := strings.Cut(string(text), head)
 	if !found {
-		t.Fatalf("docs/start/library.md has no table that begins with %q", head)
+		t.Fatalf("%s has no table that begins with %q", page, head)
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	var shown []string

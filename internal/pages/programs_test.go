@@ -8,10 +8,12 @@ import (
 	"go/doc/comment"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,14 +28,18 @@ const root = "../.."
 // patience is how long a program may take. On a machine that is not busy it takes a few seconds.
 const patience = 4 * time.Minute
 
-// program is what a reader copies into one folder: a file with main, the files that the page shows before it for all
-// its programs and, if the next block is one, the file with its test.
+// tutorial is the page whose state machine the other pages use. They say so by linking to it.
+const tutorial = "docs/start/library.md"
+
+// program is what a reader copies into one directory: a file with main or with tests, and the files that it needs.
 type program struct {
-	main, test Block
-	shared     []Block
+	file   Block
+	isTest bool
+	shared []Block
 }
 
-// programs returns the Go programs on the pages.
+// programs returns the Go programs on the pages. A file with neither main nor tests is shared by the programs of its
+// page. The tutorial's files are also shared by the programs of pages that link to it.
 func programs(t *testing.T) (all []program) {
 	t.Helper()
 	blocks, err := Read(root)
@@ -41,32 +47,44 @@ func programs(t *testing.T) (all []program) {
 		t.Fatal(err)
 	}
 	shared := map[string][]Block{} // by page
-	used := map[string]int{}       // how many of them a program needs
 	for _, b := range blocks {
 		switch {
 		case b.Language != "go":
 		case !strings.HasPrefix(b.Text, "package main\n"):
-			t.Errorf("%s: this is no whole file: it must begin with \"package main\"", b.At())
+			t.Errorf("%s: not a complete file: it must begin with \"package main\"", b.At())
 		case strings.Contains(b.Text, "\nfunc main() {"):
-			all = append(all, program{main: b, shared: shared[b.Page]})
-			used[b.Page] = len(shared[b.Page])
-		case !strings.Contains(b.Text, "\nfunc Test"):
-			shared[b.Page] = append(shared[b.Page], b)
-		case len(all) > 0 && all[len(all)-1].main.Page == b.Page && all[len(all)-1].test.Text == "":
-			all[len(all)-1].test = b
+			all = append(all, program{file: b})
+		case strings.Contains(b.Text, "\nfunc Test"):
+			all = append(all, program{file: b, isTest: true})
 		default:
-			t.Errorf("%s: this is not the test of a program before it", b.At())
+			shared[b.Page] = append(shared[b.Page], b)
 		}
 	}
-	for page, files := range shared {
-		if used[page] < len(files) {
-			t.Errorf("%s: no program comes after this", files[used[page]].At())
+	unused := maps.Clone(shared)
+	for i, p := range all {
+		delete(unused, p.file.Page)
+		all[i].shared = shared[p.file.Page]
+		if usesTutorial(t, p.file.Page) {
+			all[i].shared = slices.Concat(shared[tutorial], all[i].shared)
 		}
+	}
+	for _, files := range unused {
+		t.Errorf("%s: no program on the page uses this file", files[0].At())
 	}
 	return all
 }
 
-// TestPrograms: the Go programs on the pages compile as they are, do what their comments say, and pass their
+// usesTutorial reports whether a how-to page of the library links to the tutorial.
+func usesTutorial(t *testing.T, page string) bool {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return bytes.Contains(text, []byte("(../"+strings.TrimPrefix(tutorial, "docs/")))
+}
+
+// TestPrograms: the Go programs on the pages compile as they are, print what their comments say, and pass their
 // tests.
 func TestPrograms(t *testing.T) {
 	all := programs(t)
@@ -74,35 +92,36 @@ func TestPrograms(t *testing.T) {
 		t.Fatal("the pages show no program")
 	}
 	for _, p := range all {
-		t.Run(p.main.Page, func(t *testing.T) {
-			if p.main.Page != "README.md" {
+		t.Run(p.file.Page, func(t *testing.T) {
+			if p.file.Page != "README.md" {
 				long.Test(t)
 			}
 			t.Parallel()
 			dir := t.TempDir()
-			files := []string{write(t, dir, "main.go", onLoopback(t, p.main))}
+			var files []string
 			for i, b := range p.shared {
 				files = append(files, write(t, dir, fmt.Sprintf("shared%d.go", i), b.Text))
 			}
+			if p.isTest {
+				files = append(files, write(t, dir, "main_test.go", p.file.Text))
+				out, err := run(root, "go", append([]string{"test", "-v"}, files...)...)
+				if err != nil || !strings.Contains(out, "--- PASS: ") {
+					t.Errorf("%s: %v\n%s", p.file.At(), err, out)
+				}
+				return
+			}
+			files = append(files, write(t, dir, "main.go", onLoopback(t, p.file)))
 			binary := filepath.Join(dir, "program")
 			build := []string{"build", "-ldflags=-s -w", "-o", binary}
 			if _, err := run(root, "go", append(build, files...)...); err != nil {
-				t.Fatalf("%s: %v", p.main.At(), err)
+				t.Fatalf("%s: %v", p.file.At(), err)
 			}
-			for i, want := range promised(t, p.main) {
+			for i, want := range promised(t, p.file) {
 				got, err := run(dir, binary)
 				if err != nil || got != want {
 					t.Fatalf("%s: start %d has printed %q, and its comments say %q: %v",
-						p.main.At(), i+1, got, want, err)
+						p.file.At(), i+1, got, want, err)
 				}
-			}
-			if p.test.Text == "" {
-				return
-			}
-			files = append(files, write(t, dir, "main_test.go", p.test.Text))
-			out, err := run(root, "go", append([]string{"test", "-v"}, files...)...)
-			if err != nil || !strings.Contains(out, "--- PASS: ") {
-				t.Errorf("%s: %v\n%s", p.test.At(), err, out)
 			}
 		})
 	}
@@ -179,7 +198,7 @@ func TestPackageComment(t *testing.T) {
 		t.Fatal(err)
 	}
 	shown := codeOf(file)
-	if want := programs(t)[0].main; len(shown) != 1 || shown[0] != want.Text {
+	if want := programs(t)[0].file; len(shown) != 1 || shown[0] != want.Text {
 		t.Errorf("doc.go shows %q, and %s is %q", shown, want.At(), want.Text)
 	}
 }
