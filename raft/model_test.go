@@ -120,6 +120,21 @@ var models = []struct {
 var elected = []happening{{server: 1, input: input{inputCampaign, 0}}}
 
 // TestModel explores every schedule of a few servers within bounds: see docs/internals/testing.md.
+//
+// It does not catch the following faults when they are planted in the core. These violate nothing that it explores:
+//
+//   - A candidate counts its own vote before it is durable. Its vote requests still wait for the save.
+//   - Votes are counted instead of voters. With three servers, one other vote is a quorum anyway.
+//   - A delayed TimeoutNow makes a server campaign regardless of its log. Only leases depend on that check.
+//   - No save starts when only the vote has changed. The vote is then withheld, and never sent.
+//   - A committed joint configuration is rolled back. That is safe; package internal/mutants has the proof.
+//
+// These may need wider bounds, so other tests must cover them:
+//
+//   - A membership change starts, or a joint configuration is left, before the first commit of the term.
+//   - A joint configuration is rolled back to the wrong half.
+//   - A stale snapshot is installed, or a follower acknowledges more than the snapshot contains.
+//   - Saves that a snapshot has superseded count as durable.
 func TestModel(t *testing.T) {
 	for _, of := range models {
 		t.Run(of.name, func(t *testing.T) {
