@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/url"
 	"slices"
-	"strings"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -78,48 +77,19 @@ func (c Config) CanListen() error {
 
 func (ds doors) close() { closeAll(slices.Concat(ds.clients, ds.clientHTTP, ds.probes)) }
 
-// place is where a door is: what an address of the configuration says.
-type place struct {
-	network, address string
-	secure           bool
-}
-
-// parsePlace parses an address of a server for clients: host:port, or a URL with http, https, unix or unixs.
-func parsePlace(s string) (place, error) {
-	if !strings.Contains(s, "://") && !strings.HasPrefix(s, "unix:") && !strings.HasPrefix(s, "unixs:") {
-		return place{network: "tcp", address: s}, nil
-	}
-	u, err := url.Parse(s)
-	if err != nil {
-		return place{}, fmt.Errorf("%q is no URL: %w", s, err)
-	}
-	p := place{network: "tcp", address: u.Host, secure: u.Scheme == "https" || u.Scheme == "unixs"}
-	switch u.Scheme {
-	case "http", "https":
-	case "unix", "unixs":
-		p.network, p.address = transport.SplitAddress(transport.AddressOf(s))
-	default:
-		return place{}, fmt.Errorf("%q begins with none of http, https, unix and unixs", s)
-	}
-	if p.address == "" {
-		return place{}, fmt.Errorf("%q says nowhere to listen", s)
-	}
-	return p, nil
-}
-
 // listen opens a door at each address. If an address is named with and without TLS, its door takes both.
 func listen(addresses []string, secure *tls.Config) (all []door, err error) {
-	at := map[place]int{}
+	at := map[endpoint.Endpoint]int{}
 	for _, address := range addresses {
-		p, err := parsePlace(address)
-		if err == nil && p.secure && secure == nil {
+		p, err := endpoint.ParseListen(address)
+		if err == nil && p.Secure && secure == nil {
 			err = fmt.Errorf("%s needs a certificate, and Config.ClientTLS has none", address)
 		}
-		i, isOpen := at[place{p.network, p.address, !p.secure}]
-		isOpen = isOpen && !transport.AnyPort(p.address) // the system chooses a port for each
+		i, isOpen := at[endpoint.Endpoint{Network: p.Network, Address: p.Address, Secure: !p.Secure}]
+		isOpen = isOpen && !transport.AnyPort(p.Address) // the system chooses a port for each
 		if err == nil && !isOpen {
 			var l net.Listener
-			if l, err = transport.ListenAt(p.network, p.address); err == nil {
+			if l, err = transport.ListenAt(p.Network, p.Address); err == nil {
 				all, i = append(all, door{Listener: l}), len(all)
 				at[p] = i
 			}
@@ -128,7 +98,7 @@ func listen(addresses []string, secure *tls.Config) (all []door, err error) {
 			closeAll(all)
 			return nil, fmt.Errorf("server: cannot listen for clients: %w", err)
 		}
-		if p.secure {
+		if p.Secure {
 			all[i].secure, all[i].clear = withProtocols(secure, "h2", "http/1.1"), isOpen
 		} else {
 			all[i].clear = true

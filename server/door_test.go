@@ -175,11 +175,6 @@ func TestDoors(t *testing.T) {
 		t.Errorf("two ports that the system chooses: %v, %v", two, err)
 	}
 	closeAll(two)
-	for _, name := range []string{"unixbox:2379", "http://unixbox:2379"} {
-		if p, err := parsePlace(name); err != nil || p != (place{network: "tcp", address: "unixbox:2379"}) {
-			t.Errorf("%s is at %+v, %v", name, p, err)
-		}
-	}
 	for _, address := range []string{"ftp://x:1", "unix://", "https://127.0.0.1:0"} {
 		if all, err := listen([]string{"127.0.0.1:0", address}, nil); err == nil {
 			closeAll(all)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dial"
+	parse "github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -20,7 +21,7 @@ import (
 
 // client is how commands reach a cluster to read and write. Its flags are etcdctl's.
 type client struct {
-	endpoints            []string // in their normal spelling: see dial.Normal
+	endpoints            []string // in their normal spelling: see parse.Normalize
 	named                []string // endpoints, as the user has given them
 	dialTimeout, timeout time.Duration
 	write                string // output format
@@ -128,7 +129,7 @@ func (c *client) check() error {
 	}
 	var checked []string
 	for _, e := range c.endpoints {
-		address, err := dial.Normal(strings.TrimSpace(e), c.security.wanted())
+		address, err := parse.Normalize(strings.TrimSpace(e), c.security.wanted())
 		if err != nil {
 			return inputError("--endpoints: %w", err)
 		}
@@ -142,7 +143,7 @@ func (c *client) check() error {
 }
 
 // endpointAddress returns the normal spelling of an endpoint that a member or a setting names.
-func endpointAddress(e string) (string, error) { return dial.Normal(e, false) }
+func endpointAddress(e string) (string, error) { return parse.Normalize(e, false) }
 
 // connectError is an endpoint that could not be reached.
 type connectError = dial.Error

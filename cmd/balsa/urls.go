@@ -2,13 +2,12 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
 
+	parse "github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // parseURLs parses URLs with commas between them: http://host:port, https://host:port, unix://path or unixs://path.
@@ -16,33 +15,14 @@ func parseURLs(value string) ([]string, error) {
 	var out []string
 	for _, s := range strings.Split(value, ",") {
 		s = strings.TrimSpace(s)
-		if err := checkURL(s); err != nil {
-			return nil, err
+		if err := parse.CheckURL(s); err != nil {
+			return nil, fmt.Errorf("contains %w", err)
 		}
 		if !slices.Contains(out, s) {
 			out = append(out, s)
 		}
 	}
 	return out, nil
-}
-
-func checkURL(s string) error {
-	u, err := url.Parse(s)
-	if err != nil {
-		return fmt.Errorf("contains %q, which is no URL: write http://HOST:PORT", s)
-	}
-	switch {
-	case (u.Scheme == "unix" || u.Scheme == "unixs") && u.Host+u.Path+u.Opaque != "":
-		return nil
-	case u.Scheme != "http" && u.Scheme != "https":
-		return fmt.Errorf("contains %q: write http://HOST:PORT or https://HOST:PORT", s)
-	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil:
-		return fmt.Errorf("contains %q with more than a host and a port: write http://HOST:PORT", s)
-	}
-	if _, port, err := net.SplitHostPort(u.Host); err != nil || port == "" {
-		return fmt.Errorf("contains %q without a port: write http://HOST:PORT", s)
-	}
-	return nil
 }
 
 // addresses returns the host:port of each URL, or the URL itself if it is no http://host:port.
@@ -60,7 +40,7 @@ func addresses(urls []string) []string {
 // placesOf returns the host:port or unix://PATH of each URL. With and without TLS it is the same.
 func placesOf(urls []string) (all []string) {
 	for _, s := range urls {
-		if address := transport.AddressOf(s); !slices.Contains(all, address) {
+		if address := parse.AddressOf(s); !slices.Contains(all, address) {
 			all = append(all, address)
 		}
 	}
@@ -70,7 +50,7 @@ func placesOf(urls []string) (all []string) {
 // parsePeerURLs parses URLs of members, with commas between them.
 func parsePeerURLs(value string) (urls []string, err error) {
 	for _, s := range strings.Split(value, ",") {
-		u, err := server.PeerURL(s)
+		u, err := parse.PeerURL(s)
 		if err != nil {
 			return nil, fmt.Errorf("contains %w", err)
 		}
@@ -93,7 +73,7 @@ func parseCluster(value string) (members []server.Member, err error) {
 		if !ok || name == "" {
 			return nil, fmt.Errorf("contains %q: write NAME=http://HOST:PORT, with commas between", pair)
 		}
-		peerURL, err := server.PeerURL(text)
+		peerURL, err := parse.PeerURL(text)
 		if err != nil {
 			return nil, fmt.Errorf("contains %w", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
@@ -38,7 +39,7 @@ type TLSError struct{ Err error }
 func (e *TLSError) Error() string { return e.Err.Error() }
 func (e *TLSError) Unwrap() error { return e.Err }
 
-// Dialer connects to endpoints in their normal spelling: see Normal.
+// Dialer connects to endpoints in their canonical form: see endpoint.Normalize.
 type Dialer struct {
 	// Timeout bounds one attempt.
 	Timeout time.Duration
@@ -49,7 +50,7 @@ type Dialer struct {
 
 // Endpoint connects to one endpoint. It returns only when the connection is established. So if a call on it fails, the
 // server may have received the call. The error is an *Error.
-func (d Dialer) Endpoint(ctx context.Context, endpoint string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	timeout := d.Timeout
 	if end, ok := ctx.Deadline(); ok { // so that the error names the time that was really waited
 		timeout = min(timeout, time.Until(end).Round(time.Millisecond))
@@ -57,10 +58,10 @@ func (d Dialer) Endpoint(ctx context.Context, endpoint string, options ...grpc.D
 	caller := ctx
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	at := placeOf(endpoint)
+	at := endpoint.Of(target)
 	var failure atomic.Pointer[error] // set by gRPC's goroutines
-	conn, err := grpc.NewClient("passthrough:///"+at.authority(), append([]grpc.DialOption{
-		grpc.WithTransportCredentials(greeted{insecure.NewCredentials(), at.secure}),
+	conn, err := grpc.NewClient("passthrough:///"+at.Authority(), append([]grpc.DialOption{
+		grpc.WithTransportCredentials(greeted{insecure.NewCredentials(), at.Secure}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<31 - 1)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			c, err := d.connect(ctx, at)
@@ -68,24 +69,24 @@ func (d Dialer) Endpoint(ctx context.Context, endpoint string, options ...grpc.D
 				failure.Store(&err)
 				return nil, err
 			}
-			return &listened{Conn: c, secure: at.secure, failure: &failure}, nil
+			return &listened{Conn: c, secure: at.Secure, failure: &failure}, nil
 		}),
 	}, options...)...)
 	if err != nil {
-		return nil, &Error{endpoint, err}
+		return nil, &Error{target, err}
 	}
 	conn.Connect()
 	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
 		if state == connectivity.TransientFailure {
 			conn.Close()
-			return nil, &Error{endpoint, short(failure.Load())}
+			return nil, &Error{target, short(failure.Load())}
 		}
 		if !conn.WaitForStateChange(ctx, state) {
 			conn.Close()
 			if errors.Is(caller.Err(), context.Canceled) { // not the endpoint's fault
-				return nil, &Error{endpoint, caller.Err()}
+				return nil, &Error{target, caller.Err()}
 			}
-			return nil, &Error{endpoint, errors.New("no connection within " + timeout.String())}
+			return nil, &Error{target, errors.New("no connection within " + timeout.String())}
 		}
 	}
 	return conn, nil
@@ -111,15 +112,15 @@ func (c greeted) Info() credentials.ProtocolInfo {
 // Clone implements credentials.TransportCredentials.
 func (c greeted) Clone() credentials.TransportCredentials { return c }
 
-// connect connects to a place, and makes the handshake of TLS if it is spoken there.
-func (d Dialer) connect(ctx context.Context, at place) (net.Conn, error) {
-	c, err := (&net.Dialer{}).DialContext(ctx, at.network, at.address)
-	if err != nil || !at.secure {
+// connect connects to an endpoint, and makes the handshake of TLS if it is spoken there.
+func (d Dialer) connect(ctx context.Context, at endpoint.Endpoint) (net.Conn, error) {
+	c, err := (&net.Dialer{}).DialContext(ctx, at.Network, at.Address)
+	if err != nil || !at.Secure {
 		return c, err
 	}
-	config := &tls.Config{ServerName: at.host}
+	config := &tls.Config{ServerName: at.ServerName()}
 	if d.TLS != nil {
-		config = d.TLS(at.host).Clone()
+		config = d.TLS(at.ServerName()).Clone()
 	}
 	config.NextProtos = []string{"h2"}
 	secure := tls.Client(c, config)

@@ -71,15 +71,3 @@ func call(t *testing.T, endpoint string) {
 		t.Error("the call was answered")
 	}
 }
-
-func TestNormal(t *testing.T) {
-	for endpoint, want := range map[string]string{
-		"a:1": "a:1", "http://a:1": "a:1", "https://a:1/": "https://a:1", "unixbox:1": "unixbox:1",
-		"http://unixbox:1": "unixbox:1", "unix:/s": "unix:///s", "unixs:///s": "unixs:///s", "a": "", "unix:": "",
-	} {
-		got, err := Normal(endpoint, false)
-		if got != want || (err != nil) != (want == "") {
-			t.Errorf("%s: %q, %v, want %q", endpoint, got, err, want)
-		}
-	}
-}

@@ -29,6 +29,7 @@ const (
 // change it to fix a build. What it buys: the core can be simulated because nothing of the world is above it, an
 // embedder downloads no third-party package, and kv proves that the root package is enough to build on.
 var layers = []layer{
+	{path: "internal/endpoint", only: []string{}},
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
@@ -55,7 +56,7 @@ var layers = []layer{
 	{path: "certs", only: []string{}}, // for embedders, too
 	{path: "internal/long"},           // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
-	{path: "transport", only: []string{"internal/must", "raft", "wire"}, // satisfies host's interface unseen
+	{path: "transport", only: []string{"internal/endpoint", "internal/must", "raft", "wire"}, // satisfies host's interface unseen
 		tests: []string{"certs"}},
 	{path: root},
 	{path: "internal/released/member", only: []string{root}},                          // built with each release
@@ -103,7 +104,7 @@ var layers = []layer{
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
 	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "kv", "kv/disk/diskfs"}, thirdParty: []string{pebble}},
-	{path: "internal/dial", only: []string{}, thirdParty: []string{grpc}},
+	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: "cmd/balsa", thirdParty: []string{grpc, etcdAPI, "github.com/spf13/cobra", "github.com/spf13/pflag",
 		"gopkg.in/yaml.v3", "go.yaml.in/yaml", "sigs.k8s.io/yaml", "github.com/dustin/go-humanize",

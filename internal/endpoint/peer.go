@@ -1,0 +1,127 @@
+package endpoint
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// peerURLBytesMax is the length of the longest address that Raft accepts.
+const peerURLBytesMax = 255
+
+// ErrMalformed is the result of CheckMemberURL for a URL that etcd rejects too.
+var ErrMalformed = errors.New("malformed URL")
+
+// PeerURL returns the canonical form of a member's URL: http://HOST:PORT, https://HOST:PORT, unix://PATH or
+// unixs://PATH. Member IDs are derived from it, so all members must spell an address the same way. It rejects URLs
+// that no peer could dial.
+func PeerURL(s string) (string, error) {
+	u, err := url.Parse(strings.TrimSpace(s))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%q is not a URL: use http://HOST:PORT", s)
+	case isUnix(u.Scheme):
+		return socketURL(strings.TrimSpace(s))
+	case !isHTTP(u.Scheme):
+		return "", fmt.Errorf("%q: use http://HOST:PORT or https://HOST:PORT", s)
+	case exceedsHostPort(u) || u.Fragment != "":
+		return "", fmt.Errorf("%q has more than a host and a port: use http://HOST:PORT", s)
+	}
+	address, err := canonical(u.Host)
+	if err != nil {
+		return "", fmt.Errorf("%q %w", s, err)
+	}
+	return u.Scheme + "://" + address, nil
+}
+
+// CheckMemberURL checks a peer URL that a client wants to record for a member. tls says whether the peers use TLS.
+// Every error but ErrMalformed explains why a URL that etcd accepts cannot work here.
+func CheckMemberURL(s string, tls bool) error {
+	u, err := url.Parse(s)
+	switch {
+	case err != nil || !isHTTP(u.Scheme) && !isUnix(u.Scheme):
+		return ErrMalformed
+	case u.Scheme == "https" && !tls:
+		return errors.New("peer TLS is not enabled, use http://HOST:PORT")
+	case u.Scheme == "unixs" && !tls:
+		return errors.New("peer TLS is not enabled, use unix://PATH")
+	case isUnix(u.Scheme):
+		_, err := socketURL(s)
+		return err
+	}
+	host, port, err := net.SplitHostPort(u.Host)
+	ip := net.ParseIP(host)
+	switch {
+	case err != nil || u.Path != "":
+		return ErrMalformed
+	case host == "" || port == "" || port == "0" || u.RawQuery != "" || u.User != nil:
+		return errors.New("use http://HOST:PORT")
+	case ip != nil && ip.IsUnspecified():
+		return fmt.Errorf("%s is a wildcard address, which peers cannot dial", host)
+	case len(s) > peerURLBytesMax:
+		return fmt.Errorf("a URL has %d bytes, the limit is %d", len(s), peerURLBytesMax)
+	}
+	return nil
+}
+
+// PeerAddress returns the host:port or unix://PATH of a peer URL, or "" if it has none.
+func PeerAddress(peerURL string) string {
+	address := AddressOf(peerURL)
+	if _, _, err := net.SplitHostPort(address); err != nil && !IsSocket(address) {
+		return ""
+	}
+	return address
+}
+
+// SamePeer reports whether two peer URLs have the same address, regardless of spelling and TLS.
+func SamePeer(a, b string) bool {
+	if a == b {
+		return true
+	}
+	one, err := PeerURL(a)
+	other, err2 := PeerURL(b)
+	return err == nil && err2 == nil && PeerAddress(one) == PeerAddress(other)
+}
+
+// socketURL returns the canonical form of a unix or unixs URL.
+func socketURL(s string) (string, error) {
+	address := AddressOf(s)
+	_, file := Split(address)
+	one := URLOf(address, strings.HasPrefix(strings.ToLower(s), "unixs:"))
+	switch limit := len(syscall.RawSockaddrUnix{}.Path) - 1; {
+	case file == "" || strings.ContainsAny(s, "?#%@") || AddressOf(one) != address:
+		return "", fmt.Errorf("%q: use unix://PATH or unixs://PATH, without ?, #, @ and %%", s)
+	case len(file) > limit:
+		return "", fmt.Errorf("%q has a path of %d bytes, the limit for a socket is %d", s, len(file), limit)
+	case strings.ContainsFunc(file, func(c rune) bool { return c <= ' ' || c > '~' }):
+		// The peer handshake would reject it: see wire.CheckAddress.
+		return "", fmt.Errorf("%q: the path may contain only visible ASCII characters", s)
+	}
+	return one, nil
+}
+
+// canonical returns the canonical form of host:port.
+func canonical(address string) (string, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || port == "" {
+		return "", errors.New("has no port: use http://HOST:PORT")
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || number == 0 {
+		return "", fmt.Errorf("has port %s: use a port between 1 and 65535", port)
+	}
+	host = strings.ToLower(host)
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.Unmap().String()
+	}
+	if host == "" || host == "0.0.0.0" || host == "::" {
+		return "", errors.New("is a wildcard address, which peers cannot dial: " +
+			"use the address at which the other members reach this one")
+	}
+	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
+}
