@@ -23,7 +23,14 @@ const (
 	etcdAPI  = "go.etcd.io/etcd/api/v3"
 	protobuf = "google.golang.org/protobuf"
 	pebble   = "github.com/cockroachdb/pebble/v2"
+	cobra    = "github.com/spf13/cobra"
+	pflag    = "github.com/spf13/pflag"
+	yaml     = "go.yaml.in/yaml"
+	program  = "cmd/balsa/internal/"
 )
+
+// commandImports are the third-party modules that the commands of the binary may import.
+var commandImports = []string{grpc, etcdAPI, cobra, pflag, "github.com/dustin/go-humanize"}
 
 // layers is who may import whom: a package may import only packages above it. It is a statement of policy: do not
 // change it to fix a build. What it buys: the core can be simulated because nothing of the world is above it, an
@@ -106,9 +113,24 @@ var layers = []layer{
 	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "kv", "kv/disk/diskfs"}, thirdParty: []string{pebble}},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
-	{path: "cmd/balsa", thirdParty: []string{grpc, etcdAPI, "github.com/spf13/cobra", "github.com/spf13/pflag",
-		"gopkg.in/yaml.v3", "go.yaml.in/yaml", "sigs.k8s.io/yaml", "github.com/dustin/go-humanize",
-		"golang.org/x/term"}},
+	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},
+	{path: program + "clitest", only: []string{"certs", program + "cli"}, thirdParty: []string{yaml}},
+	{path: program + "logging", only: []string{program + "cli"}},
+	{path: program + "client", thirdParty: commandImports},
+	{path: program + "settings", thirdParty: append([]string{yaml}, commandImports...)},
+	{path: program + "pki", thirdParty: commandImports},
+	{path: program + "serve", thirdParty: commandImports},
+	{path: program + "dev", thirdParty: commandImports},
+	{path: program + "keys", thirdParty: commandImports},
+	{path: program + "users", thirdParty: commandImports},
+	{path: program + "cluster", thirdParty: append([]string{"golang.org/x/term"}, commandImports...)},
+	{path: program + "snapshot", thirdParty: commandImports},
+	{path: program + "bench", thirdParty: commandImports},
+	{path: program + "simulate", thirdParty: []string{cobra, pflag}},
+	{path: program + "recorder", thirdParty: commandImports},
+	{path: program + "root", thirdParty: []string{grpc, cobra}},
+	{path: "cmd/balsa", only: []string{program + "cli", program + "root"}},
+	{path: "cmd/balsa/e2e", thirdParty: append([]string{yaml}, commandImports...)},
 	// What people copy imports what they can import.
 	{path: "examples/counter", only: []string{root}},
 	{path: "examples/jobs", only: []string{root}},
@@ -119,7 +141,8 @@ var layers = []layer{
 // Tests may import, beside what their package may: the transcripts, the simulator, and these.
 var (
 	testPackages = []string{"internal/loopback", "internal/papers", "internal/released", "internal/rights",
-		"internal/long", "internal/randomcalls", "internal/script", "vfs/vfstest", "vfs/memfs", "sim", "balsatest"}
+		"internal/long", "internal/randomcalls", "internal/script", "vfs/vfstest", "vfs/memfs", "sim", "balsatest",
+		program + "clitest"}
 	testThirdParty = []string{"github.com/anishathalye/porcupine", "pgregory.net/rapid"}
 )
 

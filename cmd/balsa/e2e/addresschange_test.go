@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+var movingTime = flag.Duration("moving", 0,
+	"for how long the members of TestProcessesMove go on moving; by default once in each way")
+
+// memberAddresses are the addresses of a member, host:port.
+type memberAddresses struct{ client, peer string }
+
+// moveTo gives a process other addresses, as a container has at each start. more are its flags about the cluster.
+func (c *processCluster) moveTo(t *testing.T, p *process, to memberAddresses, more ...string) {
+	t.Helper()
+	p.client, p.peer = to.client, "http://"+to.peer
+	p.args = append([]string{
+		"server", "--name", p.name, "--data-dir", p.args[slices.Index(p.args, "--data-dir")+1], "--heartbeat-interval",
+		"50", "--election-timeout", "500",
+		"--listen-client-urls", "http://" + p.client, "--advertise-client-urls", "http://" + p.client,
+		"--listen-peer-urls", p.peer,
+	}, more...)
+	c.reconnect(t, p)
+}
+
+// awaitListed waits until every member lists all members at the addresses where they are.
+func (c *processCluster) awaitListed(t *testing.T) {
+	t.Helper()
+	last := ""
+	defer func() {
+		if t.Failed() {
+			t.Log(last)
+		}
+	}()
+	await(t, "every member to be listed where it is", func() bool {
+		return !slices.ContainsFunc(c.processes, func(asked *process) bool {
+			last = try(t, "", "members", "-w", "simple", "--endpoints", asked.client).out
+			return slices.ContainsFunc(c.processes,
+				func(p *process) bool { return !strings.Contains(last, p.peer+",") })
+		})
+	})
+}
+
+// moves are the ways in which people can tell the members their new addresses when all of them have moved.
+var moves = []struct {
+	told  string
+	flags func(all []*process, p *process) []string
+}{
+	{"today's members", func(all []*process, p *process) []string {
+		var initial []string
+		for _, o := range all {
+			initial = append(initial, o.name+"="+o.peer)
+		}
+		return []string{"--initial-advertise-peer-urls", p.peer, "--initial-cluster", strings.Join(initial, ","),
+			"--initial-cluster-state", "existing"}
+	}},
+	{"today's addresses, under other names and another token", func(all []*process, p *process) []string {
+		var initial []string
+		for i, o := range all {
+			initial = append(initial, fmt.Sprintf("x%d=%s/", i, o.peer))
+		}
+		return []string{"--name", "other", "--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token",
+			"another"}
+	}},
+	{"where clients are answered", func(all []*process, p *process) []string {
+		var clients []string
+		for _, o := range all {
+			clients = append(clients, o.client)
+		}
+		return []string{"--join", strings.Join(clients, ",")}
+	}},
+}
+
+// moveAll kills all members and starts them elsewhere: either at new addresses, or each at the address that
+// another one had.
+func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*process, p *process) []string) {
+	t.Helper()
+	var to []memberAddresses
+	for _, p := range c.processes {
+		p.cmd.Process.Kill()
+		to = append(to, memberAddresses{p.client, strings.TrimPrefix(p.peer, "http://")})
+		if !round {
+			to[len(to)-1] = memberAddresses{loopback.Address(t), loopback.Address(t)}
+		}
+	}
+	for i, p := range c.processes {
+		p.kill()
+		// All members need their addresses before flags is called: the flags name all addresses.
+		p.client, p.peer = to[(i+1)%3].client, "http://"+to[(i+1)%3].peer
+	}
+	for i, p := range c.processes {
+		c.moveTo(t, p, to[(i+1)%3], flags(c.processes, p)...)
+		p.start(t)
+	}
+}
+
+// TestProcessesMove: three members come back at other addresses again and again, all at once or one by one, while
+// clients write. No command is needed for it, and nothing is lost.
+func TestProcessesMove(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
+	l := startLoad(c, 4)
+	defer l.wait.Wait()
+	defer l.stop()
+	settle := func(what string) {
+		t.Helper()
+		begin := time.Now()
+		c.awaitReady(t)
+		c.awaitListed(t)
+		l.awaitMore(t, 50)
+		t.Logf("%s: all is well after %v", what, time.Since(begin))
+	}
+	settle("at the start")
+	for begin, first := time.Now(), true; first || time.Since(begin) < *movingTime; first = false {
+		for i, how := range moves {
+			c.moveAll(t, i == 1, how.flags)
+			settle("all have moved, and were told " + how.told)
+		}
+		for _, i := range rand.Perm(3) {
+			p := c.processes[i]
+			p.kill()
+			c.moveTo(t, p, memberAddresses{loopback.Address(t), loopback.Address(t)})
+			p.start(t)
+			settle(p.name + " has moved, and was told nothing")
+		}
+	}
+	l.stop()
+	l.wait.Wait()
+	t.Logf("%d acknowledged; failed: %v", len(l.acked), l.failed)
+	c.verify(t, l.acked)
+}

@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+)
+
+// smallStore returns a store with a history, a compaction and a lease.
+func smallStore(t *testing.T) *kv.Store {
+	t.Helper()
+	s := kv.New()
+	commands := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{ID: 7, TTL: 60}}}
+	for i := range 300 {
+		key := fmt.Append(nil, "key", i%40)
+		commands = append(commands, kv.Command{Put: &kv.PutRequest{Key: key, Value: key, Lease: int64(i % 2 * 7)}})
+		if i%7 == 0 {
+			commands = append(commands, kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: key}})
+		}
+	}
+	commands = append(commands, kv.Command{Compact: &kv.CompactRequest{Revision: 200}})
+	err := s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		for i, c := range commands {
+			yield(balsa.NewEntry(balsa.Index(i+1), 1, c, func(r kv.Response) {
+				if r.Err != nil {
+					t.Error(r.Err)
+				}
+			}))
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// alone is the only member of a cluster.
+func alone(dir string) balsa.Config {
+	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
+}
+
+// TestBackupOnDisk: a folder, and an etcd's file, that is read and restored by way of disks has what it has by way of
+// memory.
+func TestBackupOnDisk(t *testing.T) {
+	opened := 0
+	open := func(source string, bytes int64) (kv.Disk, error) {
+		if source != "" || bytes <= 0 {
+			t.Errorf("a disk for %d bytes that has what %q has", bytes, source)
+		}
+		opened++
+		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
+	}
+	closeStore := func(s *kv.Store) {
+		t.Helper()
+		on, ok := s.OnDisk()
+		if !ok {
+			t.Fatal("the store is in memory")
+		}
+		if err := on.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+	for i, o := range []backup.RestoreOptions{{}, {KeepRevisions: true}, {}, {KeepRevisions: true}} {
+		dir := t.TempDir()
+		first, second, third := filepath.Join(dir, "1"), filepath.Join(dir, "2"), filepath.Join(dir, "3")
+		if i < 2 {
+			keep := backup.RestoreOptions{KeepRevisions: true}
+			if _, err := backup.Restore(alone(first), smallStore(t), keep); err != nil {
+				t.Fatal(err)
+			}
+		} else {
+			r := smallStore(t).Revisions()
+			defer r.Close()
+			if _, err := backup.WriteEtcd(first, r, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		inMemory, want, err := backup.Read(first, backup.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		onDisk, got, err := backup.Read(first, backup.Options{OpenDisk: open})
+		if err != nil || got != want {
+			t.Fatalf("it has %+v, %v; want %+v", got, err, want)
+		}
+		if want, err = backup.Restore(alone(second), inMemory, o); err != nil {
+			t.Fatal(err)
+		}
+		opened, o.OpenDisk = 0, open
+		if got, err = backup.Restore(alone(third), onDisk, o); err != nil || got != want || opened != 1 {
+			t.Errorf("restored is %+v, %v, with %d disks; want %+v", got, err, opened, want)
+		}
+		// The store can be closed also if nothing was restored.
+		if _, err := backup.Restore(alone(third), onDisk, o); !errors.Is(err, balsa.ErrFolderInUse) {
+			t.Errorf("into a folder in use: %v", err)
+		}
+		closeStore(onDisk)
+	}
+}
+
+// TestEtcdFolderOnDisk: the folder of a large etcd is read by way of a disk, also the entries that are only in its log.
+func TestEtcdFolderOnDisk(t *testing.T) {
+	open := func(string, int64) (kv.Disk, error) {
+		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
+	}
+	for _, version := range []string{"3.4.23", "3.7.3"} {
+		packed, err := os.ReadFile("../../../backup/testdata/" + version + "-folder.tar.gz")
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := released.Unpack(t, packed)
+		_, want, err := backup.Read(dir, backup.Options{})
+		if err != nil || want.Entries < 2 {
+			t.Fatalf("%s: by way of memory it has %+v, %v", version, want, err)
+		}
+		store, got, err := backup.Read(dir, backup.Options{OpenDisk: open})
+		if err != nil || got != want {
+			t.Fatalf("%s: it has %+v, %v; want %+v", version, got, err, want)
+		}
+		restored, err := backup.Restore(alone(filepath.Join(t.TempDir(), "data")), store,
+			backup.RestoreOptions{OpenDisk: open, KeepRevisions: true})
+		if err != nil || restored.Hash != want.Hash {
+			t.Errorf("%s: restored is %+v, %v; want %+v", version, restored, err, want)
+		}
+		if on, ok := store.OnDisk(); !ok || on.Close() != nil {
+			t.Errorf("%s: the store is in memory, or cannot be closed", version)
+		}
+	}
+}
+
+// failingDisk finds no keys.
+type failingDisk struct{ kv.Disk }
+
+var errDisk = errors.New("input/output error")
+
+func (d failingDisk) Read() (kv.DiskReader, error) {
+	r, err := d.Disk.Read()
+	return failingReader{r}, err
+}
+
+type failingReader struct{ kv.DiskReader }
+
+func (failingReader) Find(string, int64, bool) (kv.Stored, bool, error) {
+	return kv.Stored{}, false, errDisk
+}
+
+// TestLoadOnDiskFails: an error in the middle of a large etcd's keys is told, and the call ends.
+func TestLoadOnDiskFails(t *testing.T) {
+	path, dir, ended := filepath.Join(t.TempDir(), "file"), t.TempDir(), make(chan error, 1)
+	r := smallStore(t).Revisions()
+	defer r.Close()
+	if _, err := backup.WriteEtcd(path, r, nil); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_, _, err := backup.Read(path, backup.Options{OpenDisk: func(string, int64) (kv.Disk, error) {
+			d, err := disk.Open(disk.Options{Dir: dir, CacheBytes: 1 << 20})
+			return failingDisk{d}, err
+		}})
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		if !errors.Is(err, errDisk) {
+			t.Errorf("the error is %v", err)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("the call does not end")
+	}
+}

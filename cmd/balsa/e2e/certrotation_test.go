@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+)
+
+// rotation is a cluster whose members have certificates in folders of their own, and clients that write and watch.
+type rotation struct {
+	t       *testing.T
+	members [3]*process
+	pkis    [3]*clitest.PKI
+	client  *clitest.PKI
+	files   *certs.Files // the client's
+
+	written sync.Map // keys that were acknowledged
+	keys    atomic.Int64
+}
+
+func newRotation(t *testing.T) *rotation {
+	e := &rotation{t: t, client: clitest.NewPKI(t, "client")}
+	port, dir := freePorts(t, 3), t.TempDir()
+	var initial []string
+	for i := range e.members {
+		e.members[i] = &process{
+			name: fmt.Sprintf("m%d", i), binary: binary(t), client: fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i),
+			peer: fmt.Sprintf("http://127.0.0.1:%d", port+dev.PortStep*i+1),
+		}
+		initial = append(initial, e.members[i].name+"="+e.members[i].peer)
+	}
+	for i, p := range e.members {
+		e.pkis[i] = &clitest.PKI{T: t, Dir: t.TempDir(), CA: e.client.CA}
+		e.pkis[i].Write("ca.crt", e.client.CA.Cert)
+		e.pkis[i].Issue("server")
+		p.args = []string{"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
+			"--listen-client-urls", "https://" + p.client, "--advertise-client-urls", "https://" + p.client,
+			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer,
+			"--initial-cluster", strings.Join(initial, ","), "--trusted-ca-file", e.pkis[i].Path("ca.crt"),
+			"--cert-file", e.pkis[i].Path("server.crt"), "--key-file", e.pkis[i].Path("server.key")}
+		p.start(t)
+		t.Cleanup(p.kill)
+	}
+	var err error
+	if e.files, err = certs.Load(certs.Config{
+		Cert: e.client.Path("client.crt"), Key: e.client.Path("client.key"), CA: e.client.Path("ca.crt"),
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range e.members {
+		p.awaitReady(t)
+	}
+	return e
+}
+
+func (e *rotation) dial(member int) *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///"+e.members[member].client,
+		grpc.WithTransportCredentials(credentials.NewTLS(e.files.Dial("127.0.0.1"))))
+	if err != nil {
+		e.t.Error(err)
+	}
+	return conn
+}
+
+// put writes a new key. No write may fail.
+func (e *rotation) put(conn *grpc.ClientConn, member int) {
+	key := fmt.Sprintf("k%d", e.keys.Add(1))
+	ctx, cancel := context.WithTimeout(context.Background(), clitest.Timeout)
+	defer cancel()
+	if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key)}); err != nil {
+		e.t.Errorf("a put at %s: %v", e.members[member].name, err)
+		return
+	}
+	e.written.Store(key, true)
+}
+
+// write writes until done, on one connection and on a new one each time.
+func (e *rotation) write(member int, done <-chan struct{}) {
+	lasting := e.dial(member)
+	defer lasting.Close()
+	for !e.t.Failed() {
+		select {
+		case <-done:
+			return
+		case <-time.After(20 * time.Millisecond):
+		}
+		e.put(lasting, member)
+		conn := e.dial(member)
+		e.put(conn, member)
+		conn.Close()
+	}
+}
+
+// watch tells of every key that is written, on one connection.
+func (e *rotation) watch(member int) (seen *sync.Map) {
+	conn := e.dial(member)
+	e.t.Cleanup(func() { conn.Close() })
+	stream, err := pb.NewWatchClient(conn).Watch(e.t.Context())
+	if err == nil {
+		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+			CreateRequest: &pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), StartRevision: 1}}})
+	}
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	seen = &sync.Map{}
+	go func() {
+		for {
+			r, err := stream.Recv()
+			if err != nil {
+				return // the test finds out what is missing
+			}
+			for _, event := range r.Events {
+				seen.Store(string(event.Kv.Key), true)
+			}
+		}
+	}()
+	return seen
+}
+
+// awaitServed waits until a member shows a certificate of the CA to new connections.
+func (e *rotation) awaitServed(member int, ca *certs.CA) {
+	e.t.Helper()
+	only := &clitest.PKI{T: e.t, Dir: e.t.TempDir(), CA: ca}
+	only.Write("ca.crt", ca.Cert)
+	config := certs.Config{Cert: e.client.Path("client.crt"), Key: e.client.Path("client.key"), CA: only.Path("ca.crt")}
+	await(e.t, e.members[member].name+" to show the new certificate", func() bool {
+		files, err := certs.Load(config)
+		if err != nil {
+			e.t.Fatal(err)
+		}
+		return handshake(e.members[member].client, files) == nil
+	})
+}
+
+// TestProcessCertificates: the certificates, keys and CA of a cluster are exchanged, member by member, while clients
+// write and watch. No connection fails, and no write is lost.
+func TestProcessCertificates(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	e := newRotation(t)
+	done := make(chan struct{})
+	var writers sync.WaitGroup
+	var seen []*sync.Map
+	for i := range e.members {
+		seen = append(seen, e.watch(i))
+		writers.Go(func() { e.write(i, done) })
+	}
+
+	old, next := e.client.CA, clitest.NewPKI(t).CA
+	all := append([]*clitest.PKI{e.client}, e.pkis[:]...)
+	for _, p := range all { // from now on both count
+		p.Write("ca.crt", append(append([]byte(nil), old.Cert...), next.Cert...))
+		p.CA = next
+	}
+	time.Sleep(rereadTime) // nobody outside sees that they are read
+	for i, p := range e.pkis {
+		whole := &clitest.PKI{T: t, Dir: t.TempDir(), CA: next}
+		whole.Issue("server")
+		for _, step := range []struct {
+			file  string
+			share int // a half is written first
+		}{{"server.key", 1}, {"server.crt", 2}, {"server.crt", 1}} {
+			content, err := os.ReadFile(whole.Path(step.file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.Write(step.file, content[:len(content)/step.share])
+			time.Sleep(rereadTime / 4)
+		}
+		e.awaitServed(i, next)
+	}
+	e.client.Issue("client")
+	time.Sleep(rereadTime)
+	for _, p := range all {
+		p.Write("ca.crt", next.Cert)
+	}
+	ended, err := next.Issue(certs.Request{CommonName: "server", Hosts: []string{"127.0.0.1"}, Valid: -time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.pkis[0].Write("server.key", ended.Key)
+	e.pkis[0].Write("server.crt", ended.Cert)
+	await(t, "the log to have the certificate that has ended", func() bool {
+		return strings.Contains(e.members[0].log.String(), "the certificate has ended on")
+	})
+	time.Sleep(rereadTime / 4)
+	close(done)
+	writers.Wait()
+
+	e.written.Range(func(key, _ any) bool {
+		for i := range seen {
+			await(t, fmt.Sprintf("%s to tell of %s", e.members[i].name, key), func() bool {
+				_, ok := seen[i].Load(key)
+				return ok
+			})
+		}
+		return true
+	})
+}
+
+// rereadTime is after how long a changed file is in use, if there are new connections.
+const rereadTime = 1500 * time.Millisecond
+
+func handshake(address string, files *certs.Files) error {
+	conn, err := tls.Dial("tcp", address, files.Dial("127.0.0.1"))
+	if err == nil {
+		conn.Close()
+	}
+	return err
+}

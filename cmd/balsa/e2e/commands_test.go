@@ -1,0 +1,23 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/spf13/cobra"
+)
+
+// TestEveryCommandIsDescribed: the list of commands, which is all that most people see, says what each does.
+func TestEveryCommandIsDescribed(t *testing.T) {
+	var check func(*cobra.Command)
+	check = func(cmd *cobra.Command) {
+		if cmd.Short == "" {
+			t.Errorf("%s has no Short", cmd.CommandPath())
+		}
+		for _, c := range cmd.Commands() {
+			check(c)
+		}
+	}
+	check(root.Command(clitest.NewApp(nil)))
+}

@@ -1,0 +1,122 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// readFiles returns the files of a folder with what is in them.
+func readFiles(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(name string, e os.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile(name)
+		files[name] = string(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// TestFolderWithoutKeysInSnapshots: everything that reads the data folder of a stopped server takes one whose snapshots
+// are without the keys, which are on the server's disk alone.
+func TestFolderWithoutKeysInSnapshots(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	n := newTestCluster(t, 5)
+	p := n.bootstrap()
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	conn := n.c.conns[0]
+	if _, err := pb.NewLeaseClient(conn).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: 600}); err != nil {
+		t.Fatal(err)
+	}
+	p.at(t, "put", "leased", "value", "--lease", "7")
+	want := map[string]string{"leased": "value"}
+	for i := range 400 {
+		key, value := fmt.Sprint("key", i%300), fmt.Sprint(i, strings.Repeat("x", 50_000))
+		put := &pb.PutRequest{Key: []byte(key), Value: []byte(value)}
+		if _, err := pb.NewKVClient(conn).Put(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
+		want[key] = value
+	}
+	hash := hashKV(t, conn, 0)
+	folder := n.dataDir(p)
+	p.kill()
+
+	// found starts a server with a folder that was made of this one.
+	found := func(store string, more ...string) {
+		t.Helper()
+		made := n.make("--store", store)
+		made.args = append(made.args, "--initial-advertise-peer-urls", made.peer)
+		n.restore(made, folder, more...)
+		n.start(made)
+		made.awaitReady(t)
+		conn := n.c.conns[len(n.c.conns)-1]
+		expectKeys(t, conn, want)
+		if h := hashKV(t, conn, 0); len(more) > 0 && h.Hash != hash.Hash {
+			t.Errorf("the new cluster has HashKV %d, the old one %d", h.Hash, hash.Hash)
+		}
+		if got := made.at(t, "lease", "timetolive", "7", "--keys"); !strings.Contains(got, "leased") {
+			t.Errorf("the lease has the keys %s", got)
+		}
+	}
+	read := func(when string) {
+		t.Helper()
+		files := readFiles(t, folder)
+		if got := try(t, "", "folder", folder); got.code != cli.ExitOK ||
+			!strings.Contains(got.out, "The keys are in "+filepath.Join(folder, "store")) {
+			t.Fatalf("%s: the folder is %+v", when, got)
+		}
+		if st := statusOf(t, folder); st.HashKV != hash.Hash || st.Leases != 1 || st.TotalKey != int64(len(want)) {
+			t.Errorf("%s: the folder has %+v, and the server had %+v", when, st, hash)
+		}
+		found("disk", "--bump-revision", "0")
+		found("memory")
+		if !maps.Equal(readFiles(t, folder), files) {
+			t.Errorf("%s: the folder has changed", when)
+		}
+		clitest.NoTemporaryFiles(t, temporary)
+	}
+	read("killed")
+	if got := try(t, "", append(p.args, "--store", "memory")...); got.code != cli.ExitInput ||
+		!strings.Contains(got.err, "start it with --store disk") {
+		t.Errorf("with --store memory: %+v", got)
+	}
+	p.restart(t, "--force-new-cluster")
+	expectKeys(t, conn, want)
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	p.cmd.Wait()
+	read("stopped")
+
+	if err := os.Rename(filepath.Join(folder, "store"), filepath.Join(n.dir, "away")); err != nil {
+		t.Fatal(err)
+	}
+	if got := try(t, "", "snapshot", "status", folder); got.code != cli.ExitFailure ||
+		!strings.Contains(got.err, "bring that folder back") {
+		t.Errorf("without the keys: %+v", got)
+	}
+	if got := try(t, "", "folder", folder); !strings.Contains(got.out, "take another survivor") {
+		t.Errorf("without the keys: %+v", got)
+	}
+}

@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+// hosts maps the addresses in the files, host:port, to addresses of this machine.
+type hosts map[string]string
+
+var urlInFile = regexp.MustCompile(`http://([^:,/\s]+):(\d+)`)
+
+// at returns the address that stands for a port of a host.
+func (h hosts) at(t *testing.T, host, port string) string {
+	if net.ParseIP(host) == nil {
+		host, _, _ = strings.Cut(host, ".") // one host has a short name and a long one
+	}
+	key := net.JoinHostPort(host, port)
+	if h[key] == "" {
+		h[key] = loopback.Address(t)
+	}
+	return h[key]
+}
+
+// translate replaces the addresses in a text that is for member l.
+func (h hosts) translate(t *testing.T, l clitest.Launch, text string) string {
+	return urlInFile.ReplaceAllStringFunc(text, func(u string) string {
+		m := urlInFile.FindStringSubmatch(u)
+		switch m[1] {
+		case "0.0.0.0":
+			m[1] = l.Host
+		case "127.0.0.1":
+			m[1] = l.Name + "-itself" // no other member reaches it there
+		}
+		return "http://" + h.at(t, m[1], m[2])
+	})
+}
+
+// start starts the member as a process of this machine, with its data below dir.
+func (h hosts) start(t *testing.T, l clitest.Launch, dir string) *process {
+	t.Helper()
+	here := func(text string) string {
+		return strings.ReplaceAll(h.translate(t, l, text), "/var/lib/balsa", filepath.Join(dir, l.Name))
+	}
+	m := &process{name: l.Name, binary: binary(t), client: h.at(t, l.Host, "2379"), env: []string{"HOME=" + dir}}
+	for _, arg := range l.Args {
+		m.args = append(m.args, here(arg))
+	}
+	for _, pair := range l.Env {
+		m.env = append(m.env, here(pair))
+	}
+	if l.File != "" {
+		file := filepath.Join(dir, l.Name+".yaml")
+		if err := os.WriteFile(file, []byte(here(l.File)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m.args = append(m.args, "--config-file="+file)
+	}
+	m.start(t)
+	t.Cleanup(func() {
+		m.kill()
+		if t.Failed() {
+			t.Logf("%s:\n%s", m.name, m.log)
+		}
+	})
+	return m
+}
+
+// probed returns the code and the text with which a member answers a path. The code is 0 if it does not answer.
+func probed(m *process, path string) (int, string) {
+	client := http.Client{Timeout: clitest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	r, err := client.Get("http://" + m.client + path)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer r.Body.Close()
+	text, _ := io.ReadAll(r.Body) // the text is for people
+	return r.StatusCode, string(text)
+}
+
+func awaitProbe(t *testing.T, m *process, path string, code int) {
+	t.Helper()
+	await(t, m.name+" to answer "+path, func() bool {
+		got, _ := probed(m, path)
+		return got == code
+	})
+}
+
+// TestDeployed starts three members with the files of each system, at addresses of this machine. Then it starts
+// all of them again at other addresses, as containers do when they come back.
+func TestDeployed(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	pod := clitest.ReadStatefulSet(t).Spec.Template.Spec.Containers[0]
+	alive, ready := pod.LivenessProbe.HTTPGet.Path, pod.ReadinessProbe.HTTPGet.Path
+	healthy := clitest.ReadCompose(t).Services["n1"].Healthcheck.Test
+	if len(healthy) < 3 || healthy[0] != "CMD" || healthy[1] != "balsa" {
+		t.Fatalf("compose: the health check is %q", healthy)
+	}
+	for system, launches := range clitest.Deployed(t) {
+		t.Run(system, func(t *testing.T) {
+			dir := t.TempDir()
+			for life, value := range []string{"first", "second"} {
+				here := hosts{}
+				all := []*process{here.start(t, launches[0], dir)}
+				// Wait for it. Otherwise the system would kill it before the others are there.
+				awaitProbe(t, all[0], alive, http.StatusOK)
+				if code, text := probed(all[0], ready); code != http.StatusServiceUnavailable {
+					t.Errorf("alone it is ready: %d %s", code, text)
+				}
+				all = append(all, here.start(t, launches[1], dir), here.start(t, launches[2], dir))
+				for _, m := range all {
+					awaitProbe(t, m, ready, http.StatusOK)
+					if r := tryWith(t, []string{"BALSA_ENDPOINTS=" + m.client}, "",
+						healthy[2:]...); r.code != cli.ExitOK {
+						t.Errorf("%s is ready and not healthy: %+v", m.name, r)
+					}
+				}
+				if life > 0 {
+					expectGet(t, all[0], "first")
+				}
+				all[life].kill()
+				if r := try(t, "", "put", "--endpoints", all[2].client, "key", value); r.code != cli.ExitOK {
+					t.Errorf("without %s: %+v", all[life].name, r)
+				}
+				expectGet(t, all[2], value)
+				for _, m := range all {
+					m.kill()
+				}
+			}
+		})
+	}
+}
+
+func expectGet(t *testing.T, m *process, value string) {
+	t.Helper()
+	r := try(t, "", "get", "--endpoints", m.client, "key")
+	if r.code != cli.ExitOK || !slices.Contains(strings.Fields(r.out), value) {
+		t.Errorf("%s does not have %q: %+v", m.name, value, r)
+	}
+}

@@ -1,0 +1,3 @@
+// Package e2e has the tests that run the whole program: in the test's process through package root, or as real
+// processes that are killed and restarted.
+package e2e

@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/pages"
+)
+
+// call matches how the pages call this program.
+var call = regexp.MustCompile(`^(?:go run ./cmd/balsa|balsa) `)
+
+// TestPages: the commands that the documentation tells people to type exist, with their flags, and accept that
+// number of arguments.
+func TestPages(t *testing.T) {
+	blocks, err := pages.Read("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	seen := 0
+	for _, b := range blocks {
+		if b.Language != "sh" {
+			continue
+		}
+		for line := range strings.Lines(strings.ReplaceAll(b.Text, "\\\n", " ")) {
+			if typed := call.FindString(line); typed != "" {
+				seen++
+				if err := checkTyped(strings.TrimPrefix(line, typed)); err != nil {
+					t.Errorf("%s: %q: %v", b.At(), strings.TrimSpace(line), err)
+				}
+			}
+		}
+	}
+	if seen < 10 {
+		t.Errorf("the pages have %d commands only", seen)
+	}
+}
+
+// checkTyped parses what follows the name of the program, as the program does, and runs nothing. It does not know
+// quotes.
+func checkTyped(line string) error {
+	line, _, _ = strings.Cut(line, " #")
+	cmd, args, err := root.Command(clitest.NewApp(nil)).Find(strings.Fields(line))
+	if err != nil {
+		return err
+	}
+	if err := cmd.ParseFlags(args); err != nil {
+		return err
+	}
+	return cmd.ValidateArgs(cmd.Flags().Args())
+}
+
+func TestPagesPlanted(t *testing.T) {
+	for line, wrong := range map[string]bool{
+		"members replace n3 http://10.0.0.3:2380   # a comment": false,
+		"status --endpoints 127.0.0.1:2379":                     false,
+		"status --endpoint 127.0.0.1:2379":                      true,
+		"state":                                                 true,
+		"members repair n3":                                     true,
+		"members replace":                                       true,
+	} {
+		if err := checkTyped(line); (err != nil) != wrong {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// three makes three servers of one cluster, which begins with --initial-cluster, and starts them.
+func (n *testCluster) three() []*process {
+	n.t.Helper()
+	var all []*process
+	var initial []string
+	for range 3 {
+		p := n.make()
+		all, initial = append(all, p), append(initial, p.name+"="+p.peer)
+	}
+	for _, p := range all {
+		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--initial-cluster",
+			strings.Join(initial, ","))
+		n.start(p)
+	}
+	n.c.awaitReady(n.t)
+	return all
+}
+
+// at runs a command at one server. The command must succeed.
+func (p *process) at(t *testing.T, args ...string) string {
+	t.Helper()
+	got := try(t, "", append(args, "--endpoints", p.client)...)
+	if got.code != cli.ExitOK {
+		t.Fatalf("%v at %s: %d %s\n%s", args, p.name, got.code, got.err, p.log)
+	}
+	return got.out
+}
+
+func (p *process) restart(t *testing.T, more ...string) {
+	t.Helper()
+	p.kill()
+	args := p.args
+	p.args = append(args[:len(args):len(args)], more...)
+	p.start(t)
+	p.args = args
+	p.awaitReady(t)
+}
+
+// TestProcessForceNewCluster does what an operator does when two of three servers have lost their disks. Later it
+// turns out that one of them has not.
+func TestProcessForceNewCluster(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	n := newTestCluster(t, 5)
+	all := n.three()
+	survivor, away, lost := all[0], all[1], all[2]
+	for i := range 20 {
+		survivor.at(t, "put", fmt.Sprint("key", i), "of before")
+	}
+	away.kill()
+	lost.kill()
+	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
+		t.Fatal(err)
+	}
+	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitInput ||
+		!strings.Contains(got.err, "is in use: stop its server first") {
+		t.Errorf("the folder of a server that runs: %+v", got)
+	}
+	survivor.kill()
+	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitOK ||
+		!strings.Contains(got.out, "The other members are") {
+		t.Errorf("the survivor's folder: %+v", got)
+	}
+	var before, after snapshot.DataDirJSON
+	read := func(to *snapshot.DataDirJSON) {
+		t.Helper()
+		got := try(t, "", "folder", n.dataDir(survivor), "-w", "json")
+		if err := json.Unmarshal([]byte(got.out), to); err != nil {
+			t.Fatalf("%v: %+v", err, got)
+		}
+	}
+	read(&before)
+
+	survivor.restart(t, "--force-new-cluster")
+	if got := strings.Count(survivor.at(t, "get", "key", "--prefix"), "of before"); got != 20 {
+		t.Errorf("%d of 20 keys are there", got)
+	}
+	survivor.at(t, "put", "key", "of after")
+	for range 2 {
+		n.start(n.make("--join", "http://"+survivor.client))
+	}
+	n.c.processes, n.c.conns = append(n.c.processes[:1:1], n.c.processes[3:]...), append(n.c.conns[:1:1],
+		n.c.conns[3:]...)
+	n.awaitVoters(3)
+
+	away.start(t) // with its data; it waits for the old cluster
+	defer away.kill()
+	survivor.restart(t, "--force-new-cluster")
+	if log := survivor.log.String(); !strings.Contains(log, "nothing is changed now") {
+		t.Errorf("a restart with the flag does not say that it does nothing:\n%s", log)
+	}
+	survivor.restart(t)
+	n.awaitVoters(3)
+	if got := survivor.at(t, "get", "key", "-w", "simple"); got != "key\nof after\n" {
+		t.Errorf("the new cluster has %q", got)
+	}
+	await(t, "the old member to be told", func() bool {
+		return strings.Contains(away.log.String(), "went on without the others")
+	})
+
+	survivor.kill()
+	read(&after)
+	if after.Cluster == before.Cluster || len(after.FormerClusters) != 1 || after.FormerClusters[0] != before.Cluster ||
+		len(after.Members) != 3 {
+		t.Errorf("the folder was %+v and is %+v", before, after)
+	}
+	survivor.start(t)
+}
+
+// TestForceNewClusterWithoutData: if the name of the data folder is wrong, the server does not begin a new cluster
+// there.
+func TestForceNewClusterWithoutData(t *testing.T) {
+	dir := t.TempDir()
+	got := try(t, "", "server", "--data-dir", dir, "--force-new-cluster", "--listen-client-urls", "http://127.0.0.1:1",
+		"--log-outputs", "stderr")
+	if got.code != cli.ExitInput || !strings.Contains(got.err, "there is none in "+dir) {
+		t.Errorf("got %+v", got)
+	}
+	if got := try(t, "", "folder", dir); got.code != cli.ExitInput ||
+		!strings.Contains(got.err, "is not the data folder of a server") {
+		t.Errorf("got %+v", got)
+	}
+}

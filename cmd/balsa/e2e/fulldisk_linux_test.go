@@ -1,0 +1,251 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// inNamespace is the variable that tells a test that it runs in a namespace of its own, and where the program is.
+const inNamespace = "BALSA_TEST_IN_NAMESPACE"
+
+// ownMounts runs the test again, in a process that may mount file systems without privileges, and that nobody else
+// sees. It reports whether this is that process.
+func ownMounts(t *testing.T) (program string, ok bool) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	if program = os.Getenv(inNamespace); program != "" {
+		return program, true
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env = append(os.Environ(), inNamespace+"="+binary(t))
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+		Pdeathsig:   syscall.SIGKILL,
+	}
+	out := &syncBuffer{}
+	cmd.Stdout, cmd.Stderr = out, out
+	if err := cmd.Start(); err != nil {
+		t.Skipf("this system gives no namespace to a process without privileges: %v", err)
+	}
+	err := cmd.Wait()
+	switch {
+	case err != nil:
+		t.Errorf("%v\n%s", err, out)
+	case strings.Contains(out.String(), "--- SKIP"):
+		t.Skip(out)
+	default:
+		t.Log(out)
+	}
+	return "", false
+}
+
+// smallDisk mounts an empty file system of so many MiB.
+func smallDisk(t *testing.T, folder string, size int) {
+	t.Helper()
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, fmt.Sprintf("size=%dm", size)); err != nil {
+		t.Skipf("this system mounts no file system in a namespace: %v", err)
+	}
+	t.Cleanup(func() { syscall.Unmount(folder, syscall.MNT_DETACH) })
+}
+
+// fillDisk writes a file until the disk is full. The function that it returns removes the file.
+func fillDisk(t *testing.T, folder string) (empty func()) {
+	t.Helper()
+	f, err := os.Create(filepath.Join(folder, "filler"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for mib := make([]byte, 1<<20); err == nil; {
+		_, err = f.Write(mib)
+	}
+	if !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := os.Remove(f.Name()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// answer returns what a member answers over HTTP.
+func (p *process) answer(path string) string {
+	r, err := http.Get("http://" + p.client + path)
+	if err != nil {
+		return err.Error()
+	}
+	defer r.Body.Close()
+	text, _ := io.ReadAll(r.Body)
+	return string(text)
+}
+
+// say runs a command at all members, and checks its exit code and a part of what it prints.
+func (c *processCluster) say(t *testing.T, code int, want string, args ...string) {
+	t.Helper()
+	var endpoints []string
+	for _, p := range c.processes {
+		endpoints = append(endpoints, p.client)
+	}
+	r := try(t, "", append([]string{"--endpoints", strings.Join(endpoints, ",")}, args...)...)
+	if r.code != code || !strings.Contains(strings.Join(strings.Fields(r.out), " "), want) {
+		t.Errorf("%v: %+v", args, r)
+	}
+}
+
+// TestFullDisk: one of three members has a small disk, and clients write all the time.
+func TestFullDisk(t *testing.T) {
+	long.Test(t)
+	program, ok := ownMounts(t)
+	if !ok {
+		return
+	}
+	dir := t.TempDir()
+	small := filepath.Join(dir, "m2")
+	smallDisk(t, small, 256)
+	c := startClusterIn(t, dir, program)
+	m := c.processes[2]
+	defer func() {
+		if t.Failed() {
+			t.Logf("%s:\n%s", m.name, m.log)
+		}
+	}()
+	l := startLoad(c, 4)
+	defer l.wait.Wait()
+	defer l.stop()
+	l.awaitMore(t, 500)
+
+	// Something else fills the disk, of the leader. The member leaves, and the others go on.
+	c.say(t, cli.ExitOK, "m2", "move-leader", m.name)
+	empty := fillDisk(t, small)
+	await(t, "the member to wait for room", func() bool {
+		return strings.Contains(m.answer("/readyz"), "the disk is full: ")
+	})
+	l.awaitMore(t, 500)
+	c.say(t, cli.ExitFailure, "m2 does not answer: the disk is full", "status", "-w", "text")
+	if got := m.answer("/livez"); got != "ok\n" {
+		t.Errorf("whoever asks whether the process lives is answered %s", got)
+	}
+	empty()
+	await(t, "the member to come back", func() bool { return m.answer("/readyz") == "ok\n" })
+	l.awaitMore(t, 500)
+
+	// The clients themselves fill it. Nobody stops, and deletes and a compaction make room.
+	value := make([]byte, 1<<20)
+	rand.Read(value) // other bytes would be compressed
+	put := func(i int) error {
+		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+		defer cancel()
+		_, err := pb.NewKVClient(c.conn(0)).Put(ctx,
+			&pb.PutRequest{Key: fmt.Append(nil, "large/", i), Value: value})
+		return err
+	}
+	isFull := func(err error) bool { return err != nil && err.Error() == rpctypes.ErrGRPCNoSpace.Error() }
+	n := 0
+	await(t, "the disk to be full of data", func() bool { n++; return isFull(put(n)) })
+	t.Logf("full after %d MiB", n)
+	c.say(t, cli.ExitOK, "m2: the disk of", "status", "-w", "text")
+	r, err := pb.NewKVClient(c.conn(1)).DeleteRange(t.Context(),
+		&pb.DeleteRangeRequest{Key: []byte("large/"), RangeEnd: []byte("large0")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := pb.NewKVClient(c.conn(1)).Compact(t.Context(),
+		&pb.CompactionRequest{Revision: r.Header.Revision}); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "writes after the compaction", func() bool { return put(0) == nil })
+	l.awaitMore(t, 500)
+	l.stop()
+	l.wait.Wait()
+	l.acked["large/0"] = string(value)
+	c.verify(t, l.acked)
+	for _, p := range c.processes {
+		if err := p.cmd.Process.Signal(syscall.Signal(0)); err != nil {
+			t.Errorf("%s has ended: %v", p.name, err)
+		}
+	}
+}
+
+// TestFullLogs: all members share one disk, which something else has filled. None can leave, so deletes go on until
+// the logs find no room any more. Then the members wait, and come back with all that was acknowledged.
+func TestFullLogs(t *testing.T) {
+	long.Test(t)
+	program, ok := ownMounts(t)
+	if !ok {
+		return
+	}
+	dir := t.TempDir()
+	shared := filepath.Join(dir, "shared")
+	smallDisk(t, shared, 256)
+	c := startClusterIn(t, shared, program)
+	l := startLoad(c, 4)
+	l.awaitMore(t, 2000)
+	l.stop()
+	l.wait.Wait()
+	empty := fillDisk(t, shared)
+	waiting := func() (n int) {
+		for _, p := range c.processes {
+			if strings.Contains(p.answer("/readyz"), "the disk is full: ") {
+				n++
+			}
+		}
+		return n
+	}
+	deleted := 0
+	remove := func(member int, key string) (n int64, err error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		r, err := pb.NewKVClient(c.conn(member)).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
+		return r.GetDeleted(), err
+	}
+	for i, key := range slices.Sorted(maps.Keys(l.acked)) {
+		n, err := remove(i, key)
+		delete(l.acked, key) // also if nobody knows whether it is there
+		if err == nil {
+			deleted++
+		}
+		if err == nil && n != 1 {
+			t.Errorf("%s was acknowledged, and a delete finds %d keys", key, n)
+		}
+		// There is no such key. But its name is in the log.
+		if _, err := remove(i, strings.Repeat("long", 1<<18)); err != nil && waiting() > 1 {
+			break
+		}
+	}
+	if waiting() < 2 {
+		t.Fatalf("%d deletes did not fill the logs", deleted)
+	}
+	t.Logf("%d deletes, and %d keys are left", deleted, len(l.acked))
+	empty()
+	await(t, "all members to come back", func() bool {
+		return !slices.ContainsFunc(c.processes, func(p *process) bool { return p.answer("/readyz") != "ok\n" })
+	})
+	c.verify(t, l.acked)
+}

@@ -1,0 +1,400 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+var membersSeed = flag.Uint64("members-seed", 0, "of TestProcessMembers; 0: another one each time")
+
+// testCluster makes the servers of one cluster.
+type testCluster struct {
+	t    *testing.T
+	c    *processCluster
+	dir  string
+	port int
+	made int
+}
+
+func newTestCluster(t *testing.T, servers int) *testCluster {
+	n := &testCluster{t: t, c: &processCluster{}, dir: t.TempDir(), port: freePorts(t, servers)}
+	t.Cleanup(n.c.close)
+	return n
+}
+
+// make makes a server, and does not start it.
+func (n *testCluster) make(more ...string) *process {
+	n.t.Helper()
+	i := n.made
+	n.made++
+	p := &process{
+		name: fmt.Sprintf("m%d", i), binary: binary(n.t), log: &syncBuffer{},
+		client: fmt.Sprintf("127.0.0.1:%d", n.port+dev.PortStep*i),
+		peer:   fmt.Sprintf("http://127.0.0.1:%d", n.port+dev.PortStep*i+1),
+	}
+	p.args = append([]string{"server", "--name", p.name, "--data-dir", n.dataDir(p), "--listen-client-urls",
+		"http://" + p.client,
+		"--listen-peer-urls", p.peer, "--heartbeat-interval", "50", "--election-timeout", "500"}, more...)
+	return p
+}
+
+func (n *testCluster) dataDir(p *process) string { return filepath.Join(n.dir, p.name) }
+
+// bootstrap starts the first member.
+func (n *testCluster) bootstrap() *process {
+	n.t.Helper()
+	p := n.make()
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	n.start(p)
+	p.awaitReady(n.t)
+	return p
+}
+
+func (n *testCluster) start(p *process) {
+	n.t.Helper()
+	p.start(n.t)
+	n.c.connect(n.t, p)
+}
+
+func (n *testCluster) endpoints() string {
+	var all []string
+	for _, p := range n.c.processes {
+		all = append(all, p.client)
+	}
+	return strings.Join(all, ",")
+}
+
+// do runs a command, and returns what it writes. The command must succeed, but not at the first try: while the
+// machine stands still, members do not hear each other, and none takes over the lead.
+func (n *testCluster) do(args ...string) string {
+	n.t.Helper()
+	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
+		got := try(n.t, "", append(args, "--endpoints", n.endpoints())...)
+		if got.code == cli.ExitOK {
+			return got.out
+		}
+		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader does not hear")
+		if !again || time.Now().After(until) {
+			n.t.Fatalf("%v: %d %s", args, got.code, got.err)
+		}
+	}
+}
+
+// awaitVoters waits until the cluster has so many members, and all of them have started and vote.
+func (n *testCluster) awaitVoters(voters int) {
+	n.t.Helper()
+	last := ""
+	defer func() {
+		if n.t.Failed() {
+			n.t.Log(last)
+		}
+	}()
+	await(n.t, fmt.Sprintf("%d voters", voters), func() bool {
+		got := try(n.t, "", "members", "-w", "simple", "--endpoints", n.endpoints())
+		last = got.out + got.err
+		return got.code == cli.ExitOK && strings.Count(got.out, "\n") == voters &&
+			strings.Count(got.out, ", started, ") == voters && !strings.Contains(got.out, "catching up")
+	})
+}
+
+// drop waits until a process has ended because its member was removed, and forgets it.
+func (n *testCluster) drop(p *process) {
+	n.t.Helper()
+	n.c.mu.Lock()
+	for i, q := range n.c.processes {
+		if p == q {
+			n.c.conns[i].Close()
+			n.c.processes = append(n.c.processes[:i:i], n.c.processes[i+1:]...)
+			n.c.conns = append(n.c.conns[:i:i], n.c.conns[i+1:]...)
+			break
+		}
+	}
+	n.c.mu.Unlock()
+	if code := p.wait(); code != cli.ExitRemoved {
+		n.t.Errorf("%s was removed and ended with %d:\n%s", p.name, code, p.log)
+	}
+}
+
+// wait waits until the process ends by itself, and returns its exit code.
+func (p *process) wait() int {
+	stop := time.AfterFunc(2*clitest.Timeout, func() { p.cmd.Process.Kill() })
+	defer stop.Stop()
+	var exit *exec.ExitError
+	if err := p.cmd.Wait(); errors.As(err, &exit) {
+		return exit.ExitCode()
+	}
+	return cli.ExitOK
+}
+
+// end starts the process, waits for its end, and returns the exit code.
+func (p *process) end(t *testing.T) int {
+	t.Helper()
+	p.start(t)
+	return p.wait()
+}
+
+// TestProcessMembers: while clients write, a cluster grows from one member to three and five, and shrinks to
+// three. Each step is a command that people use. At each step a member is killed without warning, and started
+// again. In the end every acknowledged write is there.
+func TestProcessMembers(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	seed := *membersSeed
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("-members-seed=%d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	n := newTestCluster(t, 5)
+	n.bootstrap()
+	l := startLoad(n.c, 4)
+	defer l.wait.Wait()
+	defer l.stop()
+	killOne := func() {
+		t.Helper()
+		p := n.c.processes[random.IntN(len(n.c.processes))]
+		p.kill()
+		resumed := l.from(t)
+		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
+		p.start(t)
+		p.awaitReady(t)
+		t.Logf("%s killed, of %d; writes resumed after %v", p.name, len(n.c.processes), resumed())
+	}
+	killOne()
+
+	n.start(n.make("--join", n.endpoints()))
+	killOne()
+	n.awaitVoters(2)
+
+	// This is the way that etcd's runbook describes.
+	third := n.make()
+	n.do("members", "add", third.peer)
+	var initial []string
+	for _, p := range append(n.c.processes, third) {
+		initial = append(initial, p.name+"="+p.peer)
+	}
+	third.args = append(third.args, "--initial-advertise-peer-urls", third.peer, "--initial-cluster-state", "existing",
+		"--initial-cluster", strings.Join(initial, ","))
+	n.start(third)
+	killOne()
+	n.awaitVoters(3)
+
+	for voters := 4; voters <= 5; voters++ {
+		n.start(n.make("--join", n.endpoints()))
+		killOne()
+		n.awaitVoters(voters)
+	}
+	to := n.c.processes[random.IntN(5)].name
+	n.do("move-leader", to)
+	for voters := 4; voters >= 3; voters-- {
+		p := n.c.processes[random.IntN(voters+1)]
+		n.do("members", "remove", p.name)
+		n.drop(p)
+		killOne()
+		n.awaitVoters(voters)
+	}
+	l.awaitMore(t, 100)
+	l.stop()
+	l.wait.Wait()
+	t.Logf("%d acknowledged; failed: %v", len(l.acked), l.failed)
+	n.c.verify(t, l.acked)
+}
+
+// TestProcessJoin: a server joins in the same way, however often that is interrupted and begun again. If its
+// folder is lost, or is another server's, it is refused, and the advice in the error works.
+func TestProcessJoin(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	n := newTestCluster(t, 3)
+	first := n.bootstrap()
+	second := n.make("--join", "http://"+first.client)
+	for delay := 0 * time.Millisecond; delay < 60*time.Millisecond; delay += 6 * time.Millisecond {
+		second.start(t)
+		time.Sleep(delay)
+		second.kill()
+	}
+	n.start(second)
+	second.awaitReady(t)
+	n.awaitVoters(2)
+
+	// This member is added by hand first.
+	third := n.make("--join", second.client)
+	if out := n.do("members", "add", "--learner", third.peer); !strings.Contains(out, "--join http://") ||
+		!strings.Contains(out, third.peer) {
+		t.Errorf("what it says to do next: %s", out)
+	}
+	n.start(third)
+	third.awaitReady(t)
+	if out := n.do("status", "-w", "simple"); strings.Count(out, ", true, ") != 2 { // a leader and a learner
+		t.Errorf("status: %s", out)
+	}
+	await(t, "the learner to be promoted", func() bool {
+		return try(t, "", "members", "promote", third.name, "--endpoints", n.endpoints()).code == cli.ExitOK
+	})
+	n.awaitVoters(3)
+
+	// A change is refused that would leave no majority that can be heard. The error names the members that are not
+	// heard.
+	third.kill()
+	time.Sleep(2 * time.Second) // four election timeouts: by now the leader has noticed
+	got := try(t, "", "members", "remove", "m1", "--endpoints", n.endpoints())
+	if !strings.Contains(got.err, "without m2 (") || !strings.Contains(got.err, "--force") {
+		t.Errorf("a member is removed, and one of two would be left: %+v", got)
+	}
+
+	n.loseDataDir(third)
+	n.useForeignDataDir(n.c.processes[1])
+
+	// This member is removed, and started again.
+	n.do("members", "remove", "m2")
+	n.drop(third)
+	if code := third.end(t); code != cli.ExitRemoved ||
+		!strings.Contains(third.log.String(), "was removed from the cluster") {
+		t.Errorf("removed and started again it ended with %d: %s", code, third.log)
+	}
+}
+
+// loseDataDir removes the folder of a stopped server, starts the server, and follows the advice that it gives.
+func (n *testCluster) loseDataDir(p *process) {
+	t := n.t
+	t.Helper()
+	if err := os.RemoveAll(n.dataDir(p)); err != nil {
+		t.Fatal(err)
+	}
+	if code := p.end(t); code != cli.ExitReplaced {
+		t.Fatalf("without its folder it ended with %d: %s", code, p.log)
+	}
+	said := regexp.MustCompile(`(?m)^  balsa (members replace .*)$`).FindStringSubmatch(p.log.String())
+	if said == nil {
+		t.Fatalf("it does not say what to do: %s", p.log)
+	}
+	if got := try(t, "", strings.Fields(said[1])...); got.code != cli.ExitOK {
+		t.Fatalf("%s: %+v", said[1], got)
+	}
+	p.start(t)
+	p.awaitReady(t)
+	n.awaitVoters(3)
+}
+
+// useForeignDataDir starts a server with the folder of another cluster, and then with its own again.
+func (n *testCluster) useForeignDataDir(p *process) {
+	t := n.t
+	t.Helper()
+	p.kill()
+	args := p.args
+	other := newTestCluster(t, 1)
+	alone := other.bootstrap()
+	alone.kill()
+	p.args = append(args[:4:4], other.dataDir(alone))
+	p.args = append(p.args, args[5:]...)
+	if code := p.end(t); code != cli.ExitInput || !strings.Contains(p.log.String(), "belongs to cluster") {
+		t.Errorf("with a folder of another cluster it ended with %d: %s", code, p.log)
+	}
+	p.args = args
+	p.start(t)
+	p.awaitReady(t)
+}
+
+// TestProcessAlone: the first member of a cluster has settings that name no other member. If its folder is lost,
+// it does not begin another cluster.
+func TestProcessAlone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	n := newTestCluster(t, 2)
+	first := n.bootstrap()
+	second := n.make("--join", first.client)
+	n.start(second)
+	second.awaitReady(t)
+	n.awaitVoters(2)
+	first.kill()
+	if err := os.RemoveAll(n.dataDir(first)); err != nil {
+		t.Fatal(err)
+	}
+	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.log.String(), "members replace") {
+		t.Errorf("without its folder it ended with %d: %s", code, first.log)
+	}
+	if _, err := os.Stat(n.dataDir(first)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("it has made a folder: %v", err)
+	}
+}
+
+// TestProcessLost: one of the first members, started with etcd's flags, loses its folder. Then it tries to begin a
+// cluster beside the one that exists, and then it is removed. Each time the server ends, and says what is wrong.
+func TestProcessLost(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+	defer cancel()
+	if _, err := pb.NewKVClient(c.conns[0]).Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: []byte("v")}); err != nil {
+		t.Fatal(err)
+	}
+	first, last := c.processes[0], c.processes[2]
+	last.kill()
+	folder := last.args[4]
+	if err := os.Rename(folder, folder+".away"); err != nil {
+		t.Fatal(err)
+	}
+	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.log.String(), "balsa members replace ") {
+		t.Errorf("without its folder it ended with %d: %s", code, last.log)
+	}
+	if _, err := os.Stat(folder); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("it has made a folder: %v", err)
+	}
+	beside := *last
+	beside.args = append(append([]string{}, last.args...), "--initial-cluster-token", "another")
+	if code := beside.end(t); code != cli.ExitInput ||
+		!strings.Contains(beside.log.String(), "these settings begin another one") {
+		t.Errorf("beginning another cluster it ended with %d: %s", code, beside.log)
+	}
+	if err := os.Rename(folder+".away", folder); err != nil {
+		t.Fatal(err)
+	}
+	last.start(t)
+	last.awaitReady(t)
+	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
+		got := try(t, "", "members", "remove", "m2", "--endpoints", first.client)
+		if got.code == cli.ExitOK {
+			break
+		}
+		if !strings.Contains(got.err, "which the leader does not hear") || time.Now().After(until) {
+			t.Fatalf("%+v", got)
+		}
+	}
+	// The first time the server hears of its removal, and then it finds out by itself.
+	for _, again := range []bool{false, true} {
+		if again {
+			last.start(t)
+		}
+		if code := last.wait(); code != cli.ExitRemoved {
+			t.Errorf("removed, it ended with %d: %s", code, last.log)
+		}
+	}
+}

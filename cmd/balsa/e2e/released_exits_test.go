@@ -1,0 +1,84 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// exits are commands that scripts tell apart by their exit codes. LIVE is an endpoint that answers, DEAD one that
+// does not.
+var exits = []struct{ stdin, command string }{
+	{"", "put --endpoints=LIVE k v"},
+	{"", "get --endpoints=LIVE k"},
+	{"", "get --endpoints=LIVE missing"},
+	{"", "get --endpoints=LIVE k --rev=1000000"},
+	{"", "put --endpoints=LIVE missing --ignore-value"},
+	{"", "del --endpoints=LIVE missing"},
+	{"value(\"k\") = \"v\"\n\nget k\n\n\n", "txn --endpoints=LIVE"},
+	{"no compare\n\n\n\n", "txn --endpoints=LIVE"},
+	{"", "members --endpoints=LIVE"},
+	{"", "members remove --endpoints=LIVE nobody"},
+	{"", "move-leader --endpoints=LIVE nobody"},
+	{"", "status --endpoints=LIVE"},
+	{"", "status --endpoints=DEAD"},
+	{"", "bench --endpoints=LIVE --total=10 --clients=1 --connections=1 --keys=10"},
+	{"", "bench --endpoints=DEAD --total=10"},
+	{"", "get --endpoints=DEAD k"},
+	{"", "get --endpoints=nowhere k"},
+	{"", "put"},
+	{"", "put --no-such-flag k v"},
+	{"", "no-such-command"},
+	{"", "version"},
+	{"", "--version"},
+	{"", "help put"},
+	{"", "sim --seeds=1 --duration=1s"},
+	{"", "sim --faults=no-such-fault"},
+	{"", "dev --nodes=0"},
+	{"", "server --heartbeat-interval=soon"},
+	{"", "server --config-file=no-such-file"},
+	{"", "server extra"},
+}
+
+// TestReleasedExits: commands end with the exit codes that they had in each release. So do servers that were
+// removed, or that have lost their folder.
+func TestReleasedExits(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	n := newTestCluster(t, 3)
+	endpoints := strings.NewReplacer("LIVE", n.bootstrap().client, "DEAD", deadAddress(t))
+	var lines []string
+	ended := func(code int, what string) { lines = append(lines, fmt.Sprintf("%d %s", code, what)) }
+	for _, e := range exits {
+		got := try(t, e.stdin, strings.Fields(endpoints.Replace(e.command))...)
+		ended(got.code, fmt.Sprintf("%s <%q", e.command, e.stdin))
+		t.Logf("%s: %d %s", e.command, got.code, got.err)
+	}
+
+	join := func(voters int) *process {
+		t.Helper()
+		p := n.make("--join", n.endpoints())
+		n.start(p)
+		p.awaitReady(t)
+		n.awaitVoters(voters)
+		return p
+	}
+	removed, lost := join(2), join(3)
+	lost.kill()
+	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
+		t.Fatal(err)
+	}
+	ended(lost.end(t), "server, after its folder was lost")
+	n.do("members", "remove", lost.name)
+	n.do("members", "remove", removed.name)
+	ended(removed.wait(), "server, when it is removed")
+	ended(removed.end(t), "server, after it was removed")
+	released.Hold(t, "exits.txt", lines)
+}

@@ -1,0 +1,166 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// TestReleasedCommands: every command and flag of each release still exists, with the same default. A flag takes a
+// value if it did in that release, and not otherwise.
+func TestReleasedCommands(t *testing.T) {
+	root := root.Command(clitest.NewApp(nil))
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	var lines []string
+	var walk func(*cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		lines = append(lines, cmd.CommandPath())
+		for _, alias := range cmd.Aliases {
+			lines = append(lines, cmd.CommandPath()+" is also "+alias)
+		}
+		cmd.InitDefaultHelpFlag()
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { lines = append(lines, cmd.CommandPath()+" "+describe(f)) })
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(root)
+	released.Hold(t, "commands.txt", lines)
+}
+
+// ignoredAtFirst are settings that 0.1.0 accepted, and ignored.
+var ignoredAtFirst = []string{
+	"watch-progress-notify-interval", "auto-compaction-mode", "auto-compaction-retention", "corrupt-check-time",
+	"compact-hash-check-time",
+	"enable-grpc-gateway", "warning-unary-request-duration", "metrics",
+}
+
+func describe(f *pflag.Flag) string {
+	line := "--" + f.Name
+	if f.Shorthand != "" {
+		line += ", -" + f.Shorthand
+	}
+	if f.NoOptDefVal == "" {
+		line += " VALUE"
+	}
+	if f.Name == "parallel" {
+		return line // the default is the number of this machine's processors
+	}
+	value := f.DefValue
+	if slices.Contains(ignoredAtFirst, f.Name) {
+		value = ""
+	}
+	if f.NoOptDefVal != "" {
+		value = cmp.Or(value, "false") // no default means the same
+	}
+	return fmt.Sprintf("%s (%q)", line, value)
+}
+
+// textSettings accept any text, so they have no wrong value.
+var textSettings = []string{"name", "data-dir", "initial-cluster-token", "log-outputs"}
+
+// serverFlags returns the flags that "balsa server" had in each release, sorted by what the server did with them.
+func serverFlags(t *testing.T) (flags []string) {
+	t.Helper()
+	for _, r := range released.All(t) {
+		for line := range strings.Lines(r.Text(t, "commands.txt")) {
+			words := strings.Fields(line)
+			if len(words) < 3 || words[1] != "server" {
+				continue
+			}
+			flag := strings.Trim(words[2], "-,")
+			if !slices.Contains([]string{"help", "version", "config-file"}, flag) && !slices.Contains(flags, flag) {
+				flags = append(flags, flag)
+			}
+		}
+	}
+	return flags
+}
+
+// TestReleasedSettings: each setting of the server can still be set in the environment, under both names, and in a
+// configuration file.
+func TestReleasedSettings(t *testing.T) {
+	long.Test(t)
+	if released.Recording() != "" {
+		t.Skip("the settings are those of the flags")
+	}
+	t.Parallel()
+	const wrong = "ftp://nowhere"
+	dir, refused := t.TempDir(), etcdDataDir(t)
+	environ, file := []string{"BALSA_CONFIG_FILE=" + filepath.Join(dir, "balsa.yml")}, ""
+	read := 0
+	for _, flag := range serverFlags(t) {
+		variable := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+		isText := slices.Contains(textSettings, flag)
+		if !isText {
+			said := tryWith(t, nil, "", "server", "--data-dir", refused, "--"+flag+"="+wrong).err
+			isText = !strings.Contains(said, wrong) && !strings.Contains(said, "is not supported") // it has no meaning
+		}
+		if isText {
+			environ = append(environ, "BALSA_"+variable+"=text")
+			if flag != "data-dir" { // two data folders are an error
+				file += flag + ": text\n"
+			}
+			continue
+		}
+		read++
+		one := filepath.Join(dir, flag+".yml")
+		if err := os.WriteFile(one, []byte(flag+": "+wrong), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range []struct{ environ, named string }{
+			{"BALSA_" + variable + "=" + wrong, "BALSA_" + variable},
+			{"ETCD_" + variable + "=" + wrong, "ETCD_" + variable},
+			{"ETCD_CONFIG_FILE=" + one, flag},
+		} {
+			got := tryWith(t, []string{test.environ}, "", "server", "--data-dir", refused)
+			if got.code != cli.ExitInput || !strings.Contains(got.err, test.named) {
+				t.Errorf("%s is not read: %+v", test.environ, got)
+			}
+		}
+	}
+	if read < 20 {
+		t.Errorf("only %d settings have a wrong value", read)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "balsa.yml"), []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	environ = append(environ, "BALSA_LOG_OUTPUTS=stderr", "BALSA_DATA_DIR="+filepath.Join(dir, "data"))
+	peer := "http://" + loopback.Address(t)
+	got := tryWith(t, environ, "", "server", "--listen-client-urls", "http://"+taken.Addr().String(),
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer)
+	if got.code != cli.ExitFailure || !strings.Contains(got.err, "is taken by another process") ||
+		strings.Contains(got.err, "no setting has that name") {
+		t.Errorf("with all other settings in the environment and in a file: %+v", got)
+	}
+}
+
+// etcdDataDir returns a data folder that "balsa server" refuses, but only after it has read its settings.
+func etcdDataDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "member"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}

@@ -1,0 +1,198 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// TestSnapshot saves a cluster of three members under load, and begins new clusters of one and of three members
+// with it. One of these three comes with an empty folder. It is refused, and then joins.
+func TestSnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	c := startCluster(t)
+	l := startLoad(c, 8)
+	l.awaitMore(t, 500)
+	l.mu.Lock()
+	want := maps.Clone(l.acked)
+	l.mu.Unlock()
+	file := filepath.Join(t.TempDir(), "saved.db")
+	if got := try(t, "", "snapshot", "save", file, "--endpoints", c.processes[1].client); got.code != cli.ExitOK ||
+		!strings.HasPrefix(got.out, "Snapshot saved at "+file+"\n") {
+		t.Fatalf("save: %+v", got)
+	}
+	l.awaitMore(t, 200)
+	l.stop()
+	l.wait.Wait()
+	st := statusOf(t, file)
+	for _, conn := range c.conns {
+		if h := hashKV(t, conn, st.Revision); h.Hash != st.HashKV {
+			t.Errorf("a member has HashKV %d at revision %d, and the file %d", h.Hash, st.Revision, st.HashKV)
+		}
+	}
+
+	one := newTestCluster(t, 1)
+	p := one.make()
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	one.restore(p, file, "--bump-revision", "0")
+	one.start(p)
+	p.awaitReady(t)
+	if h := hashKV(t, one.c.conns[0], st.Revision); h.Hash != st.HashKV {
+		t.Errorf("the cluster of one has HashKV %d, and the file %d", h.Hash, st.HashKV)
+	}
+	expectKeys(t, one.c.conns[0], want)
+
+	three := newTestCluster(t, 3)
+	all := []*process{three.make(), three.make(), three.make()}
+	var initial []string
+	for _, p := range all {
+		initial = append(initial, p.name+"="+p.peer)
+	}
+	for i, p := range all {
+		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+		founding := append(p.args[:len(p.args):len(p.args)], "--initial-cluster", strings.Join(initial, ","))
+		if i == 2 {
+			got := try(t, "", founding...)
+			if got.code != cli.ExitInput || !strings.Contains(got.err,
+				"to add this server to that cluster use --join") {
+				t.Errorf("a first member without the backup: %+v", got)
+			}
+			p.args = append(p.args, "--join", "http://"+all[0].client)
+			three.start(p)
+			continue
+		}
+		p.args = founding
+		three.restore(p, file)
+		three.start(p)
+		if i == 1 {
+			all[0].awaitReady(t)
+		}
+	}
+	three.c.awaitReady(t)
+	for _, conn := range three.c.conns {
+		expectKeys(t, conn, want)
+	}
+	if h := hashKV(t, three.c.conns[2], 0); h.Header.Revision != st.Revision+backup.RaiseDefault ||
+		h.CompactRevision != h.Header.Revision {
+		t.Errorf("the cluster of three begins at %+v, and the file had revision %d", h, st.Revision)
+	}
+	got := try(t, "", "members", "--endpoints", three.endpoints(), "-w", "simple")
+	if strings.Count(got.out, ", started, ") != 3 {
+		t.Errorf("members: %+v", got)
+	}
+}
+
+// restore makes the folder of a server, with the flags with which the server will be started.
+func (n *testCluster) restore(p *process, from string, more ...string) {
+	n.t.Helper()
+	got := try(n.t, "", append(append([]string{"snapshot", "restore", from}, more...), p.args[1:]...)...)
+	if got.code != cli.ExitOK || !strings.Contains(got.out, "all read back and compared") {
+		n.t.Fatalf("restore %s: %+v", p.name, got)
+	}
+}
+
+func statusOf(t *testing.T, path string) (st snapshot.Status) {
+	t.Helper()
+	got := try(t, "", "snapshot", "status", path, "-w", "json")
+	if err := json.Unmarshal([]byte(got.out), &st); err != nil {
+		t.Fatalf("status: %v: %+v", err, got)
+	}
+	return st
+}
+
+func hashKV(t *testing.T, conn *grpc.ClientConn, revision int64) *pb.HashKVResponse {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+	defer cancel()
+	h, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func expectKeys(t *testing.T, conn *grpc.ClientConn, want map[string]string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+	defer cancel()
+	r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}},
+		grpc.MaxCallRecvMsgSize(1<<30))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]string{}
+	for _, kv := range r.Kvs {
+		got[string(kv.Key)] = string(kv.Value)
+	}
+	for key, value := range want {
+		if got[key] != value {
+			t.Fatalf("%s was acknowledged before the snapshot, and is %q", key, got[key])
+		}
+	}
+}
+
+// TestSnapshotRestoreRefuses: a restore that makes no sense is refused, and makes nothing. The error says what to
+// do instead.
+func TestSnapshotRestoreRefuses(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	used, junk := filepath.Join(dir, "used"), filepath.Join(dir, "junk")
+	if err := os.WriteFile(junk, make([]byte, 1024), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := startDev(t, filepath.Join(dir, "dev"), 1, nil, "--nodes", "1")
+	file := filepath.Join(dir, "saved.db")
+	if got := try(t, "", "snapshot", "save", file, "--endpoints", d.endpoints()); got.code != cli.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	if got := try(t, "", "snapshot", "restore", file, "--data-dir", used, "--bump-revision", "1e9",
+		"--mark-compacted"); got.code != cli.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	for _, test := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{file + " --data-dir " + used, cli.ExitInput, "name a new folder with --data-dir"},
+		{file + " --data-dir " + dir, cli.ExitInput, "name a new folder with --data-dir"},
+		{file + " --bump-revision -5", cli.ExitInput, "--bump-revision"},
+		{file + " --bump-revision 0 --mark-compacted", cli.ExitInput, "leave it out"},
+		{file + " --mark-compacted=false", cli.ExitInput, "leave it out"},
+		{file + " --name x --initial-cluster y=http://127.0.0.1:2380", cli.ExitInput,
+			"--initial-cluster does not name this member"},
+		{file + " --join http://127.0.0.1:2379 --initial-advertise-peer-urls http://127.0.0.1:2380", cli.ExitInput,
+			"gets its data from there"},
+		{junk, cli.ExitFailure, "no etcd database"},
+		{filepath.Join(dir, "none"), cli.ExitFailure, "no such file"},
+		{dir, cli.ExitFailure, "no data folder"},
+		{filepath.Join(dir, "dev", "n1"), cli.ExitFailure, "its server is running"},
+		{"", cli.ExitInput, "usage: balsa snapshot restore"},
+	} {
+		target := filepath.Join(t.TempDir(), "target")
+		args := append([]string{"snapshot", "restore"}, strings.Fields(test.args)...)
+		if !strings.Contains(test.args, "--data-dir") {
+			args = append(args, "--data-dir", target)
+		}
+		got := try(t, "", args...)
+		if got.code != test.code || !strings.Contains(got.err, test.want) || strings.Count(got.err, "\n") != 1 {
+			t.Errorf("%s: code %d, %s; want %d and %q", test.args, got.code, got.err, test.code, test.want)
+		}
+		if _, err := os.Stat(target); err == nil {
+			t.Errorf("%s: there is a folder", test.args)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package e2e
+
+import (
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// TestStatusOfOneAlone: a member that was started alone cannot say which others there are, but can say how it is
+// itself.
+func TestStatusOfOneAlone(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	c := startCluster(t)
+	c.awaitReady(t)
+	for _, p := range c.processes {
+		p.kill()
+	}
+	p := c.processes[0]
+	p.start(t)
+	await(t, "the member's own status", func() bool {
+		got := try(t, "", "status", "--endpoints", p.client)
+		return got.code == 0 && strings.Contains(got.out, p.client) &&
+			strings.Contains(got.out, "has not learned from one how far the cluster is")
+	})
+}
+
+// TestStatusSaysWhatIsWrong: a cluster loses its members one by one, and status says so each time.
+func TestStatusSaysWhatIsWrong(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	c := startCluster(t)
+	var endpoints []string
+	for _, p := range c.processes {
+		endpoints = append(endpoints, p.client)
+	}
+	says := func(code int, text string) {
+		t.Helper()
+		var got outcome
+		await(t, "status to say "+text, func() bool {
+			got = try(t, "", "status", "-w", "text", "--endpoints", strings.Join(endpoints, ","))
+			return got.code == code && strings.Contains(strings.Join(strings.Fields(got.out), " "), text)
+		})
+	}
+	says(cli.ExitOK, "The cluster is well: all 3 members answer")
+	c.processes[2].kill()
+	says(cli.ExitFailure, "leads, but: - m2 does not answer: connection refused.")
+	c.processes[1].kill()
+	says(cli.ExitFailure, "It takes 2 of the 3 voters to elect one; missing: m1, m2.")
+}
+
+// TestStatusWithSilentServers: machines that are gone do not answer at all. Status must still reach the members
+// that are there.
+func TestStatusWithSilentServers(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
+	var endpoints []string
+	for range 3 {
+		silent, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer silent.Close()
+		endpoints = append(endpoints, silent.Addr().String())
+	}
+	// If status asked one server after the other, two silent ones would use up the time.
+	got := try(t, "", "status", "--dial-timeout", "3s", "--command-timeout", "4s", "--endpoints",
+		strings.Join(append(endpoints, d.endpoints()), ","))
+	if got.code != cli.ExitOK || !strings.Contains(got.out, d.endpoints()) {
+		t.Errorf("%+v", got)
+	}
+}

@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// startUnder starts the program as systemd does, with a folder and ports of its own. others are further members in
+// the initial cluster.
+func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ ...string) *exec.Cmd {
+	t.Helper()
+	port := freePorts(t, 1)
+	client, peer := fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)
+	c := exec.Command(binary(t), "server", "--name", "a", "--data-dir", filepath.Join(t.TempDir(), "a"),
+		"--listen-client-urls", client,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "a="+peer+others)
+	c.Env = append(append(os.Environ(), "NOTIFY_SOCKET="+m.Socket), environ...)
+	log := &syncBuffer{}
+	c.Stdout, c.Stderr = log, log
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		c.Process.Kill()
+		c.Wait()
+		if t.Failed() {
+			t.Log(log.String())
+		}
+	})
+	return c
+}
+
+// TestSystemd: a service of Type=notify reports that it is ready once it serves, then that it lives, and at the
+// end that it stops.
+func TestSystemd(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
+	c := startUnder(t, m, "", "WATCHDOG_USEC=200000")
+	if _, before := m.Await("READY=1"); !slices.Contains(before, "STATUS=leads 1 members") {
+		t.Errorf("with READY=1 came %q", before)
+	}
+	m.Await("WATCHDOG=1")
+	m.Await("WATCHDOG=1")
+	c.Process.Signal(syscall.SIGTERM)
+	m.Await("STOPPING=1")
+	if err := c.Wait(); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestSystemdStartsAClusterOneByOne: a unit waits for members whose units are started only once it is ready. So it
+// must report that it is ready after a while. WATCHDOG_PID names another process here, so the program must ignore
+// the watchdog.
+func TestSystemdStartsAClusterOneByOne(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	name := clitest.SocketPath(t)
+	if runtime.GOOS == "linux" {
+		name = fmt.Sprintf("@balsa-test-%d", os.Getpid())
+	}
+	m := clitest.NewNotifyListener(t, name)
+	began := time.Now()
+	c := startUnder(t, m, ",b=http://"+silent(t)+",c=http://"+silent(t), "WATCHDOG_USEC=200000", "WATCHDOG_PID=1")
+	_, before := m.Await("READY=1")
+	if took := time.Since(began); took < serve.ReadyTimeout ||
+		!slices.Contains(before, "STATUS=waits for a leader, which takes a majority of the members") {
+		t.Errorf("after %v it has said %q", took, before)
+	}
+	c.Process.Signal(syscall.SIGTERM)
+	if _, before := m.Await("STOPPING=1"); slices.Contains(before, "WATCHDOG=1") {
+		t.Errorf("it has answered for another process: %q", before)
+	}
+}

@@ -1,0 +1,217 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/released"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// upgrade is a cluster whose members change between two versions of the program, while clients write and read.
+type upgrade struct {
+	t     *testing.T
+	c     *processCluster
+	load  *load
+	reads atomic.Int64
+}
+
+// join adds a member to the running cluster, as people do.
+func (u *upgrade) join(program string) *process {
+	u.t.Helper()
+	port := freePorts(u.t, 1)
+	p := &process{
+		name: "joined", binary: program, log: &syncBuffer{},
+		client: fmt.Sprintf("127.0.0.1:%d", port), peer: fmt.Sprintf("http://127.0.0.1:%d", port+1),
+	}
+	p.args = []string{
+		"server", "--name", p.name, "--data-dir", filepath.Join(u.t.TempDir(), "joined"), "--join",
+		u.c.processes[0].client,
+		"--listen-client-urls", "http://" + p.client, "--listen-peer-urls", p.peer,
+	}
+	p.start(u.t)
+	u.c.connect(u.t, p)
+	p.awaitReady(u.t)
+	return p
+}
+
+// read reads keys whose writes were acknowledged, at one member after the other, until ctx ends. None may be
+// missing.
+func (u *upgrade) read(ctx context.Context) {
+	for i := 0; ctx.Err() == nil; i++ {
+		key, value := u.load.any()
+		waiting, cancel := context.WithTimeout(ctx, 3*time.Second)
+		r, err := pb.NewKVClient(u.c.conn(i)).Range(waiting, &pb.RangeRequest{Key: []byte(key)})
+		cancel()
+		switch {
+		case err != nil || key == "":
+			time.Sleep(5 * time.Millisecond) // that member is being replaced
+		case len(r.Kvs) != 1 || string(r.Kvs[0].Value) != value:
+			u.t.Errorf("%s was acknowledged, and %s reads %v", key, u.c.processes[i%len(u.c.processes)].name, r.Kvs)
+			return
+		default:
+			u.reads.Add(1)
+		}
+	}
+}
+
+// any returns one of the acknowledged writes.
+func (l *load) any() (key, value string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, value = range l.acked {
+		break
+	}
+	return key, value
+}
+
+// change ends a member with a signal, and starts it again as another program with the same flags. Clients go on
+// meanwhile and afterwards.
+func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
+	t := u.t
+	t.Helper()
+	u.load.awaitMore(t, 100)
+	began := time.Now()
+	p.cmd.Process.Signal(signal)
+	if err := p.cmd.Wait(); err != nil && signal != syscall.SIGKILL {
+		t.Fatalf("%s: %v\n%s", p.name, err, p.log)
+	}
+	u.load.awaitMore(t, 100)
+	p.binary = to
+	p.start(t)
+	p.awaitReady(t)
+	u.load.awaitMore(t, 100)
+	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(began))
+}
+
+// TestUpgrade: a cluster of each release, one of whose members has joined it, is upgraded. One by one its
+// members become members of today's version, on the same folders and with the same flags, while clients write and
+// read. Two of them go back to the release for a while, and two are killed without warning. A downgrade
+// holds the feature level through all of that, until it is cancelled. In the end every acknowledged write is on all
+// members.
+func TestUpgrade(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	for _, r := range released.All(t) {
+		t.Run(r.Name, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, r)
+		})
+	}
+}
+
+// joinWith adds a server of a release to a new cluster of one voter. 0.1.0 cannot read its log and exits: as a voter it
+// would take the quorum with it.
+func joinWith(t *testing.T, r released.Release, old string) {
+	n := newTestCluster(t, 2)
+	first := n.bootstrap()
+	second := n.make("--join", first.client)
+	second.binary = old
+	if r.Name != "0.1.0" {
+		n.start(second)
+		n.awaitVoters(2)
+		return
+	}
+	second.start(t)
+	second.wait()
+	n.do("put", "k", "v")
+	if got := n.do("members"); !strings.Contains(got, "catching up") {
+		t.Errorf("the members are %s", got)
+	}
+}
+
+func upgradeFrom(t *testing.T, r released.Release) {
+	old, today := r.Build(t, "./cmd/balsa"), binary(t)
+	t.Run("joins", func(t *testing.T) { joinWith(t, r, old) })
+	u := &upgrade{t: t, c: startClusterOf(t, old)}
+	joined := u.join(old)
+	u.load = startLoad(u.c, 4)
+	reading, stop := context.WithCancel(t.Context())
+	for range 2 {
+		u.load.wait.Go(func() { u.read(reading) })
+	}
+	defer u.load.wait.Wait()
+	defer u.load.stop()
+	defer stop()
+
+	a, b, c := u.c.processes[0], u.c.processes[1], u.c.processes[2]
+	grant := func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
+		defer cancel()
+		conn := dialProcess(t, a)
+		defer conn.Close()
+		_, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
+		return err
+	}
+	status := func(want string) {
+		t.Helper()
+		got := try(t, "", "status", "-w", "text", "--endpoints", a.client)
+		if got.code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
+			t.Errorf("status says %+v, want %q", got, want)
+		}
+	}
+	downgrade := func(action string) {
+		t.Helper()
+		got := try(t, "", "downgrade", action, "--endpoints", a.client)
+		if got.code != cli.ExitOK || got.out != "Downgrade "+action+" success, cluster version 3.7\n" {
+			t.Fatalf("downgrade %s: %+v", action, got)
+		}
+	}
+	if r.Name != "0.1.0" {
+		downgrade("enable")
+	}
+	u.change(a, syscall.SIGTERM, today)
+	if r.Name == "0.1.0" {
+		status("There are no leases and alarms, users and roles yet: joined, m1, m2 are of an older version")
+		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
+			t.Errorf("a lease beside members that cannot read it: %v", err)
+		}
+		downgrade("enable")
+	}
+	u.change(b, syscall.SIGKILL, today)
+	u.change(joined, syscall.SIGTERM, today)
+	u.change(a, syscall.SIGTERM, old)
+	u.change(a, syscall.SIGKILL, today)
+	u.change(c, syscall.SIGTERM, today)
+	u.change(u.c.processes[u.c.leader(t)], syscall.SIGTERM, old)
+	for _, p := range u.c.processes {
+		if p.binary == old {
+			u.change(p, syscall.SIGTERM, today)
+		}
+		if strings.Contains(p.log.String(), `"level":"error"`) {
+			t.Errorf("%s:\n%s", p.name, p.log)
+		}
+	}
+	status("A downgrade is enabled")
+	if err := grant(); err == nil || !strings.Contains(err.Error(), "a downgrade is enabled") {
+		t.Errorf("a lease while a downgrade is enabled: %v", err)
+	}
+	downgrade("cancel")
+	await(t, "the level to be raised", func() bool {
+		return strings.Contains(try(t, "", "downgrade", "validate", "--endpoints", a.client).err, "feature level 3")
+	})
+	if r.Name != "0.1.0" { // it reads the raised level
+		u.change(a, syscall.SIGKILL, old)
+	}
+	await(t, "a lease", func() bool { return grant() == nil })
+	stop()
+	u.load.stop()
+	u.load.wait.Wait()
+	t.Logf("%d acknowledged, %d read; failed: %v", len(u.load.acked), u.reads.Load(), u.load.failed)
+	if u.reads.Load() == 0 {
+		t.Error("nothing was read")
+	}
+	u.c.verify(t, u.load.acked)
+}

@@ -1,0 +1,134 @@
+// Package cli has what all commands share: the process environment, exit codes, error hints and terminal input.
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// The exit codes. Those below 20 are etcdctl's.
+const (
+	ExitOK      = 0
+	ExitFailure = 1 // the cluster refused, or something failed
+	ExitConnect = 2 // no server could be reached
+	ExitInput   = 3 // a flag, an argument or the input is wrong
+
+	ExitCanceled = 5 // the server has ended a watch
+
+	// A server ends with one of these. Each start after it ends in the same way, until somebody does something.
+	ExitRemoved  = 20 // it was removed from the cluster
+	ExitReplaced = 21 // its data folder was lost
+)
+
+// ExitError is an error that says with which code the program exits.
+type ExitError struct {
+	Code int
+	Err  error
+}
+
+func (e *ExitError) Error() string { return e.Err.Error() }
+func (e *ExitError) Unwrap() error { return e.Err }
+
+// InputError returns the error of a flag, an argument or an input that is wrong.
+func InputError(format string, args ...any) error {
+	return &ExitError{ExitInput, fmt.Errorf(format, args...)}
+}
+
+// App is the program, with everything that it uses of the world outside.
+type App struct {
+	Version string
+	// Program is how this program is called in lines that it tells people to copy.
+	Program        string
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	Environ        func() []string
+	IsTerminal     func(io.Writer) bool
+}
+
+// New returns an App that uses the streams and the environment of the process.
+func New(version string) *App {
+	return &App{
+		Version: buildVersion(version),
+		Program: programName(os.Args[0]),
+		Stdin:   os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Getenv: os.Getenv, Environ: os.Environ, IsTerminal: isTerminal,
+	}
+}
+
+// programName returns how the program was called, with its path, so that a copied line with it works.
+func programName(arg0 string) string {
+	switch {
+	case !strings.Contains(arg0, "/"):
+		return "balsa"
+	case strings.Contains(arg0, "/go-build"): // of go run, which deletes the program when it ends
+		return "go run ./cmd/balsa"
+	}
+	if strings.ContainsAny(arg0, " '\"$`\\()&;*?") {
+		return "'" + strings.ReplaceAll(arg0, "'", `'\''`) + "'"
+	}
+	return arg0
+}
+
+// NormalizeDashes turns -name into --name: etcd takes both.
+func NormalizeDashes(args []string) []string {
+	out := slices.Clone(args)
+	for i, arg := range out {
+		if len(arg) > 2 && arg[0] == '-' && arg[1] != '-' {
+			out[i] = "-" + arg
+		}
+	}
+	return out
+}
+
+// UnknownCommand is run when an argument names no command, and returns the error that says so.
+func UnknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	word, known := strings.ToLower(args[0]), args[0]
+	if cmd.HasParent() {
+		known = cmd.Name() + " " + word
+	}
+	if text := alternatives[known]; text != "" {
+		return InputError("there is no command %q: %s", known, text)
+	}
+	var names []string
+	for _, c := range cmd.Commands() {
+		names = append(append(names, c.Name()), c.Aliases...)
+	}
+	return InputError("there is no command %q%s; %s --help lists them", args[0], DidYouMean(word, names, ""),
+		cmd.CommandPath())
+}
+
+// ArgCount checks how many arguments a command is given. usage says in the error what they are.
+func ArgCount(least, most int, usage string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most {
+			return InputError("usage: balsa %s", usage)
+		}
+		return nil
+	}
+}
+
+// Sleep waits, and reports whether ctx has lasted that long.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return true
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+// ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.
+var ErrInterrupted = errors.New("interrupted: nothing was done")
+
+// InterruptibleReader is standard input for as long as the command runs. A read from a terminal ends only when a line is
+// complete. Without this type, Ctrl-C would not stop a command that is reading.
+type InterruptibleReader struct {
+	Ctx context.Context
+	R   io.Reader
+}
+
+func (in *InterruptibleReader) Read(b []byte) (int, error) {
+	if in.Ctx.Err() != nil {
+		return 0, ErrInterrupted
+	}
+	type result struct {
+		n   int
+		err error
+	}
+	read := make(chan result, 1)
+	own := make([]byte, len(b)) // a read that was abandoned must not write into the caller's b later
+	go func() {
+		n, err := in.R.Read(own)
+		read <- result{n, err}
+	}()
+	select {
+	case r := <-read:
+		return copy(b, own[:r.n]), r.err
+	case <-in.Ctx.Done():
+		return 0, ErrInterrupted
+	}
+}
+
+// StdinIsTerminal reports whether the input comes from a person at a terminal.
+func (a *App) StdinIsTerminal() bool {
+	terminal, ok := a.Stdin.(io.Writer) // as all files are
+	return ok && a.IsTerminal(terminal)
+}

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+)
+
+// StopSignal is a signal that has stopped the program. The program's context ends with it as the cause.
+type StopSignal struct{ os.Signal }
+
+func (s StopSignal) Error() string        { return s.String() }
+func (s StopSignal) Is(target error) bool { return target == context.Canceled }
+
+// killDelay is how long a command may go on without the lock or the lead that it was run for, before it is
+// killed.
+const killDelay = 10 * time.Second
+
+// CommandExitError is the error of a command that has ended with an exit code. The program exits with the same code,
+// and writes nothing: the command has said why.
+type CommandExitError struct{ Code int }
+
+func (e *CommandExitError) Error() string {
+	return fmt.Sprintf("the command has ended with exit code %d", e.Code)
+}
+
+// FindCommand returns an error if the command does not exist. It is called before anything is done for the
+// command.
+func FindCommand(command []string) error {
+	if _, err := exec.LookPath(command[0]); err != nil {
+		return InputError("cannot run %q: %w", command[0], errors.Unwrap(err))
+	}
+	return nil
+}
+
+// RunCommand runs a command with additional environment variables, and returns its exit code. If a signal has
+// ended the command, the code is 128 and the signal's number, as in a shell. When ctx ends, runCommand tells the
+// command to end, and waits for it.
+func (a *App) RunCommand(ctx context.Context, command, environ []string) (code int, err error) {
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Env = append(a.Environ(), environ...)
+	cmd.Stdout, cmd.Stderr = a.Stdout, a.Stderr
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	ended := make(chan struct{})
+	go func() {
+		select {
+		case <-ctx.Done():
+			stopCommand(cmd.Process, context.Cause(ctx), ended)
+		case <-ended:
+		}
+	}()
+	cmd.Wait() // ProcessState says how the command has ended
+	close(ended)
+	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return 128 + int(status.Signal()), nil
+	}
+	return cmd.ProcessState.ExitCode(), nil
+}
+
+func stopCommand(p *os.Process, cause error, ended <-chan struct{}) {
+	var stopped StopSignal
+	if errors.As(cause, &stopped) {
+		// On Ctrl-C the terminal interrupts all processes that run in it, also the command. To many programs a
+		// second interrupt means "stop at once".
+		if stopped.Signal != os.Interrupt {
+			p.Signal(stopped.Signal)
+		}
+		return // the command may take its time: until it has ended, it keeps what it was run for
+	}
+	p.Signal(syscall.SIGTERM)
+	select {
+	case <-time.After(killDelay):
+		p.Kill()
+	case <-ended:
+	}
+}

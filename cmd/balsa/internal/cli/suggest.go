@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// flagHints says what may have been meant, for commands whose arguments can look like flags.
+var flagHints = map[string]string{
+	"put":   ", and a value that begins with - needs -- before it",
+	"grant": ", and a time to live is 1 second or more",
+	"lock":  ", and a command with flags needs -- before it",
+	"watch": ", and a command with flags needs -- before it",
+}
+
+// FlagError says which flag is wrong, and which one may have been meant.
+func FlagError(cmd *cobra.Command, err error) error {
+	var missing *pflag.NotExistError
+	if !errors.As(err, &missing) {
+		return &ExitError{ExitInput, err}
+	}
+	if cmd.HasSubCommands() { // "balsa gte --prefix k" names no command, whatever its flags are
+		if err := UnknownCommand(cmd, cmd.Flags().Args()); err != nil {
+			return err
+		}
+	}
+	name, also := missing.GetSpecifiedName(), flagHints[cmd.Name()]
+	if len(name) == 1 {
+		return InputError("there is no flag -%s; %s --help lists them%s", name, cmd.CommandPath(), also)
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+	return InputError("there is no flag --%s%s; %s --help lists them", name, DidYouMean(name, names, "--"),
+		cmd.CommandPath())
+}
+
+// DidYouMean returns a question with the known name that is nearest to the given one, with prefix before it. If no
+// name is near, it returns nothing.
+func DidYouMean(given string, known []string, prefix string) string {
+	best, nearest := "", len(given)/3+2
+	for _, name := range known {
+		if d := editDistance(given, name); d < nearest {
+			best, nearest = name, d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %s%s?)", prefix, best)
+}
+
+// editDistance returns how many letters must be inserted, deleted, replaced or swapped with the next one to turn a
+// into b.
+func editDistance(a, b string) int {
+	rows := make([][]int, len(a)+1)
+	for i := range rows {
+		rows[i] = make([]int, len(b)+1)
+		rows[i][0] = i
+	}
+	for j := range rows[0] {
+		rows[0][j] = j
+	}
+	for i := 1; i <= len(a); i++ {
+		for j := 1; j <= len(b); j++ {
+			cost := 1
+			if a[i-1] == b[j-1] {
+				cost = 0
+			}
+			rows[i][j] = min(rows[i-1][j]+1, rows[i][j-1]+1, rows[i-1][j-1]+cost)
+			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+				rows[i][j] = min(rows[i][j], rows[i-2][j-2]+1)
+			}
+		}
+	}
+	return rows[len(a)][len(b)]
+}

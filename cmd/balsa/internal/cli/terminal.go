@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+)
+
+// The format "text" is for people. It fits on a terminal, and says in words what is wrong.
+
+// TerminalColumns is how many columns every terminal has.
+const TerminalColumns = 80
+
+// ProgressLine is a line on a terminal that is overwritten again and again.
+type ProgressLine struct {
+	W     io.Writer
+	width int // how wide the text is that stands there
+}
+
+func (l *ProgressLine) Show(text string) {
+	fmt.Fprintf(l.W, "\r%-*s", l.width, text)
+	l.width = len(text)
+}
+
+// Clear removes the line.
+func (l *ProgressLine) Clear() {
+	if l.width > 0 {
+		fmt.Fprintf(l.W, "\r%*s\r", l.width, "")
+		l.width = 0
+	}
+}
+
+// isTerminal reports whether w is a terminal, where a person reads.
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	// The null device is a character device as well, but nobody reads there.
+	null, err := os.Stat(os.DevNull)
+	return err != nil || !os.SameFile(info, null)
+}

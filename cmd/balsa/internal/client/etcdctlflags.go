@@ -1,0 +1,63 @@
+package client
+
+import (
+	"cmp"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/spf13/pflag"
+)
+
+// etcdctlFlag is a flag of etcdctl's that either changes nothing here or asks for something that Balsa does not
+// have. In the second case the command refuses it.
+type etcdctlFlag struct {
+	name, shorthand string
+	isBool          bool
+	rejection       string // why every value but the allowed one is refused; empty: none is
+	allowed         string
+	given           string
+}
+
+const noSRV = "servers cannot be found by DNS yet: name them with --endpoints"
+
+var etcdctlFlags = []etcdctlFlag{
+	{name: "debug", isBool: true},
+	{name: "keepalive-time"},
+	{name: "keepalive-timeout"},
+	{name: "max-request-bytes"},
+	{name: "max-recv-bytes"},
+	{name: "insecure-discovery", isBool: true},
+	{name: "discovery-srv", shorthand: "d", rejection: noSRV},
+	{name: "discovery-srv-name", rejection: noSRV},
+}
+
+func (f *etcdctlFlag) String() string { return f.given }
+func (f *etcdctlFlag) Type() string   { return "string" }
+
+// Set accepts every value, and checkEtcdctlFlags refuses what must be refused. An error of Set would repeat the
+// value, which may be a password.
+func (f *etcdctlFlag) Set(value string) error {
+	f.given = value
+	return nil
+}
+
+// checkEtcdctlFlags returns an error if a flag was given that asks for something that Balsa does not have.
+func checkEtcdctlFlags(fs *pflag.FlagSet) (err error) {
+	fs.Visit(func(given *pflag.Flag) {
+		if f, ok := given.Value.(*etcdctlFlag); ok && f.rejection != "" && f.given != f.allowed {
+			err = cmp.Or(err, cli.InputError("--%s: %s", f.name, f.rejection))
+		}
+	})
+	return err
+}
+
+// addEtcdctlFlags adds all these flags. The help does not list them.
+func addEtcdctlFlags(fs *pflag.FlagSet) {
+	for i := range etcdctlFlags {
+		f := etcdctlFlags[i]
+		added := fs.VarPF(&f, f.name, f.shorthand, "as in etcdctl")
+		added.Hidden = true
+		if f.isBool {
+			added.NoOptDefVal = "true"
+		}
+	}
+}

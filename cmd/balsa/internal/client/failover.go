@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+)
+
+// Failover keeps a command that lasts, such as a watch or a lock, in touch with a cluster. It has one connection, and
+// goes to the next endpoint when that fails. It belongs to one goroutine.
+type Failover struct {
+	client    *Client
+	onWaiting func(error) // is called once if no endpoint answers for long
+
+	endpoint int // the number of the endpoint that is in use, or is next
+	conn     *grpc.ClientConn
+	// Established says that something has succeeded. From then on the command does not end if all endpoints fail.
+	Established bool
+
+	// Since the last success:
+	failures     int
+	errs         []error // the last error of each endpoint
+	failingSince time.Time
+	warned       bool
+}
+
+// A server that has lost its power or its network closes no connection. So each pingInterval without other traffic
+// the command asks it for a sign of life, which must come within pingTimeout.
+const (
+	pingInterval = 10 * time.Second // the least that gRPC allows; servers of etcd accept 5 s
+	pingTimeout  = 5 * time.Second
+)
+
+var KeepAlive = grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout})
+
+// Once all endpoints have failed, the command pauses between its tries.
+const (
+	retryPauseMin = 50 * time.Millisecond
+	retryPauseMax = time.Second
+)
+
+func NewFailover(a *cli.App, c *Client) *Failover {
+	return &Failover{client: c, errs: make([]error, len(c.Endpoints)), onWaiting: func(err error) {
+		fmt.Fprintf(a.Stderr, "Still waiting: %v\n", err)
+	}}
+}
+
+// connect returns the connection, or makes a new one.
+func (r *Failover) connect(ctx context.Context) (*grpc.ClientConn, error) {
+	if r.conn != nil {
+		return r.conn, nil
+	}
+	conn, err := r.client.Dial(ctx, r.client.Endpoints[r.endpoint], KeepAlive)
+	if err != nil {
+		return nil, err
+	}
+	r.conn = conn
+	return conn, nil
+}
+
+func (r *Failover) Close() {
+	if r.conn != nil {
+		r.conn.Close()
+		r.conn = nil
+	}
+}
+
+func (r *Failover) succeeded() { r.Established, r.failures, r.warned = true, 0, false }
+
+// failed takes in that the endpoint in use has failed, and goes to the next one. If all have failed, it pauses. It
+// returns an error only if the command must end: because it was stopped, no other server can do better, or no
+// server could be reached from the beginning.
+func (r *Failover) failed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if !isRetryable(err) {
+		return CallError(err, true)
+	}
+	var unreachable *ConnectError
+	if !errors.As(err, &unreachable) {
+		err = &ConnectError{Endpoint: r.client.Endpoints[r.endpoint], Err: CallError(err, true)}
+	}
+	if r.failures == 0 {
+		r.failingSince = time.Now()
+	}
+	r.failures++
+	r.errs[r.endpoint] = err
+	r.Close()
+	r.endpoint = (r.endpoint + 1) % len(r.errs)
+	if r.failures < len(r.errs) {
+		return nil
+	}
+	late := time.Since(r.failingSince) > r.client.Timeout
+	if all, reached := r.allFailed(); !r.Established && (late || !reached) {
+		return all
+	} else if late && !r.warned {
+		r.warned = true
+		r.onWaiting(all)
+	}
+	select {
+	case <-time.After(min(retryPauseMin*time.Duration(r.failures/len(r.errs)), retryPauseMax)):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// allFailed returns the error of a command for which no endpoint does what it asks for. reached says whether any
+// endpoint has answered.
+func (r *Failover) allFailed() (err error, reached bool) {
+	for _, err := range r.errs {
+		var answer *CallFailure
+		if errors.As(err, &answer) {
+			return errors.Join(r.errs...), true
+		}
+	}
+	return &cli.ExitError{Code: cli.ExitConnect, Err: &UnreachableError{r.errs, r.client.HintFor(r.errs)}}, false
+}
+
+// isRetryable reports whether a call that failed with err may succeed at another server, or later at the same one.
+func isRetryable(err error) bool {
+	var unreachable *ConnectError
+	if errors.As(err, &unreachable) || errors.Is(err, io.EOF) {
+		return true
+	}
+	s := status.Convert(err)
+	switch s.Code() {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Internal:
+		return true
+	case codes.ResourceExhausted:
+		return !IsMessage(s.Message(), rpctypes.ErrGRPCNoSpace)
+	}
+	return IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner)
+}
+
+// call makes a call that does no harm if it is made twice. It tries until the call succeeds, ctx ends, or no
+// server can do better. timeout bounds each try.
+func (r *Failover) call(ctx context.Context, timeout time.Duration,
+	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
+	for {
+		try, cancel := context.WithTimeout(ctx, timeout)
+		conn, err := r.connect(try)
+		if err == nil {
+			err = do(try, conn)
+		}
+		cancel()
+		if err == nil {
+			r.succeeded()
+			return nil
+		}
+		if err := r.failed(ctx, err); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package client
+
+import (
+	"context"
+	"strings"
+	"sync"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/spf13/pflag"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// Login is the user for whom a command calls the servers. Its flags are etcdctl's.
+type Login struct {
+	User, password string // flags; user may have the password after a colon, until check
+	jwt            string // a token that somebody else has signed
+
+	mu    sync.Mutex
+	token string // that the last Authenticate has returned
+	// authDisabled says that authentication was off at that time. The command then goes on without a user.
+	authDisabled bool
+}
+
+const (
+	userFlag     = "user"
+	passwordFlag = "password"
+	jwtFlag      = "auth-jwt-token"
+)
+
+// register adds the flags. Empty values stand for nobody.
+func (l *Login) register(fs *pflag.FlagSet) {
+	fs.StringVar(&l.User, userFlag, "", "the user who asks, as NAME or NAME:PASSWORD")
+	fs.StringVar(&l.password, passwordFlag, "", "the user's password; a terminal is asked for it")
+	fs.StringVar(&l.jwt, jwtFlag, "", "a signed token, instead of a user and a password")
+	fs.Lookup(jwtFlag).Hidden = true
+}
+
+// check completes the flags, and asks for the password if a user is named without one.
+func (l *Login) check(ctx context.Context, a *cli.App) (err error) {
+	switch name, password, both := strings.Cut(l.User, ":"); {
+	case l.jwt != "":
+		l.token = l.jwt
+	case l.User == "" || l.password != "":
+	case both && name == "":
+		return cli.InputError("--user: the name is empty")
+	case both:
+		l.User, l.password = name, password
+	case !a.StdinIsTerminal():
+		return cli.InputError("--user %s: give the password, too, with --password, after a colon, or in BALSA_PASSWORD",
+			name)
+	default:
+		l.password, err = a.AskPassword(ctx, "Password of "+name+": ")
+	}
+	return err
+}
+
+// JoinLogin returns the user for whom a server joins a cluster where authentication is on. It comes from the
+// variables that clients have: what is in a flag or a file of settings is shown to many.
+func JoinLogin(a *cli.App) *Login {
+	l := &Login{}
+	_, l.User = LookupEnv(a, userFlag)
+	if _, l.password = LookupEnv(a, passwordFlag); l.password == "" {
+		l.User, l.password, _ = strings.Cut(l.User, ":")
+	}
+	return l
+}
+
+// DialOptions make the calls of a connection carry the user's token.
+func (l *Login) DialOptions() []grpc.DialOption {
+	if l == nil || l.User == "" && l.jwt == "" {
+		return nil
+	}
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.call), grpc.WithChainStreamInterceptor(l.stream)}
+}
+
+// call makes a call that is answered once. If the token does not count any more, it gets another one and repeats the
+// call: the server has not done anything then.
+func (l *Login) call(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if method == pb.Auth_Authenticate_FullMethodName {
+		return invoke(ctx, method, request, response, conn, options...)
+	}
+	for repeated := false; ; repeated = true {
+		user, err := l.withToken(ctx, conn, repeated)
+		if err != nil {
+			return err
+		}
+		err = invoke(user, method, request, response, conn, options...)
+		if repeated || l.jwt != "" || !IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCInvalidAuthToken,
+			rpctypes.ErrGRPCAuthOldRevision, rpctypes.ErrGRPCUserEmpty) {
+			return err
+		}
+	}
+}
+
+// stream begins a call that lasts. It may last longer than a token, so it begins with a new one.
+func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+	begin grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	ctx, err := l.withToken(ctx, conn, true)
+	if err != nil {
+		return nil, err
+	}
+	return begin(ctx, desc, conn, method, options...)
+}
+
+// withToken returns the context for a call of the user. It gets a token if there is none, or if another one is wanted.
+func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, another bool) (context.Context, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.jwt == "" && (another || l.token == "" && !l.authDisabled) {
+		r, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.password})
+		l.authDisabled = err != nil && IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled)
+		if err != nil && !l.authDisabled {
+			return nil, err
+		}
+		l.token = r.GetToken()
+	}
+	if l.token == "" {
+		return ctx, nil
+	}
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, l.token), nil
+}

@@ -1,0 +1,225 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+// Printer writes answers in one of the formats. The formats simple, json and fields are etcdctl's.
+type Printer struct {
+	W      io.Writer
+	Format string
+	// Hex writes keys and values for people as \x.., and IDs in hexadecimal where etcdctl writes decimals.
+	Hex       bool
+	KeysOnly  bool
+	ValueOnly bool
+	CountOnly bool
+}
+
+func (p *Printer) JSON(v any) error {
+	if p.Hex {
+		v = withHexIDs(v)
+	}
+	b, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("cannot write the answer as JSON: %w", err)
+	}
+	_, err = fmt.Fprintf(p.W, "%s\n", b)
+	return err
+}
+
+func (p *Printer) Put(r *pb.PutResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.putFields(r)
+		return nil
+	case "table":
+		p.Table([]string{"revision"}, [][]string{{Itoa(r.GetHeader().GetRevision())}})
+		p.prevTable(PrevOf(r.PrevKv))
+		return nil
+	}
+	fmt.Fprintln(p.W, "OK")
+	p.KeyValues(PrevOf(r.PrevKv))
+	return nil
+}
+
+func PrevOf(kv *mvccpb.KeyValue) []*mvccpb.KeyValue {
+	if kv == nil {
+		return nil
+	}
+	return []*mvccpb.KeyValue{kv}
+}
+
+func (p *Printer) Get(r *pb.RangeResponse) error {
+	switch {
+	case p.Format == "json":
+		return p.JSON(r)
+	case p.Format == "fields":
+		p.getFields(r)
+	case p.CountOnly && p.Format == "table":
+		p.Table([]string{"count"}, [][]string{{Itoa(r.Count)}})
+	case p.CountOnly:
+		fmt.Fprintln(p.W, r.Count)
+	case p.Format == "table":
+		p.keyValueTable(r.Kvs)
+	default:
+		p.KeyValues(r.Kvs)
+	}
+	return nil
+}
+
+func (p *Printer) Del(r *pb.DeleteRangeResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.delFields(r)
+		return nil
+	case "table":
+		p.Table([]string{"deleted", "revision"}, [][]string{{Itoa(r.Deleted), Itoa(r.GetHeader().GetRevision())}})
+		p.prevTable(r.PrevKvs)
+		return nil
+	}
+	fmt.Fprintln(p.W, r.Deleted)
+	p.KeyValues(r.PrevKvs)
+	return nil
+}
+
+func (p *Printer) Txn(r *pb.TxnResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(txnJSON(r))
+	case "fields":
+		p.txnFields(r)
+		return nil
+	}
+	outcome := "FAILURE"
+	if r.Succeeded {
+		outcome = "SUCCESS"
+	}
+	fmt.Fprintln(p.W, outcome)
+	for _, op := range r.Responses {
+		fmt.Fprintln(p.W)
+		var err error
+		switch op := op.Response.(type) {
+		case *pb.ResponseOp_ResponseRange:
+			err = p.Get(op.ResponseRange)
+		case *pb.ResponseOp_ResponsePut:
+			err = p.Put(op.ResponsePut)
+		case *pb.ResponseOp_ResponseDeleteRange:
+			err = p.Del(op.ResponseDeleteRange)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// KeyValues writes each key and each value on a line of its own. The bytes are written as they are, unless --hex
+// is given.
+func (p *Printer) KeyValues(kvs []*mvccpb.KeyValue) {
+	for _, kv := range kvs {
+		if !p.ValueOnly {
+			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Key))
+		}
+		if !p.KeysOnly {
+			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Value))
+		}
+	}
+}
+
+func (p *Printer) bytes(b []byte) []byte {
+	if !p.Hex {
+		return b
+	}
+	var all []byte
+	for _, c := range b {
+		all = fmt.Appendf(all, `\x%02x`, c)
+	}
+	return all
+}
+
+func (p *Printer) keyValueTable(kvs []*mvccpb.KeyValue) {
+	var rows [][]string
+	for _, kv := range kvs {
+		rows = append(rows, []string{CellText(kv.Key), CellText(kv.Value), Itoa(kv.CreateRevision),
+			Itoa(kv.ModRevision),
+			Itoa(kv.Version), strconv.FormatInt(kv.Lease, 16)})
+	}
+	p.Table([]string{"key", "value", "created", "modified", "version", "lease"}, rows)
+}
+
+func (p *Printer) prevTable(kvs []*mvccpb.KeyValue) {
+	if len(kvs) > 0 {
+		p.keyValueTable(kvs)
+	}
+}
+
+func Itoa(n int64) string { return strconv.FormatInt(n, 10) }
+
+// CellText returns bytes as text that fits into the cell of a table.
+func CellText(b []byte) string {
+	s := string(b)
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return s
+	}
+	return strconv.Quote(s)
+}
+
+// Table writes rows in a frame, as etcdctl does.
+func (p *Printer) Table(head []string, rows [][]string) {
+	widths := make([]int, len(head))
+	for i, h := range head {
+		widths[i] = utf8.RuneCountInString(h)
+	}
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	var rule strings.Builder
+	for _, w := range widths {
+		rule.WriteString("+" + strings.Repeat("-", w+2))
+	}
+	rule.WriteString("+\n")
+	line := func(cells []string) {
+		for i, cell := range cells {
+			fmt.Fprintf(p.W, "| %s%s ", cell, strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)))
+		}
+		fmt.Fprintln(p.W, "|")
+	}
+	var upper []string
+	for _, h := range head {
+		upper = append(upper, strings.ToUpper(h))
+	}
+	io.WriteString(p.W, rule.String())
+	line(upper)
+	io.WriteString(p.W, rule.String())
+	for _, row := range rows {
+		line(row)
+	}
+	if len(rows) > 0 {
+		io.WriteString(p.W, rule.String())
+	}
+}
+
+// Rows writes a table in the format that was chosen for people: in a frame, or as simple lines with commas.
+func (p *Printer) Rows(head []string, rows [][]string) {
+	if p.Format == "table" {
+		p.Table(head, rows)
+		return
+	}
+	for _, row := range rows {
+		fmt.Fprintln(p.W, strings.Join(row, ", "))
+	}
+}

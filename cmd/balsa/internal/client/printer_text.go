@@ -1,0 +1,89 @@
+package client
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/spf13/cobra"
+)
+
+// AddTextFormat gives a command the format "text". It is the default on a terminal. Elsewhere the default is a table,
+// which scripts can read.
+func AddTextFormat(a *cli.App, cmd *cobra.Command, c *Client) {
+	c.hasText = true
+	f := cmd.Flags().Lookup("write-out")
+	f.Usage, f.DefValue = "simple, json, fields, table or text, which a terminal gets unless another is named", "table"
+	c.Format = "table"
+	if a.IsTerminal(a.Stdout) {
+		c.Format = "text"
+	}
+}
+
+// Columns writes rows below a head. If a cell would leave no room for the others, it stands on a line of its own
+// below the row.
+func (p *Printer) Columns(head []string, rows [][]string) {
+	widths := make([]int, len(head))
+	for _, row := range append([][]string{head}, rows...) {
+		for i, cell := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	inline, total := 0, 0
+	for ; inline < len(head) && total+widths[inline] <= cli.TerminalColumns; inline++ {
+		total += widths[inline] + 2
+	}
+	line := func(row []string) {
+		var b strings.Builder
+		for i, cell := range row[:inline] {
+			fmt.Fprintf(&b, "%s%s", cell, strings.Repeat(" ", widths[i]+2-utf8.RuneCountInString(cell)))
+		}
+		fmt.Fprintln(p.W, strings.TrimRight(b.String(), " "))
+	}
+	line(head)
+	for _, row := range rows {
+		line(row)
+		for i := inline; i < len(row); i++ {
+			if row[i] != "" {
+				fmt.Fprintf(p.W, "    %s: %s\n", strings.ToLower(head[i]), row[i])
+			}
+		}
+	}
+}
+
+// Paragraph writes text in lines that fit. The first line begins with mark, and the others are indented like the
+// text after it.
+func (p *Printer) Paragraph(mark, text string) {
+	line, room := mark, cli.TerminalColumns
+	indent := strings.Repeat(" ", len(mark))
+	empty := true
+	for _, word := range strings.Fields(text) {
+		if !empty && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > room {
+			fmt.Fprintln(p.W, line)
+			line, empty = indent, true
+		}
+		if !empty {
+			line += " "
+		}
+		line, empty = line+word, false
+	}
+	fmt.Fprintln(p.W, line)
+}
+
+// BytesText returns a size for people, in the units that etcdctl uses.
+func BytesText(n int64) string {
+	const units = "kMGTPE"
+	if n < 1000 {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, unit := float64(n)/1000, 0
+	for value >= 999.5 && unit < len(units)-1 {
+		value /= 1000
+		unit++
+	}
+	if value < 9.95 {
+		return fmt.Sprintf("%.1f %cB", value, units[unit])
+	}
+	return fmt.Sprintf("%.0f %cB", value, units[unit])
+}

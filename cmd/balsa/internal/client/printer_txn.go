@@ -1,0 +1,35 @@
+package client
+
+import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+// txnResponseJSON is the answer to a transaction in etcdctl's JSON.
+type txnResponseJSON struct {
+	Header    *pb.ResponseHeader `json:"header,omitempty"`
+	Succeeded bool               `json:"succeeded,omitempty"`
+	Responses []txnOpJSON        `json:"responses,omitempty"`
+}
+
+type txnOpJSON struct {
+	Response struct {
+		Range       *pb.RangeResponse       `json:"response_range,omitempty"`
+		Put         *pb.PutResponse         `json:"response_put,omitempty"`
+		DeleteRange *pb.DeleteRangeResponse `json:"response_delete_range,omitempty"`
+
+		// These have the names that Balsa 0.1 used, so that programs which read them go on working.
+		OldRange       *pb.RangeResponse       `json:"ResponseRange,omitempty"`
+		OldPut         *pb.PutResponse         `json:"ResponsePut,omitempty"`
+		OldDeleteRange *pb.DeleteRangeResponse `json:"ResponseDeleteRange,omitempty"`
+	}
+}
+
+func txnJSON(r *pb.TxnResponse) txnResponseJSON {
+	all := txnResponseJSON{Header: r.Header, Succeeded: r.Succeeded}
+	for _, op := range r.Responses {
+		var a txnOpJSON
+		a.Response.Range, a.Response.OldRange = op.GetResponseRange(), op.GetResponseRange()
+		a.Response.Put, a.Response.OldPut = op.GetResponsePut(), op.GetResponsePut()
+		a.Response.DeleteRange, a.Response.OldDeleteRange = op.GetResponseDeleteRange(), op.GetResponseDeleteRange()
+		all.Responses = append(all.Responses, a)
+	}
+	return all
+}

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/balsa-raft/balsa/server"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// A request that is too large is refused in one of two ways. Mostly the server refuses it, and says in the trailer
+// how large a request may be. If the request is far too large, gRPC refuses it: its limit is a little higher.
+// People read the same text in both cases.
+
+// tooLargeForGRPC matches what gRPC says: how large the message is, and how large it may be.
+var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
+
+// grpcOverheadBytes is how much higher than the limit for a request gRPC's own limit is, on Balsa's servers and on
+// etcd's.
+const grpcOverheadBytes = 512 << 10
+
+// explainTooLarge makes a call. If its request is too large, the error says so in words.
+func explainTooLarge(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	var trailer metadata.MD
+	err := invoke(ctx, method, request, response, conn, append(options, grpc.Trailer(&trailer))...)
+	if err == nil {
+		return nil
+	}
+	s, reason := status.Convert(err), ""
+	if found := tooLargeForGRPC.FindStringSubmatch(s.Message()); found != nil {
+		limit, _ := strconv.Atoi(found[2]) // the expression matches only digits
+		reason = fmt.Sprintf(server.TooLarge, found[1], strconv.Itoa(limit-grpcOverheadBytes))
+	} else if IsMessage(s.Message(), rpctypes.ErrGRPCRequestTooLarge) {
+		reason = strings.Join(trailer.Get(server.MetadataReason), "; ") // a server of etcd gives no reason
+	} else {
+		return err
+	}
+	text := strings.TrimSuffix("the request is too large: "+reason, ": ")
+	return status.Error(s.Code(), text+". Write less at once, or start the servers with a larger --max-request-bytes")
+}

@@ -1,0 +1,128 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+)
+
+// Watcher is one watch that goes on when a server fails: each change comes once, in order.
+type Watcher struct {
+	Conn    *Failover
+	Request *pb.WatchCreateRequest // its StartRevision moves on with the changes that have come
+	// progress has a token for each time that the server is to say how far it is. It may be nil.
+
+	Progress <-chan struct{}
+}
+
+// CanceledError says that the server has ended a watch that cannot go on.
+type CanceledError struct{ Response *pb.WatchResponse }
+
+func (e *CanceledError) Error() string {
+	if oldest := e.Response.CompactRevision; oldest > 0 {
+		return fmt.Sprintf("the changes to begin with have been compacted away: the oldest that are left are those "+
+			"of revision %d", oldest)
+	}
+	if e.Response.CancelReason != "" {
+		return "the server has ended the watch: " + e.Response.CancelReason
+	}
+	return "the server has ended the watch"
+}
+
+// Run calls visit with each response that has changes or reports progress. It returns the error of visit once that
+// fails. It also ends if ctx ends, if no server can be reached when the watch begins, or with a *canceledError.
+func (w *Watcher) Run(ctx context.Context, visit func(*pb.WatchResponse) error) error {
+	for {
+		err := w.stream(ctx, visit)
+		var visited *visitError
+		var canceled *CanceledError
+		if errors.As(err, &visited) {
+			return visited.err
+		}
+		if errors.As(err, &canceled) {
+			return err
+		}
+		if err := w.Conn.failed(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// visitError is an error of visit, as opposed to one of the connection.
+type visitError struct{ err error }
+
+func (e *visitError) Error() string { return e.err.Error() }
+
+// stream watches at one server until that fails.
+func (w *Watcher) stream(ctx context.Context, visit func(*pb.WatchResponse) error) error {
+	conn, err := w.Conn.connect(ctx)
+	if err != nil {
+		return err
+	}
+	// A server that has lost its leader must say so. Otherwise it would be silent until there is a leader again.
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := pb.NewWatchClient(conn).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: w.Request}
+	if err := stream.Send(&pb.WatchRequest{RequestUnion: create}); err != nil {
+		_, err = stream.Recv() // Recv returns the reason why Send has failed
+		return err
+	}
+	defer w.passProgress(ctx, stream)()
+	for {
+		r, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		w.Conn.succeeded()
+		if r.Canceled {
+			return &CanceledError{r}
+		}
+		if w.advance(r); r.Created {
+			continue
+		}
+		if err := visit(r); err != nil {
+			return &visitError{err}
+		}
+	}
+}
+
+// advance moves the start of the watch after the changes that have come. The next server goes on from there.
+func (w *Watcher) advance(r *pb.WatchResponse) {
+	next := r.GetHeader().GetRevision() + 1
+	switch {
+	case r.Created && w.Request.StartRevision != 0:
+		return // changes up to the header's revision may still come
+	case len(r.Events) > 0: // the header's revision may be ahead of these changes
+		next = r.Events[len(r.Events)-1].Kv.ModRevision + 1
+	}
+	w.Request.StartRevision = max(w.Request.StartRevision, next)
+}
+
+// passProgress asks the server for progress each time that there is a token, until the function that it returns is
+// called.
+func (w *Watcher) passProgress(ctx context.Context, stream pb.Watch_WatchClient) (stop func()) {
+	ask := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for {
+			select {
+			case <-w.Progress:
+				stream.Send(&pb.WatchRequest{RequestUnion: ask})
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return func() { cancel(); <-ended }
+}

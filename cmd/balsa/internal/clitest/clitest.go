@@ -1,0 +1,40 @@
+// Package clitest has the test helpers that several packages of the program share.
+package clitest
+
+import (
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+)
+
+// Timeout is how long a test waits for something that takes milliseconds, or a second, on a machine that is not
+// busy.
+const Timeout = 30 * time.Second
+
+func NewApp(environ []string) *cli.App {
+	return &cli.App{
+		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard,
+		Getenv: func(name string) string {
+			for _, pair := range environ {
+				if variable, value, _ := strings.Cut(pair, "="); variable == name {
+					return value
+				}
+			}
+			return ""
+		},
+		Environ:    func() []string { return environ },
+		IsTerminal: func(io.Writer) bool { return false },
+	}
+}
+
+// NoTemporaryFiles checks that no command has left any.
+func NoTemporaryFiles(t *testing.T, dir string) {
+	t.Helper()
+	if left, _ := filepath.Glob(filepath.Join(dir, "balsa-temporary-*")); len(left) > 0 {
+		t.Errorf("temporary files are left: %v", left)
+	}
+}

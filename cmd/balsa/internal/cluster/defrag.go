@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// DefragCommand makes a command for scripts that were written for etcd. It writes what etcdctl writes.
+func DefragCommand(a *cli.App) *cobra.Command {
+	c, cluster := &client.Client{}, false
+	cmd := &cobra.Command{
+		Use: "defrag", Short: "Do nothing, for scripts that call it",
+		Long: `Tell each server of --endpoints to defragment its store, as etcdctl does. Balsa
+gives space back by itself: it has nothing to do, and answers at once.`,
+		Args: cli.ArgCount(0, 0, "defrag [flags]"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all := givenTargets(c)
+			if cluster {
+				members, err := fetchRoster(cmd.Context(), c)
+				if err != nil {
+					return err
+				}
+				all = members.endpoints(c)
+			}
+			return defrag(cmd.Context(), a, c, all)
+		},
+	}
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "ask all members that the cluster has")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+func defrag(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+	took := make([]time.Duration, len(all))
+	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
+		start := time.Now()
+		_, err := pb.NewMaintenanceClient(conn).Defragment(ctx, &pb.DefragmentRequest{})
+		took[i] = time.Since(start)
+		return err
+	})
+	for i, err := range errs {
+		if err == nil {
+			fmt.Fprintf(a.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", all[i].name, took[i])
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,318 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// EndpointCommand makes etcdctl's command "endpoint". It asks each server about itself, and writes what etcdctl
+// writes. For people there is "balsa status".
+func EndpointCommand(a *cli.App) *cobra.Command {
+	cluster := false
+	cmd := &cobra.Command{
+		Use: "endpoint", Short: "Ask single servers, as etcdctl does",
+		Long: `Ask the servers of --endpoints one by one, or all of the cluster with --cluster,
+and write what etcdctl writes. "balsa status" says in words how the cluster is.`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "ask all members that the cluster has")
+	client.AddParentFlags(a, cmd)
+
+	var revision int64
+	hashKV := eachEndpointCommand(a, "hashkv", "Compare what servers have, by a hash of it", &cluster,
+		func(ctx context.Context, c *client.Client, all []target) error {
+			return runEndpointHashKV(ctx, a, c, all, revision)
+		})
+	hashKV.Flags().Int64Var(&revision, "rev", 0, "as of this revision")
+	cmd.AddCommand(
+		eachEndpointCommand(a, "health", "See whether each server can read and write", &cluster,
+			func(ctx context.Context, c *client.Client, all []target) error {
+				return runEndpointHealth(ctx, a, c, all)
+			}),
+		eachEndpointCommand(a, "status", "Show the state of each server", &cluster, func(ctx context.Context,
+			c *client.Client, all []target) error {
+			return runEndpointStatus(ctx, a, c, all)
+		}), hashKV)
+	return cmd
+}
+
+// target is a server that a command asks.
+type target struct {
+	name    string // as the user has given it
+	address string // host:port
+	err     error  // why it has no address
+}
+
+func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
+	run func(context.Context, *client.Client, []target) error) *cobra.Command {
+	c := &client.Client{}
+	cmd := &cobra.Command{
+		Use: verb, Short: short, Args: cli.ArgCount(0, 0, "endpoint "+verb+" [flags]"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all := givenTargets(c)
+			if *cluster {
+				members, err := fetchRoster(cmd.Context(), c)
+				if err != nil {
+					return err
+				}
+				all = members.endpoints(c)
+			}
+			return run(cmd.Context(), c, all)
+		},
+	}
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+// givenTargets returns the servers of --endpoints.
+func givenTargets(c *client.Client) (all []target) {
+	for i, address := range c.Endpoints {
+		all = append(all, target{name: c.RawEndpoints[i], address: address})
+	}
+	return all
+}
+
+// endpoints returns where c can ask all members.
+func (r roster) endpoints(c *client.Client) (all []target) {
+	for _, m := range r.Members {
+		all = append(all, memberTargets(c, m)...)
+	}
+	return all
+}
+
+// errPlaintextOnly is why a member is not asked.
+var errPlaintextOnly = errors.New("it is told of without TLS only, and the password would be sent in the clear: name " +
+	"it " +
+	"with http:// in --endpoints if that is meant")
+
+// memberTargets returns where c can ask a member, the best place first. While a cluster changes to TLS, members tell of URLs
+// with and without it. Then the user's choice counts, which is the first of --endpoints: a password is never sent in
+// the clear for somebody who has chosen TLS.
+func memberTargets(c *client.Client, m *pb.Member) (all []target) {
+	secure := client.IsSecure(c.Endpoints[0])
+	for _, u := range m.ClientURLs {
+		address, err := client.NormalizeEndpoint(u)
+		if err == nil && secure && !client.IsSecure(address) && c.Login.DialOptions() != nil {
+			err = errPlaintextOnly
+		}
+		all = append(all, target{u, address, err})
+	}
+	rank := func(e target) int {
+		switch {
+		case e.err != nil:
+			return 2
+		case client.IsSecure(e.address) != secure:
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(all, func(a, b target) int { return rank(a) - rank(b) })
+	if len(all) > 0 && all[0].err == nil {
+		all = slices.DeleteFunc(all, func(e target) bool { return e.err == errPlaintextOnly })
+	}
+	return all
+}
+
+// callEach asks all servers at the same time. It returns one error for each server, in their order.
+func callEach(ctx context.Context, c *client.Client, all []target,
+	ask func(ctx context.Context, i int, conn *grpc.ClientConn) error) []error {
+	errs := make([]error, len(all))
+	var wait sync.WaitGroup
+	for i, e := range all {
+		if errs[i] = e.err; e.err != nil {
+			continue
+		}
+		wait.Go(func() {
+			one := *c
+			one.Endpoints = []string{e.address}
+			errs[i] = one.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+				return ask(ctx, i, conn)
+			})
+		})
+	}
+	wait.Wait()
+	return errs
+}
+
+// endpointHealth says whether one server is healthy, in etcdctl's JSON.
+type endpointHealth struct {
+	Endpoint string `json:"endpoint"`
+	Health   bool   `json:"health"`
+	Took     string `json:"took"`
+	Error    string `json:"error,omitempty"`
+}
+
+func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+	health := make([]endpointHealth, len(all))
+	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
+		start := time.Now()
+		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
+		health[i].Took = time.Since(start).String()
+		if err != nil {
+			return err
+		}
+		alarms, err := pb.NewMaintenanceClient(conn).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_GET})
+		if err == nil && len(alarms.Alarms) > 0 {
+			health[i].Error = "Active Alarm(s): "
+			for _, alarm := range alarms.Alarms {
+				health[i].Error += alarm.Alarm.String() + " "
+			}
+		}
+		return err
+	})
+	unhealthy := false
+	for i, err := range errs {
+		health[i].Endpoint = all[i].name
+		if err != nil {
+			health[i].Error = reason(err)
+		}
+		health[i].Health = health[i].Error == ""
+		unhealthy = unhealthy || !health[i].Health
+	}
+	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {
+		return err
+	}
+	return errors.New("unhealthy cluster")
+}
+
+func printHealth(a *cli.App, p *client.Printer, all []endpointHealth) error {
+	var rows [][]string
+	for _, h := range all {
+		switch {
+		case p.Format == "fields":
+			p.QuotedField("Endpoint", h.Endpoint)
+			p.Field("Health", h.Health)
+			p.Field("Took", h.Took)
+			p.Field("Error", h.Error)
+			fmt.Fprintln(p.W)
+		case p.Format == "simple" && h.Health:
+			fmt.Fprintf(a.Stdout, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)
+		case p.Format == "simple":
+			fmt.Fprintf(a.Stderr, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
+		}
+		rows = append(rows, []string{h.Endpoint, fmt.Sprint(h.Health), h.Took, h.Error})
+	}
+	switch p.Format {
+	case "json":
+		return p.JSON(all)
+	case "table":
+		p.Table([]string{"endpoint", "health", "took", "error"}, rows)
+	}
+	return nil
+}
+
+// collectResponses returns the answers of the servers that have answered, and one error for all others.
+func collectResponses[T any](what string, all []target, answers []T, errs []error) ([]T, error) {
+	var kept []T
+	var failed []string
+	for i, err := range errs {
+		if err == nil {
+			kept = append(kept, answers[i])
+			continue
+		}
+		failed = append(failed, fmt.Sprintf("%s (%s)", all[i].name, reason(err)))
+	}
+	if len(failed) == 0 {
+		return kept, nil
+	}
+	return kept, fmt.Errorf("no %s from %s", what, strings.Join(failed, ", "))
+}
+
+// endpointState is the status of one server in etcdctl's JSON.
+type endpointState struct {
+	Endpoint string             `json:"Endpoint"`
+	Status   *pb.StatusResponse `json:"Status"`
+}
+
+func runEndpointStatus(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+	states := make([]endpointState, len(all))
+	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) (err error) {
+		states[i].Endpoint = all[i].name
+		states[i].Status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		return err
+	})
+	states, missing := collectResponses("status", all, states, errs)
+	return errors.Join(printEndpointStatus(client.NewPrinter(a, c), states), missing)
+}
+
+func printEndpointStatus(p *client.Printer, all []endpointState) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(all)
+	case "fields":
+		for _, e := range all {
+			p.StatusFields(e.Endpoint, e.Status)
+		}
+		return nil
+	}
+	var rows [][]string
+	for _, e := range all {
+		s := e.Status
+		rows = append(rows, []string{
+			e.Endpoint, fmt.Sprintf("%x", s.GetHeader().GetMemberId()), s.Version, s.StorageVersion,
+			client.BytesText(s.DbSize), client.BytesText(s.DbSizeInUse),
+			fmt.Sprintf("%d%%", 100-s.DbSizeInUse*100/max(1, s.DbSize)),
+			client.BytesText(s.DbSizeQuota),
+			fmt.Sprint(s.Leader == s.GetHeader().GetMemberId()), fmt.Sprint(s.IsLearner), fmt.Sprint(s.RaftTerm),
+			fmt.Sprint(s.RaftIndex),
+			fmt.Sprint(s.RaftAppliedIndex), strings.Join(s.Errors, ", "),
+			s.GetDowngradeInfo().GetTargetVersion(), fmt.Sprint(s.GetDowngradeInfo().GetEnabled()),
+		})
+	}
+	p.Rows([]string{
+		"endpoint", "id", "version", "storage version", "db size", "in use", "percentage not in use", "quota",
+		"is leader", "is learner",
+		"raft term", "raft index", "raft applied index", "errors", "downgrade target version", "downgrade enabled",
+	}, rows)
+	return nil
+}
+
+// endpointHash is the hash of one server's data in etcdctl's JSON.
+type endpointHash struct {
+	Endpoint string             `json:"Endpoint"`
+	HashKV   *pb.HashKVResponse `json:"HashKV"`
+}
+
+func runEndpointHashKV(ctx context.Context, a *cli.App, c *client.Client, all []target, revision int64) error {
+	hashes := make([]endpointHash, len(all))
+	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) (err error) {
+		hashes[i].Endpoint = all[i].name
+		hashes[i].HashKV, err = pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+		return err
+	})
+	hashes, missing := collectResponses("hash", all, hashes, errs)
+	return errors.Join(printEndpointHashKV(client.NewPrinter(a, c), hashes), missing)
+}
+
+func printEndpointHashKV(p *client.Printer, all []endpointHash) error {
+	var rows [][]string
+	for _, e := range all {
+		if p.Format == "fields" {
+			p.HeaderFields(e.HashKV.Header)
+			p.QuotedField("Endpoint", e.Endpoint)
+			p.Field("Hash", e.HashKV.Hash)
+			p.Field("HashRevision", e.HashKV.HashRevision)
+			fmt.Fprintln(p.W)
+		}
+		rows = append(rows, []string{e.Endpoint, fmt.Sprint(e.HashKV.Hash), fmt.Sprint(e.HashKV.HashRevision)})
+	}
+	switch p.Format {
+	case "json":
+		return p.JSON(all)
+	case "simple", "table":
+		p.Rows([]string{"endpoint", "hash", "hash_revision"}, rows)
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// TestMemberTargets: commands keep to the user's choice of TLS where members are told of with and without it, and send no
+// password in the clear to those who have chosen it.
+func TestMemberTargets(t *testing.T) {
+	for _, test := range []struct {
+		chosen, user string
+		urls, want   string
+	}{
+		{"https://a:1", "", "http://b:1 https://b:1", "https://b:1 b:1"},
+		{"https://a:1", "root", "http://b:1 https://b:1", "https://b:1"},
+		{"https://a:1", "root", "http://b:1", "!http://b:1"},
+		{"https://a:1", "", "http://b:1", "b:1"},
+		{"a:1", "root", "https://b:1 http://b:1", "b:1 https://b:1"},
+		{"a:1", "root", "https://b:1", "https://b:1"},
+	} {
+		c := &client.Client{Endpoints: []string{test.chosen}, Login: &client.Login{User: test.user}}
+		var got []string
+		for _, e := range memberTargets(c, &pb.Member{ClientURLs: strings.Fields(test.urls)}) {
+			if e.err != nil {
+				got = append(got, "!"+e.name)
+				continue
+			}
+			got = append(got, e.address)
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}

@@ -1,0 +1,325 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// changeTimeout is how long a change of the members may take by default. A leader that is removed hands over
+// first.
+const changeTimeout = 15 * time.Second
+
+// memberChange is what all commands that change members have in common.
+type memberChange struct {
+	client.Client
+	force bool
+}
+
+// changeCommand makes a command that changes members.
+func changeCommand(a *cli.App, usage, short, long string, args int,
+	run func(ctx context.Context, c *memberChange, args []string) error) *cobra.Command {
+	c := &memberChange{}
+	cmd := &cobra.Command{
+		Use: usage, Short: short, Long: long, Args: cli.ArgCount(args, args, "members "+usage),
+		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), c, args) },
+	}
+	client.AddFlags(a, cmd, &c.Client)
+	c.Timeout = changeTimeout
+	cmd.Flags().Lookup("command-timeout").DefValue = changeTimeout.String()
+	cmd.Flags().BoolVar(&c.force, "force", false,
+		"make the change although too few voters would be left that are heard from, or have started")
+	return cmd
+}
+
+// do makes one call that changes members. more is pairs of metadata, for what etcd's messages cannot say.
+func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cluster pb.ClusterClient,
+	reason grpc.CallOption) error, more ...string) error {
+	if c.force {
+		more = append(more, server.MetadataForce, "true")
+	}
+	return c.Call(metadata.AppendToOutgoingContext(ctx, more...), false,
+		func(ctx context.Context, conn *grpc.ClientConn) error {
+			var trailer metadata.MD
+			err := call(ctx, pb.NewClusterClient(conn), grpc.Trailer(&trailer))
+			if err == nil {
+				return nil
+			}
+			return &client.ChangeError{Status: status.Convert(err),
+				Reason: strings.Join(trailer.Get(server.MetadataReason), "; ")}
+		})
+}
+
+// roster is the members of a cluster, with what the commands need of them.
+type roster struct{ bootstrap.Roster }
+
+// fetchRoster asks for the members that there are.
+func fetchRoster(ctx context.Context, c *client.Client) (r roster, err error) {
+	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		r.Roster, err = bootstrap.AskRoster(ctx, conn)
+		return err
+	})
+	return r, err
+}
+
+// findMember returns the member with that name, ID or peer URL.
+func findMember(ctx context.Context, c *client.Client, nameOrID string) (*pb.Member, error) {
+	r, err := fetchRoster(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return r.find(nameOrID)
+}
+
+// find returns the member with that name, ID or peer URL.
+func (r roster) find(nameOrID string) (*pb.Member, error) {
+	var found []*pb.Member
+	var known []string
+	id, idErr := strconv.ParseUint(strings.TrimPrefix(nameOrID, "0x"), 16, 64)
+	for _, m := range r.Members {
+		if idErr == nil && m.ID == id {
+			return m, nil
+		}
+		if nameOrID != "" && m.Name == nameOrID || slices.Contains(m.PeerURLs, nameOrID) {
+			found = append(found, m)
+		}
+		known = append(known, memberText(m))
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	if len(found) > 1 {
+		return nil, cli.InputError("%d members have the name %q: give the id of one of %s", len(found), nameOrID,
+			strings.Join(known, ", "))
+	}
+	return nil, cli.InputError("there is no member %q; there are %s", nameOrID, strings.Join(known, ", "))
+}
+
+func memberText(m *pb.Member) string {
+	if m.Name == "" {
+		return fmt.Sprintf("%x (not started)", m.ID)
+	}
+	return fmt.Sprintf("%s (%x)", m.Name, m.ID)
+}
+
+// peerURLsOf parses the argument PEER-URL: one URL, or several with commas between them.
+func peerURLsOf(arg string) ([]string, error) {
+	urls, err := client.ParsePeerURLs(arg)
+	if err != nil {
+		return nil, cli.InputError("PEER-URL %w", err)
+	}
+	return urls, nil
+}
+
+func memberAddCommand(a *cli.App) *cobra.Command {
+	var learner bool
+	var named string
+	cmd := changeCommand(a, "add PEER-URL", "Make a new server a member",
+		`Make a new server a member, and say how to start it. It catches up first, and
+becomes a voter by itself. "balsa server --join" does both in one step, on the
+new machine. As in etcdctl, "members add NAME --peer-urls=PEER-URL" writes the
+settings with which the new server starts.`, 1, func(ctx context.Context, c *memberChange, args []string) error {
+			if named == "" && !strings.Contains(args[0], ":") {
+				return cli.InputError("say where %s is reached: members add %[1]s --peer-urls=http://HOST:PORT",
+					args[0])
+			}
+			urls, err := peerURLsOf(cmp.Or(named, args[0]))
+			if err != nil {
+				return err
+			}
+			var r *pb.MemberAddResponse
+			err = c.do(ctx, func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (err error) {
+				r, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: urls, IsLearner: learner}, reason)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			if c.Format == "json" {
+				return client.NewPrinter(a, &c.Client).JSON(r)
+			}
+			if named != "" {
+				printAdded(a, r, args[0], named)
+				return nil
+			}
+			becomes := "It becomes a voter by itself, as soon as it has caught up."
+			if learner {
+				becomes = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
+					a.Program, r.Member.ID)
+			}
+			fmt.Fprintf(a.Stdout, "Member %x is added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, becomes)
+			printStart(a, urls, bootstrap.Roster{Members: r.Members}.ClientURLs(r.Member.ID))
+			return nil
+		})
+	cmd.Flags().StringVar(&named, "peer-urls", "", "where the server is reached that the argument names")
+	cmd.Flags().BoolVar(&learner, "learner", false,
+		"leave it a learner until it is promoted: it receives everything, and does not vote")
+	return cmd
+}
+
+// printAdded writes what etcdctl writes: variables of the environment with which the new server can be started.
+func printAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
+	as := ""
+	if r.Member.IsLearner {
+		as = "as learner "
+	}
+	var cluster []string
+	for _, m := range r.Members {
+		if m.ID == r.Member.ID {
+			m.Name = name
+		}
+		for _, u := range m.PeerURLs {
+			cluster = append(cluster, m.Name+"="+u)
+		}
+	}
+	fmt.Fprintf(a.Stdout, "Member %16x added %sto cluster %16x\n\n", r.Member.ID, as, r.Header.ClusterId)
+	fmt.Fprintf(a.Stdout, "ETCD_NAME=%q\nETCD_INITIAL_CLUSTER=%q\n"+
+		"ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
+		name, strings.Join(cluster, ","), peerURLs)
+}
+
+// printStart says how to start the server that was added.
+func printStart(a *cli.App, peerURLs, endpoints []string) {
+	fmt.Fprintf(a.Stdout, "Start it on its machine, with an empty data folder:\n\n"+
+		"  %s server --name NAME --data-dir DIR --join %s \\\n"+
+		"    --listen-peer-urls %s --listen-client-urls http://HOST:2379\n\n",
+		a.Program, strings.Join(endpoints, ","), peerURLs[0])
+}
+
+func memberRemoveCommand(a *cli.App) *cobra.Command {
+	return changeCommand(a, "remove ID|NAME", "Remove a member",
+		`Remove a member. Its server stops by itself, and its data folder is of no use
+any more. It can come back only as a new member.`,
+		1, func(ctx context.Context, c *memberChange, args []string) error {
+			m, err := findMember(ctx, &c.Client, args[0])
+			if err != nil {
+				return err
+			}
+			done := fmt.Sprintf("Member %s is removed.", memberText(m))
+			if m.Name != "" {
+				done += " Its server stops by itself; delete its data folder."
+			}
+			return applyChange(ctx, a, c, done,
+				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
+					return cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID}, reason)
+				})
+		})
+}
+
+// applyChange makes a call that changes a member, and then writes done, or the answer in JSON.
+func applyChange(ctx context.Context, a *cli.App, c *memberChange, done string,
+	call func(context.Context, pb.ClusterClient, grpc.CallOption) (any, error)) error {
+	var response any
+	err := c.do(ctx, func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (err error) {
+		response, err = call(ctx, cluster, reason)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if c.Format == "json" {
+		return client.NewPrinter(a, &c.Client).JSON(response)
+	}
+	fmt.Fprintln(a.Stdout, done)
+	return nil
+}
+
+func memberPromoteCommand(a *cli.App) *cobra.Command {
+	return changeCommand(a, "promote ID|NAME", "Make a voter of a learner",
+		"Make a voter of a learner that has caught up.", 1,
+		func(ctx context.Context, c *memberChange, args []string) error {
+			m, err := findMember(ctx, &c.Client, args[0])
+			if err != nil {
+				return err
+			}
+			return applyChange(ctx, a, c, fmt.Sprintf("Member %s is a voter.", memberText(m)),
+				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
+					return cluster.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID}, reason)
+				})
+		})
+}
+
+func memberUpdateCommand(a *cli.App) *cobra.Command {
+	var named string
+	cmd := changeCommand(a, "update ID|NAME PEER-URL", "Tell where a member is reached",
+		`Tell the others where a member is reached from now on. Then start it there: with
+the same data folder it is the same member.`,
+		2, func(ctx context.Context, c *memberChange, args []string) error {
+			urls, err := peerURLsOf(append(args, named)[1])
+			if err != nil {
+				return err
+			}
+			all, err := fetchRoster(ctx, &c.Client)
+			if err != nil {
+				return err
+			}
+			m, err := all.find(args[0])
+			if err != nil {
+				return err
+			}
+			done := fmt.Sprintf("Member %s is reached at %s.", memberText(m), strings.Join(urls, ","))
+			if named != "" { // as in etcdctl
+				done = fmt.Sprintf("Member %16x updated in cluster %16x", m.ID, all.Cluster)
+			}
+			return applyChange(ctx, a, c, done,
+				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
+					return cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: m.ID, PeerURLs: urls}, reason)
+				})
+		})
+	cmd.Flags().StringVar(&named, "peer-urls", "", "the same as the argument PEER-URL")
+	both := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if named != "" {
+			return cli.ArgCount(1, 1, "members update ID|NAME --peer-urls=PEER-URL")(cmd, args)
+		}
+		return both(cmd, args)
+	}
+	return cmd
+}
+
+func memberReplaceCommand(a *cli.App) *cobra.Command {
+	return changeCommand(a, "replace ID|NAME PEER-URL", "Put a new member in the place of one that is lost",
+		`Put a new member in the place of one whose data folder is lost, in one step, and
+say how to start it. PEER-URL is where the new one is reached, which may be
+where the old one was. It catches up first, and becomes a voter by itself.`,
+		2, func(ctx context.Context, c *memberChange, args []string) error {
+			urls, err := peerURLsOf(args[1])
+			if err != nil {
+				return err
+			}
+			old, err := findMember(ctx, &c.Client, args[0])
+			if err != nil {
+				return err
+			}
+			var added *pb.MemberAddResponse
+			err = c.do(ctx, func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (err error) {
+				added, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: urls, IsLearner: old.IsLearner},
+					reason)
+				return err
+			}, server.MetadataReplaces, strconv.FormatUint(old.ID, 16))
+			if err != nil {
+				return err
+			}
+			if c.Format == "json" {
+				return client.NewPrinter(a, &c.Client).JSON(added)
+			}
+			fmt.Fprintf(a.Stdout, "Member %x takes the place of %s in cluster %x.\n",
+				added.Member.ID, memberText(old), added.Header.ClusterId)
+			printStart(a, urls, bootstrap.Roster{Members: added.Members}.ClientURLs(added.Member.ID))
+			return nil
+		})
+}

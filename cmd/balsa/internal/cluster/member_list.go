@@ -1,0 +1,124 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+)
+
+func MembersCommand(a *cli.App) *cobra.Command {
+	cmd := memberListCommand(a, "members", "List the members of the cluster, or change them")
+	cmd.Aliases = []string{"member"}
+	cmd.Args = cli.UnknownCommand
+	cmd.Long = "List the members of the cluster, or change them. Any member can be asked."
+	cmd.AddCommand(memberListCommand(a, "list", "List the members of the cluster"),
+		memberAddCommand(a), memberRemoveCommand(a), memberReplaceCommand(a), memberPromoteCommand(a),
+		memberUpdateCommand(a))
+	return cmd
+}
+
+func memberListCommand(a *cli.App, use, short string) *cobra.Command {
+	c, consistency := &client.Client{}, ""
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: cli.ArgCount(0, 0, "members list [flags]"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if consistency != "l" && consistency != "s" {
+				return cli.InputError("--consistency %q: choose l or s", consistency)
+			}
+			return listMembers(cmd.Context(), a, c, consistency == "l")
+		},
+	}
+	cmd.Flags().StringVar(&consistency, "consistency", "l",
+		"l: as the cluster has it; s: as the server asked has it, with or without a leader")
+	client.AddFlags(a, cmd, c)
+	client.AddTextFormat(a, cmd, c)
+	return cmd
+}
+
+func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable bool) error {
+	list, err := fetchMemberList(ctx, c, linearizable)
+	if err != nil {
+		return err
+	}
+	if list.Pending != "" { // the leader knows better than other members
+		all := roster{bootstrap.Roster{Members: list.Members}}
+		if leader, err := clientFor(c, all, list.Leader); err == nil {
+			if at, err := fetchMemberList(ctx, leader, false); err == nil {
+				list.Pending = at.Pending
+			}
+		}
+	}
+	return printMembers(client.NewPrinter(a, c), list)
+}
+
+// fetchMemberList asks one server for the members and the leader.
+func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (list client.MemberList, err error) {
+	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+		var header metadata.MD
+		r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable},
+			grpc.Header(&header))
+		if err != nil {
+			return err
+		}
+		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(server.MetadataCatchingUp),
+			Pending: strings.Join(header.Get(server.MetadataPending), "; ")}
+		if s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err == nil {
+			list.Leader = s.Leader
+		}
+		return nil
+	})
+	return list, err
+}
+
+func printMembersText(p *client.Printer, l client.MemberList) {
+	var rows [][]string
+	for _, m := range l.Members {
+		role := l.Role(m)
+		if unstartedMember(m) {
+			role = "joining"
+		}
+		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), m.Name, role, strings.Join(m.PeerURLs, ","),
+			strings.Join(m.ClientURLs, ",")})
+	}
+	p.Columns([]string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows)
+	if l.Pending != "" {
+		p.Paragraph("", fmt.Sprintf("A change is under way. It waits: %s.", l.Pending))
+	}
+}
+
+func printMembers(p *client.Printer, l client.MemberList) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(l)
+	case "fields":
+		p.MemberFields(l.MemberListResponse)
+		return nil
+	}
+	if p.Format == "text" {
+		printMembersText(p, l)
+		return nil
+	}
+	var rows [][]string
+	for _, m := range l.Members {
+		state := "started"
+		if m.Name == "" {
+			state = "unstarted"
+		}
+		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), state, m.Name, strings.Join(m.PeerURLs, ","),
+			strings.Join(m.ClientURLs, ","), fmt.Sprint(m.IsLearner), l.Role(m)})
+	}
+	p.Rows([]string{"id", "status", "name", "peer addrs", "client addrs", "is learner", "role"}, rows)
+	if l.Pending != "" && p.Format == "table" {
+		fmt.Fprintf(p.W, "A change is under way. It waits: %s\n", l.Pending)
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+)
+
+func MoveLeaderCommand(a *cli.App) *cobra.Command {
+	c := &client.Client{}
+	cmd := &cobra.Command{
+		Use:   "move-leader ID|NAME",
+		Short: "Let another member lead",
+		Long: `Let another member lead, which must be a voter that is well. Any member can be
+asked; the leader is found.`,
+		Args: cli.ArgCount(1, 1, "move-leader ID|NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return moveLeader(cmd.Context(), a, c, args[0])
+		},
+	}
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID string) error {
+	all, err := fetchRoster(ctx, c)
+	if err != nil {
+		return err
+	}
+	target, err := all.find(nameOrID)
+	if err != nil {
+		return err
+	}
+	for end := time.Now().Add(c.Timeout); ; {
+		leader, err := fetchLeader(ctx, c)
+		if err != nil {
+			return err
+		}
+		if leader == target.ID {
+			fmt.Fprintf(a.Stdout, "Member %s leads.\n", memberText(target))
+			return nil
+		}
+		there, err := clientFor(c, all, leader)
+		if err != nil {
+			return err
+		}
+		err = there.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+			_, err := pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target.ID})
+			return err
+		})
+		var failure *client.CallFailure
+		switch {
+		case err == nil:
+		// Another member has become the leader meanwhile.
+		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCNotLeader) &&
+			time.Now().Before(end):
+		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCBadLeaderTransferee):
+			return fmt.Errorf("member %s cannot lead: it is a learner, or has not caught up yet", memberText(target))
+		default:
+			return err
+		}
+	}
+}
+
+// fetchLeader returns the member that leads.
+func fetchLeader(ctx context.Context, c *client.Client) (id uint64, err error) {
+	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+		s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		if err == nil && s.Leader == 0 {
+			return rpctypes.ErrGRPCNoLeader
+		}
+		id = s.GetLeader()
+		return err
+	})
+	return id, err
+}
+
+// clientFor returns a client that asks only the member id.
+func clientFor(c *client.Client, all roster, id uint64) (*client.Client, error) {
+	one := *c
+	one.Endpoints = nil
+	for _, m := range all.Members {
+		if m.ID != id {
+			continue
+		}
+		for _, e := range memberTargets(c, m) {
+			if e.err == errPlaintextOnly {
+				return nil, fmt.Errorf("member %s leads, and is not asked: %w", memberText(m), e.err)
+			}
+			if e.err == nil {
+				one.Endpoints = append(one.Endpoints, e.address)
+			}
+		}
+		one.Hint = "member " + memberText(m) + " leads, and is told of only at its client URLs"
+	}
+	return &one, nil
+}

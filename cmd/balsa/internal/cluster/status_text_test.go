@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// answeringMember returns the status of a member that answers. It leads if its ID is the leader's.
+func answeringMember(id, leader uint64, errors ...string) *memberStatus {
+	m := silentMember(id, "")
+	m.Error = ""
+	m.Status = &pb.StatusResponse{Header: &pb.ResponseHeader{MemberId: id}, Leader: leader, RaftTerm: 3, RaftIndex: 70,
+		RaftAppliedIndex: 70, DbSize: 2000, Errors: errors}
+	return m
+}
+
+func silentMember(id uint64, why string) *memberStatus {
+	name := fmt.Sprintf("n%d", id)
+	return &memberStatus{Endpoint: fmt.Sprintf("10.0.0.%d:2379", id), Name: name, Error: why,
+		member: &pb.Member{ID: id, Name: name}}
+}
+
+// atLevel sets the level that m understands, and the level that is in use.
+func atLevel(m *memberStatus, level, inUse int) *memberStatus {
+	m.Level, m.LevelInUse = level, inUse
+	return m
+}
+
+// TestLevelText: during an upgrade the text says what the cluster waits for. After it there is none.
+func TestLevelText(t *testing.T) {
+	const waits = "There are no leases and alarms yet: the cluster enables them as soon as all members respond."
+	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
+	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(answeringMember(id, 1), level, inUse) }
+	back := m(2, 2, 1)
+	back.Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true}
+	for _, test := range []struct {
+		name string
+		all  []*memberStatus
+		want string
+	}{
+		{"etcd", []*memberStatus{m(1, 0, 0)}, ""},
+		{"0.1.0", []*memberStatus{m(1, 1, 1), m(2, 1, 1)}, ""},
+		{"one upgraded", []*memberStatus{m(1, 1, 1), m(2, 2, 1), m(3, 1, 1)},
+			"There are no leases and alarms yet: n1, n3 are of an older version, which does not understand them."},
+		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
+			"There are no leases and alarms yet: n3 is of an older version, which does not understand them."},
+		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, waits},
+		{"one does not answer", []*memberStatus{m(1, 2, 1), silentMember(2, "connection refused")}, waits},
+		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")}, ""},
+		{"level 2 of 3", []*memberStatus{m(1, 3, 2), silentMember(2, "connection refused")},
+			"There are no users and roles yet: the cluster enables them as soon as all members respond."},
+		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
+			`A downgrade is enabled: clients are refused leases and alarms, which 0.1.0 does not ` +
+				`understand. "balsa downgrade cancel" ends that.`},
+		{"a newer server", []*memberStatus{m(1, 99, 99)}, ""},
+	} {
+		if got := levelText(test.all); got != test.want {
+			t.Errorf("%s: %q, want %q", test.name, got, test.want)
+		}
+	}
+	var out bytes.Buffer
+	printStatusText(&client.Printer{W: &out}, []*memberStatus{m(1, 2, 1)})
+	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, "2379 "+waits) {
+		t.Errorf("status ends with %s", &out)
+	}
+}
+
+// TestStatusText: the first lines say what is wrong and why, and all lines fit on a terminal.
+func TestStatusText(t *testing.T) {
+	lagging := answeringMember(3, 1)
+	lagging.lag = 50
+	catchingUp := answeringMember(1, 1)
+	catchingUp.CatchingUp, catchingUp.Pending = []string{"4"}, "n4 (4) has 20 of 70 entries"
+	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc, PeerURLs: []string{"http://10.0.0.9:2380"}},
+		unstarted: true}
+	waiting := answeringMember(1, 1)
+	waiting.Pending = "abc is not heard"
+	unknown := &memberStatus{Endpoint: "10.0.0.1:2379",
+		Status: answeringMember(1, 0, noLeaderText, "balsa: it waits").Status}
+	long := answeringMember(2, 2)
+	long.Endpoint = "balsa-2.balsa-headless.some-namespace.svc.cluster.local:2379"
+	for _, test := range []struct {
+		name string
+		all  []*memberStatus
+		want string // the beginning of the text
+	}{
+		{"well", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), answeringMember(3, 1)}, `
+The cluster is well: all 3 members answer, and n1 leads.
+
+NAME  STATE     APPLIED  DB SIZE  ENDPOINT
+n1    leader    70       2.0 kB   10.0.0.1:2379
+n2    follower  70       2.0 kB   10.0.0.2:2379
+n3    follower  70       2.0 kB   10.0.0.3:2379
+`},
+		{"one dead", []*memberStatus{answeringMember(1, 2), answeringMember(2, 2),
+			silentMember(3, "connection refused")}, `
+The cluster works, n2 leads, but:
+- n3 does not answer: connection refused.
+
+`},
+		{"two dead", []*memberStatus{answeringMember(1, 0, noLeaderText), silentMember(2, "connection refused"),
+			silentMember(3, "no connection within 2s")}, `
+There is no leader, and nothing can be written. It takes 2 of the 3 voters to
+elect one; missing: n2, n3.
+- n2 does not answer: connection refused.
+- n3 does not answer: no connection within 2s.
+
+`},
+		{"an election", []*memberStatus{answeringMember(1, 0, noLeaderText), answeringMember(2, 0, noLeaderText),
+			silentMember(3, "connection refused")}, `
+There is no leader, and nothing can be written. 2 of 3 voters answer, which is
+enough to elect one: look again in some seconds. If nothing changes, they do not
+reach each other at their peer URLs ("balsa members").
+- n3 does not answer: connection refused.
+`},
+		{"one that cannot name the others", []*memberStatus{unknown}, `
+There is no leader, and nothing can be written. Nobody who answers can say who
+all the members are: name them with --endpoints to see each.
+- 10.0.0.1:2379: it waits.
+
+NAME           STATE     APPLIED  DB SIZE  ENDPOINT
+10.0.0.1:2379  follower  70       2.0 kB   10.0.0.1:2379
+`},
+		{"one cut off", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1),
+			answeringMember(3, 0, noLeaderText)}, `
+The cluster works, n1 leads, but:
+- n3 hears no leader.
+
+`},
+		{"one is full", []*memberStatus{answeringMember(1, 1, "memberID:2 alarm:NOSPACE",
+			"memberID:255  alarm:CORRUPT"), answeringMember(2, 1, "memberID:2 alarm:NOSPACE")}, `
+The cluster works, n1 leads, but:
+- ff has other data than the others, so nothing is changed.
+- n2 is full, so no member takes what makes the data grow. Compact their history
+  or delete some.
+
+`},
+		{"one lags", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), lagging}, `
+The cluster works, n1 leads, but:
+- n3 lags: it has yet to apply 50 of 120 entries.
+
+`},
+		{"one becomes a voter", []*memberStatus{catchingUp, answeringMember(4, 1)}, `
+The cluster works, n1 leads, but:
+- A change of the members is under way. It waits: n4 (4) has 20 of 70 entries.
+
+NAME  STATE        APPLIED  DB SIZE  ENDPOINT
+n1    leader       70       2.0 kB   10.0.0.1:2379
+n4    catching up  70       2.0 kB   10.0.0.4:2379
+`},
+		{"one was added", []*memberStatus{unstarted, answeringMember(1, 1)}, `
+The cluster works, n1 leads, but:
+- abc (http://10.0.0.9:2380) was added, and has not started yet or is catching
+  up.
+
+NAME  STATE    APPLIED  DB SIZE  ENDPOINT
+abc   joining
+`},
+		{"one is waited for", []*memberStatus{unstarted, waiting}, `
+The cluster works, n1 leads, but:
+- A change of the members is under way. It waits: abc is not heard.
+
+`},
+		{"a long address", []*memberStatus{long}, `
+The cluster is well: n2 is its only member.
+
+NAME  STATE   APPLIED  DB SIZE
+n2    leader  70       2.0 kB
+    endpoint: balsa-2.balsa-headless.some-namespace.svc.cluster.local:2379
+`},
+	} {
+		var out bytes.Buffer
+		printStatusText(&client.Printer{W: &out}, test.all)
+		if !strings.HasPrefix("\n"+out.String(), test.want) {
+			t.Errorf("%s:\n%s\nwant%s", test.name, &out, test.want)
+		}
+		for line := range strings.Lines(out.String()) {
+			if utf8.RuneCountInString(line) > cli.TerminalColumns+1 {
+				t.Errorf("%s: too wide: %s", test.name, line)
+			}
+		}
+	}
+}

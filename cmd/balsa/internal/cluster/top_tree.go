@@ -1,0 +1,373 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/server/usagepb"
+)
+
+// topRow is a row of the table: a prefix with what its keys use.
+type topRow struct {
+	*usagepb.Prefix
+	parent   *topRow // nil in the row of all keys
+	level    int
+	children []*topRow
+}
+
+// value returns the figure by which a row is sorted.
+func (r *topRow) value(sort string) float64 {
+	switch sort {
+	case "keys":
+		return float64(r.Keys)
+	case "reads":
+		return r.Reads
+	case "writes":
+		return r.Writes
+	}
+	return float64(r.Bytes)
+}
+
+// merged adds up what all members say, for each prefix.
+func (u *usage) merged() map[string]*topRow {
+	all := map[string]*topRow{string(u.request.Prefix): {Prefix: &usagepb.Prefix{Prefix: u.request.Prefix}}}
+	add := func(prefixes []*usagepb.Prefix) {
+		for _, p := range prefixes {
+			r := all[string(p.Prefix)]
+			if r == nil {
+				r = &topRow{Prefix: &usagepb.Prefix{Prefix: p.Prefix, Key: p.Key}}
+				all[string(p.Prefix)] = r
+			}
+			r.Keys, r.Bytes, r.OldBytes = r.Keys+p.Keys, r.Bytes+p.Bytes, r.OldBytes+p.OldBytes
+			r.Reads, r.Writes = r.Reads+p.Reads, r.Writes+p.Writes
+		}
+	}
+	add(u.space.GetPrefixes())
+	for _, m := range u.members {
+		add(m.response.GetPrefixes())
+	}
+	return all
+}
+
+// topShareMin is the least share of the whole that makes a prefix worth a row.
+const topShareMin = 0.005
+
+// topKeyMin is the least share of the row above that makes a single key worth a row.
+const topKeyMin = 0.05
+
+// rows returns the root and the heaviest prefixes, together at most so many. Each row comes after the row that it is
+// below. sort says what the rows are sorted by.
+func (u *usage) rows(sort string, most int) []*topRow {
+	all := u.merged()
+	root := all[string(u.request.Prefix)]
+	u.nest(all, root)
+	delete(all, string(u.request.Prefix))
+	choose(root, heaviest(all, root, sort), sort, most-1)
+	return root.inOrder(sort, 0)
+}
+
+// share returns the largest share that a row has of anything that the root has. What the rows are sorted by counts
+// twice.
+func (r *topRow) share(root *topRow, sort string) (most float64) {
+	for _, names := range topSorts {
+		s := r.value(names[0]) / max(root.value(names[0]), 1e-9)
+		if names[0] != sort {
+			s /= 2
+		}
+		most = max(most, s)
+	}
+	return most
+}
+
+// heaviest returns the prefixes by their share, the largest first. Of two with the same share the shorter one comes
+// first, so that a row is never chosen without the rows that it is below.
+func heaviest(all map[string]*topRow, root *topRow, sort string) []*topRow {
+	return slices.SortedFunc(maps.Values(all), func(a, b *topRow) int {
+		return cmp.Or(
+			cmp.Compare(b.share(root, sort), a.share(root, sort)),
+			cmp.Compare(len(a.Prefix.Prefix), len(b.Prefix.Prefix)),
+			bytes.Compare(a.Prefix.Prefix, b.Prefix.Prefix))
+	})
+}
+
+// choose gives rows to the first candidates that deserve one, at most so many. It makes each of them a child of
+// the row that it is below.
+func choose(root *topRow, candidates []*topRow, sort string, most int) {
+	for _, r := range candidates {
+		if most <= 0 || r.share(root, sort) < topShareMin {
+			return
+		}
+		switch {
+		case r.Key && !r.standsOut():
+		case r.parent != root && r.parent.onlyHas(r):
+			r.takeOver(candidates)
+		default:
+			r.parent.children = append(r.parent.children, r)
+			most--
+		}
+	}
+}
+
+// takeOver puts r into its parent's row, if r has all that the parent has. Whatever is below r is then below that
+// row.
+func (r *topRow) takeOver(all []*topRow) {
+	r.parent.Prefix, r.parent.children = r.Prefix, nil
+	for _, below := range all {
+		if below.parent == r {
+			below.parent = r.parent
+		}
+	}
+}
+
+// inOrder returns r and all rows below it, each after the one that it is below.
+func (r *topRow) inOrder(sort string, level int) []*topRow {
+	r.level = level
+	slices.SortStableFunc(r.children, func(a, b *topRow) int {
+		return cmp.Or(cmp.Compare(b.value(sort), a.value(sort)), bytes.Compare(a.Prefix.Prefix, b.Prefix.Prefix))
+	})
+	rows := []*topRow{r}
+	for _, child := range r.children {
+		rows = append(rows, child.inOrder(sort, level+1)...)
+	}
+	return rows
+}
+
+// standsOut reports whether a key has a good part of what the row above has. If many keys have the same, none of
+// them is worth a row.
+func (r *topRow) standsOut() bool {
+	return slices.ContainsFunc(topSorts, func(names []string) bool {
+		own := r.value(names[0])
+		return own > 0 && own >= topKeyMin*r.parent.value(names[0])
+	})
+}
+
+// onlyHas reports whether all that a row has belongs to a single row below it.
+func (r *topRow) onlyHas(below *topRow) bool {
+	return r.Keys == below.Keys && r.Bytes == below.Bytes && r.Reads == below.Reads && r.Writes == below.Writes
+}
+
+// nest sets the parent of each row.
+func (u *usage) nest(all map[string]*topRow, root *topRow) {
+	open := []*topRow{root}
+	for _, prefix := range slices.Sorted(maps.Keys(all)) {
+		r := all[prefix]
+		if r == root {
+			continue
+		}
+		for len(open) > 1 && !u.holds(open[len(open)-1], prefix) {
+			open = open[:len(open)-1]
+		}
+		r.parent = open[len(open)-1]
+		open = append(open, r)
+	}
+}
+
+// holds reports whether a prefix is below row r. If r stands for a word, only keys without a separator are below
+// it, and of these not the ones that begin with a longer word.
+func (u *usage) holds(r *topRow, prefix string) bool {
+	own := string(r.Prefix.Prefix)
+	if !strings.HasPrefix(prefix, own) || r.Key {
+		return false
+	}
+	if strings.HasSuffix(own, u.request.Separator) {
+		return true
+	}
+	last, next := own[len(own)-1], prefix[len(own)]
+	isLetter := last|0x20 >= 'a' && last|0x20 <= 'z' || last >= 0x80
+	return !strings.Contains(prefix[len(u.request.Prefix):], u.request.Separator) &&
+		(!isLetter || next >= '0' && next <= '9')
+}
+
+// label returns the prefix as the table shows it: without the part that the row above has.
+func (r *topRow) label() string {
+	if r.parent == nil {
+		if len(r.Prefix.Prefix) == 0 {
+			return "all keys"
+		}
+		return printable(r.Prefix.Prefix)
+	}
+	return strings.Repeat("  ", r.level) + printable(r.Prefix.Prefix[len(r.parent.Prefix.Prefix):])
+}
+
+// printable returns a key without characters that would move the cursor.
+func printable(key []byte) string {
+	quoted := strconv.Quote(string(key)) // servers write the keys of slow requests in the same way
+	return quoted[1 : len(quoted)-1]
+}
+
+// lines returns the whole text, in lines that have at most so many columns.
+func (u *usage) lines(sort string, columns, rows int) []string {
+	lines := []string{fmt.Sprintf("%8s %8s %4s %8s %8s  %s", "KEYS", "SIZE", "OLD", "READS/S", "WRITES/S", "PREFIX")}
+	for _, r := range u.rows(sort, rows) {
+		// These stay empty if a row is there because of its requests, and takes next to no space.
+		keys, size, old := "", "", ""
+		switch {
+		case u.space == nil:
+			keys, size = "...", "..."
+		case r.Bytes > 0 || r.parent == nil:
+			keys, size = countText(float64(r.Keys)), client.BytesText(r.Bytes)
+			if r.Bytes > 0 {
+				old = fmt.Sprintf("%d%%", r.OldBytes*100/r.Bytes)
+			}
+		}
+		lines = append(lines, fmt.Sprintf("%8s %8s %4s %8s %8s  %s",
+			keys, size, old, countText(r.Reads), countText(r.Writes), r.label()))
+	}
+	if slow := u.slowest(topSlowMax); len(slow) > 0 {
+		lines = append(lines, "", "The slowest requests of the last five minutes:")
+		for _, s := range slow {
+			lines = append(lines, s.text())
+		}
+	}
+	for i, line := range lines {
+		lines[i] = cut(line, columns)
+	}
+	return lines
+}
+
+// countText returns a number in at most seven columns.
+func countText(n float64) string {
+	switch {
+	case n == 0:
+		return "0"
+	case n < 9.95:
+		return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0")
+	case n < 1e7:
+		return strconv.FormatFloat(n, 'f', 0, 64)
+	case n < 1e9:
+		return strconv.FormatFloat(n/1e6, 'f', 1, 64) + "M"
+	}
+	return strconv.FormatFloat(n/1e9, 'f', 1, 64) + "G"
+}
+
+// cut shortens a line that is too long.
+func cut(line string, columns int) string {
+	if utf8.RuneCountInString(line) <= columns {
+		return line
+	}
+	runes := []rune(line)
+	return string(runes[:max(0, columns-1)]) + "…"
+}
+
+// topSlowMax is how many slow requests are shown.
+const topSlowMax = 5
+
+// slowRequest is a slow request, with the member that has answered it.
+type slowRequest struct {
+	*usagepb.SlowRequest
+	member string
+}
+
+// slowest returns the slowest requests of all members, of those with a key below the prefix in question.
+func (u *usage) slowest(most int) (all []slowRequest) {
+	prefix := printable(u.request.Prefix)
+	for _, m := range u.members {
+		for _, s := range m.response.GetSlow() {
+			if strings.HasPrefix(s.Key, prefix) {
+				all = append(all, slowRequest{s, m.name})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b slowRequest) int { return cmp.Compare(b.TookMs, a.TookMs) })
+	return all[:min(most, len(all))]
+}
+
+func (s slowRequest) text() string {
+	took := time.Duration(s.TookMs) * time.Millisecond
+	// The client comes first, because it matters most: the end of a line is cut off if there is no room.
+	text := fmt.Sprintf("%8s %s %s to %s: %s %s",
+		took, time.UnixMilli(s.EndedUnixMs).Format(time.TimeOnly), s.Client, s.member, s.Method, s.Key)
+	if s.End != "" {
+		text += " to " + s.End
+	}
+	if s.WaitedFor != "" {
+		text += ", waited for " + s.WaitedFor
+	}
+	return text
+}
+
+// printUsage writes the rows as a table, with complete prefixes.
+func printUsage(p *client.Printer, rows []*topRow) {
+	var all [][]string
+	for _, r := range rows {
+		row := []string{printable(r.Prefix.Prefix), "", "", "", countText(r.Reads), countText(r.Writes)}
+		// Without bytes, the row is there because of its requests, and takes next to no space.
+		if r.Bytes > 0 {
+			row[1], row[2], row[3] = client.Itoa(r.Keys), client.BytesText(r.Bytes), client.BytesText(r.OldBytes)
+		}
+		all = append(all, row)
+	}
+	p.Rows([]string{"prefix", "keys", "size", "old", "reads/s", "writes/s"}, all)
+}
+
+// The JSON of "balsa top" has types of its own, because programs rely on its names.
+type (
+	UsageJSON struct {
+		Prefix   string            `json:"prefix"`
+		Age      float64           `json:"counted_seconds_ago"`
+		Prefixes []usagePrefixJSON `json:"prefixes"`
+		Members  []usageMemberJSON `json:"members"`
+		Slow     []usageSlowJSON   `json:"slow_requests"`
+	}
+	usagePrefixJSON struct {
+		Prefix string  `json:"prefix"`
+		Raw    []byte  `json:"prefix_base64,omitempty"` // if the prefix is not valid text
+		IsKey  bool    `json:"is_key,omitempty"`
+		Keys   int64   `json:"keys"`
+		Bytes  int64   `json:"bytes"`
+		Old    int64   `json:"old_bytes"`
+		Reads  float64 `json:"reads_per_second"`
+		Writes float64 `json:"writes_per_second"`
+	}
+	usageMemberJSON struct {
+		Name     string `json:"name"`
+		Endpoint string `json:"endpoint"`
+		Error    string `json:"error,omitempty"`
+	}
+	usageSlowJSON struct {
+		Ended     time.Time `json:"ended"`
+		Seconds   float64   `json:"seconds"`
+		Member    string    `json:"member"`
+		Client    string    `json:"client"`
+		Method    string    `json:"method"`
+		Key       string    `json:"key,omitempty"`
+		End       string    `json:"end,omitempty"`
+		Keys      int64     `json:"keys"`
+		WaitedFor string    `json:"waited_for,omitempty"`
+	}
+)
+
+func thousandths(n float64) float64 { return math.Round(n*1000) / 1000 }
+
+// json returns all that the members have said. Programs select from it themselves.
+func (u *usage) json() UsageJSON {
+	out := UsageJSON{Prefix: string(u.request.Prefix), Age: float64(u.space.GetAgeMs()) / 1000,
+		Slow: []usageSlowJSON{}}
+	all := u.merged()
+	for _, prefix := range slices.Sorted(maps.Keys(all)) {
+		r := all[prefix]
+		p := usagePrefixJSON{prefix, nil, r.Key, r.Keys, r.Bytes, r.OldBytes, thousandths(r.Reads),
+			thousandths(r.Writes)}
+		if !utf8.ValidString(prefix) {
+			p.Raw = r.Prefix.Prefix
+		}
+		out.Prefixes = append(out.Prefixes, p)
+	}
+	for _, m := range u.members {
+		out.Members = append(out.Members, usageMemberJSON{m.name, m.endpoint, m.err})
+	}
+	for _, s := range u.slowest(1 << 20) {
+		out.Slow = append(out.Slow, usageSlowJSON{time.UnixMilli(s.EndedUnixMs).UTC(), float64(s.TookMs) / 1000,
+			s.member, s.Client, s.Method, s.Key, s.End, s.Keys, s.WaitedFor})
+	}
+	return out
+}

@@ -1,0 +1,435 @@
+// Package dev implements "balsa dev", which runs a local cluster in one process.
+package dev
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/spf13/cobra"
+)
+
+const (
+	nodesMax = 9
+	// PortStep puts the members at the ports 2379, 2479 and 2579. They are easy to remember, and most often
+	// free if the first one is.
+	PortStep = 100
+	// clusterToken makes the members' IDs depend only on their names, so that a cluster finds its data again on other
+	// ports.
+	clusterToken = "balsa-dev"
+)
+
+// Cluster is what "balsa dev" runs.
+type Cluster struct {
+	version    string
+	Dir        string
+	Nodes      int
+	nodesGiven bool
+	ClientPort int
+	logLevel   string
+	tls        bool
+	pageSecret string // with tls; another one at each start
+	found      bool   // the folder holds the cluster from an earlier start
+}
+
+func Command(a *cli.App) *cobra.Command {
+	d := &Cluster{version: a.Version}
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a cluster on this machine, for development",
+		Long: `Run a cluster on this machine, for development: its members share a process, and nothing else. Each ` +
+			`has its own
+folder, its own log and its own ports: 2379, 2479, 2579 for clients, one more for its peers.
+The data stays in the folder; start again to go on with it, delete the folder to start afresh.`,
+		Args: cli.ArgCount(0, 0, "dev [flags]"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d.nodesGiven = cmd.Flags().Changed("nodes")
+			return runDev(cmd.Context(), a, d)
+		},
+	}
+	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "how many members")
+	cmd.Flags().StringVar(&d.Dir, "data-dir", "balsa-dev", "the folder of all members' data")
+	cmd.Flags().IntVar(&d.ClientPort, "client-port", 2379,
+		"the first member's port for clients; the next ones are 100 apart")
+	cmd.Flags().BoolVar(&d.tls, "tls", false, "speak TLS, with certificates in the folder's certs")
+	cmd.Flags().StringVar(&d.logLevel, "log-level", "",
+		"debug, info, warn or error (default: warn on a terminal, else info)")
+	return cmd
+}
+
+func (d *Cluster) name(i int) string { return fmt.Sprintf("n%d", i+1) }
+func (d *Cluster) id(i int) uint64   { return server.MemberID([]string{d.name(i)}, clusterToken) }
+func (d *Cluster) clientAddress(i int) string {
+	return fmt.Sprintf("127.0.0.1:%d", d.ClientPort+PortStep*i)
+}
+func (d *Cluster) peerAddress(i int) string {
+	return fmt.Sprintf("127.0.0.1:%d", d.ClientPort+PortStep*i+1)
+}
+
+func (d *Cluster) scheme() string {
+	if d.tls {
+		return "https"
+	}
+	return "http"
+}
+
+// endpoints lists the client addresses of the members that run.
+func (d *Cluster) endpoints() string {
+	var all []string
+	for i := range d.Nodes {
+		if d.removed(d.name(i)) {
+			continue
+		}
+		all = append(all, d.clientAddress(i))
+	}
+	return strings.Join(all, ",")
+}
+
+// Prepare checks everything that can be wrong before anything is started.
+func (d *Cluster) Prepare() error {
+	if d.Nodes < 1 || d.Nodes > nodesMax {
+		return cli.InputError("--nodes %d: choose 1 to %d; an even number survives no more failures than one less",
+			d.Nodes,
+			nodesMax)
+	}
+	if d.Dir == "" {
+		return cli.InputError("--data-dir must not be empty")
+	}
+	if err := d.findData(); err != nil {
+		return err
+	}
+	if last := d.ClientPort + PortStep*(d.Nodes-1) + 1; d.ClientPort < 1 || last > 65535 {
+		return cli.InputError("--client-port %d: choose one so that the last member's, %d, is between 1 and 65535",
+			d.ClientPort, last)
+	}
+	for i := range d.Nodes {
+		for _, address := range []string{d.clientAddress(i), d.peerAddress(i)} {
+			l, err := net.Listen("tcp", address)
+			if err != nil {
+				return fmt.Errorf("member %s: %w", d.name(i), explainDevPort(err, address))
+			}
+			l.Close()
+		}
+	}
+	// The last member's folder says how many there are: see findData. It is there before any member has data, so that a
+	// first start that is interrupted leaves no smaller cluster.
+	return os.MkdirAll(filepath.Join(d.Dir, d.name(d.Nodes-1)), 0o700)
+}
+
+// findData looks for an earlier cluster in the folder, and takes over its number of members.
+func (d *Cluster) findData() error {
+	entries, err := os.ReadDir(d.Dir)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == CertsDir })
+	if errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0 {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	members := 0
+	for i := range nodesMax {
+		if info, err := os.Stat(filepath.Join(d.Dir, d.name(i))); err == nil && info.IsDir() {
+			members = i + 1
+		}
+	}
+	switch {
+	case members == 0:
+		return cli.InputError("%s holds something else than a cluster of balsa dev: choose another folder with "+
+			"--data-dir",
+			d.Dir)
+	case d.nodesGiven && members != d.Nodes:
+		return cli.InputError("%s holds a cluster of %d: leave --nodes away, choose another folder with --data-dir, "+
+			"or "+
+			"delete it to start afresh", d.Dir, members)
+	}
+	d.Nodes, d.found = members, true
+	return nil
+}
+
+// Configs returns the members' configurations.
+func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
+	var members []server.Member
+	var ids []uint64
+	for i := range d.Nodes {
+		id := d.id(i)
+		members = append(members, server.Member{ID: id, Name: d.name(i),
+			PeerURLs: []string{d.scheme() + "://" + d.peerAddress(i)}})
+		ids = append(ids, id)
+	}
+	var configs []server.Config
+	for i, m := range members {
+		if d.removed(m.Name) {
+			continue // the cluster began with this member, so it stays in the list
+		}
+		c := server.Config{
+			Name: m.Name, Dir: filepath.Join(d.Dir, m.Name), ID: m.ID, ClusterID: server.ClusterID(ids),
+			Members: members, Moved: true,
+			ListenClients: []string{d.clientAddress(i)}, Version: d.version, Logger: logger.With("member", m.Name),
+		}
+		settings.UseDiskStore(&c, cacheBytes, memtableBytes)
+		configs = append(configs, c)
+	}
+	return configs
+}
+
+// All members share this machine with whatever else its user does.
+const (
+	cacheBytes    = 64 << 20
+	memtableBytes = 4 << 20
+)
+
+// runDev runs the cluster until ctx ends or a member stops by itself.
+func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
+	person := a.IsTerminal(a.Stdout)
+	level, err := d.level(person)
+	if err != nil {
+		return err
+	}
+	if err := d.Prepare(); err != nil {
+		return err
+	}
+	var threshold slog.LevelVar
+	threshold.Set(level)
+	if person {
+		// Until all members are up, it is no news that they do not reach each other.
+		threshold.Set(max(level, slog.LevelError))
+	}
+	logger := logging.New(a.Stderr, &threshold, "console")
+	configs := d.Configs(logger)
+	if len(configs) == 0 {
+		return cli.InputError("%s holds a cluster whose members were all removed: delete it to start afresh", d.Dir)
+	}
+	if d.tls {
+		d.pageSecret = rand.Text()
+		if err := d.configureTLS(configs); err != nil {
+			return err
+		}
+	}
+	servers, err := OpenAll(ctx, configs)
+	if ctx.Err() != nil {
+		return CloseAll(servers) // stopped before it was ready, which is no error
+	}
+	if err != nil {
+		return err
+	}
+	defer CloseAll(servers)
+	run := &running{d: d, w: a.Stdout, configs: configs, servers: servers, stopped: firstDone(servers),
+		left: len(servers)}
+	if err := run.awaitReady(ctx); err != nil || ctx.Err() != nil {
+		return err
+	}
+	threshold.Set(level)
+	page, endPage := d.serveWebUI(servers)
+	defer endPage()
+	ready := []any{"endpoints", d.endpoints(), "data-dir", d.Dir, "page", page}
+	if d.tls && page != "" {
+		file, err := d.writeLink(page)
+		if err != nil {
+			logger.Warn("cannot write the page's link", "error", err)
+		}
+		ready = append(ready, "page-link-in", file)
+	}
+	if person {
+		printBanner(a, d, uint64(servers[0].Status().Leader), page)
+	} else {
+		logger.Info("cluster is ready", ready...)
+	}
+	if err := run.awaitEnd(ctx); err != nil {
+		return err
+	}
+	if person {
+		threshold.Set(slog.LevelError) // it is no news that members lose each other while they stop
+		fmt.Fprintf(a.Stdout, "\nStopping. The data stays in %s.\n", d.Dir)
+	} else {
+		logger.Info("stopping")
+	}
+	return CloseAll(servers)
+}
+
+// running is the members that are running.
+type running struct {
+	d       *Cluster
+	w       io.Writer
+	configs []server.Config // one of each server
+	servers []*server.Server
+	stopped <-chan int // the number of each server that has stopped
+	left    int        // how many servers have not stopped
+}
+
+// awaitReady waits until all servers are ready, or ctx ends.
+func (r *running) awaitReady(ctx context.Context) error {
+	for _, s := range r.servers {
+		for ready := false; !ready && s.Err() == nil; {
+			select {
+			case <-s.Ready():
+				ready = true
+			case i := <-r.stopped:
+				if err := r.handleStop(i); err != nil {
+					return err
+				}
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// awaitEnd waits until ctx ends.
+func (r *running) awaitEnd(ctx context.Context) error {
+	for {
+		select {
+		case i := <-r.stopped:
+			if err := r.handleStop(i); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// handleStop handles the end of server i. If that member was removed, the others go on, and it is not started again.
+func (r *running) handleStop(i int) error {
+	r.left--
+	name, err := r.configs[i].Name, r.servers[i].Err()
+	if !errors.Is(err, balsa.ErrRemoved) || r.left == 0 {
+		return fmt.Errorf("member %s has stopped: %w", name, err)
+	}
+	fmt.Fprintf(r.w, "Member %s was removed. The others go on.\n", name)
+	return os.WriteFile(r.d.removedMarker(name), nil, 0o600)
+}
+
+// removed reports whether an earlier run has removed a member.
+func (d *Cluster) removed(name string) bool {
+	_, err := os.Stat(d.removedMarker(name))
+	return err == nil
+}
+
+// removedMarker returns the name of the file that says that a member was removed.
+func (d *Cluster) removedMarker(name string) string { return filepath.Join(d.Dir, name+".removed") }
+
+// level returns what to log. For a person it is only what is wrong.
+func (d *Cluster) level(person bool) (slog.Level, error) {
+	switch {
+	case d.logLevel != "":
+		level, err := logging.ParseLevel(d.logLevel)
+		if err != nil {
+			return 0, cli.InputError("--log-level %q %w", d.logLevel, err)
+		}
+		return level, nil
+	case person:
+		return slog.LevelWarn, nil
+	}
+	return slog.LevelInfo, nil
+}
+
+// OpenAll opens all members, or none.
+func OpenAll(ctx context.Context, configs []server.Config) ([]*server.Server, error) {
+	var servers []*server.Server
+	for _, c := range configs {
+		s, err := server.Open(ctx, c)
+		if err != nil {
+			CloseAll(servers)
+			return nil, fmt.Errorf("member %s: %w", c.Name, err)
+		}
+		servers = append(servers, s)
+	}
+	return servers, nil
+}
+
+// CloseAll closes the members at the same time: each of them waits for calls that may need the others.
+func CloseAll(servers []*server.Server) error {
+	errs := make([]error, len(servers))
+	var wait sync.WaitGroup
+	for i, s := range servers {
+		wait.Add(1)
+		go func() {
+			defer wait.Done()
+			errs[i] = s.Close()
+		}()
+	}
+	wait.Wait()
+	return errors.Join(errs...)
+}
+
+// firstDone returns a channel with the numbers of the servers that stop. Its goroutines end when their servers are
+// closed.
+func firstDone(servers []*server.Server) <-chan int {
+	done := make(chan int, len(servers))
+	for i, s := range servers {
+		go func() {
+			<-s.Done()
+			done <- i
+		}()
+	}
+	return done
+}
+
+// printBanner says what is running, and what to type next.
+func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
+	folder, err := filepath.Abs(d.Dir)
+	if err != nil {
+		folder = d.Dir
+	}
+	state := "new"
+	if d.found {
+		state = "found from an earlier start"
+	}
+	w := a.Stdout
+	fmt.Fprintf(w, "\nBalsa %s, speaking etcd %s: a cluster of %d for development\n\n",
+		a.Version, server.EtcdVersion, 1+strings.Count(d.endpoints(), ","))
+	for i := range d.Nodes {
+		if d.removed(d.name(i)) {
+			continue
+		}
+		mark := ""
+		if leader == d.id(i) {
+			mark = "   leader"
+		}
+		fmt.Fprintf(w, "  member  %-4s %s://%s%s\n", d.name(i), d.scheme(), d.clientAddress(i), mark)
+	}
+	fmt.Fprintf(w, "  data    %s (%s)\n\nTry, in another terminal:\n\n", folder, state)
+	if d.tls {
+		for _, v := range d.Environment() {
+			fmt.Fprintf(w, "  export %s\n", v)
+		}
+	}
+	at := ""
+	if d.ClientPort != 2379 {
+		at = " --endpoints=" + d.endpoints()
+	}
+	fmt.Fprintf(w, "  %s put%s greeting hello\n", a.Program, at)
+	fmt.Fprintf(w, "  %s get%s greeting\n", a.Program, at)
+	fmt.Fprintf(w, "  %s status%s\n", a.Program, at)
+	fmt.Fprintf(w, "  etcdctl --endpoints=%s get greeting\n\n", d.endpoints())
+	if page != "" {
+		fmt.Fprintf(w, "See the cluster, and how Raft works, in a browser:\n\n  %s\n\n", d.link(page))
+		if d.tls {
+			fmt.Fprint(w, "The page is for this machine, and has no TLS. Its link lets one in as\n"+
+				"client.key does: keep it to yourself.\n\n")
+		}
+	}
+	fmt.Fprintf(w, "Ctrl-C stops the cluster. The data stays: start again to go on with it.\n\n")
+}
+
+func explainDevPort(err error, address string) error {
+	if explained := cli.WithHint(err); explained != err {
+		return fmt.Errorf("%w with --client-port", explained)
+	}
+	return fmt.Errorf("cannot listen on %s: %w", address, err)
+}

@@ -1,0 +1,65 @@
+package dev
+
+import (
+	"path/filepath"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
+	"github.com/balsa-raft/balsa/server"
+)
+
+// CertsDir is the folder of the certificates, beside the members' folders.
+const CertsDir = "certs"
+
+func (d *Cluster) certsDir() string { return filepath.Join(d.Dir, CertsDir) }
+
+// configureTLS has the members speak TLS. It makes certificates unless an earlier start has: one for all members, which
+// share a machine, and one for clients.
+func (d *Cluster) configureTLS(configs []server.Config) error {
+	made := &pki.Generator{Dir: d.certsDir(), Days: 3650, Overwrite: true}
+	path := func(name string) string { return filepath.Join(made.Dir, name) }
+	if !pki.Exists(path("client.crt")) {
+		valid := time.Duration(made.Days) * pki.Day
+		err := made.Generate([]certs.Request{
+			{CommonName: "member", Hosts: []string{"localhost", "127.0.0.1", "::1"}, Valid: valid},
+			{CommonName: "client", Valid: valid},
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i := range configs {
+		config := certs.Config{
+			Cert: path("member.crt"), Key: path("member.key"), CA: path("ca.crt"), Logger: configs[i].Logger,
+		}
+		forClients, err := certs.Load(config)
+		if err != nil {
+			return err
+		}
+		config.Members = true
+		forMembers, err := certs.Load(config)
+		if err != nil {
+			return err
+		}
+		configs[i].ClientTLS = forClients.Accept()
+		configs[i].PeerTLS = &balsa.TLS{Accept: forMembers.Accept(), Dial: forMembers.Dial("")}
+		for j, address := range configs[i].ListenClients {
+			configs[i].ListenClients[j] = "https://" + address
+		}
+	}
+	return nil
+}
+
+// Environment returns the variables with which balsa and etcdctl find their certificates.
+func (d *Cluster) Environment() (all []string) {
+	folder, err := filepath.Abs(d.certsDir())
+	if err != nil {
+		folder = d.certsDir()
+	}
+	for _, v := range [][2]string{{"CACERT", "ca.crt"}, {"CERT", "client.crt"}, {"KEY", "client.key"}} {
+		all = append(all, "ETCDCTL_"+v[0]+"="+filepath.Join(folder, v[1]))
+	}
+	return all
+}

@@ -1,0 +1,41 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+func CompactCommand(a *cli.App) *cobra.Command {
+	c, physical := &client.Client{}, false
+	cmd := &cobra.Command{
+		Use: "compact REVISION", Aliases: []string{"compaction"},
+		Short: "Forget old values",
+		Long: `Forget the values that were replaced or deleted before a revision. What is there
+now stays. Revisions before that one cannot be read any more.`,
+		Args: cli.ArgCount(1, 1, "compact REVISION"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			revision, err := strconv.ParseInt(args[0], 10, 64)
+			if err != nil {
+				return cli.InputError("%q is no revision: \"balsa get KEY -w json\" shows the newest", args[0])
+			}
+			return c.Call(cmd.Context(), true, func(ctx context.Context, conn *grpc.ClientConn) error {
+				_, err := pb.NewKVClient(conn).Compact(ctx,
+					&pb.CompactionRequest{Revision: revision, Physical: physical})
+				if err == nil {
+					fmt.Fprintln(a.Stdout, "compacted revision", revision)
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&physical, "physical", false, "answer only when the space is free")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}

@@ -1,0 +1,73 @@
+package keys
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/concurrency"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+const electUsage = "elect NAME PROPOSAL, or elect --listen NAME"
+
+// electTTL is after how many seconds without a sign of life a leader loses the election to the next candidate. It
+// is etcdctl's.
+const electTTL = 60
+
+func ElectCommand(a *cli.App) *cobra.Command {
+	c, listen := &client.Client{}, false
+	cmd := &cobra.Command{
+		Use:   "elect NAME [PROPOSAL]",
+		Short: "Stand for election, or follow who is elected",
+		Long: `Wait to be elected in the election NAME, which has one leader at a time, and
+lead until Ctrl-C. PROPOSAL is what others are told of the leader, such as its
+address.
+With --listen write the leader, and each one that follows, until Ctrl-C.
+
+  balsa elect scheduler 10.0.0.7:8080
+  balsa elect --listen scheduler`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case len(args) == 0 || len(args) > 2 || args[0] == "":
+				return cli.InputError("usage: balsa %s", electUsage)
+			case listen && len(args) == 2:
+				return cli.InputError("who listens proposes nothing: balsa %s", electUsage)
+			case !listen && len(args) == 1:
+				return cli.InputError("a PROPOSAL is missing, or --listen: balsa %s", electUsage)
+			case listen:
+				return observeLeaders(cmd.Context(), a, c, args[0])
+			}
+			return withSession(cmd.Context(), a, c, electTTL, func(h *client.Session) error {
+				got, err := acquire(a, h, args[0], []byte(args[1]))
+				if err != nil {
+					return err
+				}
+				return hold(a, h, got)
+			})
+		},
+	}
+	cmd.Flags().BoolVarP(&listen, "listen", "l", false, "follow who is elected")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+// observeLeaders writes who leads an election, each time that changes, until ctx ends.
+func observeLeaders(ctx context.Context, a *cli.App, c *client.Client, name string) error {
+	cluster := &client.Remote{Conn: client.NewFailover(a, c)}
+	defer cluster.Conn.Close()
+	var failed error
+	err := concurrency.NewQueue(cluster, name).Observe(ctx, func(h *pb.ResponseHeader, leader *mvccpb.KeyValue) bool {
+		failed = client.NewPrinter(a, c).Get(&pb.RangeResponse{Header: h, Kvs: []*mvccpb.KeyValue{leader}})
+		return failed == nil
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	if err == nil {
+		err = failed
+	}
+	return err
+}

@@ -1,0 +1,121 @@
+package keys
+
+import (
+	"context"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// getFlags are the flags of get, on the command line and in a transaction.
+type getFlags struct {
+	consistency, order, sortBy           string
+	limit, rev                           int64
+	minMod, maxMod, minCreate, maxCreate int64
+	prefix, fromKey, keysOnly, countOnly bool
+}
+
+func (f *getFlags) register(fs *pflag.FlagSet) {
+	fs.StringVar(&f.consistency, "consistency", "l",
+		"l: linearizable, sees every write that was acknowledged; s: serializable, what the server asked has")
+	fs.StringVar(&f.order, "order", "", "ascend or descend")
+	fs.StringVar(&f.sortBy, "sort-by", "", "key, version, create, modify or value")
+	fs.Int64Var(&f.limit, "limit", 0, "at most so many keys")
+	fs.Int64Var(&f.rev, "rev", 0, "as of this revision")
+	fs.Int64Var(&f.minMod, "min-mod-rev", 0, "only keys modified at or after this revision")
+	fs.Int64Var(&f.maxMod, "max-mod-rev", 0, "only keys modified at or before this revision")
+	fs.Int64Var(&f.minCreate, "min-create-rev", 0, "only keys created at or after this revision")
+	fs.Int64Var(&f.maxCreate, "max-create-rev", 0, "only keys created at or before this revision")
+	fs.BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
+	fs.BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
+	fs.BoolVar(&f.keysOnly, "keys-only", false, "keys without values")
+	fs.BoolVar(&f.countOnly, "count-only", false, "how many keys there are")
+}
+
+const getUsage = "get KEY [RANGE_END]"
+
+func (f *getFlags) request(args []string) (*pb.RangeRequest, error) {
+	if len(args) == 0 || len(args) > 2 {
+		return nil, cli.InputError("usage: balsa %s", getUsage)
+	}
+	if f.keysOnly && f.countOnly {
+		return nil, cli.InputError("--keys-only and --count-only exclude each other")
+	}
+	if f.consistency != "l" && f.consistency != "s" {
+		return nil, cli.InputError("--consistency %q: choose l or s", f.consistency)
+	}
+	key, end, err := client.KeyRange(args, f.prefix, f.fromKey)
+	if err != nil {
+		return nil, err
+	}
+	r := &pb.RangeRequest{
+		Key: key, RangeEnd: end, Limit: f.limit, Revision: f.rev, Serializable: f.consistency == "s",
+		KeysOnly: f.keysOnly, CountOnly: f.countOnly,
+		MinModRevision: f.minMod, MaxModRevision: f.maxMod, MinCreateRevision: f.minCreate,
+		MaxCreateRevision: f.maxCreate,
+	}
+	return r, f.sort(r)
+}
+
+func (f *getFlags) sort(r *pb.RangeRequest) error {
+	switch strings.ToLower(f.order) {
+	case "":
+	case "ascend":
+		r.SortOrder = pb.RangeRequest_ASCEND
+	case "descend":
+		r.SortOrder = pb.RangeRequest_DESCEND
+	default:
+		return cli.InputError("--order %q: choose ascend or descend", f.order)
+	}
+	switch strings.ToLower(f.sortBy) {
+	case "", "key":
+	case "version":
+		r.SortTarget = pb.RangeRequest_VERSION
+	case "create":
+		r.SortTarget = pb.RangeRequest_CREATE
+	case "modify":
+		r.SortTarget = pb.RangeRequest_MOD
+	case "value":
+		r.SortTarget = pb.RangeRequest_VALUE
+	default:
+		return cli.InputError("--sort-by %q: choose key, version, create, modify or value", f.sortBy)
+	}
+	if r.SortTarget != pb.RangeRequest_KEY && r.SortOrder == pb.RangeRequest_NONE {
+		r.SortOrder = pb.RangeRequest_ASCEND // without an order the server would cut off the rest before it sorts
+	}
+	return nil
+}
+
+func GetCommand(a *cli.App) *cobra.Command {
+	c, f, valueOnly := &client.Client{}, &getFlags{}, false
+	cmd := &cobra.Command{
+		Use:   getUsage,
+		Short: "Read a key, or a range of keys",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := f.request(args)
+			if err != nil {
+				return err
+			}
+			return c.Call(cmd.Context(), true, func(ctx context.Context, conn *grpc.ClientConn) error {
+				response, err := pb.NewKVClient(conn).Range(ctx, r)
+				if err != nil {
+					return err
+				}
+				p := client.NewPrinter(a, c)
+				p.KeysOnly, p.ValueOnly, p.CountOnly = f.keysOnly, valueOnly, f.countOnly
+				return p.Get(response)
+			})
+		},
+	}
+	f.register(cmd.Flags())
+	cmd.Flags().Bool("stream", false, "as in etcdctl; the answer is the same")
+	cmd.Flags().MarkHidden("stream")
+	cmd.Flags().BoolVar(&valueOnly, "print-value-only", false, "write the values without the keys")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}

@@ -1,0 +1,144 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/concurrency"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+const lockUsage = "lock NAME [COMMAND [ARG...]]"
+
+func LockCommand(a *cli.App) *cobra.Command {
+	c, ttl := &client.Client{}, int64(0)
+	cmd := &cobra.Command{
+		Use:   lockUsage,
+		Short: "Hold a lock, or run a command under one",
+		Long: `Wait for the lock NAME, which one at a time can have, and run COMMAND under it;
+its exit code is passed on. Without COMMAND write the key that stands for the
+lock, and hold it until Ctrl-C.
+
+  balsa lock backup -- tar -czf backup.tgz data
+
+If no server can be reached for as long as --ttl, others may get the lock: then
+COMMAND is told to end. It finds the lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 || args[0] == "" {
+				return cli.InputError("usage: balsa %s", lockUsage)
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if ttl < 1 {
+				return cli.InputError("--ttl %d: a lock needs 1 second or more", ttl)
+			}
+			if len(args) > 1 {
+				if err := cli.FindCommand(args[1:]); err != nil {
+					return err
+				}
+			}
+			return withSession(cmd.Context(), a, c, ttl, func(h *client.Session) error {
+				return runLock(a, h, args[0], args[1:])
+			})
+		},
+	}
+	cmd.Flags().Int64Var(&ttl, "ttl", 10,
+		"seconds after which others get the lock if this program cannot say that it lives")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+// withSession runs do with a lease, and then releases what the lease holds.
+func withSession(ctx context.Context, a *cli.App, c *client.Client, ttl int64, do func(*client.Session) error) error {
+	h, err := client.NewSession(ctx, a, c, ttl)
+	if err != nil {
+		return err
+	}
+	err = do(h)
+	notReleased := h.Release()
+	if err == nil {
+		return notReleased
+	}
+	if notReleased != nil {
+		fmt.Fprintf(a.Stderr, "Error: %v\n", notReleased)
+	}
+	return err
+}
+
+func runLock(a *cli.App, h *client.Session, name string, command []string) error {
+	got, err := acquire(a, h, name, nil)
+	if err != nil {
+		return err
+	}
+	if len(command) == 0 {
+		return hold(a, h, got)
+	}
+	code, err := a.RunCommand(h.Ctx, command, []string{
+		fmt.Sprintf("ETCD_LOCK_KEY=%s", got.key()),
+		fmt.Sprintf("ETCD_LOCK_REV=%d", got.revision),
+	})
+	switch {
+	case err != nil:
+		return err
+	case h.Lost():
+		return fmt.Errorf("the lock is %w", client.ErrSessionLost)
+	case code != 0:
+		return &cli.CommandExitError{Code: code}
+	}
+	return nil
+}
+
+// acquired is a key that has become the first of its queue.
+type acquired struct {
+	*pb.RangeResponse       // the answer that has the key
+	revision          int64 // the revision at which it was the first
+}
+
+func (t *acquired) key() []byte { return t.Kvs[0].Key }
+
+// acquire puts a key with a value into the queue of name, and returns once that key is the first there.
+func acquire(a *cli.App, h *client.Session, name string, value []byte) (*acquired, error) {
+	cluster := &client.Remote{Conn: client.NewFailover(a, h.Client)}
+	defer cluster.Conn.Close()
+	cluster.Conn.Established = true
+	queue := concurrency.NewQueue(cluster, name)
+	place, err := queue.Join(h.Ctx, h.LeaseID, value)
+	if err == nil && !place.First {
+		err = queue.Wait(h.Ctx, place)
+	}
+	var got *pb.RangeResponse
+	if err == nil {
+		got, err = cluster.Range(h.Ctx, &pb.RangeRequest{Key: place.Key})
+	}
+	switch {
+	case h.Lost() || err == nil && len(got.Kvs) == 0:
+		return nil, fmt.Errorf("the place among those who wait is %w", client.ErrSessionLost)
+	case errors.Is(err, context.Canceled):
+		return nil, errors.New("interrupted while others had their turn")
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The key was the first when it joined, at an earlier revision than the one at which it was read.
+	if place.First {
+		return &acquired{got, place.Header.GetRevision()}, nil
+	}
+	return &acquired{got, got.GetHeader().GetRevision()}, nil
+}
+
+// hold writes the key of a lock or a lead, and keeps it until the command is stopped.
+func hold(a *cli.App, h *client.Session, got *acquired) error {
+	if err := client.NewPrinter(a, h.Client).Get(got.RangeResponse); err != nil {
+		return err
+	}
+	<-h.Ctx.Done()
+	if h.Lost() {
+		return client.ErrSessionLost
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+func TxnCommand(a *cli.App) *cobra.Command {
+	c, interactive := &client.Client{}, false
+	cmd := &cobra.Command{
+		Use:   "txn",
+		Short: "Compare, and write or read, in one step",
+		Long: `Read a transaction from standard input and do it in one step. It has three
+parts, with an empty line after each: comparisons, what to do if all of them
+hold, and what to do if one does not.
+
+  balsa txn <<'END'
+  mod("key1") > "0"
+  value("key2") = "x"
+
+  put key1 "overwritten"
+
+  put key1 "created"
+  get key2
+
+  END
+
+Compared are version, create, mod (numbers), value (text) and lease
+(hexadecimal) with =, !=, < or >.`,
+		Args: cli.ArgCount(0, 0, "txn [flags] < FILE"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			prompt := func(string) {}
+			switch {
+			case interactive:
+				prompt = func(s string) { fmt.Fprintln(a.Stdout, s) }
+			case a.StdinIsTerminal():
+				fmt.Fprintln(a.Stderr, "Type the transaction, with an empty line after each part. Ctrl-C does nothing.")
+				prompt = func(s string) { fmt.Fprintln(a.Stderr, s) }
+			}
+			r, err := readTxn(&cli.InterruptibleReader{Ctx: cmd.Context(), R: a.Stdin}, prompt)
+			if errors.Is(err, cli.ErrInterrupted) {
+				return cli.ErrInterrupted
+			}
+			if err != nil {
+				return err
+			}
+			return c.Call(cmd.Context(), isReadOnly(r), func(ctx context.Context, conn *grpc.ClientConn) error {
+				response, err := pb.NewKVClient(conn).Txn(ctx, r)
+				if err != nil {
+					return err
+				}
+				return client.NewPrinter(a, c).Txn(response)
+			})
+		},
+	}
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "say what to type")
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+// isReadOnly reports whether a transaction only reads, so that it can be repeated.
+func isReadOnly(r *pb.TxnRequest) bool {
+	for _, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
+		for _, op := range branch {
+			if op.GetRequestRange() == nil {
+				return false
+			}
+		}
+	}
+	return true
+}

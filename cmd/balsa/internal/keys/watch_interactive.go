@@ -1,0 +1,91 @@
+package keys
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/pflag"
+)
+
+// watchInteractive reads lines, and does what they say at the same time. A line begins a watch, or is the word
+// progress. A mistake in one line or one watch does not end the others.
+func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, fromEnvironment []string) error {
+	if len(args) > 0 {
+		return cli.InputError("with --interactive a line of standard input says what to watch: watch %s",
+			strings.Join(args, " "))
+	}
+	if a.StdinIsTerminal() {
+		fmt.Fprintln(a.Stderr, `Type "watch KEY", with flags if you like, or "progress". Ctrl-C ends all.`)
+	}
+	all := &interactiveWatches{app: a, client: c, fromEnvironment: fromEnvironment}
+	ctx, cancel := context.WithCancel(ctx)
+	defer all.wait.Wait()
+	defer cancel()
+	lines := bufio.NewScanner(&cli.InterruptibleReader{Ctx: ctx, R: a.Stdin})
+	lines.Buffer(nil, txnLineBytesMax)
+	for lines.Scan() {
+		if err := all.line(ctx, lines.Text()); err != nil {
+			fmt.Fprintf(a.Stderr, "Error: %v\n", err)
+		}
+	}
+	switch err := lines.Err(); {
+	case errors.Is(err, cli.ErrInterrupted):
+		return nil
+	case err != nil:
+		return cli.InputError("cannot read what to watch: %w", err)
+	}
+	return cli.InputError("the input has ended, and the watches with it")
+}
+
+// interactiveWatches are the watches that are running. They belong to the goroutine that reads the lines.
+type interactiveWatches struct {
+	app             *cli.App
+	client          *client.Client
+	fromEnvironment []string
+	wait            sync.WaitGroup
+	progress        []chan struct{} // one channel for each watch
+}
+
+func (all *interactiveWatches) line(ctx context.Context, line string) error {
+	words, err := splitWords(line)
+	if err != nil {
+		return err
+	}
+	switch words[0] {
+	case "progress":
+		for _, p := range all.progress {
+			select {
+			case p <- struct{}{}:
+			default: // the watch is about to ask already
+			}
+		}
+		return nil
+	case "watch":
+	default:
+		return fmt.Errorf("%s: write watch KEY, or progress", words[0])
+	}
+	f, fs := &watchFlags{}, pflag.NewFlagSet("watch", pflag.ContinueOnError)
+	fs.Usage = func() {}
+	f.register(fs)
+	if err := fs.Parse(words[1:]); err != nil {
+		return err
+	}
+	job, err := f.job(fs.Args(), fs.ArgsLenAtDash(), all.fromEnvironment)
+	if err != nil {
+		return err
+	}
+	progress := make(chan struct{}, 1)
+	all.progress = append(all.progress, progress)
+	all.wait.Go(func() {
+		if err := runWatch(ctx, all.app, all.client, job, progress); err != nil {
+			fmt.Fprintf(all.app.Stderr, "Error: %s: %v\n", line, err)
+		}
+	})
+	return nil
+}

@@ -1,0 +1,74 @@
+package keys
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+// watchJSON is a response of a watch in etcdctl's JSON.
+type watchJSON struct {
+	Header          *pb.ResponseHeader
+	Events          []*mvccpb.Event
+	CompactRevision int64
+	Canceled        bool
+	Created         bool
+	CancelReason    string
+}
+
+// printWatch writes the changes of a response in one piece, because several watches may write at the same time. If
+// there are no changes, it reports progress.
+func printWatch(p *client.Printer, r *pb.WatchResponse) error {
+	var b bytes.Buffer
+	all := new(*p)
+	all.W = &b
+	switch p.Format {
+	case "json":
+		if err := all.JSON(watchJSON{r.Header, r.Events, r.CompactRevision, r.Canceled, r.Created,
+			r.CancelReason}); err != nil {
+			return err
+		}
+	case "fields":
+		printWatchFields(all, r)
+	default:
+		printWatchText(all, r)
+	}
+	_, err := p.W.Write(b.Bytes())
+	return err
+}
+
+func printWatchText(p *client.Printer, r *pb.WatchResponse) {
+	if len(r.Events) == 0 {
+		fmt.Fprintf(p.W, "progress notify: %d\n", r.GetHeader().GetRevision())
+		return
+	}
+	var rows [][]string
+	for _, e := range r.Events {
+		if p.Format == "simple" {
+			fmt.Fprintln(p.W, e.Type)
+			p.KeyValues(client.PrevOf(e.PrevKv))
+			p.KeyValues(client.PrevOf(e.Kv))
+			continue
+		}
+		kv := e.GetKv()
+		rows = append(rows, []string{e.Type.String(), client.CellText(kv.GetKey()), client.CellText(kv.GetValue()),
+			client.CellText(e.PrevKv.GetValue()),
+			client.Itoa(kv.GetModRevision()), client.Itoa(kv.GetVersion()), strconv.FormatInt(kv.GetLease(), 16)})
+	}
+	if p.Format == "table" {
+		p.Table([]string{"change", "key", "value", "before", "revision", "version", "lease"}, rows)
+	}
+}
+
+func printWatchFields(p *client.Printer, r *pb.WatchResponse) {
+	p.HeaderFields(r.Header)
+	for _, e := range r.Events {
+		p.Field("Type", e.Type)
+		p.KeyValueFields("Prev", client.PrevOf(e.PrevKv))
+		p.KeyValueFields("", client.PrevOf(e.Kv))
+	}
+}

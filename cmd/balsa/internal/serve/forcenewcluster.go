@@ -1,0 +1,144 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"math/rand/v2"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/cancelfs"
+	"github.com/balsa-raft/balsa/internal/stagefs"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// forceNewCluster makes the data folder a new cluster of this member alone, if --force-new-cluster asks for it. If
+// not, it notes that this start has not asked. It must come before everything that asks the folder or other
+// servers which cluster this is.
+func forceNewCluster(ctx context.Context, c *settings.Server, log *slog.Logger) error {
+	if err := dryRun(ctx, c); err != nil {
+		return settings.BootstrapError(c.ExplainStore(err))
+	}
+	folder := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: log}
+	_, err := balsa.ForceNewCluster(ctx, folder, c.ForceNew)
+	if errors.Is(err, fs.ErrNotExist) {
+		return cli.InputError("--force-new-cluster goes on with the data of a member that has survived, and there is "+
+			"none in %s: name its folder with --data-dir, or leave the flag out", c.Config.Dir)
+	}
+	if err != nil && c.ForceNew {
+		return fmt.Errorf("--force-new-cluster: %w", err)
+	}
+	return err
+}
+
+// dryRun returns the error that the start would have after forceNewCluster has changed the data directory. There is no
+// way back to the old cluster from there, so a survivor with a corrupt store must be rejected before.
+func dryRun(ctx context.Context, c *settings.Server) (err error) {
+	stage := stagefs.New(cancelfs.New(ctx, vfs.OS()))
+	defer stage.Discard()
+	if c.ForceNew {
+		_, err = host.ForceNewCluster(stage, c.Config.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })
+	} else {
+		err = host.ForgetNewCluster(stage, c.Config.Dir)
+	}
+	if err != nil || !stage.Changed() {
+		return nil // forceNewCluster has the same error, or changes nothing
+	}
+	if f, err := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir}); err == nil && f.Groups != nil {
+		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: "+
+			"name another one with --data-dir", c.Config.Dir)
+	}
+	if err := dryRunRecovery(c, stage); err != nil {
+		return err
+	}
+	return dryRunListeners(ctx, c)
+}
+
+// dryRunRecovery recovers the log, the snapshot and the store.
+func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
+	var machine host.Machine = nopStateMachine{}
+	if c.Config.OpenStore != nil {
+		disk, err := c.Config.OpenStore()
+		if err != nil {
+			return err
+		}
+		defer disk.Close()
+		if _, err := kv.Open(disk, 1); err != nil {
+			return err
+		}
+		machine = nopDurableStateMachine{disk: disk}
+	}
+	id, err := host.ReadIdentity(stage, c.Config.Dir)
+	if err != nil {
+		return err
+	}
+	h, err := host.Open(host.Config{
+		FS: stage, Dir: c.Config.Dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
+	})
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	config := raft.Config{HeartbeatTicks: 1, ElectionTicks: 10}
+	if config.Configuration, err = h.Founders(raft.Configuration{}); err != nil {
+		return err
+	}
+	const group = 1 // the only one of balsa.Open
+	_, err = h.Join(group, config, machine)
+	return err
+}
+
+// dryRunListeners starts the server up to where it would open the store.
+func dryRunListeners(ctx context.Context, c *settings.Server) error {
+	passed := errors.New("passed")
+	start := c.Bootstrap()
+	start.Join, start.Server.Logger = nil, slog.New(slog.DiscardHandler)
+	start.Server.OpenStore = func() (kv.Disk, error) { return nil, passed }
+	if _, err := bootstrap.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {
+		return err
+	}
+	for _, address := range append([]string{c.Config.ListenPeer}, c.Config.ListenPeerAlso...) {
+		l, err := transport.ListenAt(transport.SplitAddress(address))
+		if err != nil {
+			return fmt.Errorf("cannot listen on %s: %w", address, err)
+		}
+		l.Close()
+	}
+	return nil
+}
+
+// nopStateMachine is the state machine of a host that is never started. It reads a snapshot only for its checksums.
+type nopStateMachine struct{ host.Machine }
+
+func (nopStateMachine) Restore(r io.Reader) error {
+	_, err := io.Copy(io.Discard, r)
+	return err
+}
+
+// nopDurableStateMachine is an idleMachine that has applied as much as a store on disk.
+type nopDurableStateMachine struct {
+	nopStateMachine
+	disk kv.Disk
+}
+
+func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
+	state := s.disk.State()
+	return raft.Index(state.Index), raft.Term(state.Term), nil
+}
+
+func (nopDurableStateMachine) Sync() error { return nil }
+
+func (s nopDurableStateMachine) Diagnosis() string {
+	return s.disk.(interface{ Diagnosis() string }).Diagnosis()
+}

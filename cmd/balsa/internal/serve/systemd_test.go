@@ -1,0 +1,94 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+)
+
+// hanging is a member whose Status stops returning at some time.
+type hanging struct {
+	ready chan struct{}
+	hangs atomic.Bool
+}
+
+func (h *hanging) Ready() <-chan struct{} { return h.ready }
+func (h *hanging) Err() error             { return nil }
+func (h *hanging) Status() balsa.Status {
+	if h.hangs.Load() {
+		select {}
+	}
+	return balsa.Status{}
+}
+
+// TestWatchdogStopsWhenMemberHangs: systemd hears nothing more of a member that is dead, so it can start it
+// again.
+func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
+	t.Parallel()
+	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
+	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=20000"}),
+		slog.New(slog.DiscardHandler))
+	dead := &hanging{ready: make(chan struct{})}
+	close(dead.ready)
+	s.follow(dead)
+	m.Await("READY=1")
+	m.Await("WATCHDOG=1")
+	dead.hangs.Store(true)
+	for range 3 { // messages that were sent meanwhile
+		m.Next(20 * time.Millisecond)
+	}
+	if words := m.Next(500 * time.Millisecond); words != nil {
+		t.Errorf("a member that hangs has said %q", words)
+	}
+}
+
+// TestSystemdWaitsForAStart: as long as a start makes progress, it is given more time, and is not reported as
+// ready.
+func TestSystemdWaitsForAStart(t *testing.T) {
+	t.Parallel()
+	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
+	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket}), slog.New(slog.DiscardHandler))
+	s.progress(balsa.Progress{Done: 1 << 20, Total: 4 << 20})
+	want := []string{"STATUS=reading the log: 25% of 4 MiB", "EXTEND_TIMEOUT_USEC=60000000"}
+	if got := m.Next(clitest.Timeout); !slices.Equal(got, want) {
+		t.Errorf("it says %q, want %q", got, want)
+	}
+	if s.progress(balsa.Progress{Done: 2 << 20, Total: 4 << 20}); s.mayBeReady(false) || !s.mayBeReady(true) {
+		t.Error("it is ready before it serves, or not when it does")
+	}
+	if s.stopping(errors.New("no room\nREADY=1")); !slices.Equal(m.Next(clitest.Timeout),
+		[]string{"STOPPING=1", "STATUS=no room READY=1"}) {
+		t.Error("it does not say why it stops")
+	}
+}
+
+// TestWatchdogWhileReopening: after a full disk the watchdog is fed until the member is open, unless the start hangs.
+func TestWatchdogWhileReopening(t *testing.T) {
+	t.Parallel()
+	m, log := clitest.NewNotifyListener(t, clitest.SocketPath(t)), slog.New(slog.DiscardHandler)
+	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=100000"}), log)
+	full := diskFullWaiter{settings: &settings.Server{}, manager: s}
+	full.settings.Config.Dir, full.settings.Config.Logger = t.TempDir(), log
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // the wait ends at once, however full this machine's disk is
+	full.awaitSpace(ctx, syscall.ENOSPC)
+	defer s.stop()
+	m.Await("STATUS=reopens")
+	m.Await("WATCHDOG=1")
+	m.Await("WATCHDOG=1")
+	s.mu.Lock()
+	s.lastProgress = s.lastProgress.Add(-reopenTimeout)
+	s.mu.Unlock()
+	if (reopening{manager: s}).Err() == nil {
+		t.Error("a start without progress counts as alive")
+	}
+}

@@ -1,0 +1,130 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// reaction is what the server says if it is given a setting of etcd's that Balsa does not have.
+type reaction int
+
+const (
+	noEffect    reaction = iota // a warning: Balsa has nothing that the setting could change
+	unsupported                 // a warning: the cluster lacks what was asked for, but is as safe without it
+	// rejection is an error: the cluster would be less safe than the setting says, or would be another cluster.
+	rejection
+	silent      // nothing
+	renamedFlag // nothing: renamed has the setting that does the same
+)
+
+// etcdFlag is a flag that Balsa does not have. It is of etcd 3.7, or of an older version whose files and scripts
+// are still in use. The server accepts the names of all these flags: whatever starts etcd also starts Balsa, or is
+// told why not.
+type etcdFlag struct {
+	reaction reaction
+	isBool   bool     // the flag needs no value
+	harmless []string // values that ask for nothing beyond what Balsa does anyway
+	why      string   // for refusal: what would come of the setting, and what to do
+}
+
+const (
+	discoveryRejected = "name the members with --initial-cluster"
+	proxyRejected     = "this would be a member and no proxy; leave it out"
+)
+
+// etcdFlags are these flags, by name.
+var etcdFlags = func() map[string]etcdFlag {
+	all := map[string]etcdFlag{}
+	add := func(f etcdFlag, names string) {
+		for _, name := range strings.Fields(names) {
+			f.isBool = slices.Contains(etcdSwitches, name)
+			all[name] = f
+		}
+	}
+	add(etcdFlag{reaction: noEffect}, `
+		snapshot-count max-snapshots max-wals initial-election-tick-advance backend-bbolt-freelist-type
+		backend-batch-interval
+		backend-batch-limit raft-read-timeout raft-write-timeout strict-reconfig-check pre-vote
+		bootstrap-defrag-threshold-megabytes snapshot-catchup-entries unsafe-no-fsync compaction-batch-limit
+		compaction-sleep-interval v2-deprecation log-package-levels downgrade-check-time
+		discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout
+		discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport
+		discovery-insecure-skip-tls-verify
+		discovery-cert discovery-key discovery-cacert discovery-user discovery-password
+		peer-skip-client-san-verification
+		proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout
+		proxy-read-timeout
+		experimental-enable-v2v3 experimental-compaction-batch-limit experimental-compaction-sleep-interval
+		experimental-peer-skip-client-san-verification experimental-downgrade-check-time
+		experimental-txn-mode-write-with-shared-buffer experimental-bootstrap-defrag-threshold-megabytes
+		experimental-stop-grpc-service-on-defrag experimental-snapshot-catchup-entries
+		experimental-snapshot-catch-up-entries`)
+	add(etcdFlag{reaction: unsupported}, `
+		wal-dir socket-reuse-port socket-reuse-address
+		enable-log-rotation log-rotation-config-json enable-distributed-tracing distributed-tracing-address
+		distributed-tracing-service-name distributed-tracing-instance-id distributed-tracing-sampling-rate
+		warning-apply-duration memory-mlock
+		enable-v2 debug experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist
+		experimental-memory-mlock experimental-warning-apply-duration
+		experimental-enable-distributed-tracing
+		experimental-distributed-tracing-address experimental-distributed-tracing-service-name
+		experimental-distributed-tracing-instance-id experimental-distributed-tracing-sampling-rate`)
+	add(etcdFlag{reaction: noEffect, harmless: []string{"zap"}}, "logger")
+	add(etcdFlag{reaction: renamedFlag}, strings.Join(slices.Collect(maps.Keys(renamed)), " "))
+	add(etcdFlag{reaction: rejection, why: proxyRejected}, "proxy")
+	add(etcdFlag{reaction: rejection, why: discoveryRejected},
+		"discovery discovery-endpoints discovery-token discovery-srv")
+	return all
+}()
+
+// etcdSwitches are the flags that need no value.
+var etcdSwitches = strings.Fields(`
+	initial-election-tick-advance socket-reuse-port socket-reuse-address strict-reconfig-check pre-vote
+	discovery-insecure-transport discovery-insecure-skip-tls-verify
+	peer-skip-client-san-verification enable-log-rotation enable-distributed-tracing memory-mlock unsafe-no-fsync
+	enable-v2 debug
+	experimental-initial-corrupt-check experimental-compact-hash-check-enabled experimental-enable-lease-checkpoint
+	experimental-enable-lease-checkpoint-persist experimental-peer-skip-client-san-verification
+	experimental-memory-mlock
+	experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag
+	experimental-enable-distributed-tracing`)
+
+// reactionTo returns what to say to a value. A value that is empty or switches something off asks for nothing.
+func (f etcdFlag) reactionTo(value string) reaction {
+	value = strings.ToLower(unquoted(value))
+	if slices.Contains([]string{"", "false", "off"}, value) || slices.Contains(f.harmless, value) {
+		return silent
+	}
+	if on, err := ParseBool(value); f.isBool && err == nil && on == "false" {
+		return silent
+	}
+	if f.reaction != rejection && (value == "0" || value == "0s") { // as a time or a limit, zero switches it off
+		return silent
+	}
+	return f.reaction
+}
+
+// sections are the parts of etcd's configuration file whose keys are not names of flags. Each has the prefix that
+// makes one of them.
+var sections = map[string]string{
+	"client-transport-security": "", "peer-transport-security": "peer-", "discovery-config": "discovery-",
+	"socket-options": "socket-",
+}
+
+// sectionFlag returns the name of the flag that does the same as a key of a section.
+func sectionFlag(section, key string) string {
+	name := strings.TrimPrefix(key, sections[section])
+	switch {
+	case section == "client-transport-security" && (strings.HasPrefix(name, "allowed-") || name == "crl-file"):
+		return strings.Replace("client-cert-"+strings.TrimSuffix(name, "s"), "cert-crl", "crl", 1)
+	case strings.HasPrefix(name, "allowed-"): // in etcd's sections these names lack "cert-"
+		name = strings.TrimSuffix("cert-"+name, "s")
+	case name == "skip-client-san-verification":
+		return "peer-" + name
+	}
+	if _, ok := etcdFlags[sections[section]+name]; !ok && section == "discovery-config" {
+		return "discovery" // whatever the key is, it asks for discovery
+	}
+	return sections[section] + name
+}

@@ -1,0 +1,257 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// NewServerCommand returns "balsa server" with a flag for each setting. The caller adds the help text and RunE.
+func NewServerCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "server", Args: cli.ArgCount(0, 0, "server [flags]")}
+	AddFlags(cmd.Flags())
+	AddTextFlag(cmd.Flags(), "config-file", "", "file", "a configuration file in etcd's format")
+	cmd.Flags().SortFlags = false
+	showGroups(cmd)
+	AddCompletions(cmd)
+	return cmd
+}
+
+// loadResult is the result of reading all settings, from flags, environment and file.
+type loadResult struct {
+	settings *Server
+	values   map[string]sourcedValue // by the name of the setting, in the spelling that its kind has parsed
+	warnings []string
+	errs     []error // each is a reason why the server would not start
+}
+
+func (r *loadResult) fail(err error) {
+	if err != nil {
+		r.errs = append(r.errs, err)
+	}
+}
+
+// Load reads the configuration from flags, environment and file. If something is wrong with it, it returns
+// the first error.
+func Load(a *cli.App, cmd *cobra.Command) (*Server, []string, error) {
+	r := load(a, cmd.Flags(), cmd.Flag("config-file").Value.String())
+	if len(r.errs) > 0 {
+		return nil, nil, r.errs[0]
+	}
+	return r.settings, r.warnings, nil
+}
+
+// load reads all settings, and collects everything that is wrong with them.
+func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
+	r := &loadResult{settings: &Server{Config: server.Config{Version: a.Version}, joinUser: client.JoinLogin(a)}}
+	path = cmp.Or(path, a.Getenv("BALSA_CONFIG_FILE"), a.Getenv("ETCD_CONFIG_FILE"))
+	var file map[string]sourcedValue
+	if path != "" {
+		var known []string
+		for _, s := range All {
+			known = append(known, s.Name)
+		}
+		var err error
+		file, err = readConfigFile(path, known)
+		r.fail(err)
+	}
+	r.resolve(fs, a.Environ(), file, path != "")
+	r.settings.etcdDirs = findEtcdDirs(r.values, file, a.Getenv, path != "")
+	if path != "" && len(file) == 0 && len(r.errs) == 0 { // an export that has failed leaves such a file
+		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
+	}
+	warnings, errs := checkEtcdFlags(r.values)
+	r.warnings, r.errs = append(r.warnings, warnings...), append(r.errs, errs...)
+	r.fail(checkDataDirConflict(fs, a.Environ(), file))
+	r.apply()
+	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
+		r.checkTogether()
+	}
+	return r
+}
+
+// apply parses each setting, and takes it over.
+func (r *loadResult) apply() {
+	for _, s := range All {
+		g := r.values[s.Name]
+		value, err := s.kind.parse(g.value)
+		if err == nil {
+			err = s.apply(r.settings, value)
+		}
+		if err == nil {
+			r.values[s.Name] = sourcedValue{value, g.origin, g.where}
+			continue
+		}
+		err = cli.InputError("%s %q %w", g.where, g.value, err)
+		if r.settings.mayIgnore(s.Name) {
+			r.warnings = append(r.warnings, ignoredAtRestart(err))
+		} else {
+			r.fail(err)
+		}
+	}
+}
+
+// checkTogether checks whether the settings agree with each other.
+func (r *loadResult) checkTogether() {
+	c := r.settings
+	if err := c.finish(r.values); err != nil {
+		r.fail(err)
+		return
+	}
+	again := c.HasDataDir()
+	err := c.readCluster(r.values)
+	if err == nil && !again {
+		err = c.checkFirstStart(r.values)
+	}
+	if err != nil && again {
+		r.warnings = append(r.warnings, ignoredAtRestart(err))
+		err = nil
+	}
+	r.fail(err)
+	r.warnings = append(r.warnings, c.warnings()...)
+}
+
+// HasDataDir reports whether there is a data folder. If so, the settings about the beginning of the cluster cannot
+// keep the server from starting.
+func (c *Server) HasDataDir() bool {
+	_, _, err := balsa.FolderOwner(c.Config.Dir)
+	return err == nil
+}
+
+// mayIgnore reports whether a setting may be wrong without harm. It needs the name and the folder, which are
+// applied before all others.
+func (c *Server) mayIgnore(name string) bool {
+	c.defaultDataDir()
+	return strings.HasPrefix(name, "initial-") && c.HasDataDir()
+}
+
+func ignoredAtRestart(err error) string {
+	return err.Error() + "; ignored, because the data folder says which member this is"
+}
+
+// defaultDataDir names the data folder if no setting does.
+func (c *Server) defaultDataDir() {
+	if c.Config.Dir == "" {
+		c.Config.Dir = c.Config.Name + ".balsa"
+	}
+}
+
+// warnings returns warnings about settings that are allowed, but seldom meant.
+func (c *Server) warnings() (warnings []string) {
+	warnings = append(warnings, c.notes...)
+	for _, address := range c.wildcardAddresses(c.advertise) {
+		warnings = append(warnings, fmt.Sprintf("clients are told to reach this member at %s, which is no address to "+
+			"reach: set --advertise-client-urls", address))
+	}
+	if n := len(c.Cluster); n%2 == 0 && n > 0 && c.state == "new" && !c.HasDataDir() {
+		warnings = append(warnings, fmt.Sprintf("a cluster of %d survives no more failures than one of %d", n, n-1))
+	}
+	return warnings
+}
+
+// finish checks what several settings say together, and completes the configuration.
+func (c *Server) finish(values map[string]sourcedValue) error {
+	if c.Config.Name == "" {
+		return cli.InputError("%s must not be empty", values["name"].where)
+	}
+	c.defaultDataDir()
+	if c.Config.HeartbeatInterval <= 0 || c.Config.ElectionTimeout < 5*c.Config.HeartbeatInterval {
+		return cli.InputError("--election-timeout (%v) must be at least five times --heartbeat-interval (%v)",
+			c.Config.ElectionTimeout, c.Config.HeartbeatInterval)
+	}
+	if c.Config.MaxTxnOps == 0 || c.Config.MaxRequestBytes == 0 {
+		return cli.InputError("--max-txn-ops and --max-request-bytes must not be 0")
+	}
+	if c.advertise == nil {
+		c.advertise = c.listenClient
+	}
+	c.Config.AdvertiseClientURLs = c.advertise
+	c.Config.ListenClients = addresses(c.listenClient)
+	c.Config.ListenClientHTTP, c.Config.ListenHTTP = addresses(c.clientHTTP), addresses(c.listenMetrics)
+	c.addWebUI()
+	if err := c.checkTLS(); err != nil {
+		return err
+	}
+	listen := uniqueAddresses(c.listenPeer)
+	c.Config.ListenPeer, c.Config.ListenPeerAlso = listen[0], listen[1:]
+	switch {
+	case values["initial-advertise-peer-urls"].origin != fromDefault:
+	case c.HasDataDir():
+		c.PeerURLs = nil // the cluster knows where this member is, or finds it
+	case c.join != nil && (len(c.wildcardAddresses(c.listenPeer)) > 0 ||
+		values["listen-peer-urls"].origin == fromDefault):
+		c.PeerURLs = nil // see checkFirstStart
+	case c.join != nil:
+		c.PeerURLs, _ = client.ParsePeerURLs(strings.Join(c.listenPeer, ",")) // parsed before, so there is no error
+	}
+	return nil
+}
+
+func (c *Server) readCluster(values map[string]sourcedValue) (err error) {
+	if c.Cluster, err = parseCluster(c.clusterText); err != nil {
+		return cli.InputError("%s %w", values["initial-cluster"].where, err)
+	}
+	return nil
+}
+
+// checkFirstStart checks the settings that only the first start of a server needs.
+func (c *Server) checkFirstStart(values map[string]sourcedValue) error {
+	g := values["initial-cluster"]
+	switch {
+	case c.join == nil:
+		if err := c.Bootstrap().Check(); err != nil {
+			return cli.InputError("%s %w", g.where, err)
+		}
+	case g.value != "":
+		return cli.InputError("%s and %s exclude each other: one begins a cluster, the other asks one that runs who "+
+			"its "+
+			"members are", g.where, values["join"].where)
+	case len(c.PeerURLs) == 0:
+		return cli.InputError("--initial-advertise-peer-urls is missing: say where the other members reach this one")
+	}
+	return nil
+}
+
+// Bootstrap returns the configuration with which the server starts.
+func (c *Server) Bootstrap() bootstrap.Config {
+	return bootstrap.Config{
+		Server: c.Config, PeerURLs: c.PeerURLs, InitialCluster: c.Cluster, Token: c.token,
+		Existing: c.state == "existing", Join: c.join, JoinTLS: c.joinTLS, JoinOptions: c.joinUser.DialOptions(),
+	}
+}
+
+// wildcardAddresses returns those of the URLs' addresses at which nobody can reach a server.
+func (c *Server) wildcardAddresses(urls []string) (all []string) {
+	for _, address := range slices.DeleteFunc(uniqueAddresses(urls), transport.IsSocket) {
+		host, _, _ := net.SplitHostPort(address) // parsed before, so there is no error
+		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+			all = append(all, address)
+		}
+	}
+	return all
+}
+
+// BootstrapError gives an error of a server the exit code that goes with its reason.
+func BootstrapError(err error) error {
+	var known *bootstrap.Error
+	if !errors.As(err, &known) {
+		return err
+	}
+	codes := map[bootstrap.Reason]int{
+		bootstrap.Invalid: cli.ExitInput, bootstrap.Unreachable: cli.ExitConnect, bootstrap.Removed: cli.ExitRemoved,
+		bootstrap.FolderLost: cli.ExitReplaced,
+	}
+	return &cli.ExitError{Code: codes[known.Reason], Err: err}
+}

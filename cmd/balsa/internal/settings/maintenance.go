@@ -1,0 +1,141 @@
+package settings
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+)
+
+// maintenance has the settings for what a cluster does with its data by itself.
+var maintenance = group{"Upkeep", []Setting{
+	wordSetting("auto-compaction-mode", "periodic",
+		"keep old revisions for a time (periodic), or a number of them (revision)", []string{"periodic", "revision"},
+		func(c *Server) *string { return &c.compactionMode }),
+	{"auto-compaction-retention", "0", "that time, in hours without a unit, or that number; 0: clients compact",
+		kindRetention, nil, (*Server).setRetention},
+	timeSetting("corrupt-check-time", "0s", "how often the leader compares the data of all members; 0: never",
+		kindDuration, func(c *Server) *time.Duration { return &c.Config.CorruptCheckInterval }),
+	timeSetting("compact-hash-check-time", "1m0s", "the same for what was there at a compaction, with CompactHashCheck",
+		kindDuration, func(c *Server) *time.Duration { return &c.compactHashCheck }),
+	{"feature-gates", "", "InitialCorruptCheck=true: serve only if the data are those of the others; " +
+		"CompactHashCheck=true: see above", kindList, nil, applyGates},
+}}
+
+var kindRetention = kind{"retention", "a time or a number", func(v string) (string, error) { return ParseNumber(v) }}
+
+// setRetention must come after the mode, which says what the value means.
+func (c *Server) setRetention(v string) error {
+	if v == "" {
+		return nil
+	}
+	n, err := strconv.ParseInt(v, 10, 64)
+	isNumber := err == nil && n >= 0
+	if c.compactionMode == "revision" {
+		if !isNumber {
+			return errors.New("is no number of revisions: write one, as in 1000, or choose --auto-compaction-mode " +
+				"periodic for a time")
+		}
+		c.Config.CompactionRevisions = n
+		return nil
+	}
+	if isNumber {
+		if n > int64(math.MaxInt64/time.Hour) {
+			return errors.New("is more hours than there are: write a number of hours, or a time with a unit, as in 30m")
+		}
+		if n >= 1000 {
+			c.notes = append(c.notes, fmt.Sprintf("--auto-compaction-retention %d keeps old revisions for %d hours: "+
+				"to keep as many revisions set --auto-compaction-mode revision", n, n))
+		}
+		c.Config.CompactionPeriod = time.Duration(n) * time.Hour
+		return nil
+	}
+	text, err := parseTime(v, time.Nanosecond)
+	if err != nil {
+		return errors.New("is no time: write a number of hours, or a time with a unit, as in 30m")
+	}
+	c.Config.CompactionPeriod, err = time.ParseDuration(text)
+	return err
+}
+
+// ignoredGates are etcd's feature gates for things that Balsa does in another way, or does not have.
+var ignoredGates = map[string]string{
+	"StopGRPCServiceOnDefrag": "has no meaning in Balsa", "TxnModeWriteWithSharedBuffer": "has no meaning in Balsa",
+	"SetMemberLocalAddr": "is not supported yet", "FastLeaseKeepAlive": "has no meaning in Balsa",
+	"PriorityRequest": "has no meaning in Balsa",
+	"LeaseCheckpoint": "is not supported yet", "LeaseCheckpointPersist": "is not supported yet",
+}
+
+func applyGates(c *Server, v string) error {
+	compactions := false
+	for gate := range strings.SplitSeq(v, ",") {
+		name, value, _ := strings.Cut(gate, "=")
+		if name = strings.TrimSpace(name); name == "" {
+			continue
+		}
+		on, err := ParseBool(value)
+		if err != nil {
+			return fmt.Errorf("does not say whether %s is on: write %s=true or %s=false", name, name, name)
+		}
+		switch idle, known := ignoredGates[name]; {
+		case name == "InitialCorruptCheck":
+			c.Config.InitialCorruptCheck = on == "true"
+		case name == "CompactHashCheck":
+			compactions = on == "true"
+		case !known:
+			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: there is no gate %s%s: ignored",
+				name, cli.DidYouMean(name, []string{"InitialCorruptCheck", "CompactHashCheck"}, "")))
+		case on == "true":
+			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: %s %s: ignored", name, idle))
+		}
+	}
+	if compactions {
+		c.Config.CompactHashCheckInterval = c.compactHashCheck
+	}
+	return nil
+}
+
+// renamed are flags from before etcd 3.7, with the settings that have taken their place.
+var renamed = map[string]string{
+	"experimental-corrupt-check-time":             "corrupt-check-time",
+	"experimental-compact-hash-check-time":        "compact-hash-check-time",
+	"experimental-max-learners":                   "max-learners",
+	"experimental-watch-progress-notify-interval": "watch-progress-notify-interval",
+	"experimental-initial-corrupt-check":          "feature-gates",
+	"experimental-compact-hash-check-enabled":     "feature-gates",
+	"experimental-warning-unary-request-duration": "warning-unary-request-duration",
+}
+
+// renamedGates are flags that have become feature gates.
+var renamedGates = map[string]string{
+	"experimental-initial-corrupt-check":      "InitialCorruptCheck",
+	"experimental-compact-hash-check-enabled": "CompactHashCheck",
+}
+
+// rename gives the values of renamed flags to the settings that have taken their place, if these are not set.
+func rename(values map[string]sourcedValue) {
+	gates := values["feature-gates"]
+	for _, old := range slices.Sorted(maps.Keys(renamed)) {
+		name := renamed[old]
+		g, ok := values[old]
+		gate := renamedGates[old]
+		switch {
+		case !ok || g.value == "":
+		case gate != "" && !strings.Contains(gates.value, gate):
+			now := values[name]
+			if now.origin == fromDefault {
+				now = sourcedValue{"", g.origin, g.where}
+			}
+			now.value = strings.TrimPrefix(now.value+","+gate+"="+g.value, ",")
+			values[name] = now
+		case gate == "" && values[name].origin == fromDefault:
+			values[name] = g
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/script"
+)
+
+// TestSettingsPage: docs/reference/settings.md agrees with the table of settings. With -update the test writes the
+// page's tables again.
+func TestSettingsPage(t *testing.T) {
+	const name = "../../../../docs/reference/settings.md"
+	page, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := fill(t, string(page), "table of settings", settingsTable())
+	want = fill(t, want, "table of etcd's settings", etcdTable())
+	if want == string(page) {
+		return
+	}
+	if !script.Updating() {
+		t.Fatalf("%s differs from the settings: go test ./cmd/balsa/internal/settings -update writes it", name)
+	}
+	if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fill puts a table between its two marks on the page.
+func fill(t *testing.T, page, mark, table string) string {
+	t.Helper()
+	between := regexp.MustCompile(`(?s)(<!-- ` + mark + `: [^\n]*\n).*?(<!-- end of the table -->)`)
+	if !between.MatchString(page) {
+		t.Fatalf("the page has no place for the %s", mark)
+	}
+	return between.ReplaceAllStringFunc(page, func(s string) string {
+		marks := between.FindStringSubmatch(s)
+		return marks[1] + table + marks[2]
+	})
+}
+
+func settingsTable() string {
+	var b strings.Builder
+	for _, g := range groups {
+		fmt.Fprintf(&b, "\n**%s**\n\n| setting | value | default | what it is |\n|---|---|---|---|\n", g.title)
+		for _, s := range g.settings {
+			value := s.kind.doc
+			if s.words != nil {
+				value = "`" + strings.Join(s.words, "`, `") + "`"
+			}
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, value, code(s.value), s.usage)
+		}
+	}
+	return b.String() + "\n"
+}
+
+func code(s string) string {
+	if s == "" {
+		return ""
+	}
+	return "`" + s + "`"
+}
+
+func etcdTable() string {
+	names := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(etcdFlags)) {
+		f := etcdFlags[name]
+		text := map[reaction]string{
+			noEffect: "a warning: it has no meaning in Balsa", unsupported: "a warning: it is not supported yet",
+			rejection:   "an error: " + f.why,
+			renamedFlag: "nothing: it is the setting that has its name in etcd 3.7, or a feature gate",
+		}[f.reaction]
+		names[text] = append(names[text], code(name))
+	}
+	var b strings.Builder
+	b.WriteString("\n| what the server says | settings |\n|---|---|\n")
+	for _, text := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", text, strings.Join(names[text], ", "))
+	}
+	return b.String() + "\n"
+}

@@ -1,0 +1,192 @@
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/pflag"
+)
+
+// origin says where the value of a setting comes from. Later ones win over earlier ones.
+type origin int
+
+const (
+	fromDefault origin = iota
+	fromFile
+	fromEnvironment
+	fromFlag
+)
+
+// sourcedValue is the value of a setting. where says in an error where the value was given.
+type sourcedValue struct {
+	value  string
+	origin origin
+	where  string
+}
+
+// textValue is the value of a flag as text. It is parsed later, together with the values from the environment and
+// the file.
+type textValue struct {
+	text, kind string
+}
+
+func (v *textValue) String() string     { return v.text }
+func (v *textValue) Set(s string) error { v.text = s; return nil }
+func (v *textValue) Type() string       { return v.kind }
+
+// AddFlags adds a flag for each setting of the table. It also adds, hidden, etcd's flags that Balsa does not
+// have.
+func AddFlags(fs *pflag.FlagSet) {
+	for _, s := range All {
+		AddTextFlag(fs, s.Name, s.value, s.kind.name, s.usage)
+	}
+	for name, f := range etcdFlags {
+		kind := "string"
+		if f.isBool {
+			kind = "bool"
+		}
+		AddTextFlag(fs, name, "", kind, "")
+		fs.Lookup(name).Hidden = true
+	}
+}
+
+func AddTextFlag(fs *pflag.FlagSet, name, value, kind, usage string) {
+	f := fs.VarPF(&textValue{value, kind}, name, "", usage)
+	if kind == "bool" {
+		f.NoOptDefVal = "true"
+	}
+}
+
+// defaults returns the default of each setting.
+func defaults() map[string]sourcedValue {
+	values := map[string]sourcedValue{}
+	for _, s := range All {
+		values[s.Name] = sourcedValue{s.value, fromDefault, "--" + s.Name}
+	}
+	return values
+}
+
+// resolve finds the value of each setting: a flag wins over the environment, the environment over the file, and
+// the file over the default, as far as guardFile allows. file has its values by name. The warnings name values that
+// are not used.
+func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[string]sourcedValue, hasFile bool) {
+	values := defaults()
+	known := func(name string) bool { return values[name].where != "" || name == "config-file" }
+	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
+	maps.Copy(values, file)
+	env, unknown := environment(environ, known)
+	maps.Copy(values, env)
+	fs.Visit(func(f *pflag.Flag) {
+		if _, isEtcds := etcdFlags[f.Name]; isEtcds || known(f.Name) { // other flags belong to the command itself
+			values[f.Name] = sourcedValue{f.Value.String(), fromFlag, "--" + f.Name}
+		}
+	})
+	rename(values)
+	if hasFile {
+		warnings, errs := guardFile(values, file)
+		r.warnings, r.errs = append(r.warnings, warnings...), append(r.errs, errs...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		used := values[name]
+		if g, ok := file[name]; ok && used.origin == fromEnvironment && g.value != used.value {
+			warn("%s in the environment is used, %s is not", used.where, g.where)
+		} else if used.origin == fromFlag && env[name].value != used.value {
+			warn("--%s on the command line is used, %s is not", name, env[name].where)
+		}
+	}
+	for _, name := range unknown {
+		warn("%s is set, and no setting has that name: ignored", name)
+	}
+	r.values = values
+}
+
+// environment returns the settings that ETCD_* and BALSA_* variables set; BALSA_* wins. unknown are the BALSA_*
+// variables that name no setting. Other ETCD_* variables are ignored: Kubernetes alone sets dozens of them.
+func environment(environ []string, known func(string) bool) (env map[string]sourcedValue, unknown []string) {
+	env = map[string]sourcedValue{}
+	for _, prefix := range []string{"ETCD_", "BALSA_"} {
+		for _, pair := range environ {
+			variable, value, _ := strings.Cut(pair, "=")
+			if !strings.HasPrefix(variable, prefix) || value == "" {
+				continue
+			}
+			name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, prefix), "_", "-"))
+			_, isEtcds := etcdFlags[name]
+			switch {
+			case known(name) || isEtcds:
+				env[name] = sourcedValue{value, fromEnvironment, variable}
+			case prefix == "BALSA_" && !slices.Contains(client.EnvFlags, name):
+				unknown = append(unknown, variable)
+			}
+		}
+	}
+	slices.Sort(unknown)
+	return env, unknown
+}
+
+// checkEtcdFlags returns a warning for each of etcd's settings that does nothing here. For those that must not be
+// ignored it returns errors, one for each reason.
+func checkEtcdFlags(values map[string]sourcedValue) (warnings []string, errs []error) {
+	refused := map[string][]string{} // by the reason: where the refused settings are set
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		f, ok := etcdFlags[name]
+		if !ok {
+			continue
+		}
+		g := values[name]
+		switch f.reactionTo(g.value) {
+		case noEffect:
+			warnings = append(warnings, fmt.Sprintf("%s has no meaning in Balsa: ignored", g.where))
+		case unsupported:
+			warnings = append(warnings, fmt.Sprintf("%s is not supported yet: ignored", g.where))
+		case rejection:
+			refused[f.why] = append(refused[f.why], g.where)
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(refused)) {
+		verb := "is"
+		if len(refused[why]) > 1 {
+			verb = "are"
+		}
+		errs = append(errs, cli.InputError("%s %s not supported: %s", strings.Join(refused[why], ", "), verb, why))
+	}
+	return warnings, errs
+}
+
+// checkDataDirConflict returns an error if two sources name different data folders. A member that starts in the wrong
+// folder starts empty, and forgets its votes. For other settings one source wins, but here a forgotten variable
+// would decide. A flag may decide: it was typed for this start.
+func checkDataDirConflict(fs *pflag.FlagSet, environ []string, file map[string]sourcedValue) error {
+	if f := fs.Lookup("data-dir"); f.Changed && f.Value.String() != "" {
+		return nil
+	}
+	var all []sourcedValue
+	if g, ok := file["data-dir"]; ok {
+		all = append(all, g)
+	}
+	// Both variables count as one source: an image sets ETCD_DATA_DIR, and its users can then set BALSA_DATA_DIR.
+	env, _ := environment(environ, func(name string) bool { return name == "data-dir" })
+	if g, ok := env["data-dir"]; ok {
+		all = append(all, g)
+	}
+	for _, g := range all {
+		if absPath(g.value) != absPath(all[0].value) {
+			return cli.InputError("%s names the data folder %q, and %s names %q: leave only the right one, because in "+
+				"the wrong one this member would start empty", all[0].where, all[0].value, g.where, g.value)
+		}
+	}
+	return nil
+}
+
+func absPath(dir string) string {
+	path, err := filepath.Abs(dir)
+	if err != nil { // there is no working folder any more
+		return filepath.Clean(dir)
+	}
+	return path
+}

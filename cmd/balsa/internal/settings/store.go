@@ -1,0 +1,61 @@
+package settings
+
+import (
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/server"
+)
+
+// StoreDir is where a server keeps its keys, inside its data folder.
+const StoreDir = "store"
+
+// ConfigureStore has the server keep its keys where the setting says.
+func (c *Server) ConfigureStore() {
+	if c.store == "memory" {
+		return
+	}
+	memory := c.Config.MemoryBytes
+	if c.storeCache == 0 {
+		c.storeCache = min(memory/8, storeCacheMax)
+	}
+	UseDiskStore(&c.Config, c.storeCache, max(min(memory/64, memtableMax), memtableMin))
+}
+
+// UseDiskStore has a server keep its keys on disk, with so much memory for a cache, and for each of a few memtables.
+func UseDiskStore(c *server.Config, cache, memtable int64) {
+	// Whole keys are found the fastest, and blocks of the disk's files serve ranges, too.
+	c.StoreCacheBytes = max(cache/4, 1)
+	options := disk.Options{
+		Dir: filepath.Join(c.Dir, StoreDir), Logger: c.Logger,
+		CacheBytes: max(cache/4*3, 1), MemtableBytes: memtable,
+	}
+	c.OutsideBytes = options.OutsideBytes()
+	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
+}
+
+const (
+	storeCacheMax = 256 << 20 // by default
+	// There can be four memtables. Smaller ones are written more often, and so are more bytes.
+	memtableMax = 32 << 20
+	memtableMin = 1 << 20
+)
+
+// ExplainStore says what to do about the error of a start if the keys are on disk, and the setting says that they are
+// to be in memory.
+func (c *Server) ExplainStore(err error) error {
+	if c.store != "memory" {
+		return err
+	}
+	folder, unread := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	if unread != nil || !folder.StateElsewhere {
+		return err
+	}
+	return cli.InputError("--store memory does not go with %s, whose keys are only on disk: start it with --store "+
+		"disk; "+
+		"or make a new data folder, with \"balsa snapshot restore %[1]s --data-dir NEW\" for a new cluster, or an "+
+		"empty one with \"balsa members replace\"", c.Config.Dir)
+}

@@ -1,0 +1,77 @@
+package settings
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/server"
+)
+
+// parseURLs parses URLs with commas between them: http://host:port, https://host:port, unix://path or unixs://path.
+func parseURLs(value string) ([]string, error) {
+	var out []string
+	for _, s := range strings.Split(value, ",") {
+		s = strings.TrimSpace(s)
+		if err := endpoint.CheckURL(s); err != nil {
+			return nil, fmt.Errorf("contains %w", err)
+		}
+		if !slices.Contains(out, s) {
+			out = append(out, s)
+		}
+	}
+	return out, nil
+}
+
+// addresses returns the host:port of each URL, or the URL itself if it is no http://host:port.
+func addresses(urls []string) []string {
+	var out []string
+	for _, s := range urls {
+		if u, _ := url.Parse(s); u.Scheme == "http" { // parsed before, so there is no error
+			s = u.Host
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+// uniqueAddresses returns the host:port or unix://PATH of each URL. With and without TLS it is the same.
+func uniqueAddresses(urls []string) (all []string) {
+	for _, s := range urls {
+		if address := endpoint.AddressOf(s); !slices.Contains(all, address) {
+			all = append(all, address)
+		}
+	}
+	return all
+}
+
+// parseCluster parses etcd's --initial-cluster: pairs of NAME=URL with commas between them. If a member has
+// several URLs, its name appears several times.
+func parseCluster(value string) (members []server.Member, err error) {
+	if value == "" {
+		return nil, nil
+	}
+	seen := map[string]string{}
+	for _, pair := range strings.Split(value, ",") {
+		name, text, ok := strings.Cut(strings.TrimSpace(pair), "=")
+		if !ok || name == "" {
+			return nil, fmt.Errorf("contains %q: write NAME=http://HOST:PORT, with commas between", pair)
+		}
+		peerURL, err := endpoint.PeerURL(text)
+		if err != nil {
+			return nil, fmt.Errorf("contains %w", err)
+		}
+		if other, ok := seen[peerURL]; ok {
+			return nil, fmt.Errorf("gives %s to %s and to %s: each member needs a URL of its own", peerURL, other, name)
+		}
+		seen[peerURL] = name
+		if i := slices.IndexFunc(members, func(m server.Member) bool { return m.Name == name }); i >= 0 {
+			members[i].PeerURLs = append(members[i].PeerURLs, peerURL)
+		} else {
+			members = append(members, server.Member{Name: name, PeerURLs: []string{peerURL}})
+		}
+	}
+	return members, nil
+}

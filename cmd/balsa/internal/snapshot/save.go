@@ -1,0 +1,60 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
+)
+
+// saveTimeout is so long that it is no limit. A snapshot takes as long as its data need.
+const saveTimeout = 30 * 24 * time.Hour
+
+func snapshotSaveCommand(a *cli.App) *cobra.Command {
+	c := &client.Client{}
+	cmd := &cobra.Command{
+		Use:   "save FILE",
+		Short: "Save all data of a running cluster",
+		Long: `Save all keys of a running cluster, with their history and leases, as they are at
+one moment. The cluster goes on meanwhile. The file has its name once it is
+whole, checked and on disk. It is of etcd's kind: etcdutl takes it, too.`,
+		Args: cli.ArgCount(1, 1, "snapshot save FILE [flags]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("command-timeout") {
+				c.Timeout = saveTimeout
+			}
+			return saveSnapshot(cmd.Context(), a, c, args[0])
+		},
+	}
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string) error {
+	var info backup.Info
+	err := c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		progress := newByteProgress(a, "saving "+path)
+		defer progress.Clear()
+		info, err = backup.Save(ctx, conn, path, progress.update)
+		var servers interface{ GRPCStatus() *status.Status }
+		if errors.As(err, &servers) {
+			return servers.GRPCStatus().Err() // without the words around it: callers recognise it by its message
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// The first line is etcdctl's.
+	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\nIt has revision %d and %s, and is whole: \"%s snapshot restore\" "+
+		"begins a cluster with it.\n", path, info.Revision, humanize.Bytes(uint64(info.Bytes)), a.Program)
+	return nil
+}

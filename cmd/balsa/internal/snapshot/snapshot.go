@@ -1,0 +1,173 @@
+// Package snapshot implements "balsa snapshot" and "balsa folder": backup, restore and offline inspection.
+package snapshot
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+)
+
+func Command(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "snapshot", Aliases: []string{"backup"},
+		Short: "Save the data of a cluster, and begin a new one with them",
+		Long: `Save the data of a cluster, and begin a new cluster with them.
+
+Files are etcd's: etcdutl takes what "balsa snapshot save" has written, and
+Balsa takes what etcdctl has saved. A stopped server's data folder will do in
+the place of a file, Balsa's and etcd's alike.`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	client.AddParentFlags(a, cmd)
+	cmd.AddCommand(snapshotSaveCommand(a), snapshotStatusCommand(a), snapshotRestoreCommand(a))
+	return cmd
+}
+
+func snapshotStatusCommand(a *cli.App) *cobra.Command {
+	write := "simple"
+	if a.IsTerminal(a.Stdout) {
+		write = "text"
+	}
+	cmd := &cobra.Command{
+		Use:   "status FILE|FOLDER",
+		Short: "Show what a saved file, or a stopped server's data folder, holds",
+		Long: `Show what a saved file, or the data folder of a stopped server, holds. All of it
+is read, and nothing is changed.`,
+		Args: cli.ArgCount(1, 1, "snapshot status FILE|FOLDER [flags]"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s := &tempDir{}
+			return withTempDir(cmd.Context(), s, func() error { return showSnapshot(a, args[0], write, s) })
+		},
+	}
+	cmd.Flags().StringVarP(&write, "write-out", "w", write,
+		"simple, json, fields or table, as etcdutl writes them, or text")
+	return cmd
+}
+
+// Status describes a snapshot. Its fields in JSON also have etcdutl's names.
+type Status struct {
+	Hash      uint32 `json:"hash"`
+	Revision  int64  `json:"revision"`
+	TotalKey  int64  `json:"totalKey"`
+	TotalSize int64  `json:"totalSize"`
+	Version   string `json:"version"`
+
+	Kind      backup.Kind `json:"kind"`
+	HashKV    uint32      `json:"hashKV"`
+	Compacted int64       `json:"compactRevision"`
+	Leases    int         `json:"leases"`
+}
+
+func showSnapshot(a *cli.App, path, format string, s *tempDir) error {
+	switch format {
+	case "text", "simple", "json", "fields", "table":
+	default:
+		return cli.InputError("--write-out %q: choose text, simple, json, fields or table", format)
+	}
+	progress := newByteProgress(a, "reading "+path)
+	store, info, err := backup.Read(path, backup.Options{WithoutUsers: true, OpenDisk: s.openDisk,
+		Progress: progress.update})
+	progress.Clear()
+	if err != nil {
+		return err
+	}
+	closeStore(store)
+	st := Status{
+		Hash: info.Hash, Revision: info.Revision, TotalKey: info.Keys, TotalSize: info.Bytes, Version: info.Version,
+		Kind: info.Kind, HashKV: info.Hash, Compacted: info.Compacted, Leases: info.Leases,
+	}
+	if info.Kind == backup.EtcdFile {
+		if st.Hash, st.TotalSize, err = backup.FileHash(path); err != nil {
+			return err
+		}
+	}
+	return printSnapshot(&client.Printer{W: a.Stdout, Format: format}, path, st, info)
+}
+
+func printSnapshot(p *client.Printer, path string, st Status, info backup.Info) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(st)
+	case "fields":
+		p.Field("Hash", st.Hash)
+		p.Field("Revision", st.Revision)
+		p.Field("Keys", st.TotalKey)
+		p.Field("Size", st.TotalSize)
+		p.Field("Version", st.Version)
+		return nil
+	case "text":
+		fmt.Fprintln(p.W, describeSnapshot(path, info))
+		return nil
+	}
+	p.Rows([]string{"hash", "revision", "total keys", "total size", "version"}, [][]string{{
+		fmt.Sprintf("%x", st.Hash), client.Itoa(st.Revision), client.Itoa(st.TotalKey),
+		humanize.Bytes(uint64(st.TotalSize)),
+		st.Version,
+	}})
+	return nil
+}
+
+// describeSnapshot says in words what a source of data holds.
+func describeSnapshot(path string, info backup.Info) string {
+	kind := map[backup.Kind]string{
+		backup.EtcdFile: "a file of etcd's kind", backup.EtcdFolder: "the data folder of an etcd",
+		backup.BalsaFolder: "the data folder of a Balsa",
+	}[info.Kind]
+	text := fmt.Sprintf("%s is %s, with %s.\nIts history goes back to revision %d. HashKV is %d.",
+		path, kind, contentOf(info), max(info.Compacted, 1), info.Hash)
+	switch {
+	case info.Kind == backup.EtcdFile && info.Verified:
+		text += "\nThe file is whole: it ends with the right checksum."
+	case info.Kind == backup.EtcdFile:
+		text += "\nIt has no checksum at its end, as a copy of an etcd's db file has none: to restore it add " +
+			"--skip-hash-check."
+	}
+	return text
+}
+
+func contentOf(info backup.Info) string {
+	text := counted(info.Keys, "key")
+	if info.Leases > 0 {
+		text += " and " + counted(int64(info.Leases), "lease")
+	}
+	return fmt.Sprintf("%s at revision %d", text, info.Revision)
+}
+
+func counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Comma(n) + " " + noun
+}
+
+// byteProgress shows on a terminal how many bytes are done.
+type byteProgress struct {
+	cli.ProgressLine
+	what     string
+	terminal bool
+	shown    time.Time
+}
+
+func newByteProgress(a *cli.App, what string) *byteProgress {
+	return &byteProgress{ProgressLine: cli.ProgressLine{W: a.Stderr}, what: what, terminal: a.IsTerminal(a.Stderr)}
+}
+
+const progressInterval = 100 * time.Millisecond
+
+func (p *byteProgress) update(done, total int64) {
+	if !p.terminal || time.Since(p.shown) < progressInterval {
+		return
+	}
+	p.shown = time.Now()
+	if total > 0 {
+		p.Show(fmt.Sprintf("%s: %d%%", p.what, 100*done/total))
+		return
+	}
+	p.Show(fmt.Sprintf("%s: %s", p.what, humanize.Bytes(uint64(done))))
+}

@@ -1,0 +1,135 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/server"
+)
+
+// tempDir is a temporary folder for keys that a command reads: those that are too many for memory, and those that a
+// stopped server has on its disk, which must stay as they are. The folder is made when it is needed.
+type tempDir struct {
+	beside string // where it is, unless TMPDIR says so; empty: among the temporary files
+
+	mu      sync.Mutex
+	dir     string
+	disks   int
+	removed bool
+}
+
+const (
+	// memoryBytesMax is how large the keys are at most that are read into memory. There they take about twice as much.
+	memoryBytesMax = 256 << 20
+	// tempCacheBytes is for each disk. What is read there is read a few times only.
+	tempCacheBytes = 64 << 20
+)
+
+// withTempDir calls do, and removes the folder after that, or when ctx ends.
+func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- do() }()
+	var err error
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	dir, removed := s.remove()
+	if dir != "" && server.IsDiskFull(err) {
+		err = fmt.Errorf("%w: make room, or set TMPDIR to a folder with more of it: temporary files were in %s",
+			err, filepath.Dir(dir))
+	}
+	if removed != nil {
+		err = errors.Join(err, removed)
+	}
+	return err
+}
+
+// openDisk is a backup.OpenDisk.
+func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
+	if source == "" && bytes <= memoryBytesMax {
+		return nil, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.make(); err != nil {
+		return nil, err
+	}
+	s.disks++
+	options := disk.Options{Dir: filepath.Join(s.dir, strconv.Itoa(s.disks)), CacheBytes: tempCacheBytes}
+	if source == "" {
+		return disk.Open(options)
+	}
+	store := filepath.Join(source, settings.StoreDir)
+	if _, err := os.Stat(store); err != nil {
+		return nil, fmt.Errorf("the server has kept its keys in %s alone, and they cannot be read: %w: "+
+			"bring that folder back, or take a backup or another member's data folder", store, err)
+	}
+	return disk.OpenCopy(options, store)
+}
+
+// make makes the folder, if it is not there yet.
+func (s *tempDir) make() (err error) {
+	const name = "balsa-temporary-*"
+	switch {
+	case s.removed:
+		return context.Canceled
+	case s.dir != "":
+		return nil
+	case s.beside != "" && os.Getenv("TMPDIR") == "":
+		beside, err := filepath.Abs(s.beside) // else the folder above "new/" or "." would be that one itself
+		if err != nil {
+			return err
+		}
+		if s.dir, err = os.MkdirTemp(existing(filepath.Dir(beside)), name); err == nil {
+			return nil
+		}
+	}
+	s.dir, err = os.MkdirTemp("", name)
+	return err
+}
+
+// existing returns the folder, or the nearest one above it that exists.
+func existing(dir string) string {
+	for {
+		above := filepath.Dir(dir)
+		if _, err := os.Stat(dir); err == nil || above == dir {
+			return dir
+		}
+		dir = above
+	}
+}
+
+// remove removes the folder, and returns its name if there was one. Something may still write to it, if the command
+// was stopped.
+func (s *tempDir) remove() (dir string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.removed = true; s.dir == "" {
+		return "", nil
+	}
+	for range 100 {
+		if err = os.RemoveAll(s.dir); err == nil {
+			break
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return s.dir, err
+}
+
+// closeStore ends a store that backup.Read has returned.
+func closeStore(s *kv.Store) {
+	if on, ok := s.OnDisk(); ok {
+		_ = on.Close() // what is on its disk is not needed any more
+	}
+}

@@ -1,0 +1,136 @@
+// Package users implements the commands for authentication and RBAC: auth, user and role.
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+)
+
+func AuthCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "auth", Short: "Let only users in, or everybody",
+		Long: `While authentication is on, each client has to say which user it is, and may do what
+the user's roles allow.
+
+  balsa user add root       makes the user who may do everything
+  balsa auth enable         turns authentication on
+  balsa --user root get k   asks for the password, and reads a key`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	client.AddParentFlags(a, cmd)
+	cmd.AddCommand(authEnableCommand(a), authDisableCommand(a), authStatusCommand(a))
+	return cmd
+}
+
+// newCommand makes a command for users, roles or authentication. Its use says how many arguments it takes: [] stands
+// around those that may be left out.
+func newCommand(a *cli.App, parent, use, short string,
+	run func(ctx context.Context, c *client.Client, args []string) error) *cobra.Command {
+	c := &client.Client{}
+	most := len(strings.Fields(use)) - 1
+	cmd := &cobra.Command{
+		Use: use, Short: short, Args: cli.ArgCount(most-strings.Count(use, "["), most, parent+" "+use),
+		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), c, args) },
+	}
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+// authCall is a method of etcd's service for users and roles.
+type authCall[Request, Response any] func(
+	pb.AuthClient, context.Context, Request, ...grpc.CallOption,
+) (Response, error)
+
+// query makes a call that changes nothing.
+func query[Request, Response any](
+	ctx context.Context, c *client.Client, method authCall[Request, Response], request Request,
+) (response Response, err error) {
+	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		response, err = method(pb.NewAuthClient(conn), ctx, request)
+		return err
+	})
+	return response, err
+}
+
+// mutate makes a call that changes something. In the format simple it writes what was done.
+func mutate[Request any, Response authResponse](
+	ctx context.Context, a *cli.App, c *client.Client, method authCall[Request, Response], request Request, done string,
+) error {
+	return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
+		response, err := method(pb.NewAuthClient(conn), ctx, request)
+		if err != nil {
+			return err
+		}
+		return printChanged(client.NewPrinter(a, c), done, response)
+	})
+}
+
+func authEnableCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "auth", "enable", "Let only users in", func(ctx context.Context, c *client.Client,
+		_ []string) error {
+		_, err := query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
+		if failedWith(err, rpctypes.ErrGRPCRootRoleNotExist) {
+			if err := grantRootRole(ctx, a, c); err != nil {
+				return err
+			}
+			_, err = query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
+		}
+		if failedWith(err, rpctypes.ErrGRPCRootUserNotExist) {
+			return fmt.Errorf(`%w: there must be one, who may do everything; "balsa user add root" makes it`, err)
+		}
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Stdout, "Authentication Enabled")
+		return nil
+	})
+}
+
+// grantRootRole gives the user root the role root, and makes that first if need be.
+func grantRootRole(ctx context.Context, a *cli.App, c *client.Client) error {
+	_, err := query(ctx, c, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: "root"})
+	if err != nil && !failedWith(err, rpctypes.ErrGRPCRoleAlreadyExist) {
+		return err
+	}
+	_, err = query(ctx, c, pb.AuthClient.UserGrantRole, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
+	return err
+}
+
+// failedWith reports whether a call has failed with one of etcd's errors.
+func failedWith(err error, errs ...error) bool {
+	var f *client.CallFailure
+	return errors.As(err, &f) && client.IsMessage(f.Message, errs...)
+}
+
+func authDisableCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "auth", "disable", "Let everybody in", func(ctx context.Context, c *client.Client,
+		_ []string) error {
+		if _, err := query(ctx, c, pb.AuthClient.AuthDisable, &pb.AuthDisableRequest{}); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.Stdout, "Authentication Disabled")
+		return nil
+	})
+}
+
+func authStatusCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "auth", "status", "Say whether authentication is on", func(
+		ctx context.Context, c *client.Client, _ []string,
+	) error {
+		r, err := query(ctx, c, pb.AuthClient.AuthStatus, &pb.AuthStatusRequest{})
+		if err != nil {
+			return err
+		}
+		return printAuthStatus(client.NewPrinter(a, c), r)
+	})
+}

@@ -1,0 +1,136 @@
+package users
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// authResponse is an answer about users and roles.
+type authResponse interface{ GetHeader() *pb.ResponseHeader }
+
+// printChanged writes the answer to a change, which says no more than that it was made.
+func printChanged(p *client.Printer, done string, r authResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.HeaderFields(r.GetHeader())
+	default:
+		fmt.Fprintln(p.W, done)
+	}
+	return nil
+}
+
+// printNames writes the names of all users or roles.
+func printNames(p *client.Printer, kind string, names []string, r authResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.HeaderFields(r.GetHeader())
+		fmt.Fprintf(p.W, "%q :", kind)
+		for _, name := range names {
+			fmt.Fprintf(p.W, " %q", name)
+		}
+		fmt.Fprintln(p.W)
+	case "table":
+		var rows [][]string
+		for _, name := range names {
+			rows = append(rows, []string{name})
+		}
+		p.Table([]string{strings.TrimSuffix(kind, "s")}, rows)
+	default:
+		for _, name := range names {
+			fmt.Fprintln(p.W, name)
+		}
+	}
+	return nil
+}
+
+func printUser(p *client.Printer, name string, r *pb.AuthUserGetResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		return printNames(p, "Roles", r.Roles, r)
+	case "table":
+		p.Table([]string{"user", "roles"}, [][]string{{name, strings.Join(r.Roles, ", ")}})
+	default:
+		fmt.Fprintf(p.W, "User: %s\n%s\n", name, strings.Join(append([]string{"Roles:"}, r.Roles...), " "))
+	}
+	return nil
+}
+
+func printRole(p *client.Printer, name string, r *pb.AuthRoleGetResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.HeaderFields(r.Header)
+		for _, perm := range r.Perm {
+			fmt.Fprintf(p.W, "%q :  %s\n", "PermType", perm.PermType)
+			p.QuotedField("Key", string(perm.Key))
+			p.QuotedField("RangeEnd", string(perm.RangeEnd))
+		}
+	case "table":
+		var rows [][]string
+		for _, perm := range r.Perm {
+			rows = append(rows, []string{strings.ToLower(perm.PermType.String()), permissionText(perm)})
+		}
+		p.Table([]string{"may", "keys"}, rows)
+	default:
+		fmt.Fprintf(p.W, "Role %s\nKV Read:\n", name)
+		printPermissions(p, r.Perm, authpb.Permission_WRITE)
+		fmt.Fprintln(p.W, "KV Write:")
+		printPermissions(p, r.Perm, authpb.Permission_READ)
+	}
+	return nil
+}
+
+func printPermissions(p *client.Printer, all []*authpb.Permission, but authpb.Permission_Type) {
+	for _, perm := range all {
+		if perm.PermType != but {
+			fmt.Fprintf(p.W, "\t%s\n", permissionText(perm))
+		}
+	}
+}
+
+// permissionText returns the keys of a permission as etcdctl writes them.
+func permissionText(perm *authpb.Permission) string {
+	if len(perm.RangeEnd) == 0 {
+		return string(perm.Key)
+	}
+	text := rangeText(string(perm.Key), string(perm.RangeEnd))
+	if len(perm.Key) > 0 && bytes.Equal(client.PrefixEnd(perm.Key), perm.RangeEnd) {
+		text += fmt.Sprintf(" (prefix %s)", perm.Key)
+	}
+	return text
+}
+
+func rangeText(key, end string) string {
+	if end == "\x00" {
+		return fmt.Sprintf("[%s, <open ended>", key)
+	}
+	return fmt.Sprintf("[%s, %s)", key, end)
+}
+
+func printAuthStatus(p *client.Printer, r *pb.AuthStatusResponse) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.HeaderFields(r.Header)
+		p.Field("Enabled", r.Enabled)
+		p.Field("AuthRevision", r.AuthRevision)
+	case "table":
+		p.Table([]string{"enabled", "revision"}, [][]string{{fmt.Sprint(r.Enabled), fmt.Sprint(r.AuthRevision)}})
+	default:
+		fmt.Fprintf(p.W, "Authentication Status: %v\nAuthRevision: %d\n", r.Enabled, r.AuthRevision)
+	}
+	return nil
+}

@@ -1,0 +1,130 @@
+package users
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func RoleCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "role", Short: "Add, change and delete roles",
+		Long: `A role says which keys its users may read and write. Whoever has the role root may
+do everything.
+
+  balsa role add reader                                      makes a role
+  balsa role grant-permission reader read /app/ --prefix     lets it read keys
+  balsa user grant-role ann reader                           gives it to a user`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	client.AddParentFlags(a, cmd)
+	cmd.AddCommand(roleAddCommand(a), roleDeleteCommand(a), roleGetCommand(a), roleListCommand(a),
+		roleGrantPermissionCommand(a), roleRevokePermissionCommand(a))
+	return cmd
+}
+
+func roleAddCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "role", "add ROLE", "Add a role, which allows nothing yet", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		return mutate(ctx, a, c, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: args[0]},
+			fmt.Sprintf("Role %s created", args[0]))
+	})
+}
+
+func roleDeleteCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "role", "delete ROLE", "Delete a role, which all users lose", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		return mutate(ctx, a, c, pb.AuthClient.RoleDelete, &pb.AuthRoleDeleteRequest{Role: args[0]},
+			fmt.Sprintf("Role %s deleted", args[0]))
+	})
+}
+
+func roleGetCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "role", "get ROLE", "Show what a role allows", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		r, err := query(ctx, c, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: args[0]})
+		if err != nil {
+			return err
+		}
+		return printRole(client.NewPrinter(a, c), args[0], r)
+	})
+}
+
+func roleListCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "role", "list", "List all roles", func(ctx context.Context, c *client.Client,
+		_ []string) error {
+		r, err := query(ctx, c, pb.AuthClient.RoleList, &pb.AuthRoleListRequest{})
+		if err != nil {
+			return err
+		}
+		return printNames(client.NewPrinter(a, c), "Roles", r.Roles, r)
+	})
+}
+
+func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
+	var keys permissionFlags
+	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite KEY [RANGE_END]",
+		"Let a role read or write keys", func(ctx context.Context, c *client.Client, args []string) error {
+			access, ok := authpb.Permission_Type_value[strings.ToUpper(args[1])]
+			if !ok {
+				return cli.InputError("%q: choose read, write or readwrite", args[1])
+			}
+			key, end, err := keys.of(args[2:])
+			if err != nil {
+				return err
+			}
+			permission := &authpb.Permission{PermType: authpb.Permission_Type(access), Key: key, RangeEnd: end}
+			return mutate(ctx, a, c, pb.AuthClient.RoleGrantPermission,
+				&pb.AuthRoleGrantPermissionRequest{Name: args[0], Perm: permission},
+				fmt.Sprintf("Role %s updated", args[0]))
+		})
+	keys.register(cmd)
+	return cmd
+}
+
+func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
+	var keys permissionFlags
+	cmd := newCommand(a, "role", "revoke-permission ROLE KEY [RANGE_END]", "Take a permission from a role", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		key, end, err := keys.of(args[1:])
+		if err != nil {
+			return err
+		}
+		what := fmt.Sprintf("key %s", args[1])
+		if len(end) > 0 {
+			what = "range " + rangeText(args[1], string(end))
+		}
+		return mutate(ctx, a, c, pb.AuthClient.RoleRevokePermission,
+			&pb.AuthRoleRevokePermissionRequest{Role: args[0], Key: key, RangeEnd: end},
+			fmt.Sprintf("Permission of %s is revoked from role %s", what, args[0]))
+	})
+	keys.register(cmd)
+	return cmd
+}
+
+// permissionFlags say which keys a permission is for.
+type permissionFlags struct{ prefix, fromKey bool }
+
+func (f *permissionFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
+	cmd.Flags().BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
+}
+
+func (f *permissionFlags) of(args []string) (key, end []byte, err error) {
+	key, end, err = client.KeyRange(args, f.prefix, f.fromKey)
+	if err == nil && len(key) == 0 {
+		err = cli.InputError(`the key is empty: write "" with --prefix for all keys`)
+	}
+	return key, end, err
+}

@@ -1,0 +1,151 @@
+package users
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func UserCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "user", Short: "Add, change and delete users",
+		Long: `Users say who they are with a password or a certificate. What a user may read
+and write is in its roles. None of that counts before "balsa auth enable".
+
+  balsa user add ann                    asks for a password
+  balsa role add reader                 makes a role
+  balsa role grant-permission reader read /app/ --prefix
+  balsa user grant-role ann reader      gives it to ann`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	client.AddParentFlags(a, cmd)
+	cmd.AddCommand(userAddCommand(a), userDeleteCommand(a), userGetCommand(a), userListCommand(a),
+		userPasswdCommand(a), userGrantRoleCommand(a), userRevokeRoleCommand(a))
+	return cmd
+}
+
+func userAddCommand(a *cli.App) *cobra.Command {
+	var noPassword, interactive bool
+	var password string
+	cmd := newCommand(a, "user", "add NAME", "Add a user, who may do nothing yet", func(
+		ctx context.Context, c *client.Client, args []string,
+	) (err error) {
+		r := &pb.AuthUserAddRequest{Name: args[0], Password: password}
+		r.Options = &authpb.UserAddOptions{NoPassword: noPassword}
+		name, after, both := strings.Cut(args[0], ":")
+		switch {
+		case noPassword, password != "":
+		case both && name == "":
+			return cli.InputError("the user's name is empty")
+		case both:
+			r.Name, r.Password = name, after
+		default:
+			if r.Password, err = a.NewPassword(ctx, r.Name, interactive); err != nil {
+				return err
+			}
+		}
+		return mutate(ctx, a, c, pb.AuthClient.UserAdd, r, fmt.Sprintf("User %s created", r.Name))
+	})
+	cmd.Long = `Add a user, who may do nothing yet. A terminal is asked for the password. It may
+also follow the name after a colon, or stand on a line of standard input.`
+	cmd.Flags().StringVar(&password, "new-user-password", "", "the password")
+	cmd.Flags().BoolVar(&noPassword, "no-password", false, "the user has a certificate with its name, and no password")
+	interactiveFlag(cmd, &interactive)
+	return cmd
+}
+
+func interactiveFlag(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "interactive", true, "ask a terminal for the password, and do not read it as a line")
+}
+
+func userDeleteCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "user", "delete NAME", "Delete a user", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		return mutate(ctx, a, c, pb.AuthClient.UserDelete, &pb.AuthUserDeleteRequest{Name: args[0]},
+			fmt.Sprintf("User %s deleted", args[0]))
+	})
+}
+
+func userGetCommand(a *cli.App) *cobra.Command {
+	detail := false
+	cmd := newCommand(a, "user", "get NAME", "Show the roles of a user", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		r, err := query(ctx, c, pb.AuthClient.UserGet, &pb.AuthUserGetRequest{Name: args[0]})
+		if err != nil {
+			return err
+		}
+		if !detail {
+			return printUser(client.NewPrinter(a, c), args[0], r)
+		}
+		fmt.Fprintf(a.Stdout, "User: %s\n", args[0])
+		for _, role := range r.Roles {
+			r, err := query(ctx, c, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: role})
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(a.Stdout)
+			if err := printRole(client.NewPrinter(a, c), role, r); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	cmd.Flags().BoolVar(&detail, "detail", false, "show what the roles allow, too")
+	return cmd
+}
+
+func userListCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "user", "list", "List all users", func(ctx context.Context, c *client.Client,
+		_ []string) error {
+		r, err := query(ctx, c, pb.AuthClient.UserList, &pb.AuthUserListRequest{})
+		if err != nil {
+			return err
+		}
+		return printNames(client.NewPrinter(a, c), "Users", r.Users, r)
+	})
+}
+
+func userPasswdCommand(a *cli.App) *cobra.Command {
+	interactive := true
+	cmd := newCommand(a, "user", "passwd NAME", "Change the password of a user", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		password, err := a.NewPassword(ctx, args[0], interactive)
+		if err != nil {
+			return err
+		}
+		return mutate(ctx, a, c, pb.AuthClient.UserChangePassword,
+			&pb.AuthUserChangePasswordRequest{Name: args[0], Password: password}, "Password updated")
+	})
+	interactiveFlag(cmd, &interactive)
+	return cmd
+}
+
+func userGrantRoleCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "user", "grant-role NAME ROLE", "Give a role to a user", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		return mutate(ctx, a, c, pb.AuthClient.UserGrantRole,
+			&pb.AuthUserGrantRoleRequest{User: args[0], Role: args[1]},
+			fmt.Sprintf("Role %s is granted to user %s", args[1], args[0]))
+	})
+}
+
+func userRevokeRoleCommand(a *cli.App) *cobra.Command {
+	return newCommand(a, "user", "revoke-role NAME ROLE", "Take a role from a user", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		return mutate(ctx, a, c, pb.AuthClient.UserRevokeRole,
+			&pb.AuthUserRevokeRoleRequest{Name: args[0], Role: args[1]},
+			fmt.Sprintf("Role %s is revoked from user %s", args[1], args[0]))
+	})
+}
