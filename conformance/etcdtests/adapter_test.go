@@ -68,7 +68,7 @@ var etcdsWords = []struct {
 }{
 	{regexp.MustCompile("it refuses this member: tls: "), "remote error: tls: bad certificate"},
 	{regexp.MustCompile("refused a connection.*, and not for one of "), "client certificate authentication failed"},
-	{regexp.MustCompile("https://.* needs a certificate: name it with --cert-file"),
+	{regexp.MustCompile("https://.* needs a certificate: set --cert-file"),
 		"client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"},
 }
 

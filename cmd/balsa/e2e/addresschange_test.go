@@ -50,7 +50,7 @@ func (c *processCluster) awaitListed(t *testing.T) {
 	})
 }
 
-// moves are the ways in which people can tell the members their new addresses when all of them have moved.
+// moves are the ways to give the members their new addresses after all of them have moved.
 var moves = []struct {
 	told  string
 	flags func(all []*process, p *process) []string

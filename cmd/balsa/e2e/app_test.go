@@ -124,9 +124,8 @@ func (d *devProcess) endpoints() string {
 	return strings.Join(all, ",")
 }
 
-// The ports for clients are below those that the system gives to programs that ask for any port. A slot is such a
-// port, the one before it for the page and the next one for peers, together with those that follow in steps of
-// devPortStep. A thousand ports have room for up to ten members.
+// Client ports are below the ephemeral range. A slot is such a port, the one below it for the web UI and the one above
+// it for peers, repeated in steps of dev.PortStep. A thousand ports hold up to ten members.
 const (
 	firstClientPort = 15_000
 	slotPorts       = 3
@@ -138,8 +137,8 @@ var nextSlot atomic.Int64
 
 func init() { nextSlot.Store(rand.Int64N(slots)) }
 
-// freePorts returns the client port for a "balsa dev" with so many members. No other test of this process gets any
-// of their ports, not even one on which no server listens: its server may be about to start, or be down.
+// freePorts returns the client port for a "balsa dev" of that size. No other test of this process gets any of its
+// ports, even an unused one: its server may be about to start, or be down.
 func freePorts(t *testing.T, nodes int) int {
 	t.Helper()
 	for range slots {

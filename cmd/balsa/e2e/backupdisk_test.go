@@ -48,8 +48,8 @@ func alone(dir string) balsa.Config {
 	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
-// TestBackupOnDisk: a folder, and an etcd's file, that is read and restored by way of disks has what it has by way of
-// memory.
+// TestBackupOnDisk: reading and restoring a data directory or an etcd file gives the same result through disk as
+// through memory.
 func TestBackupOnDisk(t *testing.T) {
 	opened := 0
 	open := func(source string, bytes int64) (kv.Disk, error) {
@@ -107,7 +107,8 @@ func TestBackupOnDisk(t *testing.T) {
 	}
 }
 
-// TestEtcdFolderOnDisk: the folder of a large etcd is read by way of a disk, also the entries that are only in its log.
+// TestEtcdFolderOnDisk: a large etcd data directory is read through a disk store, including the entries that are only
+// in its WAL.
 func TestEtcdFolderOnDisk(t *testing.T) {
 	open := func(string, int64) (kv.Disk, error) {
 		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
@@ -153,7 +154,7 @@ func (failingReader) Find(string, int64, bool) (kv.Stored, bool, error) {
 	return kv.Stored{}, false, errDisk
 }
 
-// TestLoadOnDiskFails: an error in the middle of a large etcd's keys is told, and the call ends.
+// TestLoadOnDiskFails: an error in the middle of a large etcd's keys is returned, and the call does not hang.
 func TestLoadOnDiskFails(t *testing.T) {
 	path, dir, ended := filepath.Join(t.TempDir(), "file"), t.TempDir(), make(chan error, 1)
 	r := smallStore(t).Revisions()

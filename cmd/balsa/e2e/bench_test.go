@@ -83,9 +83,9 @@ func testBenchInterrupted(t *testing.T, env []string) {
 	var out syncBuffer
 	a := clitest.NewApp(env)
 	a.Stdout = &out
-	ctx, cancel := context.WithCancel(context.Background()) // without a deadline: the program would tell the server
+	ctx, cancel := context.WithCancel(context.Background()) // without a deadline, which gRPC would send to the server
 	defer cancel()
-	go func() { // if there are more writes than clients, at least one was answered
+	go func() { // with more writes than clients, at least one has completed
 		defer cancel()
 		for end := time.Now().Add(clitest.Timeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 			got := tryWith(t, env, "", "get", "--prefix", "i/", "--count-only")
@@ -138,7 +138,7 @@ func TestBenchTrace(t *testing.T) {
 
 func TestBenchRefuses(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
-		{"fly", `no workload "fly"`},
+		{"fly", `unknown workload "fly"`},
 		{"put get", "usage: balsa bench"},
 		{"--clients 0", "--clients"},
 		{"--connections 0", "--connections"},

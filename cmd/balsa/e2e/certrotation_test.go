@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// rotation is a cluster whose members have certificates in folders of their own, and clients that write and watch.
+// rotation is a cluster whose members each have a directory of certificates, with clients that write and watch.
 type rotation struct {
 	t       *testing.T
 	members [3]*process
@@ -106,7 +106,7 @@ func (e *rotation) write(member int, done <-chan struct{}) {
 	}
 }
 
-// watch tells of every key that is written, on one connection.
+// watch records every key that is written, on one connection.
 func (e *rotation) watch(member int) (seen *sync.Map) {
 	conn := e.dial(member)
 	e.t.Cleanup(func() { conn.Close() })
@@ -168,7 +168,7 @@ func TestProcessCertificates(t *testing.T) {
 		p.Write("ca.crt", append(append([]byte(nil), old.Cert...), next.Cert...))
 		p.CA = next
 	}
-	time.Sleep(rereadTime) // nobody outside sees that they are read
+	time.Sleep(rereadTime) // the reload is not observable from outside
 	for i, p := range e.pkis {
 		whole := &clitest.PKI{T: t, Dir: t.TempDir(), CA: next}
 		whole.Issue("server")

@@ -36,7 +36,7 @@ func TestCertsInit(t *testing.T) {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	if text := run(cli.ExitInput, "n3", "n1"); !strings.Contains(text,
-		"n1.crt is there already: --overwrite replaces it") {
+		"n1.crt already exists: replace it with --overwrite") {
 		t.Errorf("%s", text)
 	}
 	if pki.Exists(path("n3.crt")) {
@@ -75,7 +75,7 @@ func TestCertsInit(t *testing.T) {
 	run(cli.ExitInput, "x", "--days", "0")
 }
 
-// TestCerts: what people are told of their certificates.
+// TestCerts: the output of "balsa certs".
 func TestCerts(t *testing.T) {
 	p := clitest.NewPKI(t, "a")
 	old, err := p.CA.Issue(certs.Request{CommonName: "old", Valid: -time.Minute})
@@ -94,7 +94,7 @@ func TestCerts(t *testing.T) {
 	}
 	p.Write("old.crt", old.Cert)
 	if got := try(t, "", "certs", p.Dir); got.code != cli.ExitFailure || !strings.Contains(got.err,
-		"of old has ended") ||
+		"of old has expired") ||
 		!strings.Contains(got.out, "localhost, 127.0.0.1") {
 		t.Errorf("%+v", got)
 	}
@@ -126,7 +126,7 @@ func TestClientTLS(t *testing.T) {
 		{args: []string{"--endpoints", endpoint}, fail: "the server speaks TLS: write https://"},
 		{args: []string{"--endpoints", "https://" + endpoint}, fail: "signed by unknown authority (for TLS, --cacert"},
 		{args: append([]string{"--endpoints", endpoint}, all[:2]...), fail: "the server wants to see a certificate"},
-		{args: append([]string{"--endpoints", endpoint}, all[:4]...), fail: "--cert and --key belong together"},
+		{args: append([]string{"--endpoints", endpoint}, all[:4]...), fail: "--cert and --key must be set together"},
 	} {
 		got := tryWith(t, test.env, "", append([]string{"status"}, test.args...)...)
 		if (got.code == cli.ExitOK) != (test.fail == "") || !strings.Contains(got.err, test.fail) {

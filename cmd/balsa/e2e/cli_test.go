@@ -52,7 +52,7 @@ func steady(text string) string {
 	return goVersion.ReplaceAllString(text, "$1: ...")
 }
 
-// TestEndpoints: the first endpoint that answers is used, in whichever way the endpoints are given.
+// TestEndpoints: the first reachable endpoint is used, however the endpoints are given.
 func TestEndpoints(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
@@ -81,8 +81,8 @@ func TestEndpoints(t *testing.T) {
 			}
 		}
 	}
-	want := fmt.Sprintf("Error: cannot reach %s: connection refused (is it running? \"balsa dev\" starts a cluster, "+
-		"--endpoints names another)\n", dead)
+	want := fmt.Sprintf("Error: cannot reach %s: connection refused (is it running? \"balsa dev\" starts a local "+
+		"cluster, --endpoints selects another)\n", dead)
 	if got := try(t, "", "get", "k", "--endpoints", dead); got.err != want {
 		t.Errorf("got  %swant %s", got.err, want)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestEveryCommandIsDescribed: the list of commands, which is all that most people see, says what each does.
+// TestEveryCommandIsDescribed: every command has a summary for the list of commands.
 func TestEveryCommandIsDescribed(t *testing.T) {
 	var check func(*cobra.Command)
 	check = func(cmd *cobra.Command) {

@@ -19,7 +19,7 @@ func TestConfigCheck(t *testing.T) {
 	}
 	got := tryWith(t, []string{"ETCD_LOG_LEVEL=Debug"}, "", "config", "check", file, "--max-learners", "2")
 	if got.code != cli.ExitOK || got.err != "Warning: "+file+
-		" line 3: snapshot-count has no meaning in Balsa: ignored\n" {
+		" line 3: snapshot-count has no effect in Balsa: ignored\n" {
 		t.Errorf("%+v", got)
 	}
 	var lines []string

@@ -15,7 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// readFiles returns the files of a folder with what is in them.
+// readFiles returns the contents of the files in a directory.
 func readFiles(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -33,8 +33,8 @@ func readFiles(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestFolderWithoutKeysInSnapshots: everything that reads the data folder of a stopped server takes one whose snapshots
-// are without the keys, which are on the server's disk alone.
+// TestFolderWithoutKeysInSnapshots: every offline command accepts a data directory whose keys are only in the store,
+// not in its snapshots.
 func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -62,7 +62,7 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	folder := n.dataDir(p)
 	p.kill()
 
-	// found starts a server with a folder that was made of this one.
+	// found starts a server on a data directory restored from this one.
 	found := func(store string, more ...string) {
 		t.Helper()
 		made := n.make("--store", store)
@@ -113,10 +113,10 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := try(t, "", "snapshot", "status", folder); got.code != cli.ExitFailure ||
-		!strings.Contains(got.err, "bring that folder back") {
+		!strings.Contains(got.err, "put that directory back") {
 		t.Errorf("without the keys: %+v", got)
 	}
-	if got := try(t, "", "folder", folder); !strings.Contains(got.out, "take another survivor") {
+	if got := try(t, "", "folder", folder); !strings.Contains(got.out, "use another survivor") {
 		t.Errorf("without the keys: %+v", got)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/loopback"
 )
 
-// hosts maps the addresses in the files, host:port, to addresses of this machine.
+// hosts maps the host:port addresses in the files to local addresses.
 type hosts map[string]string
 
 var urlInFile = regexp.MustCompile(`http://([^:,/\s]+):(\d+)`)
@@ -48,7 +48,7 @@ func (h hosts) translate(t *testing.T, l clitest.Launch, text string) string {
 	})
 }
 
-// start starts the member as a process of this machine, with its data below dir.
+// start starts the member as a local process, with its data below dir.
 func (h hosts) start(t *testing.T, l clitest.Launch, dir string) *process {
 	t.Helper()
 	here := func(text string) string {
@@ -78,7 +78,7 @@ func (h hosts) start(t *testing.T, l clitest.Launch, dir string) *process {
 	return m
 }
 
-// probed returns the code and the text with which a member answers a path. The code is 0 if it does not answer.
+// probed returns the status code and the body of a GET. The code is 0 if the request fails.
 func probed(m *process, path string) (int, string) {
 	client := http.Client{Timeout: clitest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := client.Get("http://" + m.client + path)
@@ -86,7 +86,7 @@ func probed(m *process, path string) (int, string) {
 		return 0, err.Error()
 	}
 	defer r.Body.Close()
-	text, _ := io.ReadAll(r.Body) // the text is for people
+	text, _ := io.ReadAll(r.Body) // only for error messages
 	return r.StatusCode, string(text)
 }
 
@@ -98,8 +98,8 @@ func awaitProbe(t *testing.T, m *process, path string, code int) {
 	})
 }
 
-// TestDeployed starts three members with the files of each system, at addresses of this machine. Then it starts
-// all of them again at other addresses, as containers do when they come back.
+// TestDeployed starts three members from the files of each system, on local addresses. Then it restarts all of them on
+// other addresses, as happens to containers.
 func TestDeployed(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {

@@ -33,7 +33,7 @@ func TestDev(t *testing.T) {
 	d := startDev(t, dir, 3, person)
 	leader, page := "   leader", strings.TrimSpace(regexp.MustCompile(`http\S*/\n`).FindString(d.out.String()))
 	want := fmt.Sprintf(`
-Balsa %s, speaking etcd 3.7.3: a cluster of 3 for development
+Balsa %s (etcd API 3.7.3): development cluster of 3
 
   member  n1   http://127.0.0.1:%d
   member  n2   http://127.0.0.1:%d
@@ -47,11 +47,11 @@ Try, in another terminal:
   balsa status --endpoints=%[6]s
   etcdctl --endpoints=%[6]s get greeting
 
-See the cluster, and how Raft works, in a browser:
+Web UI and Raft playground:
 
   %[7]s
 
-Ctrl-C stops the cluster. The data stays: start again to go on with it.
+Ctrl-C stops the cluster. The data is kept for the next run.
 
 `, cli.DevVersion, d.port, d.port+100, d.port+200, dir, d.endpoints(), page)
 	if got := d.out.String(); strings.Count(got, leader) != 1 || strings.Replace(got, leader, "", 1) != want {
@@ -62,7 +62,7 @@ Ctrl-C stops the cluster. The data stays: start again to go on with it.
 			t.Errorf("%s%s: %v, %v", page, path, r, err)
 		}
 	}
-	// Each line that people are told to type works as it stands.
+	// Each suggested command works as printed.
 	for line := range strings.Lines(d.out.String()) {
 		words := strings.Fields(line)
 		if len(words) < 2 || words[0] != "balsa" {
@@ -88,8 +88,8 @@ Ctrl-C stops the cluster. The data stays: start again to go on with it.
 		t.Errorf("a person was shown: %s", got)
 	}
 
-	again := startDev(t, dir, 3, person) // on other ports, with the number of members that the folder has
-	if got := again.out.String(); !strings.Contains(got, "(found from an earlier start)") {
+	again := startDev(t, dir, 3, person) // on other ports, with the size found in the directory
+	if got := again.out.String(); !strings.Contains(got, "(from an earlier run)") {
 		t.Errorf("%s", got)
 	}
 	if got := try(t, "", "get", "greeting", "--endpoints", again.endpoints()); got.out != "greeting\nhello\n" {
@@ -146,27 +146,29 @@ func TestDevWrong(t *testing.T) {
 		want string
 	}{
 		{[]string{"--client-port", takenPort, "--data-dir", base + "/new"}, cli.ExitFailure,
-			"127.0.0.1:" + takenPort + " is taken by another process: stop that one, or choose another port with " +
-				"--client-port"},
+			"127.0.0.1:" + takenPort + " is in use by another process: stop that process, or choose another port " +
+				"with --client-port"},
 		{[]string{"--client-port", free, "--data-dir", used}, cli.ExitFailure, "is in use: "},
 		{[]string{"--client-port", free, "--data-dir", used}, cli.ExitFailure,
-			": stop the Balsa that uses this folder, or choose another with --data-dir"},
+			": stop the Balsa process that uses this directory, or choose another with --data-dir"},
 		{[]string{"--client-port", free, "--data-dir", file}, cli.ExitFailure,
-			"choose a folder that this user may write with --data-dir"},
+			"choose a directory that this user may write to with --data-dir"},
 		{[]string{"--client-port", free, "--data-dir", file + "/below"}, cli.ExitFailure,
-			"choose a folder that this user may write with --data-dir"},
+			"choose a directory that this user may write to with --data-dir"},
 		{[]string{"--client-port", free, "--data-dir", foreign}, cli.ExitInput,
-			"holds something else than a cluster of balsa dev: choose another folder with --data-dir"},
+			"is not empty and was not created by balsa dev: choose another directory with --data-dir"},
 		{[]string{"--client-port", free, "--data-dir", two, "--nodes", "3"}, cli.ExitInput,
-			"holds a cluster of 2: leave --nodes away, choose another folder with --data-dir, or delete it to start " +
-				"afresh"},
+			"holds a cluster of 2: omit --nodes, choose another directory with --data-dir, or delete it to start " +
+				"from scratch"},
 		{[]string{"--nodes", "0"}, cli.ExitInput, "--nodes 0: choose 1 to 9"},
 		{[]string{"--nodes", "10"}, cli.ExitInput, "--nodes 10: choose 1 to 9"},
 		{[]string{"--data-dir", ""}, cli.ExitInput, "--data-dir must not be empty"},
 		{[]string{"--client-port", "65500", "--data-dir", base + "/new"}, cli.ExitInput,
-			"--client-port 65500: choose one so that the last member's, 65701, is between 1 and 65535"},
-		{[]string{"--client-port", "0", "--data-dir", base + "/new"}, cli.ExitInput, "--client-port 0: "},
-		{[]string{"--log-level", "loud"}, cli.ExitInput, `--log-level "loud" is no log level`},
+			"--client-port 65500 is out of range: all ports, up to the last member's 65701, must be between 1 and " +
+				"65535"},
+		{[]string{"--client-port", "0", "--data-dir", base + "/new"}, cli.ExitInput,
+			"--client-port 0 is out of range: "},
+		{[]string{"--log-level", "loud"}, cli.ExitInput, `--log-level "loud" is not a log level`},
 		{[]string{"extra"}, cli.ExitInput, "usage: balsa dev [flags]"},
 	} {
 		got := try(t, "", append([]string{"dev"}, test.args...)...)
@@ -201,7 +203,7 @@ func TestDevStopsEarly(t *testing.T) {
 	}
 }
 
-// TestStatusWithMemberDown: status shows which member does not answer, and its exit code says so.
+// TestStatusWithMemberDown: status names the unreachable member, and fails.
 func TestStatusWithMemberDown(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -222,7 +224,7 @@ func TestStatusWithMemberDown(t *testing.T) {
 	got := try(t, "", "status", "-w", "simple", "--endpoints", d.endpoints())
 	if got.code != cli.ExitFailure || !strings.Contains(got.out, "connection refused") || strings.Count(got.out,
 		"\n") != 3 ||
-		!strings.HasPrefix(got.err, "Error: 1 of 3 members did not answer: n3 127.0.0.1:") {
+		!strings.HasPrefix(got.err, "Error: 1 of 3 members did not respond: n3 127.0.0.1:") {
 		t.Errorf("%+v", got)
 	}
 	if got := try(t, "", "put", "k", "v", "--endpoints", d.endpoints()); got.code != cli.ExitOK {
@@ -239,7 +241,9 @@ func TestDevRemoved(t *testing.T) {
 	if got := try(t, "", "members", "remove", "n1", "--endpoints", d.endpoints()); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
-	await(t, "the end of n1", func() bool { return d.out.String() == "Member n1 was removed. The others go on.\n" })
+	await(t, "the end of n1", func() bool {
+		return d.out.String() == "Member n1 was removed. The others keep running.\n"
+	})
 	_, others, _ := strings.Cut(d.endpoints(), ",")
 	if got := try(t, "", "put", "k", "v", "--endpoints", others); got.code != cli.ExitOK {
 		t.Errorf("%+v", got)

@@ -13,8 +13,7 @@ import (
 // call matches how the pages call this program.
 var call = regexp.MustCompile(`^(?:go run ./cmd/balsa|balsa) `)
 
-// TestPages: the commands that the documentation tells people to type exist, with their flags, and accept that
-// number of arguments.
+// TestPages: the commands in the documentation exist, with their flags and their number of arguments.
 func TestPages(t *testing.T) {
 	blocks, err := pages.Read("../../..")
 	if err != nil {

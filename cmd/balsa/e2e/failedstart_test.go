@@ -185,7 +185,8 @@ func (s *stopped) readAll(t *testing.T, srv *server.Server) error {
 	return err
 }
 
-// sweep corrupts the last file of each kind: it deletes it, truncates it, and flips bits at so many offsets.
+// sweep corrupts the last file of each kind: it deletes it, truncates it, and flips bits at the given number of
+// offsets.
 func (s *stopped) sweep(t *testing.T, offsets int) {
 	kinds, numbers := map[string]string{}, regexp.MustCompile(`[0-9a-f]{6,}`)
 	content := map[string][]byte{}
@@ -319,9 +320,9 @@ func TestForceNewClusterThatFails(t *testing.T) {
 	}{
 		{torn, torn.manifest(t), []string{force}},
 		{whole, "--store disk", []string{force, "--store", "memory"}},
-		{whole, "is taken", []string{force, "--listen-peer-urls", "http://" + taken.Addr().String()}},
-		{whole, "is taken", []string{force, "--listen-client-urls", "http://" + taken.Addr().String()}},
-		{forced, "is taken", []string{"--listen-client-urls", "http://" + taken.Addr().String()}},
+		{whole, "is in use by", []string{force, "--listen-peer-urls", "http://" + taken.Addr().String()}},
+		{whole, "is in use by", []string{force, "--listen-client-urls", "http://" + taken.Addr().String()}},
+		{forced, "is in use by", []string{"--listen-client-urls", "http://" + taken.Addr().String()}},
 	} {
 		args := []string{"server", "--data-dir", c.s.dir}
 		for _, flag := range []string{"--listen-peer-urls", "--listen-client-urls"} {

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// fakeServer answers watches and renewals of leases as a test says.
+// fakeServer serves scripted watches and lease renewals.
 type fakeServer struct {
 	pb.UnimplementedWatchServer
 	pb.UnimplementedLeaseServer
-	asked   chan int64 // the revision from which each watch is to begin
+	asked   chan int64 // the start revision of each watch
 	answers func(create *pb.WatchCreateRequest) ([]*pb.WatchResponse, error)
 	renew   func(stream pb.Lease_LeaseKeepAliveServer) error
 }
@@ -108,15 +108,14 @@ func TestWatchFailsOver(t *testing.T) {
 		if asked := <-second.asked; asked != test.asked {
 			t.Errorf("%s: the second server was asked for revision %d, and not %d", test.name, asked, test.asked)
 		}
-		want := "Error: the changes to begin with have been compacted away: the oldest that are left are those of " +
-			"revision 99\n"
+		want := "Error: the start revision has been compacted: the oldest available revision is 99\n"
 		if got.out != test.out+"PUT\nk\n60\n" || got.err != want || got.code != cli.ExitCanceled {
 			t.Errorf("%s: %+v", test.name, got)
 		}
 	}
 }
 
-// TestWatchNobodyServes: a watch that cannot begin says why. If no server can serve it, it says so at once.
+// TestWatchNobodyServes: a watch that cannot start reports why, at once if the error is not retryable.
 func TestWatchNobodyServes(t *testing.T) {
 	t.Parallel()
 	dead := deadAddress(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// three makes three servers of one cluster, which begins with --initial-cluster, and starts them.
+// three starts a cluster of three, bootstrapped with --initial-cluster.
 func (n *testCluster) three() []*process {
 	n.t.Helper()
 	var all []*process
@@ -124,8 +124,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 	survivor.start(t)
 }
 
-// TestForceNewClusterWithoutData: if the name of the data folder is wrong, the server does not begin a new cluster
-// there.
+// TestForceNewClusterWithoutData: with a mistyped data directory, the server does not bootstrap a new cluster there.
 func TestForceNewClusterWithoutData(t *testing.T) {
 	dir := t.TempDir()
 	got := try(t, "", "server", "--data-dir", dir, "--force-new-cluster", "--listen-client-urls", "http://127.0.0.1:1",
@@ -134,7 +133,7 @@ func TestForceNewClusterWithoutData(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	if got := try(t, "", "folder", dir); got.code != cli.ExitInput ||
-		!strings.Contains(got.err, "is not the data folder of a server") {
+		!strings.Contains(got.err, "is not the data directory of a server") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -27,8 +27,8 @@ import (
 // inNamespace is the variable that tells a test that it runs in a namespace of its own, and where the program is.
 const inNamespace = "BALSA_TEST_IN_NAMESPACE"
 
-// ownMounts runs the test again, in a process that may mount file systems without privileges, and that nobody else
-// sees. It reports whether this is that process.
+// ownMounts reruns the test in a private mount namespace, which needs no privileges. It reports whether this is that
+// process.
 func ownMounts(t *testing.T) (program string, ok bool) {
 	t.Helper()
 	if testing.Short() {
@@ -62,7 +62,7 @@ func ownMounts(t *testing.T) (program string, ok bool) {
 	return "", false
 }
 
-// smallDisk mounts an empty file system of so many MiB.
+// smallDisk mounts an empty file system of size MiB.
 func smallDisk(t *testing.T, folder string, size int) {
 	t.Helper()
 	if err := os.MkdirAll(folder, 0o700); err != nil {
@@ -95,7 +95,7 @@ func fillDisk(t *testing.T, folder string) (empty func()) {
 	}
 }
 
-// answer returns what a member answers over HTTP.
+// answer returns the body of a GET from the member.
 func (p *process) answer(path string) string {
 	r, err := http.Get("http://" + p.client + path)
 	if err != nil {
@@ -148,7 +148,7 @@ func TestFullDisk(t *testing.T) {
 		return strings.Contains(m.answer("/readyz"), "the disk is full: ")
 	})
 	l.awaitMore(t, 500)
-	c.say(t, cli.ExitFailure, "m2 does not answer: the disk is full", "status", "-w", "text")
+	c.say(t, cli.ExitFailure, "m2 is unreachable: the disk is full", "status", "-w", "text")
 	if got := m.answer("/livez"); got != "ok\n" {
 		t.Errorf("whoever asks whether the process lives is answered %s", got)
 	}
@@ -156,7 +156,7 @@ func TestFullDisk(t *testing.T) {
 	await(t, "the member to come back", func() bool { return m.answer("/readyz") == "ok\n" })
 	l.awaitMore(t, 500)
 
-	// The clients themselves fill it. Nobody stops, and deletes and a compaction make room.
+	// The clients themselves fill it. No member stops, and deletes and a compaction free space.
 	value := make([]byte, 1<<20)
 	rand.Read(value) // other bytes would be compressed
 	put := func(i int) error {
@@ -193,8 +193,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestFullLogs: all members share one disk, which something else has filled. None can leave, so deletes go on until
-// the logs find no room any more. Then the members wait, and come back with all that was acknowledged.
+// TestFullLogs: all members share one disk, which something else has filled. None can leave, so deletes continue until
+// the WALs run out of space. Then the members wait, and come back with every acknowledged write.
 func TestFullLogs(t *testing.T) {
 	long.Test(t)
 	program, ok := ownMounts(t)
@@ -227,7 +227,7 @@ func TestFullLogs(t *testing.T) {
 	}
 	for i, key := range slices.Sorted(maps.Keys(l.acked)) {
 		n, err := remove(i, key)
-		delete(l.acked, key) // also if nobody knows whether it is there
+		delete(l.acked, key) // also if the outcome is unknown
 		if err == nil {
 			deleted++
 		}

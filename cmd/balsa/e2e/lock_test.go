@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// keys returns the keys that begin with a prefix, in the order in which they were made.
+// keys returns the keys with a prefix, in order of creation.
 func (d *devProcess) keys(prefix string) []string {
 	d.t.Helper()
 	got := try(d.t, "", "get", prefix, "--prefix", "--keys-only", "--sort-by", "create", "--endpoints", d.endpoints())

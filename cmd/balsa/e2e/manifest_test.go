@@ -90,7 +90,7 @@ func manifest(t *testing.T, page string) map[string]resource {
 	return all
 }
 
-// pods runs the pods of a StatefulSet as processes. Each port of a pod becomes an address of this machine.
+// pods runs the pods of a StatefulSet as processes. Each port of a pod becomes a local address.
 type pods struct {
 	t         *testing.T
 	set       resource
@@ -102,7 +102,7 @@ func (p *pods) name(i int) string {
 	return fmt.Sprintf("%s-%d", p.set.Metadata.Name, p.set.Spec.Ordinals.Start+i)
 }
 
-// at returns the address of this machine that stands for a port of a pod.
+// at returns the local address for a port of a pod.
 func (p *pods) at(pod, port string) string {
 	c := p.set.Spec.Template.Spec.Containers[0]
 	for _, known := range c.Ports {
@@ -119,7 +119,7 @@ func (p *pods) at(pod, port string) string {
 	return ""
 }
 
-// start starts pod i. Its flags are those of the manifest, with other addresses and another folder.
+// start starts pod i with the flags of the manifest, but local addresses and another directory.
 func (p *pods) start(program string, i int) *exec.Cmd {
 	p.t.Helper()
 	c := p.set.Spec.Template.Spec.Containers[0]
@@ -182,8 +182,8 @@ func (p *pods) awaitReady(i int) {
 	p.t.Fatalf("%s is not ready: %v", p.name(i), last)
 }
 
-// TestCounterManifest: the program that embedders begin with takes the flags of its manifest. With them its pods find
-// each other and are ready, and one that is told to end does so in time.
+// TestCounterManifest: examples/counter accepts the flags of its manifest. Its pods find each other, become ready, and
+// exit in time on SIGTERM.
 func TestCounterManifest(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -80,8 +80,8 @@ func (n *testCluster) endpoints() string {
 	return strings.Join(all, ",")
 }
 
-// do runs a command, and returns what it writes. The command must succeed, but not at the first try: while the
-// machine stands still, members do not hear each other, and none takes over the lead.
+// do runs a command and returns its output. It retries, because on a stalled host members lose contact and leadership
+// transfers fail.
 func (n *testCluster) do(args ...string) string {
 	n.t.Helper()
 	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
@@ -96,7 +96,7 @@ func (n *testCluster) do(args ...string) string {
 	}
 }
 
-// awaitVoters waits until the cluster has so many members, and all of them have started and vote.
+// awaitVoters waits until the cluster has exactly that many members, all started and voting.
 func (n *testCluster) awaitVoters(voters int) {
 	n.t.Helper()
 	last := ""
@@ -149,9 +149,8 @@ func (p *process) end(t *testing.T) int {
 	return p.wait()
 }
 
-// TestProcessMembers: while clients write, a cluster grows from one member to three and five, and shrinks to
-// three. Each step is a command that people use. At each step a member is killed without warning, and started
-// again. In the end every acknowledged write is there.
+// TestProcessMembers: under write load, a cluster grows from one member to three and five, and shrinks to three, by the
+// documented commands. At each step a member is killed and restarted. No acknowledged write is lost.
 func TestProcessMembers(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -219,8 +218,8 @@ func TestProcessMembers(t *testing.T) {
 	n.c.verify(t, l.acked)
 }
 
-// TestProcessJoin: a server joins in the same way, however often that is interrupted and begun again. If its
-// folder is lost, or is another server's, it is refused, and the advice in the error works.
+// TestProcessJoin: a join can be interrupted and retried any number of times. A server whose data directory is lost or
+// is another server's is rejected, and the advice in the error works.
 func TestProcessJoin(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -255,8 +254,7 @@ func TestProcessJoin(t *testing.T) {
 	})
 	n.awaitVoters(3)
 
-	// A change is refused that would leave no majority that can be heard. The error names the members that are not
-	// heard.
+	// A change that would leave no reachable quorum is rejected. The error names the unreachable members.
 	third.kill()
 	time.Sleep(2 * time.Second) // four election timeouts: by now the leader has noticed
 	got := try(t, "", "members", "remove", "m1", "--endpoints", n.endpoints())
@@ -276,7 +274,7 @@ func TestProcessJoin(t *testing.T) {
 	}
 }
 
-// loseDataDir removes the folder of a stopped server, starts the server, and follows the advice that it gives.
+// loseDataDir removes the data directory of a stopped server, starts it, and follows the advice in its error.
 func (n *testCluster) loseDataDir(p *process) {
 	t := n.t
 	t.Helper()
@@ -298,7 +296,7 @@ func (n *testCluster) loseDataDir(p *process) {
 	n.awaitVoters(3)
 }
 
-// useForeignDataDir starts a server with the folder of another cluster, and then with its own again.
+// useForeignDataDir starts a server with the data directory of another cluster, and then with its own again.
 func (n *testCluster) useForeignDataDir(p *process) {
 	t := n.t
 	t.Helper()
@@ -317,8 +315,8 @@ func (n *testCluster) useForeignDataDir(p *process) {
 	p.awaitReady(t)
 }
 
-// TestProcessAlone: the first member of a cluster has settings that name no other member. If its folder is lost,
-// it does not begin another cluster.
+// TestProcessAlone: the settings of a cluster's first member name no other member. If it loses its data directory, it
+// does not bootstrap a second cluster.
 func TestProcessAlone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -342,8 +340,8 @@ func TestProcessAlone(t *testing.T) {
 	}
 }
 
-// TestProcessLost: one of the first members, started with etcd's flags, loses its folder. Then it tries to begin a
-// cluster beside the one that exists, and then it is removed. Each time the server ends, and says what is wrong.
+// TestProcessLost: an initial member, started with etcd's flags, loses its data directory. Then it tries to bootstrap a
+// second cluster, and then it is removed. Each time the server exits and reports why.
 func TestProcessLost(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {

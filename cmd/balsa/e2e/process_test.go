@@ -26,8 +26,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// resumeMax is how long a cluster that has lost its leader may take no writes. It can take longer if the machine
-// stands still, but not so often.
+// resumeMax is the longest failover that a cluster may need. A stalled host can exceed it, but not resumeTries times in
+// a row.
 const (
 	resumeMax   = 2 * time.Second
 	resumeTries = 4
@@ -66,7 +66,7 @@ func (p *process) awaitReady(t *testing.T) {
 	})
 }
 
-// kill ends the process as if its machine had lost power: it cannot finish anything.
+// kill sends SIGKILL, so the process cannot finish anything.
 func (p *process) kill() {
 	p.cmd.Process.Kill()
 	p.cmd.Wait()
@@ -129,7 +129,7 @@ func (c *processCluster) connect(t *testing.T, p *process) {
 	c.processes, c.conns = append(c.processes, p), append(c.conns, conn)
 }
 
-// reconnect connects again to one of the processes, at the address where it answers clients now.
+// reconnect connects to a process at its new client address.
 func (c *processCluster) reconnect(t *testing.T, p *process) {
 	t.Helper()
 	conn := dialProcess(t, p)
@@ -163,7 +163,7 @@ func startClusterOf(t *testing.T, binary string, more ...string) *processCluster
 	return startClusterIn(t, t.TempDir(), binary, more...)
 }
 
-// startClusterIn has the members' data in a folder, below their names.
+// startClusterIn puts each member's data directory in dir.
 func startClusterIn(t *testing.T, dir, binary string, more ...string) *processCluster {
 	t.Helper()
 	port := freePorts(t, 3)
@@ -245,8 +245,7 @@ type load struct {
 	failed      map[string]int // by error
 }
 
-// startLoad starts writers that each wait for their answers. Another writer begins a write every 10 ms, whatever
-// becomes of those before it.
+// startLoad starts closed-loop writers, and an open-loop one that starts a write every 10 ms.
 func startLoad(c *processCluster, writers int) *load {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &load{cluster: c, stop: stop, acked: map[string]string{}, failed: map[string]int{}}
@@ -256,7 +255,7 @@ func startLoad(c *processCluster, writers int) *load {
 			defer l.wait.Done()
 			for i := 0; ctx.Err() == nil; i++ {
 				if !l.put(w+i, fmt.Sprintf("writer/%02d/%06d", w, i)) {
-					// No server listens there. Leave the machine to the others for a moment.
+					// No server listens there. Yield the CPU for a moment.
 					time.Sleep(5 * time.Millisecond)
 				}
 			}
@@ -427,8 +426,8 @@ func (c *processCluster) verify(t *testing.T, acked map[string]string) {
 	}
 }
 
-// TestProcessStops: SIGTERM and SIGINT end a server at once and cleanly. A second server on the same folder or
-// port is refused.
+// TestProcessStops: SIGTERM and SIGINT stop a server quickly and cleanly. A second server on the same data directory or
+// port is rejected.
 func TestProcessStops(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -449,7 +448,7 @@ func TestProcessStops(t *testing.T) {
 		var said bytes.Buffer
 		second.Stderr = &said
 		if err := second.Run(); second.ProcessState.ExitCode() != cli.ExitFailure ||
-			!strings.Contains(said.String(), "is taken by another process") {
+			!strings.Contains(said.String(), "is in use by another process") {
 			t.Errorf("a second server: %v %s", err, &said)
 		}
 		begin := time.Now()
@@ -459,7 +458,7 @@ func TestProcessStops(t *testing.T) {
 		}
 		if took := time.Since(begin); took <= 2*time.Second {
 			signals, tries = signals[1:], 0
-			// The machine may have stood still, but not each time.
+			// The host may have stalled, but not every time.
 		} else if t.Logf("%v: took %v", signal, took); tries == 4 {
 			t.Fatalf("%v: took more than 2 s each time", signal)
 		}

@@ -114,7 +114,7 @@ func TestRecordAndReplayFail(t *testing.T) {
 		{b, "replay FILE --from 2 --to 1", cli.ExitInput, "is before"},
 		{b, "record FILE" + nobody, cli.ExitInput, "exists"},
 		{b, "record FILE2 --size 3" + nobody, cli.ExitInput, "from 1MB"},
-		{b, "record FILE2" + nobody + nobody, cli.ExitInput, "of one member"},
+		{b, "record FILE2" + nobody + nobody, cli.ExitInput, "covers one member"},
 		{b, "record FILE2 --dial-timeout 50ms" + nobody, cli.ExitConnect, "cannot reach"},
 	} {
 		if err := os.WriteFile(file, test.file, 0o600); err != nil {

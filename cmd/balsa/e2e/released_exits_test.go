@@ -10,8 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
-// exits are commands that scripts tell apart by their exit codes. LIVE is an endpoint that answers, DEAD one that
-// does not.
+// exits are commands whose exit codes scripts rely on. LIVE is a reachable endpoint, DEAD an unreachable one.
 var exits = []struct{ stdin, command string }{
 	{"", "put --endpoints=LIVE k v"},
 	{"", "get --endpoints=LIVE k"},
@@ -44,8 +43,8 @@ var exits = []struct{ stdin, command string }{
 	{"", "server extra"},
 }
 
-// TestReleasedExits: commands end with the exit codes that they had in each release. So do servers that were
-// removed, or that have lost their folder.
+// TestReleasedExits: commands keep the exit codes of each release. So do servers that were removed or have lost their
+// data directory.
 func TestReleasedExits(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {

@@ -59,7 +59,7 @@ func describe(f *pflag.Flag) string {
 		line += " VALUE"
 	}
 	if f.Name == "parallel" {
-		return line // the default is the number of this machine's processors
+		return line // the default is the number of CPUs
 	}
 	value := f.DefValue
 	if slices.Contains(ignoredAtFirst, f.Name) {
@@ -113,7 +113,7 @@ func TestReleasedSettings(t *testing.T) {
 		}
 		if isText {
 			environ = append(environ, "BALSA_"+variable+"=text")
-			if flag != "data-dir" { // two data folders are an error
+			if flag != "data-dir" { // two data directories are an error
 				file += flag + ": text\n"
 			}
 			continue
@@ -149,13 +149,13 @@ func TestReleasedSettings(t *testing.T) {
 	peer := "http://" + loopback.Address(t)
 	got := tryWith(t, environ, "", "server", "--listen-client-urls", "http://"+taken.Addr().String(),
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer)
-	if got.code != cli.ExitFailure || !strings.Contains(got.err, "is taken by another process") ||
-		strings.Contains(got.err, "no setting has that name") {
+	if got.code != cli.ExitFailure || !strings.Contains(got.err, "is in use by another process") ||
+		strings.Contains(got.err, "is not a known setting") {
 		t.Errorf("with all other settings in the environment and in a file: %+v", got)
 	}
 }
 
-// etcdDataDir returns a data folder that "balsa server" refuses, but only after it has read its settings.
+// etcdDataDir returns a data directory that "balsa server" rejects, but only after it has read its settings.
 func etcdDataDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

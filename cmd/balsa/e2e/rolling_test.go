@@ -66,9 +66,8 @@ func (r *roll) gap(from, to time.Time) (longest time.Duration) {
 	return max(longest, to.Sub(last))
 }
 
-// TestProcessRollingRestart: while clients write, SIGTERM ends one leader after the other, and each is started
-// again. No call fails that has reached a member. The test logs how long writes stand still, and does not check
-// it: the machine may be busy.
+// TestProcessRollingRestart: under write load, one leader after another gets SIGTERM and is restarted. No request that
+// reached a member fails. The write stall is logged but not checked: the host may be busy.
 func TestProcessRollingRestart(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {

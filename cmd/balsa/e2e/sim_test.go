@@ -28,7 +28,7 @@ func TestSimReplay(t *testing.T) {
 	story, trace := filepath.Join(dir, "story"), filepath.Join(dir, "trace")
 	first := try(t, "", "sim", "replay", "7", "--duration", "3s", "--members", "3")
 	if first.code != cli.ExitOK || !strings.Contains(first.out, "n1 starts, incarnation 1") ||
-		!strings.Contains(first.out, "seed 7: all that was checked holds") {
+		!strings.Contains(first.out, "seed 7: all checks passed") {
 		t.Errorf("exit code %d, %.2000s, %s", first.code, first.out, first.err)
 	}
 	again := try(t, "", "sim", "replay", "7", "--duration", "3s", "--members", "3", "--story", story, "--trace", trace)
@@ -91,7 +91,7 @@ func TestSimInput(t *testing.T) {
 		{"sim --parallel 0", "at least 1"},
 		{"sim repaly", "replay"},
 		{"sim replay", "usage: balsa sim replay SEED"},
-		{"sim replay x", "no number"},
+		{"sim replay x", "not a number"},
 		{"sim replay 1 --from x", "usage: balsa sim replay SEED"},
 		{"sim replay --from testdata/none.jsonl", "no such file"},
 		{"sim replay --from doc.go", "no trace of Balsa"},

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// TestSnapshot saves a cluster of three members under load, and begins new clusters of one and of three members
-// with it. One of these three comes with an empty folder. It is refused, and then joins.
+// TestSnapshot backs up a cluster of three under load, and restores clusters of one and of three. One of these three
+// starts with an empty data directory: it is rejected, and then joins.
 func TestSnapshot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -95,11 +95,11 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// restore makes the folder of a server, with the flags with which the server will be started.
+// restore creates a server's data directory, with the flags that the server will start with.
 func (n *testCluster) restore(p *process, from string, more ...string) {
 	n.t.Helper()
 	got := try(n.t, "", append(append([]string{"snapshot", "restore", from}, more...), p.args[1:]...)...)
-	if got.code != cli.ExitOK || !strings.Contains(got.out, "all read back and compared") {
+	if got.code != cli.ExitOK || !strings.Contains(got.out, "restored and verified") {
 		n.t.Fatalf("restore %s: %+v", p.name, got)
 	}
 }
@@ -144,8 +144,7 @@ func expectKeys(t *testing.T, conn *grpc.ClientConn, want map[string]string) {
 	}
 }
 
-// TestSnapshotRestoreRefuses: a restore that makes no sense is refused, and makes nothing. The error says what to
-// do instead.
+// TestSnapshotRestoreRefuses: an invalid restore is rejected with advice, and creates nothing.
 func TestSnapshotRestoreRefuses(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -167,11 +166,11 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 		code int
 		want string
 	}{
-		{file + " --data-dir " + used, cli.ExitInput, "name a new folder with --data-dir"},
-		{file + " --data-dir " + dir, cli.ExitInput, "name a new folder with --data-dir"},
+		{file + " --data-dir " + used, cli.ExitInput, "choose a new directory with --data-dir"},
+		{file + " --data-dir " + dir, cli.ExitInput, "choose a new directory with --data-dir"},
 		{file + " --bump-revision -5", cli.ExitInput, "--bump-revision"},
-		{file + " --bump-revision 0 --mark-compacted", cli.ExitInput, "leave it out"},
-		{file + " --mark-compacted=false", cli.ExitInput, "leave it out"},
+		{file + " --bump-revision 0 --mark-compacted", cli.ExitInput, "omit --mark-compacted"},
+		{file + " --mark-compacted=false", cli.ExitInput, "omit --mark-compacted"},
 		{file + " --name x --initial-cluster y=http://127.0.0.1:2380", cli.ExitInput,
 			"--initial-cluster does not name this member"},
 		{file + " --join http://127.0.0.1:2379 --initial-advertise-peer-urls http://127.0.0.1:2380", cli.ExitInput,

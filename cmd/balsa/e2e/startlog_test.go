@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// TestFirstLine: a server's log begins with the program, the member, its folder and its addresses. A server that
-// joins does not know its ID yet.
+// TestFirstLine: a server's log starts with the version, the member, its data directory and its addresses. A joining
+// server does not know its ID yet.
 func TestFirstLine(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
 	const peer = "http://127.0.0.1:11012"
@@ -54,7 +54,7 @@ func TestFirstLine(t *testing.T) {
 	}
 }
 
-// silent returns the address of a member that does not answer.
+// silent returns an address that accepts connections and never responds.
 func silent(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

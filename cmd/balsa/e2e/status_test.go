@@ -51,15 +51,14 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 			return got.code == code && strings.Contains(strings.Join(strings.Fields(got.out), " "), text)
 		})
 	}
-	says(cli.ExitOK, "The cluster is well: all 3 members answer")
+	says(cli.ExitOK, "The cluster is healthy: all 3 members respond")
 	c.processes[2].kill()
-	says(cli.ExitFailure, "leads, but: - m2 does not answer: connection refused.")
+	says(cli.ExitFailure, "is the leader, but: - m2 is unreachable: connection refused.")
 	c.processes[1].kill()
-	says(cli.ExitFailure, "It takes 2 of the 3 voters to elect one; missing: m1, m2.")
+	says(cli.ExitFailure, "A quorum needs 2 of the 3 voters; unreachable: m1, m2.")
 }
 
-// TestStatusWithSilentServers: machines that are gone do not answer at all. Status must still reach the members
-// that are there.
+// TestStatusWithSilentServers: dead hosts do not respond at all. Status must still reach the live members.
 func TestStatusWithSilentServers(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -28,7 +28,7 @@ func newFiller(t *testing.T, c *processCluster, valueBytes int) *filler {
 	return &filler{t, pb.NewKVClient(c.conn(0)), rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)}
 }
 
-// put returns the revision, or 0 if there is no room.
+// put returns the revision, or 0 on NOSPACE.
 func (f *filler) put(key string) int64 {
 	ctx, cancel := context.WithTimeout(f.t.Context(), clitest.Timeout)
 	defer cancel()
@@ -46,8 +46,8 @@ func (f *filler) compact(revision int64) {
 	}
 }
 
-// TestPartOfAFullDiskComesBack: clients have filled a disk, and delete every fourth key. They get most of that
-// room back, though nothing can be written meanwhile.
+// TestPartOfAFullDiskComesBack: clients fill a disk and delete every fourth key. They get most of that space back,
+// though nothing can be written meanwhile.
 func TestPartOfAFullDiskComesBack(t *testing.T) {
 	long.Test(t)
 	program, ok := ownMounts(t)
@@ -55,7 +55,7 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 		return
 	}
 	dir := t.TempDir()
-	// On a smaller one, the room that is kept for merges shrinks with the store, and is enough for the new keys.
+	// On a smaller one, the reserve for merges shrinks with the store, and is enough for the new keys.
 	smallDisk(t, filepath.Join(dir, "m2"), 1536)
 	c := startClusterIn(t, dir, program)
 	f := newFiller(t, c, 256<<10)
@@ -80,7 +80,7 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	}
 }
 
-// TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data folders small.
+// TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data directories small.
 func TestSmallClusterTakesLittleDisk(t *testing.T) {
 	long.Test(t)
 	for _, downgrade := range []bool{false, true} { // with a downgrade, members write full snapshots
@@ -107,7 +107,7 @@ func TestSmallClusterTakesLittleDisk(t *testing.T) {
 	}
 }
 
-// bytesIn adds up the files below a folder. They may come and go meanwhile.
+// bytesIn sums the sizes of the files below a directory. They may come and go meanwhile.
 func bytesIn(dir string) (n int64) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil {

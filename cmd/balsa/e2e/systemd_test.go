@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// startUnder starts the program as systemd does, with a folder and ports of its own. others are further members in
+// startUnder starts the program as systemd does, with its own data directory and ports. others are further members of
 // the initial cluster.
 func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ ...string) *exec.Cmd {
 	t.Helper()
@@ -48,7 +48,7 @@ func TestSystemd(t *testing.T) {
 	t.Parallel()
 	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
 	c := startUnder(t, m, "", "WATCHDOG_USEC=200000")
-	if _, before := m.Await("READY=1"); !slices.Contains(before, "STATUS=leads 1 members") {
+	if _, before := m.Await("READY=1"); !slices.Contains(before, "STATUS=leader of 1 members") {
 		t.Errorf("with READY=1 came %q", before)
 	}
 	m.Await("WATCHDOG=1")
@@ -75,7 +75,7 @@ func TestSystemdStartsAClusterOneByOne(t *testing.T) {
 	c := startUnder(t, m, ",b=http://"+silent(t)+",c=http://"+silent(t), "WATCHDOG_USEC=200000", "WATCHDOG_PID=1")
 	_, before := m.Await("READY=1")
 	if took := time.Since(began); took < serve.ReadyTimeout ||
-		!slices.Contains(before, "STATUS=waits for a leader, which takes a majority of the members") {
+		!slices.Contains(before, "STATUS=waiting for a leader, which needs a quorum") {
 		t.Errorf("after %v it has said %q", took, before)
 	}
 	c.Process.Signal(syscall.SIGTERM)

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 )
 
-// keyboard is a terminal at which somebody types. What is written to it is what the program reads.
+// keyboard is a fake terminal. The program reads what the test writes to typed.
 type keyboard struct {
 	*io.PipeReader
 	typed *io.PipeWriter
@@ -58,11 +58,11 @@ func (s *session) end(t *testing.T) int {
 	}
 }
 
-// TestPutAtTerminal: a user who gives no value is told that the program waits for one, and can leave.
+// TestPutAtTerminal: without a value, put prompts for one, and can be canceled.
 func TestPutAtTerminal(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
-	const waits = "Type the value, then Ctrl-D on a line of its own. Ctrl-C writes nothing.\n"
+	const waits = "Type the value, then Ctrl-D on a new line. Ctrl-C cancels.\n"
 	for _, test := range []struct {
 		name      string
 		act       func(s *session)
@@ -76,7 +76,7 @@ func TestPutAtTerminal(t *testing.T) {
 		}, cli.ExitFailure, "", "Error: interrupted: nothing was done\n"},
 		{"Ctrl-D", func(s *session) {
 			s.typed.Close()
-		}, cli.ExitInput, "", "Error: no value was typed: nothing is written; give \"\" for an empty value\n"},
+		}, cli.ExitInput, "", "Error: no value entered, nothing was written; pass \"\" for an empty value\n"},
 		{"a value", func(s *session) { io.WriteString(s.typed, "whole\n"); s.typed.Close() }, cli.ExitOK, "OK\n", ""},
 	} {
 		s := atTerminal("put", "k", "--endpoints", d.endpoints())

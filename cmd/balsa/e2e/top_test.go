@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// TestTop: a cluster says who uses it, a member that does not answer is named, and typing q ends the screen.
+// TestTop: a cluster reports its usage, an unreachable member is named, and q closes the screen.
 func TestTop(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -25,7 +25,7 @@ type upgrade struct {
 	reads atomic.Int64
 }
 
-// join adds a member to the running cluster, as people do.
+// join adds a member to the running cluster with --join.
 func (u *upgrade) join(program string) *process {
 	u.t.Helper()
 	port := freePorts(u.t, 1)
@@ -93,11 +93,10 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(began))
 }
 
-// TestUpgrade: a cluster of each release, one of whose members has joined it, is upgraded. One by one its
-// members become members of today's version, on the same folders and with the same flags, while clients write and
-// read. Two of them go back to the release for a while, and two are killed without warning. A downgrade
-// holds the feature level through all of that, until it is cancelled. In the end every acknowledged write is on all
-// members.
+// TestUpgrade: a cluster of each release, one of whose members has joined it, gets a rolling upgrade to this version
+// under read and write load, with the same data directories and flags. Two members roll back for a while, and two are
+// killed. A downgrade holds the feature level through all of that, until it is canceled. In the end every acknowledged
+// write is on all members.
 func TestUpgrade(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -174,7 +173,7 @@ func upgradeFrom(t *testing.T, r released.Release) {
 	}
 	u.change(a, syscall.SIGTERM, today)
 	if r.Name == "0.1.0" {
-		status("There are no leases and alarms, users and roles yet: joined, m1, m2 are of an older version")
+		status("Not available yet: leases and alarms, users and roles. joined, m1, m2 are running an older version")
 		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
 			t.Errorf("a lease beside members that cannot read it: %v", err)
 		}

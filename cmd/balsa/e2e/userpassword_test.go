@@ -25,7 +25,7 @@ func TestPasswordsAtTerminal(t *testing.T) {
 		code      int
 		out, says string
 	}{
-		{"user add ann", []string{"a", "b"}, cli.ExitInput, "", "the passwords are different: nothing was changed"},
+		{"user add ann", []string{"a", "b"}, cli.ExitInput, "", "the passwords do not match: nothing was changed"},
 		{"user add ann", []string{""}, cli.ExitInput, "", "the password is empty: nothing was changed"},
 		{"user add ann", nil, cli.ExitFailure, "", "interrupted: nothing was done"},
 		{"user add ann", []string{"a", "a"}, cli.ExitOK, "User ann created\n", ""},

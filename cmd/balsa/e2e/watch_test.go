@@ -19,7 +19,7 @@ func startSession(t *testing.T, d *devProcess, args ...string) *session {
 	return s
 }
 
-// TestWatchTyped: each typed line begins a watch, and a mistake in one does not end the others.
+// TestWatchTyped: each typed line starts a watch, and an error in one does not stop the others.
 func TestWatchTyped(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")

@@ -22,10 +22,10 @@ const (
 	benchClientsMax     = 10_000
 	benchConnectionsMax = 1_000
 	benchKeysMax        = 100_000_000
-	benchValueMax       = 64 << 20 // more than servers accept: their refusal is an error that can be measured
+	benchValueMax       = 64 << 20 // more than servers accept, so that rejections can be measured too
 )
 
-// options is what "balsa bench" is asked to do.
+// options holds the flags of "balsa bench".
 type options struct {
 	client      *client.Client
 	workload    string
@@ -35,7 +35,7 @@ type options struct {
 	valueSize   int
 	duration    time.Duration // zero: no limit
 	total       int64         // zero: no limit
-	rate        float64       // requests a second; zero: as fast as answers come
+	rate        float64       // requests per second; zero: unlimited
 	reads       float64       // the share of gets in mixed
 	consistency string
 	prefix      string
@@ -51,25 +51,27 @@ func Command(a *cli.App) *cobra.Command {
 	b := &options{client: &client.Client{}}
 	cmd := &cobra.Command{
 		Use:   benchUsage,
-		Short: "Measure a running cluster",
-		Long: `Measure a running cluster, of Balsa or of etcd, through the etcd API.
+		Short: "Measure the throughput and latency of a cluster",
+		Long: `Measure the throughput and latency of a running Balsa or etcd cluster through
+the etcd API. Workloads:
 
   put    write a key
   get    read a key
-  mixed  puts and gets, see --reads
-  txn    compare a key's version, write the key and read it, in one transaction
+  mixed  puts and gets; see --reads
+  txn    compare a key's version, write it and read it, in one transaction
 
-Each client sends a request, waits for the answer and sends the next. The keys are chosen at random of --keys, and ` +
-			`stay in the cluster afterwards;
-get and mixed write all of them first, if they are not there; "balsa del --prefix balsa-bench/" removes them. ` +
-			`Connections are dealt to the --endpoints in turn: name all servers to use all.
-Ctrl-C ends it and prints what was measured. With --rate, a latency is counted from when the request was due, so that
-requests that had to wait for slow ones before them are seen.
+Each client sends one request at a time, for a random key out of --keys. get and
+mixed first write the keys if they are missing. The keys stay in the cluster;
+"balsa del --prefix balsa-bench/" deletes them. Connections are spread
+round-robin over --endpoints, so list every member to load them all.
 
---trace measures no running cluster, but where the time of one write goes: it starts three members in this process, ` +
-			`in a temporary folder (TMPDIR chooses the
-disk), and prints how long each step takes, from the caller's Propose to its answer. Of the flags only --clients, ` +
-			`--duration and --value-size are for it.`,
+Ctrl-C stops the run and prints the results so far. With --rate, latency is
+measured from the time a request was due, which avoids coordinated omission.
+
+--trace does not use a running cluster. It starts three members in this process,
+in a temporary directory (TMPDIR selects the disk), and breaks the latency of a
+write down by step, from Propose to its return. It uses only --clients,
+--duration and --value-size.`,
 		Example: `  balsa bench put
   balsa bench get --consistency s --clients 256 --endpoints a:2379,b:2379
   balsa bench mixed --reads 0.9 --rate 2000 --duration 1m
@@ -99,51 +101,51 @@ disk), and prints how long each step takes, from the caller's Propose to its ans
 	}
 	b.register(cmd.Flags())
 	client.AddFlags(a, cmd, b.client)
-	cmd.Flags().Lookup("endpoints").Usage = "servers to measure, all must be there"
-	cmd.Flags().Lookup("write-out").Usage = "simple, json or table"
+	cmd.Flags().Lookup("endpoints").Usage = "endpoints to load; all must be reachable"
+	cmd.Flags().Lookup("write-out").Usage = "output format: simple, json or table"
 	return cmd
 }
 
 func (b *options) register(fs *pflag.FlagSet) {
-	fs.IntVar(&b.clients, "clients", 64, "how many requests are under way at once")
-	fs.IntVar(&b.connections, "connections", 8, "how many connections they share, at most one a client")
-	fs.IntVar(&b.keys, "keys", 10_000, "how many keys there are")
-	fs.IntVar(&b.valueSize, "value-size", 256, "bytes of a value")
-	fs.DurationVar(&b.duration, "duration", 10*time.Second, "how long to measure; without end if --total is given")
-	fs.Int64Var(&b.total, "total", 0, "end after so many requests")
-	fs.Float64Var(&b.rate, "rate", 0, "at most so many requests a second (default: no limit)")
-	fs.Float64Var(&b.reads, "reads", 0.9, "the share of gets in mixed, from 0 to 1")
+	fs.IntVar(&b.clients, "clients", 64, "number of concurrent requests")
+	fs.IntVar(&b.connections, "connections", 8, "number of connections, at most one per client")
+	fs.IntVar(&b.keys, "keys", 10_000, "number of distinct keys")
+	fs.IntVar(&b.valueSize, "value-size", 256, "size of a value in bytes")
+	fs.DurationVar(&b.duration, "duration", 10*time.Second, "length of the run; unlimited by default if --total is set")
+	fs.Int64Var(&b.total, "total", 0, "stop after this many requests")
+	fs.Float64Var(&b.rate, "rate", 0, "maximum requests per second (default: no limit)")
+	fs.Float64Var(&b.reads, "reads", 0.9, "fraction of gets in the mixed workload, from 0 to 1")
 	fs.StringVar(&b.consistency, "consistency", "l",
-		"of gets. l: linearizable, sees every write that was acknowledged; s: serializable, what the server asked has")
-	fs.StringVar(&b.prefix, "prefix", "balsa-bench/", "what the keys begin with")
-	fs.BoolVar(&b.trace, "trace", false, "where the time of one write goes, step by step, in a cluster of its own "+
-		"(--clients 1 --duration 5s --value-size 128)")
+		"read consistency: l (linearizable) or s (serializable, may be stale)")
+	fs.StringVar(&b.prefix, "prefix", "balsa-bench/", "key prefix")
+	fs.BoolVar(&b.trace, "trace", false, "break write latency down by step, on a temporary cluster (defaults: "+
+		"--clients 1 --duration 5s --value-size 128)")
 }
 
 func (b *options) check() error {
 	switch {
 	case benchWorkloads[b.workload] == nil:
-		return cli.InputError("there is no workload %q: choose put, get, mixed or txn", b.workload)
+		return cli.InputError("unknown workload %q: choose put, get, mixed or txn", b.workload)
 	case b.clients < 1 || b.clients > benchClientsMax:
-		return cli.InputError("--clients %d is not within 1..%d", b.clients, benchClientsMax)
+		return cli.InputError("--clients %d must be between 1 and %d", b.clients, benchClientsMax)
 	case b.connections < 1 || b.connections > benchConnectionsMax:
-		return cli.InputError("--connections %d is not within 1..%d", b.connections, benchConnectionsMax)
+		return cli.InputError("--connections %d must be between 1 and %d", b.connections, benchConnectionsMax)
 	case b.keys < 1 || b.keys > benchKeysMax:
-		return cli.InputError("--keys %d is not within 1..%d", b.keys, benchKeysMax)
+		return cli.InputError("--keys %d must be between 1 and %d", b.keys, benchKeysMax)
 	case b.valueSize < 0 || b.valueSize > benchValueMax:
-		return cli.InputError("--value-size %d is not within 0..%d", b.valueSize, benchValueMax)
+		return cli.InputError("--value-size %d must be between 0 and %d", b.valueSize, benchValueMax)
 	case b.duration < 0 || b.total < 0 || b.duration == 0 && b.total == 0:
-		return cli.InputError("--duration or --total must be more than 0")
+		return cli.InputError("--duration or --total must be greater than 0")
 	case !(b.rate >= 0 && b.rate <= 1e9): // false for NaN, too
-		return cli.InputError("--rate %v is not within 0..1e9", b.rate)
+		return cli.InputError("--rate %v must be between 0 and 1e9", b.rate)
 	case !(b.reads >= 0 && b.reads <= 1):
-		return cli.InputError("--reads %v is not within 0..1", b.reads)
+		return cli.InputError("--reads %v must be between 0 and 1", b.reads)
 	case b.consistency != "l" && b.consistency != "s":
 		return cli.InputError("--consistency %q: choose l or s", b.consistency)
 	case b.client.Format == "fields":
 		return cli.InputError("--write-out %q: choose simple, json or table", b.client.Format)
 	case b.prefix == "":
-		return cli.InputError("--prefix must not be empty: the keys would lie among all others")
+		return cli.InputError("--prefix must not be empty: the benchmark's keys would mix with your data")
 	}
 	b.connections = min(b.connections, b.clients)
 	return nil
@@ -174,14 +176,14 @@ func runBench(ctx context.Context, a *cli.App, b *options) error {
 	return nil
 }
 
-// connect opens the connections. All endpoints must answer. Otherwise the figures would not be those of the
-// cluster that was named.
+// connect opens the connections. All endpoints must be reachable, or the results would describe a different cluster.
 func (b *options) connect(ctx context.Context) (conns []*grpc.ClientConn, err error) {
 	for i := range b.connections {
 		endpoint := b.client.Endpoints[i%len(b.client.Endpoints)]
 		conn, err := b.client.Dial(ctx, endpoint)
 		if err != nil {
-			hint := cmp.Or(b.client.Hint, "is it running? \"balsa dev\" starts a cluster, --endpoints names another")
+			hint := cmp.Or(b.client.Hint, `is it running? "balsa dev" starts a local cluster, --endpoints selects `+
+				`another`)
 			return conns, &cli.ExitError{Code: cli.ExitConnect, Err: &client.UnreachableError{Failures: []error{err},
 				Hint: hint}}
 		}
@@ -214,7 +216,7 @@ func fill(ctx context.Context, a *cli.App, b *options, conns []*grpc.ClientConn)
 		return errors.New("interrupted before anything was measured")
 	}
 	if failed := l.failures(); len(failed) > 0 {
-		return fmt.Errorf("the keys that are to be read could not all be written: %s", strings.Join(failed, "; "))
+		return fmt.Errorf("failed to write the keys for the read workload: %s", strings.Join(failed, "; "))
 	}
 	return nil
 }

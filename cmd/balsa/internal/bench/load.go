@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	benchTick = time.Second // how often what the clients have seen is collected and shown
-	// A client pauses after an error. Otherwise it would call a server that refuses at once in a busy loop.
+	benchTick = time.Second // interval at which samples are collected and shown
+	// A client pauses after an error, or it would busy-loop against a server that rejects at once.
 	benchPause = 10 * time.Millisecond
 
 	benchErrorsMax     = 20 // kinds of errors
@@ -33,7 +33,7 @@ type load struct {
 	value   []byte
 	inOrder bool // each key once, instead of at random
 
-	claimed    atomic.Int64 // requests that were begun
+	claimed    atomic.Int64 // requests started
 	start, end time.Time    // end is zero if there is no limit
 
 	// Owned by run.
@@ -44,7 +44,7 @@ type load struct {
 // stats is what the clients have seen of one operation.
 type stats struct {
 	latencies latency.Histogram
-	errors    map[string]int64 // how often each kind of error came
+	errors    map[string]int64 // count by kind of error
 	failed    int64
 }
 
@@ -75,7 +75,7 @@ func newLoad(b *options, conns []*grpc.ClientConn) *load {
 	return l
 }
 
-// run runs the load until it is complete, or ctx ends. Once a tick, show gets what was seen since the last one.
+// run runs the load until it is complete or ctx is done. Each tick, show gets the samples since the previous one.
 func (l *load) run(ctx context.Context, show *progress) {
 	l.start = time.Now()
 	if l.b.duration > 0 {
@@ -109,7 +109,7 @@ func (l *load) run(ctx context.Context, show *progress) {
 	show.Clear()
 }
 
-// collect takes what the clients have seen since the last call, adds it to the totals, and returns it.
+// collect drains the workers' samples, adds them to the totals, and returns them.
 func (l *load) collect() (recent stats) {
 	for _, c := range l.clients {
 		for _, s := range c.take() {
@@ -143,7 +143,7 @@ func errorKind(err error) string {
 	return kind[:min(len(kind), benchErrorBytesMax)]
 }
 
-// failures returns the errors, each with how often it came.
+// failures returns the errors with their counts.
 func (l *load) failures() (all []string) {
 	for _, s := range l.operations {
 		for kind, n := range s.errors {

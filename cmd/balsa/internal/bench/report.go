@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 )
 
-// progressLogInterval is how often a line is written if the output is no terminal.
+// progressLogInterval is the interval between progress lines if the output is not a terminal.
 const progressLogInterval = 10 * time.Second
 
 // progress shows how a load goes: on a terminal in one line that changes, elsewhere in a new line now and
@@ -77,7 +77,7 @@ type benchLatency struct {
 	Max  float64 `json:"max"`
 }
 
-// benchBar says how many requests took at most UpTo, and longer than UpTo of the bar before.
+// benchBar is a histogram bucket: the requests that took at most UpTo, and longer than the previous bucket's UpTo.
 type benchBar struct {
 	UpTo  float64 `json:"upToMicroseconds"`
 	Count int64   `json:"count"`
@@ -147,7 +147,7 @@ func printOperation(p *client.Printer, r *Report, o operationReport) {
 	if name == "get" {
 		name = map[string]string{"l": "get (linearizable)", "s": "get (serializable)"}[r.Consistency]
 	}
-	fmt.Fprintf(p.W, "\n%s: %s requests, %s a second, %s failed\n",
+	fmt.Fprintf(p.W, "\n%s: %s requests, %s per second, %s failed\n",
 		name, commas(float64(o.Requests)), commas(o.PerSecond), commas(float64(o.Failed)))
 	if o.Requests > 0 {
 		l := o.Latency
@@ -228,7 +228,7 @@ func latencyText(d time.Duration) string {
 	return strconv.FormatFloat(value, 'f', digits, 64) + " " + unit
 }
 
-// commas returns a whole number with commas, for people.
+// commas formats a whole number with thousands separators.
 func commas(n float64) string {
 	s := strconv.FormatFloat(n, 'f', 0, 64)
 	for i := len(s) - 3; i > 0; i -= 3 {

@@ -86,14 +86,14 @@ func runTrace(ctx context.Context, a *cli.App, b *options) (err error) {
 	for _, r := range c.recorders {
 		r.Take()
 	}
-	began := time.Now()
+	started := time.Now()
 	calls, err := c.load(ctx, b)
 	if err != nil {
 		return err
 	}
-	r := c.report(b, calls, time.Since(began))
+	r := c.report(b, calls, time.Since(started))
 	if r.Traced == 0 {
-		return errors.New("no write could be traced from its beginning to its end")
+		return errors.New("no write was traced from start to finish")
 	}
 	return PrintTrace(&client.Printer{W: a.Stdout, Format: b.client.Format}, r)
 }
@@ -146,8 +146,7 @@ func (c *traceCluster) close() (err error) {
 	return err
 }
 
-// load lets each client write, wait for the answer, and write again. Ctrl-C ends the load early, and what was
-// measured until then counts.
+// load runs closed-loop writers. Ctrl-C ends it early, and the samples until then count.
 func (c *traceCluster) load(ctx context.Context, b *options) ([]trace.Call, error) {
 	callCtx, cancel := context.WithTimeout(context.Background(), b.duration+traceCallTimeout)
 	defer cancel()
@@ -199,7 +198,7 @@ type traceStep struct {
 	Share float64 `json:"share"` // share of the time for which the callers waited
 }
 
-// The parts of a write's way. The part on the leader's disk and the part on a follower go on at the same time.
+// The phases of a write. The leader's disk and the followers work concurrently.
 const (
 	partLeader   = "the leader"
 	partDisk     = "its disk, meanwhile"
@@ -263,7 +262,7 @@ func PrintTrace(p *client.Printer, r *TraceReport) error {
 	fmt.Fprintf(p.W, "%s writes traced, of %d bytes, %d at a time, three members in one process: p50 %s, p99 %s\n",
 		commas(float64(r.Traced)), r.CommandBytes, r.Clients, latencyText(ofMicroseconds(r.P50)),
 		latencyText(ofMicroseconds(r.P99)))
-	fmt.Fprintf(p.W, "The majority waited for the leader's disk in %.0f%% of them, and for a follower in the others.\n",
+	fmt.Fprintf(p.W, "The quorum waited for the leader's disk in %.0f%% of them, and for a follower in the rest.\n",
 		100*r.DiskShare)
 	const widthMax = 30
 	part := ""
@@ -276,9 +275,10 @@ func PrintTrace(p *client.Printer, r *TraceReport) error {
 			s.Name, traceTime(s.P50), traceTime(s.P99), traceShare(s.Share),
 			strings.Repeat("#", int(s.Share*widthMax+0.5))), " "))
 	}
-	fmt.Fprint(p.W, "\nTimes are in microseconds since the step before; those of disk and follower begin when the "+
-		"effects were handed out. Share is of\nthe time that callers waited: of disk and follower that of the one "+
-		"that the majority waited for. The follower is the last that it took.\n")
+	fmt.Fprint(p.W, "\nTimes are microseconds since the previous step; disk and follower start at step 5. Share is "+
+		"the\n"+
+		"fraction of the callers' latency; disk and follower count only when the quorum waited for them.\n"+
+		"The follower shown is the one that completed the quorum.\n")
 	return nil
 }
 

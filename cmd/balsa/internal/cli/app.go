@@ -16,18 +16,18 @@ import (
 // The exit codes. Those below 20 are etcdctl's.
 const (
 	ExitOK      = 0
-	ExitFailure = 1 // the cluster refused, or something failed
+	ExitFailure = 1 // the cluster rejected the request, or something failed
 	ExitConnect = 2 // no server could be reached
 	ExitInput   = 3 // a flag, an argument or the input is wrong
 
-	ExitCanceled = 5 // the server has ended a watch
+	ExitCanceled = 5 // the server canceled a watch
 
-	// A server ends with one of these. Each start after it ends in the same way, until somebody does something.
+	// A server exits with one of these again after each restart, until an operator intervenes.
 	ExitRemoved  = 20 // it was removed from the cluster
-	ExitReplaced = 21 // its data folder was lost
+	ExitReplaced = 21 // its data directory was lost
 )
 
-// ExitError is an error that says with which code the program exits.
+// ExitError is an error with an exit code.
 type ExitError struct {
 	Code int
 	Err  error
@@ -44,7 +44,7 @@ func InputError(format string, args ...any) error {
 // App is the program, with everything that it uses of the world outside.
 type App struct {
 	Version string
-	// Program is how this program is called in lines that it tells people to copy.
+	// Program is the program's name in command lines that are printed for the user to copy.
 	Program        string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -68,7 +68,7 @@ func programName(arg0 string) string {
 	switch {
 	case !strings.Contains(arg0, "/"):
 		return "balsa"
-	case strings.Contains(arg0, "/go-build"): // of go run, which deletes the program when it ends
+	case strings.Contains(arg0, "/go-build"): // built by go run, which deletes the binary on exit
 		return "go run ./cmd/balsa"
 	}
 	if strings.ContainsAny(arg0, " '\"$`\\()&;*?") {
@@ -88,7 +88,7 @@ func NormalizeDashes(args []string) []string {
 	return out
 }
 
-// UnknownCommand is run when an argument names no command, and returns the error that says so.
+// UnknownCommand is a cobra.PositionalArgs for commands that have only subcommands. It suggests what was meant.
 func UnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -98,17 +98,17 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 		known = cmd.Name() + " " + word
 	}
 	if text := alternatives[known]; text != "" {
-		return InputError("there is no command %q: %s", known, text)
+		return InputError("unknown command %q: %s", known, text)
 	}
 	var names []string
 	for _, c := range cmd.Commands() {
 		names = append(append(names, c.Name()), c.Aliases...)
 	}
-	return InputError("there is no command %q%s; %s --help lists them", args[0], DidYouMean(word, names, ""),
+	return InputError("unknown command %q%s; see %s --help", args[0], DidYouMean(word, names, ""),
 		cmd.CommandPath())
 }
 
-// ArgCount checks how many arguments a command is given. usage says in the error what they are.
+// ArgCount checks the number of arguments. The error shows usage.
 func ArgCount(least, most int, usage string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {

@@ -8,18 +8,17 @@ import (
 	"testing"
 )
 
-// TestExplain: if the folder of a server holds a member, the advice that people get does not make them lose that
-// member.
+// TestExplain: the hint must not send an operator from a member's data directory to an empty one.
 func TestExplain(t *testing.T) {
 	for _, test := range []struct {
 		err  syscall.Errno
 		want string
 	}{
-		{syscall.ENOSPC, "free some space, or move this folder to a larger disk"},
-		{syscall.EACCES, "let this user write there"},
-		{syscall.EROFS, "let this user write there"},
+		{syscall.ENOSPC, "free some space, or move this directory to a larger disk"},
+		{syscall.EACCES, "give this user write access"},
+		{syscall.EROFS, "give this user write access"},
 		{syscall.EIO, ""},
-		{syscall.ENOTDIR, "choose a folder that this user may write with --data-dir"},
+		{syscall.ENOTDIR, "choose a directory that this user may write to with --data-dir"},
 	} {
 		cause := fmt.Errorf("wal: %w", &fs.PathError{Op: "write", Path: "/data/wal/1", Err: test.err})
 		got := WithHint(cause).Error()

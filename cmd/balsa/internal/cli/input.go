@@ -9,8 +9,8 @@ import (
 // ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.
 var ErrInterrupted = errors.New("interrupted: nothing was done")
 
-// InterruptibleReader is standard input for as long as the command runs. A read from a terminal ends only when a line is
-// complete. Without this type, Ctrl-C would not stop a command that is reading.
+// InterruptibleReader is a reader that fails when Ctx is done. A terminal read blocks until the line is complete, so
+// without this Ctrl-C would not stop a command that reads standard input.
 type InterruptibleReader struct {
 	Ctx context.Context
 	R   io.Reader
@@ -38,7 +38,7 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 	}
 }
 
-// StdinIsTerminal reports whether the input comes from a person at a terminal.
+// StdinIsTerminal reports whether standard input is interactive.
 func (a *App) StdinIsTerminal() bool {
 	terminal, ok := a.Stdin.(io.Writer) // as all files are
 	return ok && a.IsTerminal(terminal)

@@ -12,17 +12,17 @@ import (
 	"golang.org/x/term"
 )
 
-// AskPassword asks at the terminal, which does not show what is typed.
-func (a *App) AskPassword(ctx context.Context, question string) (string, error) {
-	fmt.Fprint(a.Stderr, question)
+// AskPassword prompts on the terminal with echo off.
+func (a *App) AskPassword(ctx context.Context, poll string) (string, error) {
+	fmt.Fprint(a.Stderr, poll)
 	defer fmt.Fprintln(a.Stderr) // the terminal has not shown the user's own
 	var from io.Reader = a.Stdin
 	if f, ok := a.Stdin.(*os.File); ok {
 		state, err := term.GetState(int(f.Fd()))
 		if err != nil {
-			return "", InputError("cannot read a password here: %w", err)
+			return "", InputError("cannot read a password from this terminal: %w", err)
 		}
-		defer term.Restore(int(f.Fd()), state) // a read that Ctrl-C has interrupted goes on without an end
+		defer term.Restore(int(f.Fd()), state) // a read that Ctrl-C interrupted never returns to restore it
 		from = &noEchoReader{f}
 	}
 	return readLine(&InterruptibleReader{ctx, from})
@@ -39,7 +39,7 @@ func (h *noEchoReader) Read(b []byte) (int, error) {
 	return copy(b, append(line, '\n')), nil
 }
 
-// readLine reads one line, and returns it without its end.
+// readLine reads one line and strips the line ending.
 func readLine(from io.Reader) (string, error) {
 	line, err := bufio.NewReader(from).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -48,13 +48,13 @@ func readLine(from io.Reader) (string, error) {
 	return strings.TrimRight(line, "\r\n"), nil
 }
 
-// NewPassword returns a password that is to be set. A terminal is asked twice. Otherwise, and with --interactive=false,
-// it is the next line of standard input.
+// NewPassword prompts twice for a new password. Without a terminal, or with --interactive=false, it reads one line of
+// standard input.
 func (a *App) NewPassword(ctx context.Context, user string, interactive bool) (string, error) {
 	if !interactive || !a.StdinIsTerminal() {
 		password, err := readLine(&InterruptibleReader{ctx, a.Stdin})
 		if err == nil && password == "" {
-			err = InputError("standard input has no password for %s: write it there on a line of its own", user)
+			err = InputError("no password for %s on standard input: pass it as one line", user)
 		}
 		return password, err
 	}
@@ -70,7 +70,7 @@ func (a *App) NewPassword(ctx context.Context, user string, interactive bool) (s
 		return "", err
 	}
 	if again != password {
-		return "", InputError("the passwords are different: nothing was changed")
+		return "", InputError("the passwords do not match: nothing was changed")
 	}
 	return password, nil
 }

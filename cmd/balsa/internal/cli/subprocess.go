@@ -10,22 +10,20 @@ import (
 	"time"
 )
 
-// StopSignal is a signal that has stopped the program. The program's context ends with it as the cause.
+// StopSignal is the cancellation cause of the program's context after a signal.
 type StopSignal struct{ os.Signal }
 
 func (s StopSignal) Error() string        { return s.String() }
 func (s StopSignal) Is(target error) bool { return target == context.Canceled }
 
-// killDelay is how long a command may go on without the lock or the lead that it was run for, before it is
-// killed.
+// killDelay is the time between SIGTERM and SIGKILL for a command whose lock was lost.
 const killDelay = 10 * time.Second
 
-// CommandExitError is the error of a command that has ended with an exit code. The program exits with the same code,
-// and writes nothing: the command has said why.
+// CommandExitError carries the exit code of a subprocess. The program exits with the same code and prints nothing.
 type CommandExitError struct{ Code int }
 
 func (e *CommandExitError) Error() string {
-	return fmt.Sprintf("the command has ended with exit code %d", e.Code)
+	return fmt.Sprintf("the command exited with code %d", e.Code)
 }
 
 // FindCommand returns an error if the command does not exist. It is called before anything is done for the
@@ -37,9 +35,8 @@ func FindCommand(command []string) error {
 	return nil
 }
 
-// RunCommand runs a command with additional environment variables, and returns its exit code. If a signal has
-// ended the command, the code is 128 and the signal's number, as in a shell. When ctx ends, runCommand tells the
-// command to end, and waits for it.
+// RunCommand runs a command with additional environment variables, and returns its exit code. If a signal killed it,
+// the code is 128 plus the signal's number, as in a shell. When ctx is done, it stops the command and waits for it.
 func (a *App) RunCommand(ctx context.Context, command, environ []string) (code int, err error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = append(a.Environ(), environ...)
@@ -55,7 +52,7 @@ func (a *App) RunCommand(ctx context.Context, command, environ []string) (code i
 		case <-ended:
 		}
 	}()
-	cmd.Wait() // ProcessState says how the command has ended
+	cmd.Wait() // ProcessState has the result
 	close(ended)
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return 128 + int(status.Signal()), nil
@@ -71,7 +68,7 @@ func stopCommand(p *os.Process, cause error, ended <-chan struct{}) {
 		if stopped.Signal != os.Interrupt {
 			p.Signal(stopped.Signal)
 		}
-		return // the command may take its time: until it has ended, it keeps what it was run for
+		return // no deadline: the lock is held until the command exits
 	}
 	p.Signal(syscall.SIGTERM)
 	select {

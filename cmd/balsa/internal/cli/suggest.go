@@ -8,15 +8,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// flagHints says what may have been meant, for commands whose arguments can look like flags.
+// flagHints are hints for commands whose arguments can look like flags.
 var flagHints = map[string]string{
-	"put":   ", and a value that begins with - needs -- before it",
-	"grant": ", and a time to live is 1 second or more",
-	"lock":  ", and a command with flags needs -- before it",
-	"watch": ", and a command with flags needs -- before it",
+	"put":   "; put -- before a value that starts with -",
+	"grant": "; the TTL must be at least 1 second",
+	"lock":  "; put -- before a command that has flags",
+	"watch": "; put -- before a command that has flags",
 }
 
-// FlagError says which flag is wrong, and which one may have been meant.
+// FlagError turns a flag parsing error into one with a suggestion.
 func FlagError(cmd *cobra.Command, err error) error {
 	var missing *pflag.NotExistError
 	if !errors.As(err, &missing) {
@@ -29,7 +29,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	name, also := missing.GetSpecifiedName(), flagHints[cmd.Name()]
 	if len(name) == 1 {
-		return InputError("there is no flag -%s; %s --help lists them%s", name, cmd.CommandPath(), also)
+		return InputError("unknown flag -%s; see %s --help%s", name, cmd.CommandPath(), also)
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -37,7 +37,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 			names = append(names, f.Name)
 		}
 	})
-	return InputError("there is no flag --%s%s; %s --help lists them", name, DidYouMean(name, names, "--"),
+	return InputError("unknown flag --%s%s; see %s --help", name, DidYouMean(name, names, "--"),
 		cmd.CommandPath())
 }
 

@@ -6,15 +6,13 @@ import (
 	"os"
 )
 
-// The format "text" is for people. It fits on a terminal, and says in words what is wrong.
-
 // TerminalColumns is how many columns every terminal has.
 const TerminalColumns = 80
 
 // ProgressLine is a line on a terminal that is overwritten again and again.
 type ProgressLine struct {
 	W     io.Writer
-	width int // how wide the text is that stands there
+	width int // width of the text on the line
 }
 
 func (l *ProgressLine) Show(text string) {
@@ -30,7 +28,7 @@ func (l *ProgressLine) Clear() {
 	}
 }
 
-// isTerminal reports whether w is a terminal, where a person reads.
+// isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -40,7 +38,7 @@ func isTerminal(w io.Writer) bool {
 	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
 		return false
 	}
-	// The null device is a character device as well, but nobody reads there.
+	// The null device is a character device too.
 	null, err := os.Stat(os.DevNull)
 	return err != nil || !os.SameFile(info, null)
 }

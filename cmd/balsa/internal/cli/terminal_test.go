@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestNullDeviceIsNoTerminal: if the null device counted as a terminal, text that is only for people would be
-// lost.
+// TestNullDeviceIsNoTerminal: if the null device counted as a terminal, output meant only for terminals would be lost.
 func TestNullDeviceIsNoTerminal(t *testing.T) {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {

@@ -6,9 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// WrapHelp makes the text of a command fit into a terminal. What fits stays as it is written. The lines of a paragraph in
-// which one is too long are broken anew. Lines that begin with a space are a table: the rest of a long one goes under
-// its last column.
+// WrapHelp wraps help text to the terminal's width. A paragraph is rewrapped only if one of its lines is too long.
+// Lines that start with a space are table rows, which continue under their last column.
 func WrapHelp(text string) string {
 	var out, paragraph []string
 	end := func() {
@@ -39,7 +38,7 @@ func WrapHelp(text string) string {
 // rowHead is what comes before the last column of a row.
 var rowHead = regexp.MustCompile(`^ +(\S.*\S  +|\S  +)?`)
 
-// wrap breaks a text at its spaces into lines that fit. All but the first begin with indent.
+// wrap breaks text at spaces into lines that fit. All but the first start with indent.
 func wrap(text, indent string) (lines []string) {
 	for utf8.RuneCountInString(text) > TerminalColumns {
 		at := strings.LastIndexByte(string([]rune(text)[:TerminalColumns+1]), ' ')

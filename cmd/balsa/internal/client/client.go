@@ -24,29 +24,29 @@ import (
 
 // Client is how commands reach a cluster to read and write. Its flags are etcdctl's.
 type Client struct {
-	Endpoints            []string // in their normal spelling: see parse.Normalize
+	Endpoints            []string // normalized: see endpoint.Normalize
 	RawEndpoints         []string // endpoints, as the user has given them
 	dialTimeout, Timeout time.Duration
 	Format               string // output format
 	hex                  bool
-	hasText              bool // there is also a format for people
+	hasText              bool // the command also has the format "text"
 	TLS                  tlsFlags
-	Login                *Login // nil: nobody
-	// Hint says what to do if no server can be reached. If it is empty, startHint says it.
+	Login                *Login // nil: anonymous
+	// Hint is the advice if no server is reachable. The default is startHint.
 	Hint string
 }
 
-const startHint = `is it running? "balsa dev" starts a cluster, --endpoints names another`
+const startHint = `is it running? "balsa dev" starts a local cluster, --endpoints selects another`
 
 // AddFlags adds the flags that all commands of clients share.
 func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 	fs := cmd.Flags()
 	fs.StringSliceVar(&c.Endpoints, "endpoints", []string{"127.0.0.1:2379"},
-		"servers to ask, the first that answers is used")
-	fs.DurationVar(&c.dialTimeout, "dial-timeout", 2*time.Second, "how long to wait for a connection")
-	fs.DurationVar(&c.Timeout, "command-timeout", 5*time.Second, "how long to wait for an answer")
-	fs.StringVarP(&c.Format, "write-out", "w", "simple", "simple, json, fields or table")
-	fs.BoolVar(&c.hex, "hex", false, "write keys and values as \\x.., and ids in hexadecimal")
+		"server endpoints, tried in order")
+	fs.DurationVar(&c.dialTimeout, "dial-timeout", 2*time.Second, "timeout for establishing a connection")
+	fs.DurationVar(&c.Timeout, "command-timeout", 5*time.Second, "timeout for a request")
+	fs.StringVarP(&c.Format, "write-out", "w", "simple", "output format: simple, json, fields or table")
+	fs.BoolVar(&c.hex, "hex", false, "print keys and values as \\x.., and IDs in hexadecimal")
 	c.TLS.addFlags(fs)
 	c.Login = &Login{}
 	c.Login.register(fs)
@@ -69,8 +69,8 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 	}
 }
 
-// AddParentFlags lets the shared flags stand before the verb, as in "balsa --endpoints X get k". The command
-// that is found later reads them. cmd only needs to know which of them have a value.
+// AddParentFlags accepts the shared flags before the subcommand, as in "balsa --endpoints X get k". The subcommand
+// parses them; cmd only needs to know which of them take a value.
 func AddParentFlags(a *cli.App, cmd *cobra.Command) {
 	known := &cobra.Command{}
 	AddFlags(a, known, &Client{})
@@ -80,7 +80,7 @@ func AddParentFlags(a *cli.App, cmd *cobra.Command) {
 	})
 }
 
-// NewPrinter returns a printer that writes answers in the format that the flags ask for.
+// NewPrinter returns a Printer for the format that the flags select.
 func NewPrinter(a *cli.App, c *Client) *Printer {
 	return &Printer{W: a.Stdout, Format: c.Format, Hex: c.hex}
 }
@@ -127,7 +127,7 @@ func (c *Client) check() error {
 		return cli.InputError("--write-out %q: choose simple, json, fields or table", c.Format)
 	}
 	if c.dialTimeout <= 0 || c.Timeout <= 0 {
-		return cli.InputError("--dial-timeout and --command-timeout must be more than 0")
+		return cli.InputError("--dial-timeout and --command-timeout must be greater than 0")
 	}
 	if err := c.TLS.load(); err != nil {
 		return err
@@ -141,13 +141,13 @@ func (c *Client) check() error {
 		checked = append(checked, address)
 	}
 	if len(checked) == 0 {
-		return cli.InputError("--endpoints must name a server")
+		return cli.InputError("--endpoints must not be empty")
 	}
 	c.RawEndpoints, c.Endpoints = c.Endpoints, checked
 	return nil
 }
 
-// NormalizeEndpoint returns the normal spelling of an endpoint that a member or a setting names.
+// NormalizeEndpoint returns the canonical form of an endpoint from a member or a setting.
 func NormalizeEndpoint(e string) (string, error) { return endpoint.Normalize(e, false) }
 
 // ConnectError is an endpoint that could not be reached.
@@ -160,8 +160,8 @@ func (c *Client) Dial(ctx context.Context, endpoint string, options ...grpc.Dial
 	return d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
 }
 
-// Call makes one call, to the first endpoint that takes it. If the call is not repeatable, it goes to another
-// endpoint only if the first has certainly not carried it out.
+// Call sends one request to the first endpoint that accepts it. A request that is not repeatable is retried at another
+// endpoint only if the first has certainly not applied it.
 func (c *Client) Call(ctx context.Context, repeatable bool,
 	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -169,7 +169,7 @@ func (c *Client) Call(ctx context.Context, repeatable bool,
 	var failures []error
 	reached := false
 	if len(c.Endpoints) == 0 {
-		return errors.New("no server to ask is known")
+		return errors.New("no endpoint is known for this request")
 	}
 	for _, endpoint := range c.Endpoints {
 		conn, err := c.Dial(ctx, endpoint)
@@ -197,7 +197,7 @@ func (c *Client) Call(ctx context.Context, repeatable bool,
 	return &cli.ExitError{Code: cli.ExitConnect, Err: &UnreachableError{failures, c.HintFor(failures)}}
 }
 
-// HintFor says what to do about endpoints that cannot be reached.
+// HintFor returns advice for unreachable endpoints.
 func (c *Client) HintFor(failures []error) string {
 	for _, f := range failures {
 		if secure := (*dial.TLSError)(nil); errors.As(f, &secure) {
@@ -207,7 +207,7 @@ func (c *Client) HintFor(failures []error) string {
 	return cmp.Or(c.Hint, startHint)
 }
 
-// tryNext reports whether another endpoint may give a better answer than err.
+// tryNext reports whether a request that failed with err should be retried at another endpoint.
 func tryNext(err error, repeatable bool) bool {
 	s := status.Convert(err)
 	if IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner) {
@@ -224,11 +224,11 @@ func IsMessage(message string, errs ...error) bool {
 	return slices.ContainsFunc(errs, func(e error) bool { return message == rpctypes.ErrorDesc(e) })
 }
 
-// CallFailure is the error of a call, without the words that gRPC puts around it.
+// CallFailure is the error of a request, without gRPC's prefix.
 type CallFailure struct {
-	Message string // what the server has said
-	text    string // for people
-	unknown bool   // the server may have done what it was asked for
+	Message string // the server's message
+	text    string // with advice
+	unknown bool   // the request may have been applied
 }
 
 func (e *CallFailure) Error() string { return e.text }
@@ -236,7 +236,7 @@ func (e *CallFailure) Error() string { return e.text }
 func CallError(err error, repeatable bool) error {
 	s := status.Convert(err)
 	f := &CallFailure{Message: s.Message(), text: s.Message()}
-	// The calls of a command are canceled by nobody but the command itself.
+	// Only the command itself cancels its requests.
 	if s.Code() == codes.Canceled {
 		f.text = "interrupted"
 	}
@@ -245,32 +245,31 @@ func CallError(err error, repeatable bool) error {
 	var change *ChangeError
 	switch {
 	case IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner):
-		f.text = "this server is a learner, which answers little: name a voter with --endpoints"
+		f.text = "this member is a learner and does not serve this request: pass a voting member in --endpoints"
 	case IsMessage(s.Message(), rpctypes.ErrGRPCStopped):
-		f.text = "this server has stopped, which may be because it was removed: its log says why. Name another one " +
-			"with --endpoints"
+		f.text = "this member has stopped, possibly because it was removed: see its log, and pass another member in " +
+			"--endpoints"
 	case IsMessage(s.Message(), rpctypes.ErrGRPCLeaseNotFound):
-		f.text = "no lease has this id: it has ended, or there never was one; \"balsa lease list\" lists those that " +
-			"there are"
+		f.text = `lease not found: it has expired or never existed; "balsa lease list" lists the leases`
 	case IsMessage(s.Message(), rpctypes.ErrGRPCUserEmpty):
-		f.text += ": authentication is on, so say who you are with --user NAME"
+		f.text += ": authentication is enabled, log in with --user NAME"
 	case errors.As(err, &change):
 		f.text = change.text(f.text, f.unknown)
 	case s.Code() == codes.DeadlineExceeded && repeatable:
-		f.text = "no answer in time: see \"balsa status\", or wait longer with --command-timeout"
+		f.text = `request timed out: check "balsa status", or raise --command-timeout`
 	case f.unknown:
-		f.text += ": the write may or may not have happened, read before you write again"
+		f.text += ": the write may or may not have been applied, read the key before you retry"
 	}
 	return f
 }
 
-// rejected reports whether a write has certainly not been done, although its error says Unavailable.
+// rejected reports whether a write was certainly not applied, although its code is Unavailable.
 func rejected(message string) bool {
 	return IsMessage(message, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCLeaderChanged,
 		rpctypes.ErrGRPCUnhealthy)
 }
 
-// UnreachableError says in one line that no endpoint could be reached, and what to do.
+// UnreachableError reports in one line that no endpoint was reachable, with advice.
 type UnreachableError struct {
 	Failures []error
 	Hint     string

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Remote gives the recipes for locks and elections a cluster to work on. They never repeat a write that is not
-// safe to repeat, so each call may be tried again. It belongs to one goroutine.
+// Remote adapts a Failover to the lock and election recipes. Their writes are idempotent, so every request may be
+// retried. It is not safe for concurrent use.
 type Remote struct{ Conn *Failover }
 
 var _ concurrency.Cluster = (*Remote)(nil)
@@ -31,7 +31,7 @@ func (c *Remote) Txn(ctx context.Context, request *pb.TxnRequest) (r *pb.TxnResp
 	return r, err
 }
 
-// errStopWatch ends a watch that has seen enough.
+// errStopWatch stops a watch whose visitor is done.
 var errStopWatch = errors.New("enough")
 
 func (c *Remote) Watch(ctx context.Context, request *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {

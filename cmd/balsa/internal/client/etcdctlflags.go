@@ -7,17 +7,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// etcdctlFlag is a flag of etcdctl's that either changes nothing here or asks for something that Balsa does not
-// have. In the second case the command refuses it.
+// etcdctlFlag is an etcdctl flag that is either ignored or, if it needs a feature that Balsa lacks, rejected.
 type etcdctlFlag struct {
 	name, shorthand string
 	isBool          bool
-	rejection       string // why every value but the allowed one is refused; empty: none is
+	rejection       string // why every value but the allowed one is rejected; empty: all are accepted
 	allowed         string
 	given           string
 }
 
-const noSRV = "servers cannot be found by DNS yet: name them with --endpoints"
+const noSRV = "DNS discovery is not supported: list the servers in --endpoints"
 
 var etcdctlFlags = []etcdctlFlag{
 	{name: "debug", isBool: true},
@@ -33,14 +32,14 @@ var etcdctlFlags = []etcdctlFlag{
 func (f *etcdctlFlag) String() string { return f.given }
 func (f *etcdctlFlag) Type() string   { return "string" }
 
-// Set accepts every value, and checkEtcdctlFlags refuses what must be refused. An error of Set would repeat the
-// value, which may be a password.
+// Set accepts every value; checkEtcdctlFlags rejects later. An error from Set would echo the value, which may be a
+// password.
 func (f *etcdctlFlag) Set(value string) error {
 	f.given = value
 	return nil
 }
 
-// checkEtcdctlFlags returns an error if a flag was given that asks for something that Balsa does not have.
+// checkEtcdctlFlags returns an error if a flag needs a feature that Balsa lacks.
 func checkEtcdctlFlags(fs *pflag.FlagSet) (err error) {
 	fs.Visit(func(given *pflag.Flag) {
 		if f, ok := given.Value.(*etcdctlFlag); ok && f.rejection != "" && f.given != f.allowed {

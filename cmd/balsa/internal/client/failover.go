@@ -15,15 +15,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Failover keeps a command that lasts, such as a watch or a lock, in touch with a cluster. It has one connection, and
-// goes to the next endpoint when that fails. It belongs to one goroutine.
+// Failover keeps a long-running command, such as a watch or a lock, connected to a cluster. It has one connection, and
+// moves to the next endpoint when that fails. It is not safe for concurrent use.
 type Failover struct {
 	client    *Client
-	onWaiting func(error) // is called once if no endpoint answers for long
+	onWaiting func(error) // called once if all endpoints stay unreachable
 
 	endpoint int // the number of the endpoint that is in use, or is next
 	conn     *grpc.ClientConn
-	// Established says that something has succeeded. From then on the command does not end if all endpoints fail.
+	// Established is set after the first success. From then on the command keeps retrying even if all endpoints fail.
 	Established bool
 
 	// Since the last success:
@@ -33,8 +33,8 @@ type Failover struct {
 	warned       bool
 }
 
-// A server that has lost its power or its network closes no connection. So each pingInterval without other traffic
-// the command asks it for a sign of life, which must come within pingTimeout.
+// A server that loses power or its network closes no connection. So the client sends a keepalive ping after
+// pingInterval without traffic, and expects the reply within pingTimeout.
 const (
 	pingInterval = 10 * time.Second // the least that gRPC allows; servers of etcd accept 5 s
 	pingTimeout  = 5 * time.Second
@@ -76,9 +76,9 @@ func (r *Failover) Close() {
 
 func (r *Failover) succeeded() { r.Established, r.failures, r.warned = true, 0, false }
 
-// failed takes in that the endpoint in use has failed, and goes to the next one. If all have failed, it pauses. It
-// returns an error only if the command must end: because it was stopped, no other server can do better, or no
-// server could be reached from the beginning.
+// failed records that the current endpoint failed, and moves to the next one. If all have failed, it backs off. It
+// returns an error only if the command must exit: it was interrupted, the error is not retryable, or no server was ever
+// reachable.
 func (r *Failover) failed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -115,12 +115,12 @@ func (r *Failover) failed(ctx context.Context, err error) error {
 	}
 }
 
-// allFailed returns the error of a command for which no endpoint does what it asks for. reached says whether any
-// endpoint has answered.
+// allFailed returns the error for a command that failed at all endpoints. reached reports whether any of them
+// responded.
 func (r *Failover) allFailed() (err error, reached bool) {
 	for _, err := range r.errs {
-		var answer *CallFailure
-		if errors.As(err, &answer) {
+		var resp *CallFailure
+		if errors.As(err, &resp) {
 			return errors.Join(r.errs...), true
 		}
 	}
@@ -143,8 +143,8 @@ func isRetryable(err error) bool {
 	return IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner)
 }
 
-// call makes a call that does no harm if it is made twice. It tries until the call succeeds, ctx ends, or no
-// server can do better. timeout bounds each try.
+// call sends an idempotent request, and retries until it succeeds, ctx is done, or the error is not retryable. timeout
+// bounds each attempt.
 func (r *Failover) call(ctx context.Context, timeout time.Duration,
 	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	for {

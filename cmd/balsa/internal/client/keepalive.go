@@ -10,19 +10,17 @@ import (
 	"google.golang.org/grpc"
 )
 
-// ErrLeaseExpired is returned once a lease has ended, or may have ended because no server could be told in time that
-// it is still needed.
-var ErrLeaseExpired = errors.New("the lease has ended")
+// ErrLeaseExpired is returned once a lease has expired, or may have because it could not be renewed in time.
+var ErrLeaseExpired = errors.New("the lease has expired")
 
-// KeepAliveLoop renews a lease, at any server that answers.
+// KeepAliveLoop renews a lease at any reachable server.
 type KeepAliveLoop struct {
 	Conn *Failover
 	ID   int64
-	// ttl is how long the lease lives after a renewal. It is zero until a server has said it.
+	// ttl is the lease's TTL. It is zero until a server has reported it.
 	ttl time.Duration
-	// deadline is the earliest time at which the lease can have ended, as far as this program knows. It counts from the
-	// moment when the last renewal was sent, not from its answer: the server's time began somewhere between the
-	// two.
+	// deadline is the earliest time at which the lease can have expired. It counts from when the last renewal was sent,
+	// not from its response: the server's timer started somewhere between the two.
 	deadline time.Time
 }
 
@@ -42,8 +40,8 @@ func RenewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (*pb.Lease
 	return r, err
 }
 
-// Run renews the lease each time that a third of its life has passed, and reports each renewal to renewed. It
-// returns when ctx or the lease ends.
+// Run renews the lease every third of its TTL, and passes each response to renewed. It returns when ctx is done or the
+// lease has expired.
 func (k *KeepAliveLoop) Run(ctx context.Context, renewed func(*pb.LeaseKeepAliveResponse) error) error {
 	for {
 		r, err := k.renew(ctx)
@@ -63,7 +61,7 @@ func (k *KeepAliveLoop) Run(ctx context.Context, renewed func(*pb.LeaseKeepAlive
 
 func (k *KeepAliveLoop) renew(ctx context.Context) (r *pb.LeaseKeepAliveResponse, err error) {
 	timeout := k.Conn.client.Timeout
-	if k.ttl > 0 { // a silent server must leave time to ask another one
+	if k.ttl > 0 { // an unresponsive server must leave time to try another
 		timeout = min(timeout, k.ttl/4)
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadlineCause(ctx, k.deadline, ErrLeaseExpired)
@@ -75,8 +73,8 @@ func (k *KeepAliveLoop) renew(ctx context.Context) (r *pb.LeaseKeepAliveResponse
 		r, err = RenewLease(ctx, conn, k.ID)
 		return err
 	})
-	var answer *CallFailure
-	if errors.As(err, &answer) && IsMessage(answer.Message, rpctypes.ErrGRPCLeaseNotFound) {
+	var resp *CallFailure
+	if errors.As(err, &resp) && IsMessage(resp.Message, rpctypes.ErrGRPCLeaseNotFound) {
 		return nil, ErrLeaseExpired
 	}
 	if err != nil {

@@ -7,9 +7,9 @@ func KeyRange(args []string, prefix, fromKey bool) (key, end []byte, err error) 
 	key = []byte(args[0])
 	switch {
 	case prefix && fromKey:
-		return nil, nil, cli.InputError("--prefix and --from-key exclude each other")
+		return nil, nil, cli.InputError("--prefix and --from-key are mutually exclusive")
 	case (prefix || fromKey) && len(args) == 2:
-		return nil, nil, cli.InputError("a RANGE_END excludes --prefix and --from-key")
+		return nil, nil, cli.InputError("RANGE_END cannot be combined with --prefix or --from-key")
 	case len(args) == 2:
 		return key, []byte(args[1]), nil
 	case (prefix || fromKey) && len(key) == 0: // all keys
@@ -22,7 +22,7 @@ func KeyRange(args []string, prefix, fromKey bool) (key, end []byte, err error) 
 	return key, nil, nil
 }
 
-// PrefixEnd returns the first key after all keys that begin with prefix.
+// PrefixEnd returns the first key after all keys with the prefix.
 func PrefixEnd(prefix []byte) []byte {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {

@@ -14,14 +14,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Login is the user for whom a command calls the servers. Its flags are etcdctl's.
+// Login holds the credentials of a command. Its flags are etcdctl's.
 type Login struct {
 	User, password string // flags; user may have the password after a colon, until check
-	jwt            string // a token that somebody else has signed
+	jwt            string // a token signed by a third party
 
 	mu    sync.Mutex
-	token string // that the last Authenticate has returned
-	// authDisabled says that authentication was off at that time. The command then goes on without a user.
+	token string // from the last Authenticate
+	// authDisabled is set if authentication was disabled at that time. The command then continues anonymously.
 	authDisabled bool
 }
 
@@ -31,15 +31,15 @@ const (
 	jwtFlag      = "auth-jwt-token"
 )
 
-// register adds the flags. Empty values stand for nobody.
+// register adds the flags. Empty values mean anonymous.
 func (l *Login) register(fs *pflag.FlagSet) {
-	fs.StringVar(&l.User, userFlag, "", "the user who asks, as NAME or NAME:PASSWORD")
-	fs.StringVar(&l.password, passwordFlag, "", "the user's password; a terminal is asked for it")
-	fs.StringVar(&l.jwt, jwtFlag, "", "a signed token, instead of a user and a password")
+	fs.StringVar(&l.User, userFlag, "", "user to authenticate as: NAME or NAME:PASSWORD")
+	fs.StringVar(&l.password, passwordFlag, "", "password of --user; prompted for on a terminal if omitted")
+	fs.StringVar(&l.jwt, jwtFlag, "", "a signed JWT, instead of a user and a password")
 	fs.Lookup(jwtFlag).Hidden = true
 }
 
-// check completes the flags, and asks for the password if a user is named without one.
+// check completes the flags, and prompts for the password if a user is given without one.
 func (l *Login) check(ctx context.Context, a *cli.App) (err error) {
 	switch name, password, both := strings.Cut(l.User, ":"); {
 	case l.jwt != "":
@@ -50,7 +50,7 @@ func (l *Login) check(ctx context.Context, a *cli.App) (err error) {
 	case both:
 		l.User, l.password = name, password
 	case !a.StdinIsTerminal():
-		return cli.InputError("--user %s: give the password, too, with --password, after a colon, or in BALSA_PASSWORD",
+		return cli.InputError("--user %s needs a password: use --password, NAME:PASSWORD or BALSA_PASSWORD",
 			name)
 	default:
 		l.password, err = a.AskPassword(ctx, "Password of "+name+": ")
@@ -69,7 +69,7 @@ func JoinLogin(a *cli.App) *Login {
 	return l
 }
 
-// DialOptions make the calls of a connection carry the user's token.
+// DialOptions returns interceptors that attach the user's token to each request.
 func (l *Login) DialOptions() []grpc.DialOption {
 	if l == nil || l.User == "" && l.jwt == "" {
 		return nil
@@ -77,8 +77,8 @@ func (l *Login) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.call), grpc.WithChainStreamInterceptor(l.stream)}
 }
 
-// call makes a call that is answered once. If the token does not count any more, it gets another one and repeats the
-// call: the server has not done anything then.
+// call is the unary interceptor. If the token is no longer valid, it logs in again and retries: the server has applied
+// nothing in that case.
 func (l *Login) call(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	if method == pb.Auth_Authenticate_FullMethodName {
@@ -97,7 +97,7 @@ func (l *Login) call(ctx context.Context, method string, request, response any, 
 	}
 }
 
-// stream begins a call that lasts. It may last longer than a token, so it begins with a new one.
+// stream is the stream interceptor. A stream may outlive a token, so it starts with a fresh one.
 func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	begin grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	ctx, err := l.withToken(ctx, conn, true)
@@ -107,7 +107,7 @@ func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.Cl
 	return begin(ctx, desc, conn, method, options...)
 }
 
-// withToken returns the context for a call of the user. It gets a token if there is none, or if another one is wanted.
+// withToken returns ctx with the user's token. It logs in if there is no token, or if another is requested.
 func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, another bool) (context.Context, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

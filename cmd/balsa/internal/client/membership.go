@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ChangeError says why the members were not changed, or why that is not certain.
+// ChangeError is a membership change that was rejected, or whose outcome is unknown.
 type ChangeError struct {
 	Status *status.Status
-	Reason string // what the server has said beyond the status; it may be empty
+	Reason string // detail from the server's trailer; may be empty
 }
 
 func (e *ChangeError) Error() string { return e.Status.Message() }
@@ -22,7 +22,7 @@ func (e *ChangeError) Error() string { return e.Status.Message() }
 // GRPCStatus lets package status find the status in the error.
 func (e *ChangeError) GRPCStatus() *status.Status { return e.Status }
 
-// text says what was refused, why, and what to do.
+// text explains the failure and gives advice.
 func (e *ChangeError) text(message string, unknown bool) string {
 	why := func(otherwise string) string {
 		if e.Reason == "" {
@@ -32,38 +32,37 @@ func (e *ChangeError) text(message string, unknown bool) string {
 	}
 	switch {
 	case unknown:
-		return message + `: the change may or may not be made; look with "balsa members" before you try again`
+		return message + `: the change may or may not have been applied; check "balsa members" before you retry`
 	case IsMessage(message, rpctypes.ErrGRPCUnhealthy):
-		return "the members are not changed: " + why("the voters that are heard from would be no majority") +
-			`. Start those members, or remove first the ones that are lost for good ("balsa status" shows which ` +
-			`answer). With --force it is done all the same, and nothing can be written until there is a majority`
+		return "membership change rejected: " + why("the reachable voters would not form a quorum") +
+			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
+			`applies the change anyway, and writes then fail until there is a quorum`
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
 		if e.Reason != "" && !strings.Contains(e.Reason, "not started") {
-			return "the members are not changed: " + e.Reason
+			return "membership change rejected: " + e.Reason
 		}
-		return "the members are not changed: " + why("too few of the voters would have started") +
-			`. Start those first, or remove them with "balsa members remove"; with --force it is done all the same`
+		return "membership change rejected: " + why("too few voters would have started") +
+			`. Start them first, or remove them with "balsa members remove"; --force applies the change anyway`
 	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +
-			`: try again later; "balsa status" shows how far it is`
+			`: try again later; "balsa status" shows its progress`
 	case IsMessage(message, rpctypes.ErrGRPCPeerURLExist):
-		return `a member is reached at that URL already: "balsa members" shows which; if its data folder was lost, ` +
-			`"balsa members replace" puts a new one in its place`
+		return `a member already has that peer URL: see "balsa members"; if it has lost its data directory, use ` +
+			`"balsa members replace"`
 	case IsMessage(message, rpctypes.ErrGRPCTooManyLearners):
-		return "there are as many learners as there may be: promote or remove one first, or start the servers with a " +
-			"larger --max-learners"
+		return "too many learners: promote or remove one first, or restart the servers with a larger --max-learners"
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotLearner):
-		return "this member is a voter already, or becomes one by itself as soon as it has caught up"
+		return "this member is already a voter, or will be promoted automatically once it has caught up"
 	}
 	return message + strings.TrimSuffix(": "+e.Reason, ": ")
 }
 
-// MemberList is etcd's list of the members, with what that does not say.
+// MemberList is etcd's member list with Balsa's additions.
 type MemberList struct {
 	*pb.MemberListResponse
 	Leader     uint64   `json:"leader,omitempty"`
 	CatchingUp []string `json:"catching_up,omitempty"` // IDs of the learners that are to become voters, in hexadecimal
-	Pending    string   `json:"pending,omitempty"`     // what the change of the members that is under way waits for
+	Pending    string   `json:"pending,omitempty"`     // what the pending membership change waits for
 }
 
 // Role returns the part that a member has in the cluster.

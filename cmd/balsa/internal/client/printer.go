@@ -12,11 +12,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Printer writes answers in one of the formats. The formats simple, json and fields are etcdctl's.
+// Printer writes responses in one of the output formats. simple, json and fields are etcdctl's.
 type Printer struct {
 	W      io.Writer
 	Format string
-	// Hex writes keys and values for people as \x.., and IDs in hexadecimal where etcdctl writes decimals.
+	// Hex prints keys and values as \x.., and IDs in hexadecimal where etcdctl prints decimals.
 	Hex       bool
 	KeysOnly  bool
 	ValueOnly bool
@@ -29,7 +29,7 @@ func (p *Printer) JSON(v any) error {
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("cannot write the answer as JSON: %w", err)
+		return fmt.Errorf("cannot encode the response as JSON: %w", err)
 	}
 	_, err = fmt.Fprintf(p.W, "%s\n", b)
 	return err
@@ -213,7 +213,7 @@ func (p *Printer) Table(head []string, rows [][]string) {
 	}
 }
 
-// Rows writes a table in the format that was chosen for people: in a frame, or as simple lines with commas.
+// Rows writes rows as a framed table or as comma-separated lines, depending on the format.
 func (p *Printer) Rows(head []string, rows [][]string) {
 	if p.Format == "table" {
 		p.Table(head, rows)

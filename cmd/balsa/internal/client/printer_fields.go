@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// The format "fields" is etcdctl's. It has a line for each field of an answer, with the name in quotes.
+// The format "fields" is etcdctl's. It has one line per field of a response, with the name in quotes.
 
 func (p *Printer) Field(name string, value any) { fmt.Fprintf(p.W, "%q : %v\n", name, value) }
 func (p *Printer) QuotedField(name, value string) {
@@ -26,7 +26,7 @@ func (p *Printer) IDField(name string, id uint64) {
 func (p *Printer) HeaderFields(h *pb.ResponseHeader) {
 	p.IDField("ClusterID", h.GetClusterId())
 	p.IDField("MemberID", h.GetMemberId())
-	if h.GetRevision() > 0 { // only answers about keys have a revision
+	if h.GetRevision() > 0 { // only key-value responses have a revision
 		p.Field("Revision", h.GetRevision())
 	}
 	p.Field("RaftTerm", h.GetRaftTerm())

@@ -6,8 +6,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// With --hex, JSON has the IDs of members and clusters in hexadecimal, as all other formats do. As in etcdctl,
-// this is true only for answers about members.
+// With --hex, JSON has member and cluster IDs in hexadecimal, like all other formats. As in etcdctl, this applies only
+// to membership responses.
 
 type hexHeader struct {
 	ClusterID string `json:"cluster_id"`
@@ -33,9 +33,9 @@ type hexMembers struct {
 	Pending    string      `json:"pending,omitempty"`
 }
 
-// withHexIDs returns an answer with its IDs in hexadecimal, if it is about members.
-func withHexIDs(answer any) any {
-	switch r := answer.(type) {
+// withHexIDs returns a membership response with its IDs in hexadecimal. It returns other values unchanged.
+func withHexIDs(resp any) any {
+	switch r := resp.(type) {
 	case MemberList:
 		all := newHexMembers(r.Header, r.Members)
 		all.CatchingUp, all.Pending = r.CatchingUp, r.Pending
@@ -54,7 +54,7 @@ func withHexIDs(answer any) any {
 	case *pb.MemberPromoteResponse:
 		return newHexMembers(r.Header, r.Members)
 	}
-	return answer
+	return resp
 }
 
 func newHexMembers(h *pb.ResponseHeader, members []*pb.Member) hexMembers {

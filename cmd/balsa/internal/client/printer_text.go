@@ -14,15 +14,15 @@ import (
 func AddTextFormat(a *cli.App, cmd *cobra.Command, c *Client) {
 	c.hasText = true
 	f := cmd.Flags().Lookup("write-out")
-	f.Usage, f.DefValue = "simple, json, fields, table or text, which a terminal gets unless another is named", "table"
+	f.Usage, f.DefValue = "output format: simple, json, fields, table or text; a terminal gets text by default", "table"
 	c.Format = "table"
 	if a.IsTerminal(a.Stdout) {
 		c.Format = "text"
 	}
 }
 
-// Columns writes rows below a head. If a cell would leave no room for the others, it stands on a line of its own
-// below the row.
+// Columns writes aligned rows under a header. Columns that do not fit the terminal go on lines of their own below each
+// row.
 func (p *Printer) Columns(head []string, rows [][]string) {
 	widths := make([]int, len(head))
 	for _, row := range append([][]string{head}, rows...) {
@@ -52,14 +52,13 @@ func (p *Printer) Columns(head []string, rows [][]string) {
 	}
 }
 
-// Paragraph writes text in lines that fit. The first line begins with mark, and the others are indented like the
-// text after it.
+// Paragraph wraps text to the terminal's width. The first line starts with mark; the others have a hanging indent.
 func (p *Printer) Paragraph(mark, text string) {
-	line, room := mark, cli.TerminalColumns
+	line, space := mark, cli.TerminalColumns
 	indent := strings.Repeat(" ", len(mark))
 	empty := true
 	for _, word := range strings.Fields(text) {
-		if !empty && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > room {
+		if !empty && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > space {
 			fmt.Fprintln(p.W, line)
 			line, empty = indent, true
 		}
@@ -71,7 +70,7 @@ func (p *Printer) Paragraph(mark, text string) {
 	fmt.Fprintln(p.W, line)
 }
 
-// BytesText returns a size for people, in the units that etcdctl uses.
+// BytesText formats a size in the units that etcdctl uses.
 func BytesText(n int64) string {
 	const units = "kMGTPE"
 	if n < 1000 {

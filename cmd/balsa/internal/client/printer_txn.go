@@ -2,7 +2,7 @@ package client
 
 import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-// txnResponseJSON is the answer to a transaction in etcdctl's JSON.
+// txnResponseJSON is a transaction's response in etcdctl's JSON.
 type txnResponseJSON struct {
 	Header    *pb.ResponseHeader `json:"header,omitempty"`
 	Succeeded bool               `json:"succeeded,omitempty"`
@@ -15,7 +15,7 @@ type txnOpJSON struct {
 		Put         *pb.PutResponse         `json:"response_put,omitempty"`
 		DeleteRange *pb.DeleteRangeResponse `json:"response_delete_range,omitempty"`
 
-		// These have the names that Balsa 0.1 used, so that programs which read them go on working.
+		// These are the names from Balsa 0.1, kept for scripts that read them.
 		OldRange       *pb.RangeResponse       `json:"ResponseRange,omitempty"`
 		OldPut         *pb.PutResponse         `json:"ResponsePut,omitempty"`
 		OldDeleteRange *pb.DeleteRangeResponse `json:"ResponseDeleteRange,omitempty"`

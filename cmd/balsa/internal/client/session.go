@@ -12,20 +12,19 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Session is a lease that is renewed for as long as a command runs. The command holds a lock or a lead by a key
-// that belongs to this lease.
+// Session is a lease that is kept alive while a command runs. The key of the command's lock or leadership is attached
+// to it.
 type Session struct {
 	app     *cli.App
 	Client  *Client
 	LeaseID int64
-	// Ctx is the context of the command. It also ends when the lease has ended, with errLeaseEnded as its cause.
+	// Ctx is the command's context. It is also canceled when the lease expires, with ErrLeaseExpired as its cause.
 	Ctx  context.Context
-	stop func() // ends the renewals
+	stop func() // stops the renewals
 }
 
-// ErrSessionLost is the error of a command whose lease has ended.
-var ErrSessionLost = errors.New("lost: the lease has ended, as no server could renew it in time or somebody has " +
-	"revoked it")
+// ErrSessionLost is the error of a command whose lease has expired.
+var ErrSessionLost = errors.New("lost: the lease was revoked, or expired because no server could renew it in time")
 
 func NewSession(ctx context.Context, a *cli.App, c *Client, ttl int64) (*Session, error) {
 	asked := time.Now()
@@ -36,7 +35,7 @@ func NewSession(ctx context.Context, a *cli.App, c *Client, ttl int64) (*Session
 	h := &Session{app: a, Client: c, LeaseID: r.ID}
 	k := &KeepAliveLoop{Conn: NewFailover(a, c), ID: r.ID, ttl: time.Duration(r.TTL) * time.Second}
 	k.Conn.Established, k.deadline = true, asked.Add(k.ttl)
-	// The renewals outlive ctx: a command that is being stopped keeps its lock or lead until it releases it.
+	// The renewals outlive ctx: a command that is stopping keeps its lock or leadership until it releases it.
 	renewing, stop := context.WithCancel(context.WithoutCancel(ctx))
 	held, ended := context.WithCancelCause(ctx)
 	done := make(chan struct{})
@@ -49,10 +48,10 @@ func NewSession(ctx context.Context, a *cli.App, c *Client, ttl int64) (*Session
 	return h, nil
 }
 
-// Lost reports whether the lease ended before release was called.
+// Lost reports whether the lease expired before Release was called.
 func (h *Session) Lost() bool { return errors.Is(context.Cause(h.Ctx), ErrLeaseExpired) }
 
-// Release ends the lease, and with it the lock or the lead, so that others need not wait until its time is over.
+// Release revokes the lease, so that other clients need not wait for its TTL.
 func (h *Session) Release() error {
 	h.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), h.Client.Timeout)
@@ -64,14 +63,14 @@ func (h *Session) Release() error {
 		_, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: h.LeaseID})
 		return err
 	})
-	var answer *CallFailure
-	if err == nil || errors.As(err, &answer) && IsMessage(answer.Message, rpctypes.ErrGRPCLeaseNotFound) {
+	var resp *CallFailure
+	if err == nil || errors.As(err, &resp) && IsMessage(resp.Message, rpctypes.ErrGRPCLeaseNotFound) {
 		return nil
 	}
-	return fmt.Errorf("not released: others wait until lease %s ends by itself: %w", LeaseID(h.LeaseID), err)
+	return fmt.Errorf("release failed: other clients wait until lease %s expires: %w", LeaseID(h.LeaseID), err)
 }
 
-// GrantLease makes a lease. If the answer is lost, it is safe to make another one: the first lease ends by itself.
+// GrantLease creates a lease. It is safe to retry after a lost response: the first lease just expires.
 func (c *Client) GrantLease(ctx context.Context, ttl int64) (r *pb.LeaseGrantResponse, err error) {
 	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err = pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: ttl})
@@ -80,5 +79,5 @@ func (c *Client) GrantLease(ctx context.Context, ttl int64) (r *pb.LeaseGrantRes
 	return r, err
 }
 
-// LeaseID returns the ID of a lease as etcdctl writes it for people.
+// LeaseID formats a lease ID as etcdctl does.
 func LeaseID(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }

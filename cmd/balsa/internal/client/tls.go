@@ -9,27 +9,27 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const tlsHint = `for TLS, --cacert names the CA of the servers, --cert and --key a certificate for this client`
+const tlsHint = "for TLS, --cacert sets the servers' CA, --cert and --key set the client certificate"
 
-// tlsFlags is how commands speak TLS to servers. Its flags are etcdctl's.
+// tlsFlags is the client's TLS configuration. Its flags are etcdctl's.
 type tlsFlags struct {
 	cacert, cert, key string
-	plaintext         bool // endpoints that say neither http:// nor https:// are spoken to without TLS
+	plaintext         bool // endpoints without a scheme use plaintext
 	skipVerify        bool
 
 	Config func(host string) *tls.Config // made by load
 }
 
 func (s *tlsFlags) addFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&s.cacert, "cacert", "", "the CA of the servers, for TLS (default: as the system trusts)")
-	fs.StringVar(&s.cert, "cert", "", "this client's certificate, for servers that want one")
-	fs.StringVar(&s.key, "key", "", "its key")
-	fs.BoolVar(&s.skipVerify, "insecure-skip-tls-verify", false, "speak TLS to servers with any certificate")
+	fs.StringVar(&s.cacert, "cacert", "", "CA bundle to verify servers with (default: the system's roots)")
+	fs.StringVar(&s.cert, "cert", "", "client certificate for mutual TLS")
+	fs.StringVar(&s.key, "key", "", "private key of that certificate")
+	fs.BoolVar(&s.skipVerify, "insecure-skip-tls-verify", false, "use TLS without verifying the server's certificate")
 	fs.BoolVar(&s.plaintext, "insecure-transport", true, "as in etcdctl")
 	fs.Lookup("insecure-transport").Hidden = true
 }
 
-// enabled reports whether servers are spoken to with TLS if their endpoint does not say it.
+// enabled reports whether endpoints without a scheme use TLS.
 func (s *tlsFlags) enabled() bool {
 	return s.cacert != "" || s.cert != "" || s.key != "" || s.skipVerify || !s.plaintext
 }
@@ -37,7 +37,7 @@ func (s *tlsFlags) enabled() bool {
 // load reads the files.
 func (s *tlsFlags) load() error {
 	if (s.cert == "") != (s.key == "") {
-		return cli.InputError("--cert and --key belong together: the certificate of this client, and its key")
+		return cli.InputError("--cert and --key must be set together")
 	}
 	files, err := certs.Load(certs.Config{
 		CA: s.cacert, DialCert: s.cert, DialKey: s.key, TrustAnybody: s.skipVerify,

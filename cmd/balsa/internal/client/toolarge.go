@@ -14,18 +14,18 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A request that is too large is refused in one of two ways. Mostly the server refuses it, and says in the trailer
-// how large a request may be. If the request is far too large, gRPC refuses it: its limit is a little higher.
-// People read the same text in both cases.
+// An oversized request is rejected in one of two ways. Usually the server rejects it, and puts the limit in the
+// trailer. If it is far too large, gRPC rejects it at its own, slightly higher limit. The user gets the same message in
+// both cases.
 
-// tooLargeForGRPC matches what gRPC says: how large the message is, and how large it may be.
+// tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
 var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
 
 // grpcOverheadBytes is how much higher than the limit for a request gRPC's own limit is, on Balsa's servers and on
 // etcd's.
 const grpcOverheadBytes = 512 << 10
 
-// explainTooLarge makes a call. If its request is too large, the error says so in words.
+// explainTooLarge is a unary interceptor that rewrites the error for an oversized request.
 func explainTooLarge(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	var trailer metadata.MD
@@ -43,5 +43,6 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 		return err
 	}
 	text := strings.TrimSuffix("the request is too large: "+reason, ": ")
-	return status.Error(s.Code(), text+". Write less at once, or start the servers with a larger --max-request-bytes")
+	return status.Error(s.Code(), text+". Send a smaller request, or restart the servers with a larger "+
+		"--max-request-bytes")
 }

@@ -10,31 +10,30 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Watcher is one watch that goes on when a server fails: each change comes once, in order.
+// Watcher is a watch that fails over to another server. It delivers each event once, in order.
 type Watcher struct {
 	Conn    *Failover
-	Request *pb.WatchCreateRequest // its StartRevision moves on with the changes that have come
-	// progress has a token for each time that the server is to say how far it is. It may be nil.
+	Request *pb.WatchCreateRequest // its StartRevision advances with the events received
+	// Progress has a token for each progress request to send. It may be nil.
 
 	Progress <-chan struct{}
 }
 
-// CanceledError says that the server has ended a watch that cannot go on.
+// CanceledError reports that the server canceled a watch that cannot be resumed.
 type CanceledError struct{ Response *pb.WatchResponse }
 
 func (e *CanceledError) Error() string {
 	if oldest := e.Response.CompactRevision; oldest > 0 {
-		return fmt.Sprintf("the changes to begin with have been compacted away: the oldest that are left are those "+
-			"of revision %d", oldest)
+		return fmt.Sprintf("the start revision has been compacted: the oldest available revision is %d", oldest)
 	}
 	if e.Response.CancelReason != "" {
-		return "the server has ended the watch: " + e.Response.CancelReason
+		return "the server canceled the watch: " + e.Response.CancelReason
 	}
-	return "the server has ended the watch"
+	return "the server canceled the watch"
 }
 
-// Run calls visit with each response that has changes or reports progress. It returns the error of visit once that
-// fails. It also ends if ctx ends, if no server can be reached when the watch begins, or with a *canceledError.
+// Run calls visit with each response that has events or reports progress. It returns when visit fails, ctx is done, no
+// server is reachable at the start, or with a *CanceledError.
 func (w *Watcher) Run(ctx context.Context, visit func(*pb.WatchResponse) error) error {
 	for {
 		err := w.stream(ctx, visit)
@@ -63,7 +62,7 @@ func (w *Watcher) stream(ctx context.Context, visit func(*pb.WatchResponse) erro
 	if err != nil {
 		return err
 	}
-	// A server that has lost its leader must say so. Otherwise it would be silent until there is a leader again.
+	// Without require-leader, a server that has lost its leader would stay silent instead of failing the stream.
 	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -95,7 +94,7 @@ func (w *Watcher) stream(ctx context.Context, visit func(*pb.WatchResponse) erro
 	}
 }
 
-// advance moves the start of the watch after the changes that have come. The next server goes on from there.
+// advance moves the start revision past the events received, so that the next server resumes there.
 func (w *Watcher) advance(r *pb.WatchResponse) {
 	next := r.GetHeader().GetRevision() + 1
 	switch {
@@ -107,8 +106,7 @@ func (w *Watcher) advance(r *pb.WatchResponse) {
 	w.Request.StartRevision = max(w.Request.StartRevision, next)
 }
 
-// passProgress asks the server for progress each time that there is a token, until the function that it returns is
-// called.
+// passProgress sends a progress request for each token, until stop is called.
 func (w *Watcher) passProgress(ctx context.Context, stream pb.Watch_WatchClient) (stop func()) {
 	ask := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,8 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
-// Timeout is how long a test waits for something that takes milliseconds, or a second, on a machine that is not
-// busy.
+// Timeout is how long a test waits for something that takes at most a second on an idle host.
 const Timeout = 30 * time.Second
 
 func NewApp(environ []string) *cli.App {

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Launch is how a file in the folder deploy starts one member.
+// Launch is how a file in deploy/ starts one member.
 type Launch struct {
 	Name string   // of the member
 	Host string   // the host at which the other members reach it
@@ -63,8 +63,8 @@ func Find(t *testing.T, name, expression string) string {
 	return m[1]
 }
 
-// UnitLaunches returns the members that the unit starts on three machines. Their configuration files differ as the
-// one in deploy says.
+// UnitLaunches returns the members that the systemd unit starts on three hosts. Their configuration files differ as the
+// one in deploy/ describes.
 func UnitLaunches(t *testing.T) (all []Launch) {
 	command := Find(t, "systemd/balsa.service", `^ExecStart=/usr/local/bin/balsa (.*)$`)
 	args := strings.Fields(command)

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 )
 
-// PKI is a folder with a CA and certificates, as NAME.crt and NAME.key.
+// PKI is a directory with a CA and certificates, as NAME.crt and NAME.key.
 type PKI struct {
 	T   *testing.T
 	Dir string

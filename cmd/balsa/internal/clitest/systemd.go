@@ -50,8 +50,8 @@ func (m *NotifyListener) Next(within time.Duration) []string {
 	return strings.Split(string(b[:n]), "\n")
 }
 
-// Await reads messages until one has an assignment that begins with want. It returns that assignment, and all
-// others that came before it.
+// Await reads messages until one has an assignment with the prefix want. It returns that assignment, and all received
+// until then.
 func (m *NotifyListener) Await(want string) (found string, before []string) {
 	m.t.Helper()
 	for {

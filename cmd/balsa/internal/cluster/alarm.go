@@ -13,14 +13,15 @@ import (
 
 func AlarmCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "alarm", Short: "List alarms, or end them",
-		Long: `List the alarms that members have raised, or end them when their cause is gone.`,
+		Use: "alarm", Short: "List or disarm alarms",
+		Long: `List the alarms that members have raised (NOSPACE, CORRUPT), or disarm them
+after you have fixed the cause.`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	client.AddParentFlags(a, cmd)
 	cmd.AddCommand(alarmActionCommand(a, "list", "List all alarms", pb.AlarmRequest_GET),
-		alarmActionCommand(a, "disarm", "End all alarms", pb.AlarmRequest_DEACTIVATE))
+		alarmActionCommand(a, "disarm", "Disarm all alarms", pb.AlarmRequest_DEACTIVATE))
 	return cmd
 }
 
@@ -48,9 +49,9 @@ func alarmActionCommand(a *cli.App, verb, short string, action pb.AlarmRequest_A
 	return cmd
 }
 
-// disarm ends the alarms one by one, and returns the alarms that it has ended.
+// disarm disarms the alarms one by one, and returns them.
 func disarm(ctx context.Context, client pb.MaintenanceClient, armed *pb.AlarmResponse) (*pb.AlarmResponse, error) {
-	ended := &pb.AlarmResponse{} // without a header, as etcdctl makes it
+	ended := &pb.AlarmResponse{} // without a header, as in etcdctl
 	for _, alarm := range armed.Alarms {
 		r, err := client.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: alarm.MemberID,
 			Alarm: alarm.Alarm})

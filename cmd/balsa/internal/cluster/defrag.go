@@ -13,13 +13,13 @@ import (
 	"google.golang.org/grpc"
 )
 
-// DefragCommand makes a command for scripts that were written for etcd. It writes what etcdctl writes.
+// DefragCommand returns "balsa defrag", which exists for scripts written for etcd. Its output is etcdctl's.
 func DefragCommand(a *cli.App) *cobra.Command {
 	c, cluster := &client.Client{}, false
 	cmd := &cobra.Command{
-		Use: "defrag", Short: "Do nothing, for scripts that call it",
-		Long: `Tell each server of --endpoints to defragment its store, as etcdctl does. Balsa
-gives space back by itself: it has nothing to do, and answers at once.`,
+		Use: "defrag", Short: "Do nothing; accepted for scripts written for etcd",
+		Long: `Send a defragment request to each of --endpoints, as etcdctl does. Balsa
+reclaims disk space automatically, so the request returns at once.`,
 		Args: cli.ArgCount(0, 0, "defrag [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all := givenTargets(c)
@@ -33,7 +33,7 @@ gives space back by itself: it has nothing to do, and answers at once.`,
 			return defrag(cmd.Context(), a, c, all)
 		},
 	}
-	cmd.Flags().BoolVar(&cluster, "cluster", false, "ask all members that the cluster has")
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "use the endpoints of all cluster members")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }

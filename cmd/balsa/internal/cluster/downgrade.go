@@ -16,13 +16,13 @@ func DowngradeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "downgrade", Short: "Keep a rollback to 0.1.0 possible during an upgrade",
 		Long: `Once all members are upgraded from Balsa 0.1.0, the cluster enables leases,
-alarms and users, and cannot go back. "enable" prevents that until "cancel",
-also across restarts: run it before you upgrade the last member. "validate"
-says whether the cluster can still go back. A new cluster cannot.
+alarms and users, and can no longer roll back. "enable" prevents that until
+"cancel", also across restarts: run it before you upgrade the last member.
+"validate" checks whether the cluster can still roll back. A new cluster cannot.
 
 A rollback to 0.2.0 is always possible, and needs none of these commands.
 
-The commands write what etcdctl writes, and take the version that it needs: ` + server.DowngradeVersion + `
+The output and the VERSION argument are those of etcdctl, where version ` + server.DowngradeVersion + `
 stands for 0.1.0.`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -16,39 +16,38 @@ import (
 	"google.golang.org/grpc"
 )
 
-// EndpointCommand makes etcdctl's command "endpoint". It asks each server about itself, and writes what etcdctl
-// writes. For people there is "balsa status".
+// EndpointCommand returns "balsa endpoint". Its output is etcdctl's; "balsa status" is the readable alternative.
 func EndpointCommand(a *cli.App) *cobra.Command {
 	cluster := false
 	cmd := &cobra.Command{
-		Use: "endpoint", Short: "Ask single servers, as etcdctl does",
-		Long: `Ask the servers of --endpoints one by one, or all of the cluster with --cluster,
-and write what etcdctl writes. "balsa status" says in words how the cluster is.`,
+		Use: "endpoint", Short: "Query individual endpoints, as etcdctl does",
+		Long: `Query each of --endpoints, or every member with --cluster, and print the result
+in etcdctl's format. For a readable summary, use "balsa status".`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "ask all members that the cluster has")
+	cmd.PersistentFlags().BoolVar(&cluster, "cluster", false, "use the endpoints of all cluster members")
 	client.AddParentFlags(a, cmd)
 
 	var revision int64
-	hashKV := eachEndpointCommand(a, "hashkv", "Compare what servers have, by a hash of it", &cluster,
+	hashKV := eachEndpointCommand(a, "hashkv", "Print a hash of each endpoint's key-value history", &cluster,
 		func(ctx context.Context, c *client.Client, all []target) error {
 			return runEndpointHashKV(ctx, a, c, all, revision)
 		})
-	hashKV.Flags().Int64Var(&revision, "rev", 0, "as of this revision")
+	hashKV.Flags().Int64Var(&revision, "rev", 0, "revision to read at (default: the latest)")
 	cmd.AddCommand(
-		eachEndpointCommand(a, "health", "See whether each server can read and write", &cluster,
+		eachEndpointCommand(a, "health", "Check the health of each endpoint", &cluster,
 			func(ctx context.Context, c *client.Client, all []target) error {
 				return runEndpointHealth(ctx, a, c, all)
 			}),
-		eachEndpointCommand(a, "status", "Show the state of each server", &cluster, func(ctx context.Context,
+		eachEndpointCommand(a, "status", "Show the status of each endpoint", &cluster, func(ctx context.Context,
 			c *client.Client, all []target) error {
 			return runEndpointStatus(ctx, a, c, all)
 		}), hashKV)
 	return cmd
 }
 
-// target is a server that a command asks.
+// target is a server that a command queries.
 type target struct {
 	name    string // as the user has given it
 	address string // host:port
@@ -84,7 +83,7 @@ func givenTargets(c *client.Client) (all []target) {
 	return all
 }
 
-// endpoints returns where c can ask all members.
+// endpoints returns the targets for all members.
 func (r roster) endpoints(c *client.Client) (all []target) {
 	for _, m := range r.Members {
 		all = append(all, memberTargets(c, m)...)
@@ -92,14 +91,13 @@ func (r roster) endpoints(c *client.Client) (all []target) {
 	return all
 }
 
-// errPlaintextOnly is why a member is not asked.
-var errPlaintextOnly = errors.New("it is told of without TLS only, and the password would be sent in the clear: name " +
-	"it " +
-	"with http:// in --endpoints if that is meant")
+// errPlaintextOnly is why a member is not contacted.
+var errPlaintextOnly = errors.New("it advertises no TLS URL, so the password would be sent in plaintext: to allow " +
+	"that, pass its http:// URL in --endpoints")
 
-// memberTargets returns where c can ask a member, the best place first. While a cluster changes to TLS, members tell of URLs
-// with and without it. Then the user's choice counts, which is the first of --endpoints: a password is never sent in
-// the clear for somebody who has chosen TLS.
+// memberTargets returns a member's client endpoints, best first. During a migration to TLS, members advertise URLs with
+// and without it. The scheme of the first of --endpoints then decides: a user who chose TLS never has the password sent
+// in plaintext.
 func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 	secure := client.IsSecure(c.Endpoints[0])
 	for _, u := range m.ClientURLs {
@@ -125,7 +123,7 @@ func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 	return all
 }
 
-// callEach asks all servers at the same time. It returns one error for each server, in their order.
+// callEach queries all servers concurrently. It returns one error per server, in order.
 func callEach(ctx context.Context, c *client.Client, all []target,
 	ask func(ctx context.Context, i int, conn *grpc.ClientConn) error) []error {
 	errs := make([]error, len(all))
@@ -146,7 +144,7 @@ func callEach(ctx context.Context, c *client.Client, all []target,
 	return errs
 }
 
-// endpointHealth says whether one server is healthy, in etcdctl's JSON.
+// endpointHealth is the health of one server in etcdctl's JSON.
 type endpointHealth struct {
 	Endpoint string `json:"endpoint"`
 	Health   bool   `json:"health"`
@@ -213,13 +211,13 @@ func printHealth(a *cli.App, p *client.Printer, all []endpointHealth) error {
 	return nil
 }
 
-// collectResponses returns the answers of the servers that have answered, and one error for all others.
-func collectResponses[T any](what string, all []target, answers []T, errs []error) ([]T, error) {
+// collectResponses returns the successful responses, and one error for all failures.
+func collectResponses[T any](what string, all []target, responses []T, errs []error) ([]T, error) {
 	var kept []T
 	var failed []string
 	for i, err := range errs {
 		if err == nil {
-			kept = append(kept, answers[i])
+			kept = append(kept, responses[i])
 			continue
 		}
 		failed = append(failed, fmt.Sprintf("%s (%s)", all[i].name, reason(err)))

@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestMemberTargets: commands keep to the user's choice of TLS where members are told of with and without it, and send no
-// password in the clear to those who have chosen it.
+// TestMemberTargets: commands follow the user's choice of TLS if members advertise both schemes, and then send no
+// password in plaintext.
 func TestMemberTargets(t *testing.T) {
 	for _, test := range []struct {
 		chosen, user string

@@ -30,7 +30,7 @@ type memberChange struct {
 	force bool
 }
 
-// changeCommand makes a command that changes members.
+// changeCommand returns a command that changes the membership.
 func changeCommand(a *cli.App, usage, short, long string, args int,
 	run func(ctx context.Context, c *memberChange, args []string) error) *cobra.Command {
 	c := &memberChange{}
@@ -42,11 +42,11 @@ func changeCommand(a *cli.App, usage, short, long string, args int,
 	c.Timeout = changeTimeout
 	cmd.Flags().Lookup("command-timeout").DefValue = changeTimeout.String()
 	cmd.Flags().BoolVar(&c.force, "force", false,
-		"make the change although too few voters would be left that are heard from, or have started")
+		"apply the change even if the voters that are started and reachable would not form a quorum")
 	return cmd
 }
 
-// do makes one call that changes members. more is pairs of metadata, for what etcd's messages cannot say.
+// do sends one membership change. more is metadata pairs, for what etcd's messages cannot express.
 func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cluster pb.ClusterClient,
 	reason grpc.CallOption) error, more ...string) error {
 	if c.force {
@@ -67,7 +67,7 @@ func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cl
 // roster is the members of a cluster, with what the commands need of them.
 type roster struct{ bootstrap.Roster }
 
-// fetchRoster asks for the members that there are.
+// fetchRoster fetches the current members.
 func fetchRoster(ctx context.Context, c *client.Client) (r roster, err error) {
 	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		r.Roster, err = bootstrap.AskRoster(ctx, conn)
@@ -103,10 +103,10 @@ func (r roster) find(nameOrID string) (*pb.Member, error) {
 		return found[0], nil
 	}
 	if len(found) > 1 {
-		return nil, cli.InputError("%d members have the name %q: give the id of one of %s", len(found), nameOrID,
+		return nil, cli.InputError("%d members are named %q: use the ID of one of %s", len(found), nameOrID,
 			strings.Join(known, ", "))
 	}
-	return nil, cli.InputError("there is no member %q; there are %s", nameOrID, strings.Join(known, ", "))
+	return nil, cli.InputError("member %q not found; the members are %s", nameOrID, strings.Join(known, ", "))
 }
 
 func memberText(m *pb.Member) string {
@@ -128,13 +128,15 @@ func peerURLsOf(arg string) ([]string, error) {
 func memberAddCommand(a *cli.App) *cobra.Command {
 	var learner bool
 	var named string
-	cmd := changeCommand(a, "add PEER-URL", "Make a new server a member",
-		`Make a new server a member, and say how to start it. It catches up first, and
-becomes a voter by itself. "balsa server --join" does both in one step, on the
-new machine. As in etcdctl, "members add NAME --peer-urls=PEER-URL" writes the
-settings with which the new server starts.`, 1, func(ctx context.Context, c *memberChange, args []string) error {
+	cmd := changeCommand(a, "add PEER-URL", "Add a member",
+		`Add a member, and print the command that starts it. It joins as a learner and is
+promoted automatically once it has caught up. "balsa server --join" on the new
+host adds and starts it in one step.
+
+As in etcdctl, "members add NAME --peer-urls=PEER-URL" prints the environment
+variables for the new member.`, 1, func(ctx context.Context, c *memberChange, args []string) error {
 			if named == "" && !strings.Contains(args[0], ":") {
-				return cli.InputError("say where %s is reached: members add %[1]s --peer-urls=http://HOST:PORT",
+				return cli.InputError("the peer URL of %s is missing: members add %[1]s --peer-urls=http://HOST:PORT",
 					args[0])
 			}
 			urls, err := peerURLsOf(cmp.Or(named, args[0]))
@@ -156,18 +158,18 @@ settings with which the new server starts.`, 1, func(ctx context.Context, c *mem
 				printAdded(a, r, args[0], named)
 				return nil
 			}
-			becomes := "It becomes a voter by itself, as soon as it has caught up."
+			becomes := "It is promoted to a voter automatically once it has caught up."
 			if learner {
 				becomes = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
 					a.Program, r.Member.ID)
 			}
-			fmt.Fprintf(a.Stdout, "Member %x is added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, becomes)
+			fmt.Fprintf(a.Stdout, "Member %x added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, becomes)
 			printStart(a, urls, bootstrap.Roster{Members: r.Members}.ClientURLs(r.Member.ID))
 			return nil
 		})
-	cmd.Flags().StringVar(&named, "peer-urls", "", "where the server is reached that the argument names")
+	cmd.Flags().StringVar(&named, "peer-urls", "", "peer URLs of the new member; the argument is then its name")
 	cmd.Flags().BoolVar(&learner, "learner", false,
-		"leave it a learner until it is promoted: it receives everything, and does not vote")
+		"keep it a learner, which replicates but does not vote, until you promote it")
 	return cmd
 }
 
@@ -192,9 +194,9 @@ func printAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
 		name, strings.Join(cluster, ","), peerURLs)
 }
 
-// printStart says how to start the server that was added.
+// printStart prints the command that starts the new member.
 func printStart(a *cli.App, peerURLs, endpoints []string) {
-	fmt.Fprintf(a.Stdout, "Start it on its machine, with an empty data folder:\n\n"+
+	fmt.Fprintf(a.Stdout, "Start it on its host, with an empty data directory:\n\n"+
 		"  %s server --name NAME --data-dir DIR --join %s \\\n"+
 		"    --listen-peer-urls %s --listen-client-urls http://HOST:2379\n\n",
 		a.Program, strings.Join(endpoints, ","), peerURLs[0])
@@ -202,16 +204,16 @@ func printStart(a *cli.App, peerURLs, endpoints []string) {
 
 func memberRemoveCommand(a *cli.App) *cobra.Command {
 	return changeCommand(a, "remove ID|NAME", "Remove a member",
-		`Remove a member. Its server stops by itself, and its data folder is of no use
-any more. It can come back only as a new member.`,
+		`Remove a member. Its server exits, and its data directory cannot be used again:
+the host can rejoin only as a new member.`,
 		1, func(ctx context.Context, c *memberChange, args []string) error {
 			m, err := findMember(ctx, &c.Client, args[0])
 			if err != nil {
 				return err
 			}
-			done := fmt.Sprintf("Member %s is removed.", memberText(m))
+			done := fmt.Sprintf("Member %s removed.", memberText(m))
 			if m.Name != "" {
-				done += " Its server stops by itself; delete its data folder."
+				done += " Its server exits on its own; delete its data directory."
 			}
 			return applyChange(ctx, a, c, done,
 				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
@@ -220,7 +222,7 @@ any more. It can come back only as a new member.`,
 		})
 }
 
-// applyChange makes a call that changes a member, and then writes done, or the answer in JSON.
+// applyChange sends a membership change, and then prints done, or the response as JSON.
 func applyChange(ctx context.Context, a *cli.App, c *memberChange, done string,
 	call func(context.Context, pb.ClusterClient, grpc.CallOption) (any, error)) error {
 	var response any
@@ -239,14 +241,14 @@ func applyChange(ctx context.Context, a *cli.App, c *memberChange, done string,
 }
 
 func memberPromoteCommand(a *cli.App) *cobra.Command {
-	return changeCommand(a, "promote ID|NAME", "Make a voter of a learner",
-		"Make a voter of a learner that has caught up.", 1,
+	return changeCommand(a, "promote ID|NAME", "Promote a learner to a voter",
+		"Promote a learner that has caught up to a voter.", 1,
 		func(ctx context.Context, c *memberChange, args []string) error {
 			m, err := findMember(ctx, &c.Client, args[0])
 			if err != nil {
 				return err
 			}
-			return applyChange(ctx, a, c, fmt.Sprintf("Member %s is a voter.", memberText(m)),
+			return applyChange(ctx, a, c, fmt.Sprintf("Member %s promoted to voter.", memberText(m)),
 				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
 					return cluster.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID}, reason)
 				})
@@ -255,9 +257,9 @@ func memberPromoteCommand(a *cli.App) *cobra.Command {
 
 func memberUpdateCommand(a *cli.App) *cobra.Command {
 	var named string
-	cmd := changeCommand(a, "update ID|NAME PEER-URL", "Tell where a member is reached",
-		`Tell the others where a member is reached from now on. Then start it there: with
-the same data folder it is the same member.`,
+	cmd := changeCommand(a, "update ID|NAME PEER-URL", "Change a member's peer URLs",
+		`Change a member's peer URLs. Then restart it at the new address with the same
+data directory; it keeps its ID.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
 			urls, err := peerURLsOf(append(args, named)[1])
 			if err != nil {
@@ -271,7 +273,7 @@ the same data folder it is the same member.`,
 			if err != nil {
 				return err
 			}
-			done := fmt.Sprintf("Member %s is reached at %s.", memberText(m), strings.Join(urls, ","))
+			done := fmt.Sprintf("Member %s now has the peer URLs %s.", memberText(m), strings.Join(urls, ","))
 			if named != "" { // as in etcdctl
 				done = fmt.Sprintf("Member %16x updated in cluster %16x", m.ID, all.Cluster)
 			}
@@ -280,7 +282,7 @@ the same data folder it is the same member.`,
 					return cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: m.ID, PeerURLs: urls}, reason)
 				})
 		})
-	cmd.Flags().StringVar(&named, "peer-urls", "", "the same as the argument PEER-URL")
+	cmd.Flags().StringVar(&named, "peer-urls", "", "alternative to the argument PEER-URL")
 	both := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if named != "" {
@@ -292,10 +294,11 @@ the same data folder it is the same member.`,
 }
 
 func memberReplaceCommand(a *cli.App) *cobra.Command {
-	return changeCommand(a, "replace ID|NAME PEER-URL", "Put a new member in the place of one that is lost",
-		`Put a new member in the place of one whose data folder is lost, in one step, and
-say how to start it. PEER-URL is where the new one is reached, which may be
-where the old one was. It catches up first, and becomes a voter by itself.`,
+	return changeCommand(a, "replace ID|NAME PEER-URL", "Replace a member that has lost its data",
+		`Replace a member that has lost its data directory, in one membership change, and
+print the command that starts the new member. PEER-URL may be the old member's
+URL. The new member is promoted automatically once it has caught up, unless it
+replaces a learner.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
 			urls, err := peerURLsOf(args[1])
 			if err != nil {
@@ -317,7 +320,7 @@ where the old one was. It catches up first, and becomes a voter by itself.`,
 			if c.Format == "json" {
 				return client.NewPrinter(a, &c.Client).JSON(added)
 			}
-			fmt.Fprintf(a.Stdout, "Member %x takes the place of %s in cluster %x.\n",
+			fmt.Fprintf(a.Stdout, "Member %x replaces %s in cluster %x.\n",
 				added.Member.ID, memberText(old), added.Header.ClusterId)
 			printStart(a, urls, bootstrap.Roster{Members: added.Members}.ClientURLs(added.Member.ID))
 			return nil

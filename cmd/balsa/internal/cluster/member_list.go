@@ -16,10 +16,10 @@ import (
 )
 
 func MembersCommand(a *cli.App) *cobra.Command {
-	cmd := memberListCommand(a, "members", "List the members of the cluster, or change them")
+	cmd := memberListCommand(a, "members", "List, add, remove or replace members")
 	cmd.Aliases = []string{"member"}
 	cmd.Args = cli.UnknownCommand
-	cmd.Long = "List the members of the cluster, or change them. Any member can be asked."
+	cmd.Long = "List or change the members of the cluster. Any member can serve these commands."
 	cmd.AddCommand(memberListCommand(a, "list", "List the members of the cluster"),
 		memberAddCommand(a), memberRemoveCommand(a), memberReplaceCommand(a), memberPromoteCommand(a),
 		memberUpdateCommand(a))
@@ -38,7 +38,7 @@ func memberListCommand(a *cli.App, use, short string) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&consistency, "consistency", "l",
-		"l: as the cluster has it; s: as the server asked has it, with or without a leader")
+		"l (linearizable) or s (serializable: the endpoint's own view, works without a leader)")
 	client.AddFlags(a, cmd, c)
 	client.AddTextFormat(a, cmd, c)
 	return cmd
@@ -60,7 +60,7 @@ func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable
 	return printMembers(client.NewPrinter(a, c), list)
 }
 
-// fetchMemberList asks one server for the members and the leader.
+// fetchMemberList fetches the members and the leader from one server.
 func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (list client.MemberList, err error) {
 	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var header metadata.MD
@@ -91,7 +91,7 @@ func printMembersText(p *client.Printer, l client.MemberList) {
 	}
 	p.Columns([]string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows)
 	if l.Pending != "" {
-		p.Paragraph("", fmt.Sprintf("A change is under way. It waits: %s.", l.Pending))
+		p.Paragraph("", fmt.Sprintf("A membership change is pending: %s.", l.Pending))
 	}
 }
 
@@ -118,7 +118,7 @@ func printMembers(p *client.Printer, l client.MemberList) error {
 	}
 	p.Rows([]string{"id", "status", "name", "peer addrs", "client addrs", "is learner", "role"}, rows)
 	if l.Pending != "" && p.Format == "table" {
-		fmt.Fprintf(p.W, "A change is under way. It waits: %s\n", l.Pending)
+		fmt.Fprintf(p.W, "A membership change is pending: %s\n", l.Pending)
 	}
 	return nil
 }

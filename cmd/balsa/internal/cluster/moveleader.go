@@ -18,9 +18,9 @@ func MoveLeaderCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{
 		Use:   "move-leader ID|NAME",
-		Short: "Let another member lead",
-		Long: `Let another member lead, which must be a voter that is well. Any member can be
-asked; the leader is found.`,
+		Short: "Transfer leadership to another member",
+		Long: `Transfer leadership to another member, which must be a healthy voter.
+--endpoints may name any member; the command finds the leader.`,
 		Args: cli.ArgCount(1, 1, "move-leader ID|NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return moveLeader(cmd.Context(), a, c, args[0])
@@ -45,7 +45,7 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 			return err
 		}
 		if leader == target.ID {
-			fmt.Fprintf(a.Stdout, "Member %s leads.\n", memberText(target))
+			fmt.Fprintf(a.Stdout, "Member %s is the leader.\n", memberText(target))
 			return nil
 		}
 		there, err := clientFor(c, all, leader)
@@ -63,7 +63,8 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCNotLeader) &&
 			time.Now().Before(end):
 		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCBadLeaderTransferee):
-			return fmt.Errorf("member %s cannot lead: it is a learner, or has not caught up yet", memberText(target))
+			return fmt.Errorf("cannot transfer leadership to %s: it is a learner, or has not caught up yet",
+				memberText(target))
 		default:
 			return err
 		}
@@ -83,7 +84,7 @@ func fetchLeader(ctx context.Context, c *client.Client) (id uint64, err error) {
 	return id, err
 }
 
-// clientFor returns a client that asks only the member id.
+// clientFor returns a client that contacts only the member id.
 func clientFor(c *client.Client, all roster, id uint64) (*client.Client, error) {
 	one := *c
 	one.Endpoints = nil
@@ -93,13 +94,13 @@ func clientFor(c *client.Client, all roster, id uint64) (*client.Client, error) 
 		}
 		for _, e := range memberTargets(c, m) {
 			if e.err == errPlaintextOnly {
-				return nil, fmt.Errorf("member %s leads, and is not asked: %w", memberText(m), e.err)
+				return nil, fmt.Errorf("cannot contact the leader %s: %w", memberText(m), e.err)
 			}
 			if e.err == nil {
 				one.Endpoints = append(one.Endpoints, e.address)
 			}
 		}
-		one.Hint = "member " + memberText(m) + " leads, and is told of only at its client URLs"
+		one.Hint = "member " + memberText(m) + " is the leader, and must be reachable at its advertised client URLs"
 	}
 	return &one, nil
 }

@@ -29,13 +29,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// memberStatus is what one member says of itself, or why it says nothing.
+// memberStatus is one member's status, or the error from fetching it.
 type memberStatus struct {
 	Endpoint string             `json:"Endpoint"`
 	Name     string             `json:"Name,omitempty"`
 	Status   *pb.StatusResponse `json:"Status,omitempty"`
-	// CatchingUp are the IDs, in hexadecimal, of the learners that are to become voters. Pending is what the
-	// change of the members that is under way waits for. Both are what this member knows.
+	// CatchingUp are the hexadecimal IDs of the learners that will be promoted. Pending is what the pending membership
+	// change waits for. Both are this member's view.
 	CatchingUp []string `json:"CatchingUp,omitempty"`
 	Pending    string   `json:"Pending,omitempty"`
 	// Level is the highest level that this member understands, and LevelInUse the one that it must understand: see
@@ -45,9 +45,9 @@ type memberStatus struct {
 
 	Error string `json:"Error,omitempty"`
 
-	at        target     // where it is asked
-	member    *pb.Member // as the members that were asked know it; nil if they do not
-	unstarted bool       // it was added, and no other member has heard of it since
+	at        target     // where it is queried
+	member    *pb.Member // its entry in the member list; nil if there is none
+	unstarted bool       // it was added, and has never connected
 	lag       uint64     // entries that were committed some time ago, and that it has not applied yet
 }
 
@@ -55,9 +55,10 @@ func StatusCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of the cluster",
-		Long: `Show the state of the cluster: what is wrong, and how each member is. Every
-member that the servers asked know of is asked for its own view.`,
+		Short: "Show the health of the cluster and its members",
+		Long: `Show the health of the cluster: problems first, then the state of each member.
+The command discovers the members through --endpoints and queries each one. The
+exit code is 1 if a member does not respond.`,
 		Args: cli.ArgCount(0, 0, "status [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runStatus(cmd.Context(), a, c)
@@ -102,21 +103,21 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 			down = append(down, strings.TrimSpace(m.Name+" "+m.Endpoint))
 		}
 	}
-	if len(down) > 0 && c.Format == "text" { // the text says more already
-		return fmt.Errorf("%d of %d members did not answer", len(down), len(all))
+	if len(down) > 0 && c.Format == "text" { // the text output has the details
+		return fmt.Errorf("%d of %d members did not respond", len(down), len(all))
 	}
 	if len(down) > 0 {
-		return fmt.Errorf("%d of %d members did not answer: %s", len(down), len(all), strings.Join(down, ", "))
+		return fmt.Errorf("%d of %d members did not respond: %s", len(down), len(all), strings.Join(down, ", "))
 	}
 	return nil
 }
 
-// discoverTimeout is how long a server may take to say which members it knows. It answers at once, unless it has
-// started and still waits for a leader.
+// discoverTimeout bounds a request for the member list. A server responds at once, unless it has just started and is
+// waiting for a leader.
 const discoverTimeout = 2500 * time.Millisecond
 
-// discover returns the members that the endpoints know, and the endpoints themselves. It asks for what each server
-// has, and not for what the cluster agrees on: people need "balsa status" when a cluster does not agree.
+// discover returns the members that the endpoints know, or else the endpoints themselves. The reads are serializable,
+// because "balsa status" must work without a quorum.
 func discover(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
 	var all []*memberStatus
 	seen := map[string]bool{}
@@ -134,8 +135,8 @@ func discover(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
 		if unstartedMember(m) {
 			all = append(all, &memberStatus{member: m, unstarted: true})
 		}
-		if places := memberTargets(c, m); len(places) > 0 && places[0].address != "" {
-			add(places[0], m) // one URL of each member is enough
+		if targets := memberTargets(c, m); len(targets) > 0 && targets[0].address != "" {
+			add(targets[0], m) // one URL of each member is enough
 		}
 	}
 	// No member has published its URLs yet.
@@ -148,18 +149,18 @@ func discover(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
 	return all, nil
 }
 
-// anyMemberList returns the members as the first endpoint that answers knows them. It asks all endpoints at the
-// same time: a machine that is gone says nothing, and one after another they would use up the time. The list is
-// empty if no endpoint that answers can name the members yet.
+// anyMemberList returns the member list of the first endpoint that has one. It queries all endpoints concurrently: dead
+// hosts do not respond, and sequential attempts would use up the timeout. The list is empty if no reachable endpoint
+// knows the members yet.
 func anyMemberList(ctx context.Context, c *client.Client) ([]*pb.Member, error) {
-	lists, answers := make([][]*pb.Member, len(c.Endpoints)), make([]bool, len(c.Endpoints))
+	lists, responses := make([][]*pb.Member, len(c.Endpoints)), make([]bool, len(c.Endpoints))
 	errs := callEach(ctx, c, givenTargets(c), func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 		defer cancel()
 		r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
 		lists[i] = r.GetMembers()
 		code := status.Code(err)
-		answers[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
+		responses[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
 			client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCNotSupportedForLearner)
 		return err
 	})
@@ -168,13 +169,13 @@ func anyMemberList(ctx context.Context, c *client.Client) ([]*pb.Member, error) 
 			return list, nil
 		}
 	}
-	if slices.Contains(answers, true) {
+	if slices.Contains(responses, true) {
 		return nil, nil
 	}
 	return nil, allUnreachable(errs)
 }
 
-// allUnreachable makes one error of the errors of several endpoints.
+// allUnreachable merges the errors of several endpoints into one.
 func allUnreachable(errs []error) error {
 	var failures []error
 	var one *client.UnreachableError
@@ -210,7 +211,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	}
 }
 
-// reason returns why an endpoint did not answer, without the name of the endpoint.
+// reason returns why an endpoint failed, without the endpoint's name.
 func reason(err error) string {
 	var connect *client.ConnectError
 	if errors.As(err, &connect) {
@@ -250,7 +251,7 @@ func printStatus(p *client.Printer, all []*memberStatus) error {
 	p.Rows([]string{"endpoint", "id", "name", "version", "db size", "is leader", "is learner", "raft term",
 		"raft index", "applied", "errors"}, rows)
 	if pending := pending(all); pending != "" && p.Format == "table" {
-		fmt.Fprintf(p.W, "A change of the members is under way. It waits: %s\n", pending)
+		fmt.Fprintf(p.W, "A membership change is pending: %s\n", pending)
 	}
 	return nil
 }
@@ -260,8 +261,8 @@ func (m *memberStatus) leads() bool {
 	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
 }
 
-// learner says whether a member is a learner, and whether it stays one or becomes a voter once it has caught up.
-// Other members know that.
+// learner returns the learner column: true, false, or "catching up" if any member reports that the learner will be
+// promoted.
 func learner(all []*memberStatus, id string, isLearner bool) string {
 	if slices.ContainsFunc(all, func(m *memberStatus) bool { return slices.Contains(m.CatchingUp, id) }) {
 		return "catching up"
@@ -269,7 +270,7 @@ func learner(all []*memberStatus, id string, isLearner bool) string {
 	return fmt.Sprint(isLearner)
 }
 
-// pending returns what a change of the members waits for. If there is a leader, it is the leader's answer.
+// pending returns what a membership change waits for. The leader's view wins.
 func pending(all []*memberStatus) (waits string) {
 	for _, m := range all {
 		if m.Pending != "" && (waits == "" || m.leads()) {
@@ -279,8 +280,8 @@ func pending(all []*memberStatus) (waits string) {
 	return waits
 }
 
-// diskFullReason returns what a server says that speaks no gRPC, because it waits for room on its disk. It returns
-// nothing if the server is another one.
+// diskFullReason returns the message of a server that serves no gRPC because its disk is full, or "" for any other
+// server.
 func diskFullReason(ctx context.Context, c *client.Client, endpoint string) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -293,12 +294,12 @@ func diskFullReason(ctx context.Context, c *client.Client, endpoint string) stri
 		return ""
 	}
 	web := &http.Transport{TLSClientConfig: c.TLS.Config(r.URL.Hostname()), DisableKeepAlives: true}
-	answer, err := web.RoundTrip(r)
+	resp, err := web.RoundTrip(r)
 	if err != nil {
 		return ""
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<10))
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	reason, ok := bytes.CutPrefix(bytes.TrimSpace(text), []byte(server.WaitsForRoom))
 	if !ok {
 		return ""

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// setLevels takes in what a member says of its levels, in the headers of its status. Servers of 0.1.0
-// say only their version, and other programs not even that.
+// setLevels reads a member's feature levels from the headers of its status response. 0.1.0 sends only its version, and
+// etcd not even that.
 func (m *memberStatus) setLevels(header metadata.MD) {
 	number := func(name string) int {
 		n, _ := strconv.Atoi(strings.Join(header.Get(name), ""))
@@ -22,8 +22,8 @@ func (m *memberStatus) setLevels(header metadata.MD) {
 	}
 }
 
-// levelText says why clients cannot use all features yet. It is empty if they can, or if the members run a version that
-// this program knows no features of.
+// levelText explains why some features are not available yet. It is empty if all are, or if this binary does not know
+// the members' feature level.
 func levelText(all []*memberStatus) string {
 	lowest, highest, inUse := 0, 0, 0
 	for _, m := range all {
@@ -41,27 +41,27 @@ func levelText(all []*memberStatus) string {
 			old = append(old, m.title())
 		}
 	}
-	news := featuresBetween(1, highest)
+	notable := featuresBetween(1, highest)
 	downgrade := slices.ContainsFunc(all, func(m *memberStatus) bool {
 		return m.Status.GetDowngradeInfo().GetEnabled()
 	})
 	switch {
-	case downgrade && news != "":
-		return fmt.Sprintf("A downgrade is enabled: clients are refused %s, which 0.1.0 does not "+
-			"understand. \"balsa downgrade cancel\" ends that.", news)
+	case downgrade && notable != "":
+		return fmt.Sprintf(`A downgrade is enabled, which disables the features that 0.1.0 lacks: %s. "balsa `+
+			`downgrade cancel" ends it.`, notable)
 	case server.Brings(highest) == "": // that of 0.1.0, or one that this program does not know
 		return ""
 	case len(old) > 0:
-		return fmt.Sprintf("There are no %s yet: %s of an older version, which does not understand them.",
+		return fmt.Sprintf("Not available yet: %s. %s running an older version.",
 			featuresBetween(lowest, highest), isOrAre(old))
 	case inUse < highest:
-		return fmt.Sprintf("There are no %s yet: the cluster enables them as soon as all members respond.",
+		return fmt.Sprintf("Not available yet: %s. The cluster enables them as soon as all members respond.",
 			featuresBetween(inUse, highest))
 	}
 	return ""
 }
 
-// featuresBetween says what members of one level understand and those of another one do not.
+// featuresBetween lists the features that level to has and level from lacks.
 func featuresBetween(from, to int) string {
 	var all []string
 	for level := from + 1; level <= to; level++ {

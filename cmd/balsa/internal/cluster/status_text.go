@@ -12,27 +12,27 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// A member lags if it is asked lagQuestions more times, lagPause apart, and still has not applied what was
-// committed before the first question.
+// A member is lagging if, after lagPolls more polls lagPause apart, it still has not applied what was committed before
+// the first one.
 const (
 	lagPolls = 5
 	lagPause = 100 * time.Millisecond
 )
 
-// findLagging finds out which members lag. All members are asked at about the same time, and under load each of
-// them has something left to apply at that moment. So those that were not as far as the cluster are asked again.
+// findLagging sets the lag of each member. Under load every member has unapplied entries at any moment, so those that
+// are behind are polled again.
 func findLagging(ctx context.Context, c *client.Client, all []*memberStatus) {
 	var committed uint64
 	for _, m := range all {
 		committed = max(committed, m.Status.GetRaftIndex())
 	}
 	lagging := slices.DeleteFunc(slices.Clone(all), func(m *memberStatus) bool { return m.Status == nil })
-	for question := 0; ; question++ {
+	for poll := 0; ; poll++ {
 		lagging = slices.DeleteFunc(lagging, func(m *memberStatus) bool {
 			m.lag = committed - min(committed, m.Status.GetRaftAppliedIndex())
 			return m.lag == 0
 		})
-		if len(lagging) == 0 || question == lagPolls {
+		if len(lagging) == 0 || poll == lagPolls {
 			return
 		}
 		select {
@@ -50,7 +50,7 @@ func findLagging(ctx context.Context, c *client.Client, all []*memberStatus) {
 	}
 }
 
-// title returns the name by which people know the member.
+// title returns the member's display name.
 func (m *memberStatus) title() string {
 	if m.member != nil && m.Name == "" {
 		return fmt.Sprintf("%x", m.member.ID)
@@ -58,13 +58,13 @@ func (m *memberStatus) title() string {
 	return cmp.Or(m.Name, m.Endpoint)
 }
 
-// state says in a word or two what the member does.
+// state returns the STATE column.
 func (m *memberStatus) state(all []*memberStatus) string {
 	switch {
 	case m.unstarted:
 		return "joining"
 	case m.Status == nil:
-		return "no answer"
+		return "unreachable"
 	case learner(all, m.id(), false) != "false":
 		return "catching up"
 	case m.Status.IsLearner:
@@ -80,13 +80,14 @@ func printStatusText(p *client.Printer, all []*memberStatus) {
 	leader, problems := leaderOf(all), problems(all)
 	switch {
 	case leader == "":
-		p.Paragraph("", "There is no leader, and nothing can be written. "+whyNoLeader(all))
+		p.Paragraph("", "There is no leader, so writes fail. "+whyNoLeader(all))
 	case len(problems) == 0 && len(all) == 1:
-		p.Paragraph("", fmt.Sprintf("The cluster is well: %s is its only member.", leader))
+		p.Paragraph("", fmt.Sprintf("The cluster is healthy: %s is its only member.", leader))
 	case len(problems) == 0:
-		p.Paragraph("", fmt.Sprintf("The cluster is well: all %d members answer, and %s leads.", len(all), leader))
+		p.Paragraph("", fmt.Sprintf("The cluster is healthy: all %d members respond, and %s is the leader.", len(all),
+			leader))
 	default:
-		p.Paragraph("", fmt.Sprintf("The cluster works, %s leads, but:", leader))
+		p.Paragraph("", fmt.Sprintf("The cluster is available and %s is the leader, but:", leader))
 	}
 	for _, problem := range problems {
 		p.Paragraph("- ", problem)
@@ -107,7 +108,7 @@ func printStatusText(p *client.Printer, all []*memberStatus) {
 	}
 }
 
-// leaderOf returns the member that leads, as far as those that answer know, or nothing.
+// leaderOf returns the leader according to the reachable members, or "".
 func leaderOf(all []*memberStatus) (title string) {
 	var term, leader uint64
 	// Of several the one with the latest term leads: a leader that was cut off may not know yet that there is
@@ -128,13 +129,13 @@ func leaderOf(all []*memberStatus) (title string) {
 	return ""
 }
 
-// whyNoLeader counts the voters that answer, and names those that do not.
+// whyNoLeader counts the reachable voters, and names the others.
 func whyNoLeader(all []*memberStatus) string {
 	var missing []string
 	voters := 0
 	for _, m := range all {
 		if m.member == nil {
-			return "Nobody who answers can say who all the members are: name them with --endpoints to see each."
+			return "No reachable member can list the membership: pass all members in --endpoints to see each one."
 		}
 		if m.member.IsLearner || learner(all, fmt.Sprintf("%x", m.member.ID), false) != "false" {
 			continue
@@ -146,15 +147,15 @@ func whyNoLeader(all []*memberStatus) string {
 	}
 	majority := voters/2 + 1
 	if voters-len(missing) >= majority {
-		return fmt.Sprintf("%d of %d voters answer, which is enough to elect one: look again in some seconds. If "+
-			"nothing changes, they do not reach each other at their peer URLs (\"balsa members\").",
+		return fmt.Sprintf(`%d of %d voters respond, which is a quorum: check again in a few seconds. If there is `+
+			`still no leader, they cannot reach each other at their peer URLs (see "balsa members").`,
 			voters-len(missing), voters)
 	}
-	return fmt.Sprintf("It takes %d of the %d voters to elect one; missing: %s.",
+	return fmt.Sprintf("A quorum needs %d of the %d voters; unreachable: %s.",
 		majority, voters, strings.Join(missing, ", "))
 }
 
-// noLeaderText is what a server says of itself if it hears no leader.
+// noLeaderText is the status error of a member without a leader.
 const noLeaderText = "etcdserver: no leader"
 
 // problems returns one sentence for each thing that is not as it should be.
@@ -163,14 +164,14 @@ func problems(all []*memberStatus) (found []string) {
 	var alarms []string // each member reports the alarms of all members
 	for _, m := range all {
 		switch {
-		case m.unstarted && strings.Contains(waits, m.title()): // the text about the change says more
+		case m.unstarted && strings.Contains(waits, m.title()): // the message about the pending change covers it
 			continue
 		case m.unstarted:
 			found = append(found, fmt.Sprintf("%s (%s) was added, and has not started yet or is catching up.",
 				m.title(), strings.Join(m.member.GetPeerURLs(), ",")))
 			continue
 		case m.Status == nil:
-			found = append(found, fmt.Sprintf("%s does not answer: %s.", m.title(), m.Error))
+			found = append(found, fmt.Sprintf("%s is unreachable: %s.", m.title(), m.Error))
 			continue
 		}
 		for _, text := range m.Status.Errors {
@@ -181,24 +182,24 @@ func problems(all []*memberStatus) (found []string) {
 			case text != noLeaderText:
 				found = append(found, fmt.Sprintf("%s: %s.", m.title(), strings.TrimPrefix(text, "balsa: ")))
 			case leader != "":
-				found = append(found, m.title()+" hears no leader.")
+				found = append(found, m.title()+" has no contact with the leader.")
 			}
 		}
 		// Without a leader, or with an error, the member lags for that reason.
 		if leader != "" && m.lag > 0 && len(m.Status.Errors) == 0 {
-			found = append(found, fmt.Sprintf("%s lags: it has yet to apply %d of %d entries.",
+			found = append(found, fmt.Sprintf("%s is lagging: it has yet to apply %d of %d entries.",
 				m.title(), m.lag, m.lag+m.Status.RaftAppliedIndex))
 		}
 	}
 	slices.Sort(alarms)
 	found = append(found, slices.Compact(alarms)...)
 	if waits != "" {
-		found = append(found, fmt.Sprintf("A change of the members is under way. It waits: %s.", waits))
+		found = append(found, fmt.Sprintf("A membership change is pending: %s.", waits))
 	}
 	return found
 }
 
-// alarmText says what an alarm in a status means. It returns nothing if the text is no alarm.
+// alarmText explains an alarm from a status response. It returns "" if text is not an alarm.
 func alarmText(all []*memberStatus, text string) string {
 	var id uint64
 	var alarm string
@@ -213,15 +214,16 @@ func alarmText(all []*memberStatus, text string) string {
 	}
 	switch alarm {
 	case pb.AlarmType_NOSPACE.String():
-		return fmt.Sprintf("%s is full, so no member takes what makes the data grow. Compact their history or delete "+
-			"some.", title)
+		return fmt.Sprintf("%s is out of space (NOSPACE alarm), so the cluster rejects writes that add data. Compact "+
+			"the history, or delete keys.", title)
 	case pb.AlarmType_CORRUPT.String():
-		return fmt.Sprintf("%s has other data than the others, so nothing is changed.", title)
+		return fmt.Sprintf("%s has data that differs from the other members' (CORRUPT alarm), so the cluster rejects "+
+			"writes.", title)
 	}
-	return fmt.Sprintf("%s has the alarm %s.", title, alarm)
+	return fmt.Sprintf("%s has raised the alarm %s.", title, alarm)
 }
 
-// respondingStates returns the statuses of the members that have answered, in etcdctl's form.
+// respondingStates returns the statuses of the reachable members, in etcdctl's form.
 func respondingStates(all []*memberStatus) (states []endpointState) {
 	for _, m := range all {
 		if m.Status != nil {
@@ -231,5 +233,5 @@ func respondingStates(all []*memberStatus) (states []endpointState) {
 	return states
 }
 
-// unstartedMember reports whether no other member has heard of m since it was added.
+// unstartedMember reports whether m was added and has never connected.
 func unstartedMember(m *pb.Member) bool { return m.Name == "" && len(m.ClientURLs) == 0 }

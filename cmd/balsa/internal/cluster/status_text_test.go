@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// answeringMember returns the status of a member that answers. It leads if its ID is the leader's.
+// answeringMember returns the status of a reachable member.
 func answeringMember(id, leader uint64, errors ...string) *memberStatus {
 	m := silentMember(id, "")
 	m.Error = ""
@@ -35,7 +35,7 @@ func atLevel(m *memberStatus, level, inUse int) *memberStatus {
 
 // TestLevelText: during an upgrade the text says what the cluster waits for. After it there is none.
 func TestLevelText(t *testing.T) {
-	const waits = "There are no leases and alarms yet: the cluster enables them as soon as all members respond."
+	const waits = "Not available yet: leases and alarms. The cluster enables them as soon as all members respond."
 	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
 	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(answeringMember(id, 1), level, inUse) }
 	back := m(2, 2, 1)
@@ -48,17 +48,17 @@ func TestLevelText(t *testing.T) {
 		{"etcd", []*memberStatus{m(1, 0, 0)}, ""},
 		{"0.1.0", []*memberStatus{m(1, 1, 1), m(2, 1, 1)}, ""},
 		{"one upgraded", []*memberStatus{m(1, 1, 1), m(2, 2, 1), m(3, 1, 1)},
-			"There are no leases and alarms yet: n1, n3 are of an older version, which does not understand them."},
+			"Not available yet: leases and alarms. n1, n3 are running an older version."},
 		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
-			"There are no leases and alarms yet: n3 is of an older version, which does not understand them."},
+			"Not available yet: leases and alarms. n3 is running an older version."},
 		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, waits},
 		{"one does not answer", []*memberStatus{m(1, 2, 1), silentMember(2, "connection refused")}, waits},
 		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), silentMember(3, "connection refused")}, ""},
 		{"level 2 of 3", []*memberStatus{m(1, 3, 2), silentMember(2, "connection refused")},
-			"There are no users and roles yet: the cluster enables them as soon as all members respond."},
+			"Not available yet: users and roles. The cluster enables them as soon as all members respond."},
 		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
-			`A downgrade is enabled: clients are refused leases and alarms, which 0.1.0 does not ` +
-				`understand. "balsa downgrade cancel" ends that.`},
+			`A downgrade is enabled, which disables the features that 0.1.0 lacks: leases and alarms. "balsa ` +
+				`downgrade cancel" ends it.`},
 		{"a newer server", []*memberStatus{m(1, 99, 99)}, ""},
 	} {
 		if got := levelText(test.all); got != test.want {
@@ -92,7 +92,7 @@ func TestStatusText(t *testing.T) {
 		want string // the beginning of the text
 	}{
 		{"well", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), answeringMember(3, 1)}, `
-The cluster is well: all 3 members answer, and n1 leads.
+The cluster is healthy: all 3 members respond, and n1 is the leader.
 
 NAME  STATE     APPLIED  DB SIZE  ENDPOINT
 n1    leader    70       2.0 kB   10.0.0.1:2379
@@ -101,28 +101,28 @@ n3    follower  70       2.0 kB   10.0.0.3:2379
 `},
 		{"one dead", []*memberStatus{answeringMember(1, 2), answeringMember(2, 2),
 			silentMember(3, "connection refused")}, `
-The cluster works, n2 leads, but:
-- n3 does not answer: connection refused.
+The cluster is available and n2 is the leader, but:
+- n3 is unreachable: connection refused.
 
 `},
 		{"two dead", []*memberStatus{answeringMember(1, 0, noLeaderText), silentMember(2, "connection refused"),
 			silentMember(3, "no connection within 2s")}, `
-There is no leader, and nothing can be written. It takes 2 of the 3 voters to
-elect one; missing: n2, n3.
-- n2 does not answer: connection refused.
-- n3 does not answer: no connection within 2s.
+There is no leader, so writes fail. A quorum needs 2 of the 3 voters;
+unreachable: n2, n3.
+- n2 is unreachable: connection refused.
+- n3 is unreachable: no connection within 2s.
 
 `},
 		{"an election", []*memberStatus{answeringMember(1, 0, noLeaderText), answeringMember(2, 0, noLeaderText),
 			silentMember(3, "connection refused")}, `
-There is no leader, and nothing can be written. 2 of 3 voters answer, which is
-enough to elect one: look again in some seconds. If nothing changes, they do not
-reach each other at their peer URLs ("balsa members").
-- n3 does not answer: connection refused.
+There is no leader, so writes fail. 2 of 3 voters respond, which is a quorum:
+check again in a few seconds. If there is still no leader, they cannot reach
+each other at their peer URLs (see "balsa members").
+- n3 is unreachable: connection refused.
 `},
 		{"one that cannot name the others", []*memberStatus{unknown}, `
-There is no leader, and nothing can be written. Nobody who answers can say who
-all the members are: name them with --endpoints to see each.
+There is no leader, so writes fail. No reachable member can list the membership:
+pass all members in --endpoints to see each one.
 - 10.0.0.1:2379: it waits.
 
 NAME           STATE     APPLIED  DB SIZE  ENDPOINT
@@ -130,33 +130,33 @@ NAME           STATE     APPLIED  DB SIZE  ENDPOINT
 `},
 		{"one cut off", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1),
 			answeringMember(3, 0, noLeaderText)}, `
-The cluster works, n1 leads, but:
-- n3 hears no leader.
+The cluster is available and n1 is the leader, but:
+- n3 has no contact with the leader.
 
 `},
 		{"one is full", []*memberStatus{answeringMember(1, 1, "memberID:2 alarm:NOSPACE",
 			"memberID:255  alarm:CORRUPT"), answeringMember(2, 1, "memberID:2 alarm:NOSPACE")}, `
-The cluster works, n1 leads, but:
-- ff has other data than the others, so nothing is changed.
-- n2 is full, so no member takes what makes the data grow. Compact their history
-  or delete some.
-
+The cluster is available and n1 is the leader, but:
+- ff has data that differs from the other members' (CORRUPT alarm), so the
+  cluster rejects writes.
+- n2 is out of space (NOSPACE alarm), so the cluster rejects writes that add
+  data. Compact the history, or delete keys.
 `},
 		{"one lags", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), lagging}, `
-The cluster works, n1 leads, but:
-- n3 lags: it has yet to apply 50 of 120 entries.
+The cluster is available and n1 is the leader, but:
+- n3 is lagging: it has yet to apply 50 of 120 entries.
 
 `},
 		{"one becomes a voter", []*memberStatus{catchingUp, answeringMember(4, 1)}, `
-The cluster works, n1 leads, but:
-- A change of the members is under way. It waits: n4 (4) has 20 of 70 entries.
+The cluster is available and n1 is the leader, but:
+- A membership change is pending: n4 (4) has 20 of 70 entries.
 
 NAME  STATE        APPLIED  DB SIZE  ENDPOINT
 n1    leader       70       2.0 kB   10.0.0.1:2379
 n4    catching up  70       2.0 kB   10.0.0.4:2379
 `},
 		{"one was added", []*memberStatus{unstarted, answeringMember(1, 1)}, `
-The cluster works, n1 leads, but:
+The cluster is available and n1 is the leader, but:
 - abc (http://10.0.0.9:2380) was added, and has not started yet or is catching
   up.
 
@@ -164,12 +164,12 @@ NAME  STATE    APPLIED  DB SIZE  ENDPOINT
 abc   joining
 `},
 		{"one is waited for", []*memberStatus{unstarted, waiting}, `
-The cluster works, n1 leads, but:
-- A change of the members is under way. It waits: abc is not heard.
+The cluster is available and n1 is the leader, but:
+- A membership change is pending: abc is not heard.
 
 `},
 		{"a long address", []*memberStatus{long}, `
-The cluster is well: n2 is its only member.
+The cluster is healthy: n2 is its only member.
 
 NAME  STATE   APPLIED  DB SIZE
 n2    leader  70       2.0 kB

@@ -34,15 +34,16 @@ func TopCommand(a *cli.App) *cobra.Command {
 	var separator string
 	cmd := &cobra.Command{
 		Use:   "top [PREFIX]",
-		Short: "Show who uses the store: keys, size and requests by prefix",
-		Long: `Show who uses the store: keys, size and requests by prefix, and the slowest
-requests. With PREFIX only what is below it.
+		Short: "Show key count, size and request rates by prefix",
+		Long: `Show key count, size and request rates by key prefix, and the slowest requests.
+PREFIX limits the view to the keys under it.
 
-Keys are cut at every / into prefixes, and those that have most are shown. OLD is
-the part of the size that a compaction frees. READS/S and WRITES/S are what all
-members together have answered, of the last ten seconds.
+Keys are split into prefixes at each /, and the largest and busiest prefixes are
+shown. OLD is the share of the size that compaction would free. READS/S and
+WRITES/S are summed over all members and averaged over the last ten seconds.
 
-On a terminal it goes on until q or Ctrl-C. s, k, r and w sort.`,
+On a terminal the view refreshes until q or Ctrl-C; s, k, r and w change the
+sort order.`,
 		Example: `  balsa top
   balsa top /registry/pods/ --sort writes
   balsa top --separator : --once`,
@@ -56,10 +57,10 @@ On a terminal it goes on until q or Ctrl-C. s, k, r and w sort.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.sort, "sort", "size", "size, keys, reads or writes")
-	fs.StringVar(&separator, "separator", "/", "where keys are cut")
-	fs.Int32Var(&depth, "depth", 0, "how many separators deep to look; 0: as deep as it tells more")
-	fs.BoolVar(&f.once, "once", false, "print it once, and end")
+	fs.StringVar(&f.sort, "sort", "size", "sort by size, keys, reads or writes")
+	fs.StringVar(&separator, "separator", "/", "separator at which keys are split into prefixes")
+	fs.Int32Var(&depth, "depth", 0, "maximum depth of a prefix; 0: automatic")
+	fs.BoolVar(&f.once, "once", false, "print once and exit")
 	client.AddFlags(a, cmd, c)
 	client.AddTextFormat(a, cmd, c)
 	return cmd
@@ -106,7 +107,7 @@ func runTop(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) erro
 		printUsage(client.NewPrinter(a, c), u.rows(f.sort, topRowsOnce))
 	}
 	if missing := u.missing(); err == nil && len(missing) > 0 {
-		return fmt.Errorf("the requests of %d of %d members are missing: %s",
+		return fmt.Errorf("request statistics of %d of %d members are missing: %s",
 			len(missing), len(u.members), strings.Join(missing, "; "))
 	}
 	return err
@@ -115,7 +116,7 @@ func runTop(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) erro
 // topRowsOnce is how many prefixes are shown if there is no screen that limits them.
 const topRowsOnce = 40
 
-// firstOf returns the first of several joined errors. The others say the same about the same servers.
+// firstOf returns the first of several joined errors. The others repeat it for the same servers.
 func firstOf(err error) error {
 	if all, ok := err.(interface{ Unwrap() []error }); ok {
 		return all.Unwrap()[0]
@@ -123,21 +124,21 @@ func firstOf(err error) error {
 	return err
 }
 
-// usage is what the members say about their clients, and about the space that the data take.
+// usage holds the members' request statistics and the space that the keys use.
 type usage struct {
 	request *usagepb.Question
 	space   *usagepb.SpaceAnswer // nil: not known yet
 	members []memberRequests
 }
 
-// memberRequests is what one member says about the requests of its clients, or why it says nothing.
+// memberRequests is one member's request statistics, or the error from fetching them.
 type memberRequests struct {
 	name, endpoint string
 	response       *usagepb.RequestsAnswer
 	err            string
 }
 
-// fetchRequests asks all members at the same time. It fails if none of them answers.
+// fetchRequests queries all members concurrently. It fails if none responds.
 func (u *usage) fetchRequests(ctx context.Context, c *client.Client) error {
 	all, err := discover(ctx, c)
 	if err != nil {
@@ -151,22 +152,22 @@ func (u *usage) fetchRequests(ctx context.Context, c *client.Client) error {
 		endpoints[i] = m.at
 	}
 	errs := callEach(ctx, c, endpoints, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
-		answer := &usagepb.RequestsAnswer{}
-		err := explainUnimplemented(conn.Invoke(ctx, "/balsa.usage.Usage/Requests", u.request, answer))
+		resp := &usagepb.RequestsAnswer{}
+		err := explainUnimplemented(conn.Invoke(ctx, "/balsa.usage.Usage/Requests", u.request, resp))
 		if err == nil {
-			u.members[i].response = answer
+			u.members[i].response = resp
 		}
 		return err
 	})
-	answers := 0
+	responses := 0
 	for i, err := range errs {
 		if err != nil {
 			u.members[i].err = reason(err)
 			continue
 		}
-		answers++
+		responses++
 	}
-	if answers == 0 && len(errs) > 0 {
+	if responses == 0 && len(errs) > 0 {
 		return errs[0]
 	}
 	return nil
@@ -176,12 +177,12 @@ func (u *usage) fetchRequests(ctx context.Context, c *client.Client) error {
 func explainUnimplemented(err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return status.Error(codes.Unimplemented,
-			"this server is etcd, or an older Balsa, and does not count who uses it")
+			"this server does not report usage: it is etcd, or an older Balsa")
 	}
 	return err
 }
 
-// missing names the members that have said nothing.
+// missing lists the members that did not respond.
 func (u *usage) missing() (all []string) {
 	for _, m := range u.members {
 		if m.err != "" {
@@ -191,18 +192,18 @@ func (u *usage) missing() (all []string) {
 	return all
 }
 
-// fetchSpace asks the first server that answers. A large store takes long to count, so askSpace waits for as long as
-// the server shows signs of life.
+// fetchSpace queries the first reachable server. Counting a large store is slow, so it waits as long as the server
+// replies to keepalive pings.
 func fetchSpace(ctx context.Context, c *client.Client, q *usagepb.Question) (*usagepb.SpaceAnswer, error) {
 	var errs []error
 	for _, e := range c.Endpoints {
 		conn, err := c.Dial(ctx, e, client.KeepAlive)
 		if err == nil {
-			answer := &usagepb.SpaceAnswer{}
-			err = explainUnimplemented(conn.Invoke(ctx, "/balsa.usage.Usage/Space", q, answer))
+			resp := &usagepb.SpaceAnswer{}
+			err = explainUnimplemented(conn.Invoke(ctx, "/balsa.usage.Usage/Space", q, resp))
 			conn.Close()
 			if err == nil {
-				return answer, nil
+				return resp, nil
 			}
 			err = client.CallError(err, true)
 		}

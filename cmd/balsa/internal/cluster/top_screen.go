@@ -16,7 +16,7 @@ import (
 	"golang.org/x/term"
 )
 
-// topInterval is how often the screen shows new figures.
+// topInterval is the refresh interval of the screen.
 const topInterval = 2 * time.Second
 
 // These are commands that terminals understand.
@@ -28,11 +28,11 @@ const (
 	clearBelow  = "\x1b[J"
 )
 
-// topScreen shows the users of the store until the person at the terminal has seen enough.
+// topScreen runs the interactive view until the user quits.
 func topScreen(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The first answer comes before the screen, so that an error appears where all other errors do.
+	// Fetch before switching screens, so that an error is printed like any other.
 	first := usage{request: &f.request}
 	if err := first.fetchRequests(ctx, c); err != nil {
 		return err
@@ -46,13 +46,13 @@ func topScreen(ctx context.Context, a *cli.App, c *client.Client, f *topFlags) e
 	return s.run(ctx, c)
 }
 
-// openScreen makes the terminal pass on each key as soon as it is typed.
+// openScreen switches to the alternate screen and puts the terminal in raw mode.
 func openScreen(a *cli.App) (restore func(), err error) {
 	restoreKeys := func() {}
 	if in, ok := a.Stdin.(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 		before, err := term.MakeRaw(int(in.Fd()))
 		if err != nil {
-			return nil, fmt.Errorf("cannot use this terminal: %w; \"--once\" needs none", err)
+			return nil, fmt.Errorf("cannot use this terminal: %w; try --once", err)
 		}
 		restoreKeys = func() { term.Restore(int(in.Fd()), before) }
 	}
@@ -76,21 +76,20 @@ func (s *screen) run(ctx context.Context, c *client.Client) error {
 	resized := make(chan os.Signal, 1)
 	signal.Notify(resized, syscall.SIGWINCH)
 	defer signal.Stop(resized)
-	// Each question is asked again some time after its own answer, so a slow answer does not hold up the other
-	// question.
-	askRequests := func(after time.Duration) {
+	// Each request is repeated after its own response, so that a slow one does not delay the other.
+	pollRequests := func(after time.Duration) {
 		cli.Sleep(ctx, after)
 		next := usage{request: &s.flags.request}
 		err := next.fetchRequests(ctx, c)
 		requests <- screenRequests{next.members, err}
 	}
-	askSpace := func(after time.Duration) {
+	pollSpace := func(after time.Duration) {
 		cli.Sleep(ctx, after)
-		answer, err := fetchSpace(ctx, c, &s.flags.request)
-		spaces <- screenSpace{answer, err}
+		resp, err := fetchSpace(ctx, c, &s.flags.request)
+		spaces <- screenSpace{resp, err}
 	}
-	go askRequests(topInterval)
-	go askSpace(0)
+	go pollRequests(topInterval)
+	go pollSpace(0)
 	for {
 		s.draw()
 		select {
@@ -103,14 +102,14 @@ func (s *screen) run(ctx context.Context, c *client.Client) error {
 			if s.err = r.err; r.err == nil {
 				s.usage.members = r.members
 			}
-			go askRequests(topInterval)
+			go pollRequests(topInterval)
 		case r := <-spaces:
 			if r.err == nil {
-				s.usage.space = r.answer
+				s.usage.space = r.resp
 			} else {
 				s.err = r.err
 			}
-			go askSpace(topInterval)
+			go pollSpace(topInterval)
 		case <-ctx.Done():
 			return nil
 		}
@@ -123,8 +122,8 @@ type screenRequests struct {
 }
 
 type screenSpace struct {
-	answer *usagepb.SpaceAnswer
-	err    error
+	resp *usagepb.SpaceAnswer
+	err  error
 }
 
 // readKeys returns a channel with the keys that are typed. When the command ends, one read is left, and ends with
@@ -150,7 +149,7 @@ func (s *screen) readKeys(ctx context.Context) <-chan byte {
 	return keys
 }
 
-// typed does what a key asks for, and reports whether to go on.
+// typed handles a key press, and reports whether to continue.
 func (s *screen) typed(key byte) bool {
 	const ctrlC, ctrlD = 3, 4
 	switch key | 0x20 {
@@ -171,7 +170,7 @@ func (s *screen) typed(key byte) bool {
 func (s *screen) draw() {
 	columns, rows := s.size()
 	lines := s.lines(columns, rows)
-	// A line ends with \r\n because a terminal that passes on all keys does not add the \r.
+	// A terminal in raw mode does not add the \r.
 	io.WriteString(s.app.Stdout, home+strings.Join(lines, clearLine+"\r\n")+clearLine+clearBelow)
 }
 
@@ -189,14 +188,14 @@ const terminalRows = 24
 
 // lines returns all lines of the screen.
 func (s *screen) lines(columns, rows int) []string {
-	answers := len(s.usage.members) - len(s.usage.missing())
+	responses := len(s.usage.members) - len(s.usage.missing())
 	head := []string{fmt.Sprintf("%d of %d members. Sorted by %s; s size, k keys, r reads, w writes. q quits.",
-		answers, len(s.usage.members), s.flags.sort)}
+		responses, len(s.usage.members), s.flags.sort)}
 	for _, missing := range s.usage.missing() {
-		head = append(head, "No answer from "+missing)
+		head = append(head, "No response from "+missing)
 	}
 	if s.err != nil {
-		head = append(head, "These numbers are old: "+s.err.Error())
+		head = append(head, "Stale data: "+s.err.Error())
 	}
 	for i, line := range head {
 		head[i] = cut(strings.ReplaceAll(line, "\n", "; "), columns)
@@ -206,7 +205,7 @@ func (s *screen) lines(columns, rows int) []string {
 	if slow > 0 {
 		slow += 2 // a blank line and a heading
 	}
-	room := max(rows-len(head)-1-slow, 1)
-	lines := append(head, s.usage.lines(s.flags.sort, columns, room)...)
+	space := max(rows-len(head)-1-slow, 1)
+	lines := append(head, s.usage.lines(s.flags.sort, columns, space)...)
 	return lines[:min(len(lines), rows)]
 }

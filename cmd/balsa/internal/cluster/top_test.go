@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
-// usageOf turns lines of the form "PREFIX KEYS BYTES OLD READS WRITES" into the answers of members. If a prefix
-// has no separator at its end, and has one key, it is a key.
+// usageOf turns lines of the form "PREFIX KEYS BYTES OLD READS WRITES" into members' responses. A prefix with one key
+// and no trailing separator is a key.
 func usageOf(t *testing.T, prefix, lines string) *usage {
 	t.Helper()
 	space, requests := &usagepb.SpaceAnswer{}, &usagepb.RequestsAnswer{}

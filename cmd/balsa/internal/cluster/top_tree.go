@@ -37,7 +37,7 @@ func (r *topRow) value(sort string) float64 {
 	return float64(r.Bytes)
 }
 
-// merged adds up what all members say, for each prefix.
+// merged sums the responses of all members by prefix.
 func (u *usage) merged() map[string]*topRow {
 	all := map[string]*topRow{string(u.request.Prefix): {Prefix: &usagepb.Prefix{Prefix: u.request.Prefix}}}
 	add := func(prefixes []*usagepb.Prefix) {
@@ -64,8 +64,8 @@ const topShareMin = 0.005
 // topKeyMin is the least share of the row above that makes a single key worth a row.
 const topKeyMin = 0.05
 
-// rows returns the root and the heaviest prefixes, together at most so many. Each row comes after the row that it is
-// below. sort says what the rows are sorted by.
+// rows returns the root and the heaviest prefixes, at most most rows, in tree order. Siblings are ordered by the column
+// sort.
 func (u *usage) rows(sort string, most int) []*topRow {
 	all := u.merged()
 	root := all[string(u.request.Prefix)]
@@ -99,8 +99,7 @@ func heaviest(all map[string]*topRow, root *topRow, sort string) []*topRow {
 	})
 }
 
-// choose gives rows to the first candidates that deserve one, at most so many. It makes each of them a child of
-// the row that it is below.
+// choose selects up to most of the candidates as rows, and links each to its parent row.
 func choose(root *topRow, candidates []*topRow, sort string, most int) {
 	for _, r := range candidates {
 		if most <= 0 || r.share(root, sort) < topShareMin {
@@ -171,8 +170,8 @@ func (u *usage) nest(all map[string]*topRow, root *topRow) {
 	}
 }
 
-// holds reports whether a prefix is below row r. If r stands for a word, only keys without a separator are below
-// it, and of these not the ones that begin with a longer word.
+// holds reports whether a prefix is below row r. If r is a word, only keys without a separator are below it, except
+// those that start with a longer word.
 func (u *usage) holds(r *topRow, prefix string) bool {
 	own := string(r.Prefix.Prefix)
 	if !strings.HasPrefix(prefix, own) || r.Key {
@@ -204,7 +203,7 @@ func printable(key []byte) string {
 	return quoted[1 : len(quoted)-1]
 }
 
-// lines returns the whole text, in lines that have at most so many columns.
+// lines returns the whole text, with each line cut to the width columns.
 func (u *usage) lines(sort string, columns, rows int) []string {
 	lines := []string{fmt.Sprintf("%8s %8s %4s %8s %8s  %s", "KEYS", "SIZE", "OLD", "READS/S", "WRITES/S", "PREFIX")}
 	for _, r := range u.rows(sort, rows) {
@@ -223,7 +222,7 @@ func (u *usage) lines(sort string, columns, rows int) []string {
 			keys, size, old, countText(r.Reads), countText(r.Writes), r.label()))
 	}
 	if slow := u.slowest(topSlowMax); len(slow) > 0 {
-		lines = append(lines, "", "The slowest requests of the last five minutes:")
+		lines = append(lines, "", "Slowest requests in the last five minutes:")
 		for _, s := range slow {
 			lines = append(lines, s.text())
 		}
@@ -261,7 +260,7 @@ func cut(line string, columns int) string {
 // topSlowMax is how many slow requests are shown.
 const topSlowMax = 5
 
-// slowRequest is a slow request, with the member that has answered it.
+// slowRequest is a slow request and the member that served it.
 type slowRequest struct {
 	*usagepb.SlowRequest
 	member string
@@ -283,7 +282,7 @@ func (u *usage) slowest(most int) (all []slowRequest) {
 
 func (s slowRequest) text() string {
 	took := time.Duration(s.TookMs) * time.Millisecond
-	// The client comes first, because it matters most: the end of a line is cut off if there is no room.
+	// The client comes first because it matters most, and long lines are truncated.
 	text := fmt.Sprintf("%8s %s %s to %s: %s %s",
 		took, time.UnixMilli(s.EndedUnixMs).Format(time.TimeOnly), s.Client, s.member, s.Method, s.Key)
 	if s.End != "" {
@@ -348,7 +347,7 @@ type (
 
 func thousandths(n float64) float64 { return math.Round(n*1000) / 1000 }
 
-// json returns all that the members have said. Programs select from it themselves.
+// json returns all prefixes, unfiltered.
 func (u *usage) json() UsageJSON {
 	out := UsageJSON{Prefix: string(u.request.Prefix), Age: float64(u.space.GetAgeMs()) / 1000,
 		Slow: []usageSlowJSON{}}

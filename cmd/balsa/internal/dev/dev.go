@@ -43,29 +43,30 @@ type Cluster struct {
 	logLevel   string
 	tls        bool
 	pageSecret string // with tls; another one at each start
-	found      bool   // the folder holds the cluster from an earlier start
+	found      bool   // the directory holds the cluster of an earlier run
 }
 
 func Command(a *cli.App) *cobra.Command {
 	d := &Cluster{version: a.Version}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a cluster on this machine, for development",
-		Long: `Run a cluster on this machine, for development: its members share a process, and nothing else. Each ` +
-			`has its own
-folder, its own log and its own ports: 2379, 2479, 2579 for clients, one more for its peers.
-The data stays in the folder; start again to go on with it, delete the folder to start afresh.`,
+		Short: "Run a local cluster for development",
+		Long: `Run a local cluster for development. The members share one process, but each has
+its own data directory, WAL and ports: 2379, 2479 and 2579 for clients, and the
+next higher port for peers.
+
+The data is kept between runs. Delete the directory to start from scratch.`,
 		Args: cli.ArgCount(0, 0, "dev [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d.nodesGiven = cmd.Flags().Changed("nodes")
 			return runDev(cmd.Context(), a, d)
 		},
 	}
-	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "how many members")
-	cmd.Flags().StringVar(&d.Dir, "data-dir", "balsa-dev", "the folder of all members' data")
+	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "number of members")
+	cmd.Flags().StringVar(&d.Dir, "data-dir", "balsa-dev", "directory for the data of all members")
 	cmd.Flags().IntVar(&d.ClientPort, "client-port", 2379,
-		"the first member's port for clients; the next ones are 100 apart")
-	cmd.Flags().BoolVar(&d.tls, "tls", false, "speak TLS, with certificates in the folder's certs")
+		"client port of the first member; each further member adds 100")
+	cmd.Flags().BoolVar(&d.tls, "tls", false, "enable TLS, with generated certificates in DATA-DIR/certs")
 	cmd.Flags().StringVar(&d.logLevel, "log-level", "",
 		"debug, info, warn or error (default: warn on a terminal, else info)")
 	return cmd
@@ -102,7 +103,8 @@ func (d *Cluster) endpoints() string {
 // Prepare checks everything that can be wrong before anything is started.
 func (d *Cluster) Prepare() error {
 	if d.Nodes < 1 || d.Nodes > nodesMax {
-		return cli.InputError("--nodes %d: choose 1 to %d; an even number survives no more failures than one less",
+		return cli.InputError("--nodes %d: choose 1 to %d; an even number tolerates no more failures than the odd "+
+			"number below it",
 			d.Nodes,
 			nodesMax)
 	}
@@ -113,7 +115,8 @@ func (d *Cluster) Prepare() error {
 		return err
 	}
 	if last := d.ClientPort + PortStep*(d.Nodes-1) + 1; d.ClientPort < 1 || last > 65535 {
-		return cli.InputError("--client-port %d: choose one so that the last member's, %d, is between 1 and 65535",
+		return cli.InputError("--client-port %d is out of range: all ports, up to the last member's %d, must be "+
+			"between 1 and 65535",
 			d.ClientPort, last)
 	}
 	for i := range d.Nodes {
@@ -125,12 +128,12 @@ func (d *Cluster) Prepare() error {
 			l.Close()
 		}
 	}
-	// The last member's folder says how many there are: see findData. It is there before any member has data, so that a
-	// first start that is interrupted leaves no smaller cluster.
+	// findData infers the cluster's size from the last member's directory. Creating it first keeps an interrupted first
+	// start from leaving a smaller cluster.
 	return os.MkdirAll(filepath.Join(d.Dir, d.name(d.Nodes-1)), 0o700)
 }
 
-// findData looks for an earlier cluster in the folder, and takes over its number of members.
+// findData looks for an earlier cluster in the directory, and adopts its size.
 func (d *Cluster) findData() error {
 	entries, err := os.ReadDir(d.Dir)
 	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == CertsDir })
@@ -148,13 +151,12 @@ func (d *Cluster) findData() error {
 	}
 	switch {
 	case members == 0:
-		return cli.InputError("%s holds something else than a cluster of balsa dev: choose another folder with "+
+		return cli.InputError("%s is not empty and was not created by balsa dev: choose another directory with "+
 			"--data-dir",
 			d.Dir)
 	case d.nodesGiven && members != d.Nodes:
-		return cli.InputError("%s holds a cluster of %d: leave --nodes away, choose another folder with --data-dir, "+
-			"or "+
-			"delete it to start afresh", d.Dir, members)
+		return cli.InputError("%s holds a cluster of %d: omit --nodes, choose another directory with --data-dir, or "+
+			"delete it to start from scratch", d.Dir, members)
 	}
 	d.Nodes, d.found = members, true
 	return nil
@@ -173,7 +175,7 @@ func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 	var configs []server.Config
 	for i, m := range members {
 		if d.removed(m.Name) {
-			continue // the cluster began with this member, so it stays in the list
+			continue // it stays in the list of initial members
 		}
 		c := server.Config{
 			Name: m.Name, Dir: filepath.Join(d.Dir, m.Name), ID: m.ID, ClusterID: server.ClusterID(ids),
@@ -186,16 +188,16 @@ func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 	return configs
 }
 
-// All members share this machine with whatever else its user does.
+// Small, because all members share a developer's computer.
 const (
 	cacheBytes    = 64 << 20
 	memtableBytes = 4 << 20
 )
 
-// runDev runs the cluster until ctx ends or a member stops by itself.
+// runDev runs the cluster until ctx is done or a member fails.
 func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
-	person := a.IsTerminal(a.Stdout)
-	level, err := d.level(person)
+	interactive := a.IsTerminal(a.Stdout)
+	level, err := d.level(interactive)
 	if err != nil {
 		return err
 	}
@@ -204,14 +206,15 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	}
 	var threshold slog.LevelVar
 	threshold.Set(level)
-	if person {
-		// Until all members are up, it is no news that they do not reach each other.
+	if interactive {
+		// Connection warnings are expected until all members are up.
 		threshold.Set(max(level, slog.LevelError))
 	}
 	logger := logging.New(a.Stderr, &threshold, "console")
 	configs := d.Configs(logger)
 	if len(configs) == 0 {
-		return cli.InputError("%s holds a cluster whose members were all removed: delete it to start afresh", d.Dir)
+		return cli.InputError("%s holds a cluster whose members were all removed: delete it to start from scratch",
+			d.Dir)
 	}
 	if d.tls {
 		d.pageSecret = rand.Text()
@@ -239,11 +242,11 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	if d.tls && page != "" {
 		file, err := d.writeLink(page)
 		if err != nil {
-			logger.Warn("cannot write the page's link", "error", err)
+			logger.Warn("failed to write the link to the web UI", "error", err)
 		}
 		ready = append(ready, "page-link-in", file)
 	}
-	if person {
+	if interactive {
 		printBanner(a, d, uint64(servers[0].Status().Leader), page)
 	} else {
 		logger.Info("cluster is ready", ready...)
@@ -251,9 +254,9 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	if err := run.awaitEnd(ctx); err != nil {
 		return err
 	}
-	if person {
-		threshold.Set(slog.LevelError) // it is no news that members lose each other while they stop
-		fmt.Fprintf(a.Stdout, "\nStopping. The data stays in %s.\n", d.Dir)
+	if interactive {
+		threshold.Set(slog.LevelError) // connection warnings are expected during shutdown
+		fmt.Fprintf(a.Stdout, "\nStopping. The data is kept in %s.\n", d.Dir)
 	} else {
 		logger.Info("stopping")
 	}
@@ -303,14 +306,15 @@ func (r *running) awaitEnd(ctx context.Context) error {
 	}
 }
 
-// handleStop handles the end of server i. If that member was removed, the others go on, and it is not started again.
+// handleStop handles the exit of server i. If that member was removed, the others keep running, and it is not started
+// again.
 func (r *running) handleStop(i int) error {
 	r.left--
 	name, err := r.configs[i].Name, r.servers[i].Err()
 	if !errors.Is(err, balsa.ErrRemoved) || r.left == 0 {
 		return fmt.Errorf("member %s has stopped: %w", name, err)
 	}
-	fmt.Fprintf(r.w, "Member %s was removed. The others go on.\n", name)
+	fmt.Fprintf(r.w, "Member %s was removed. The others keep running.\n", name)
 	return os.WriteFile(r.d.removedMarker(name), nil, 0o600)
 }
 
@@ -320,11 +324,11 @@ func (d *Cluster) removed(name string) bool {
 	return err == nil
 }
 
-// removedMarker returns the name of the file that says that a member was removed.
+// removedMarker returns the name of the file that marks a member as removed.
 func (d *Cluster) removedMarker(name string) string { return filepath.Join(d.Dir, name+".removed") }
 
-// level returns what to log. For a person it is only what is wrong.
-func (d *Cluster) level(person bool) (slog.Level, error) {
+// level returns the log level. A terminal gets only warnings and errors.
+func (d *Cluster) level(interactive bool) (slog.Level, error) {
 	switch {
 	case d.logLevel != "":
 		level, err := logging.ParseLevel(d.logLevel)
@@ -332,7 +336,7 @@ func (d *Cluster) level(person bool) (slog.Level, error) {
 			return 0, cli.InputError("--log-level %q %w", d.logLevel, err)
 		}
 		return level, nil
-	case person:
+	case interactive:
 		return slog.LevelWarn, nil
 	}
 	return slog.LevelInfo, nil
@@ -352,7 +356,7 @@ func OpenAll(ctx context.Context, configs []server.Config) ([]*server.Server, er
 	return servers, nil
 }
 
-// CloseAll closes the members at the same time: each of them waits for calls that may need the others.
+// CloseAll closes the members concurrently: each waits for in-flight requests that may need the others.
 func CloseAll(servers []*server.Server) error {
 	errs := make([]error, len(servers))
 	var wait sync.WaitGroup
@@ -380,18 +384,18 @@ func firstDone(servers []*server.Server) <-chan int {
 	return done
 }
 
-// printBanner says what is running, and what to type next.
+// printBanner prints what is running, and commands to try.
 func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
-	folder, err := filepath.Abs(d.Dir)
+	dataDir, err := filepath.Abs(d.Dir)
 	if err != nil {
-		folder = d.Dir
+		dataDir = d.Dir
 	}
 	state := "new"
 	if d.found {
-		state = "found from an earlier start"
+		state = "from an earlier run"
 	}
 	w := a.Stdout
-	fmt.Fprintf(w, "\nBalsa %s, speaking etcd %s: a cluster of %d for development\n\n",
+	fmt.Fprintf(w, "\nBalsa %s (etcd API %s): development cluster of %d\n\n",
 		a.Version, server.EtcdVersion, 1+strings.Count(d.endpoints(), ","))
 	for i := range d.Nodes {
 		if d.removed(d.name(i)) {
@@ -403,7 +407,7 @@ func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
 		}
 		fmt.Fprintf(w, "  member  %-4s %s://%s%s\n", d.name(i), d.scheme(), d.clientAddress(i), mark)
 	}
-	fmt.Fprintf(w, "  data    %s (%s)\n\nTry, in another terminal:\n\n", folder, state)
+	fmt.Fprintf(w, "  data    %s (%s)\n\nTry, in another terminal:\n\n", dataDir, state)
 	if d.tls {
 		for _, v := range d.Environment() {
 			fmt.Fprintf(w, "  export %s\n", v)
@@ -418,13 +422,13 @@ func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
 	fmt.Fprintf(w, "  %s status%s\n", a.Program, at)
 	fmt.Fprintf(w, "  etcdctl --endpoints=%s get greeting\n\n", d.endpoints())
 	if page != "" {
-		fmt.Fprintf(w, "See the cluster, and how Raft works, in a browser:\n\n  %s\n\n", d.link(page))
+		fmt.Fprintf(w, "Web UI and Raft playground:\n\n  %s\n\n", d.link(page))
 		if d.tls {
-			fmt.Fprint(w, "The page is for this machine, and has no TLS. Its link lets one in as\n"+
-				"client.key does: keep it to yourself.\n\n")
+			fmt.Fprint(w, "The web UI listens on localhost, without TLS. The link grants the same access\n"+
+				"as client.key: keep it private.\n\n")
 		}
 	}
-	fmt.Fprintf(w, "Ctrl-C stops the cluster. The data stays: start again to go on with it.\n\n")
+	fmt.Fprintf(w, "Ctrl-C stops the cluster. The data is kept for the next run.\n\n")
 }
 
 func explainDevPort(err error, address string) error {

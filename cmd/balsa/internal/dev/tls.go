@@ -10,13 +10,13 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// CertsDir is the folder of the certificates, beside the members' folders.
+// CertsDir is the directory of the certificates, next to the members' data directories.
 const CertsDir = "certs"
 
 func (d *Cluster) certsDir() string { return filepath.Join(d.Dir, CertsDir) }
 
-// configureTLS has the members speak TLS. It makes certificates unless an earlier start has: one for all members, which
-// share a machine, and one for clients.
+// configureTLS enables TLS for the members. On the first run it creates one certificate for all members, which share a
+// host, and one for clients.
 func (d *Cluster) configureTLS(configs []server.Config) error {
 	made := &pki.Generator{Dir: d.certsDir(), Days: 3650, Overwrite: true}
 	path := func(name string) string { return filepath.Join(made.Dir, name) }
@@ -54,12 +54,12 @@ func (d *Cluster) configureTLS(configs []server.Config) error {
 
 // Environment returns the variables with which balsa and etcdctl find their certificates.
 func (d *Cluster) Environment() (all []string) {
-	folder, err := filepath.Abs(d.certsDir())
+	dataDir, err := filepath.Abs(d.certsDir())
 	if err != nil {
-		folder = d.certsDir()
+		dataDir = d.certsDir()
 	}
 	for _, v := range [][2]string{{"CACERT", "ca.crt"}, {"CERT", "client.crt"}, {"KEY", "client.key"}} {
-		all = append(all, "ETCDCTL_"+v[0]+"="+filepath.Join(folder, v[1]))
+		all = append(all, "ETCDCTL_"+v[0]+"="+filepath.Join(dataDir, v[1]))
 	}
 	return all
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// serveWebUI serves the pages for people on the port before the first member's, or on any other if that is taken. It
-// returns their address. The pages are no part of the cluster: without a port for them it runs as well, and there is no
-// address.
+// serveWebUI serves the web UI on the port below the first member's, or on any other if that is in use, and returns its
+// URL. If it gets no port, the URL is empty and the cluster runs without it.
 //
-// That port has no TLS. So that nobody gets around the clients' certificates, with --tls the page demands a secret.
+// That port has no TLS. With --tls the UI requires a secret, or it would bypass client certificates.
 func (d *Cluster) serveWebUI(servers []*server.Server) (url string, end func()) {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", d.ClientPort-1))
 	if err != nil {
@@ -31,7 +30,7 @@ func (d *Cluster) serveWebUI(servers []*server.Server) (url string, end func()) 
 	return fmt.Sprintf("http://%v/", l.Addr()), func() { s.Close() }
 }
 
-// link returns what people open to see the page at url.
+// link returns the URL of the web UI, with its secret.
 func (d *Cluster) link(url string) string {
 	if d.pageSecret == "" {
 		return url
@@ -39,14 +38,15 @@ func (d *Cluster) link(url string) string {
 	return url + "#secret=" + d.pageSecret
 }
 
-// writeLink writes a link with a secret beside the client's key, and returns the file. Logs are read by more people.
+// writeLink writes the link next to the client's key, and returns the file. The secret must stay out of the log, which
+// has more readers.
 func (d *Cluster) writeLink(url string) (file string, err error) {
 	file = filepath.Join(d.certsDir(), "page.txt")
 	os.Remove(file) // its mode would stay
 	return file, os.WriteFile(file, []byte(d.link(url)+"\n"), 0o600)
 }
 
-// anyOf passes calls on to the first server that runs.
+// anyOf forwards requests to the first running server.
 func anyOf(servers []*server.Server) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for _, s := range servers {
@@ -55,6 +55,6 @@ func anyOf(servers []*server.Server) http.Handler {
 				return
 			}
 		}
-		http.Error(w, "No member runs.", http.StatusServiceUnavailable)
+		http.Error(w, "No member is running.", http.StatusServiceUnavailable)
 	})
 }

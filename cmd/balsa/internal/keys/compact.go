@@ -16,14 +16,14 @@ func CompactCommand(a *cli.App) *cobra.Command {
 	c, physical := &client.Client{}, false
 	cmd := &cobra.Command{
 		Use: "compact REVISION", Aliases: []string{"compaction"},
-		Short: "Forget old values",
-		Long: `Forget the values that were replaced or deleted before a revision. What is there
-now stays. Revisions before that one cannot be read any more.`,
+		Short: "Compact the key-value history",
+		Long: `Discard the values that were overwritten or deleted before REVISION. Current
+values are kept. Earlier revisions can no longer be read or watched.`,
 		Args: cli.ArgCount(1, 1, "compact REVISION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			revision, err := strconv.ParseInt(args[0], 10, 64)
 			if err != nil {
-				return cli.InputError("%q is no revision: \"balsa get KEY -w json\" shows the newest", args[0])
+				return cli.InputError(`%q is not a revision: "balsa get KEY -w json" shows the current one`, args[0])
 			}
 			return c.Call(cmd.Context(), true, func(ctx context.Context, conn *grpc.ClientConn) error {
 				_, err := pb.NewKVClient(conn).Compact(ctx,
@@ -35,7 +35,7 @@ now stays. Revisions before that one cannot be read any more.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&physical, "physical", false, "answer only when the space is free")
+	cmd.Flags().BoolVar(&physical, "physical", false, "wait until the old revisions are physically removed")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }

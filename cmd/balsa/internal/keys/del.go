@@ -15,10 +15,10 @@ import (
 type delFlags struct{ prefix, fromKey, prevKV bool }
 
 func (f *delFlags) register(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
-	fs.BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
-	fs.BoolVar(&f.prevKV, "prev-kv", false, "return what is deleted")
-	fs.Bool("range", false, "as in etcdctl, which else waits before it deletes up to RANGE_END")
+	fs.BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
+	fs.BoolVar(&f.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
+	fs.BoolVar(&f.prevKV, "prev-kv", false, "return the deleted key-value pairs")
+	fs.Bool("range", false, "accepted for compatibility with etcdctl")
 	fs.MarkHidden("range")
 }
 
@@ -39,7 +39,7 @@ func DelCommand(a *cli.App) *cobra.Command {
 	c, f := &client.Client{}, &delFlags{}
 	cmd := &cobra.Command{
 		Use: delUsage, Aliases: []string{"delete"},
-		Short: "Delete a key, or a range of keys",
+		Short: "Delete a key or a range of keys",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := f.request(args)
 			if err != nil {

@@ -21,11 +21,11 @@ func ElectCommand(a *cli.App) *cobra.Command {
 	c, listen := &client.Client{}, false
 	cmd := &cobra.Command{
 		Use:   "elect NAME [PROPOSAL]",
-		Short: "Stand for election, or follow who is elected",
-		Long: `Wait to be elected in the election NAME, which has one leader at a time, and
-lead until Ctrl-C. PROPOSAL is what others are told of the leader, such as its
-address.
-With --listen write the leader, and each one that follows, until Ctrl-C.
+		Short: "Campaign in a leader election, or observe it",
+		Long: `Campaign in the election NAME, and stay its leader until Ctrl-C. PROPOSAL is the
+value that observers see, such as the leader's address.
+
+With --listen, print the current leader and every later one, until Ctrl-C.
 
   balsa elect scheduler 10.0.0.7:8080
   balsa elect --listen scheduler`,
@@ -34,9 +34,9 @@ With --listen write the leader, and each one that follows, until Ctrl-C.
 			case len(args) == 0 || len(args) > 2 || args[0] == "":
 				return cli.InputError("usage: balsa %s", electUsage)
 			case listen && len(args) == 2:
-				return cli.InputError("who listens proposes nothing: balsa %s", electUsage)
+				return cli.InputError("--listen takes no PROPOSAL: balsa %s", electUsage)
 			case !listen && len(args) == 1:
-				return cli.InputError("a PROPOSAL is missing, or --listen: balsa %s", electUsage)
+				return cli.InputError("PROPOSAL or --listen is required: balsa %s", electUsage)
 			case listen:
 				return observeLeaders(cmd.Context(), a, c, args[0])
 			}
@@ -49,12 +49,12 @@ With --listen write the leader, and each one that follows, until Ctrl-C.
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&listen, "listen", "l", false, "follow who is elected")
+	cmd.Flags().BoolVarP(&listen, "listen", "l", false, "observe the election instead of campaigning")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }
 
-// observeLeaders writes who leads an election, each time that changes, until ctx ends.
+// observeLeaders prints each new leader of an election until ctx is done.
 func observeLeaders(ctx context.Context, a *cli.App, c *client.Client, name string) error {
 	cluster := &client.Remote{Conn: client.NewFailover(a, c)}
 	defer cluster.Conn.Close()

@@ -22,19 +22,19 @@ type getFlags struct {
 
 func (f *getFlags) register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.consistency, "consistency", "l",
-		"l: linearizable, sees every write that was acknowledged; s: serializable, what the server asked has")
-	fs.StringVar(&f.order, "order", "", "ascend or descend")
-	fs.StringVar(&f.sortBy, "sort-by", "", "key, version, create, modify or value")
-	fs.Int64Var(&f.limit, "limit", 0, "at most so many keys")
-	fs.Int64Var(&f.rev, "rev", 0, "as of this revision")
+		"read consistency: l (linearizable) or s (serializable, may be stale)")
+	fs.StringVar(&f.order, "order", "", "sort order: ascend or descend")
+	fs.StringVar(&f.sortBy, "sort-by", "", "sort by key, version, create, modify or value")
+	fs.Int64Var(&f.limit, "limit", 0, "maximum number of keys")
+	fs.Int64Var(&f.rev, "rev", 0, "revision to read at (default: the latest)")
 	fs.Int64Var(&f.minMod, "min-mod-rev", 0, "only keys modified at or after this revision")
 	fs.Int64Var(&f.maxMod, "max-mod-rev", 0, "only keys modified at or before this revision")
 	fs.Int64Var(&f.minCreate, "min-create-rev", 0, "only keys created at or after this revision")
 	fs.Int64Var(&f.maxCreate, "max-create-rev", 0, "only keys created at or before this revision")
-	fs.BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
-	fs.BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
-	fs.BoolVar(&f.keysOnly, "keys-only", false, "keys without values")
-	fs.BoolVar(&f.countOnly, "count-only", false, "how many keys there are")
+	fs.BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
+	fs.BoolVar(&f.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
+	fs.BoolVar(&f.keysOnly, "keys-only", false, "return keys without values")
+	fs.BoolVar(&f.countOnly, "count-only", false, "number of distinct keys")
 }
 
 const getUsage = "get KEY [RANGE_END]"
@@ -44,7 +44,7 @@ func (f *getFlags) request(args []string) (*pb.RangeRequest, error) {
 		return nil, cli.InputError("usage: balsa %s", getUsage)
 	}
 	if f.keysOnly && f.countOnly {
-		return nil, cli.InputError("--keys-only and --count-only exclude each other")
+		return nil, cli.InputError("--keys-only and --count-only are mutually exclusive")
 	}
 	if f.consistency != "l" && f.consistency != "s" {
 		return nil, cli.InputError("--consistency %q: choose l or s", f.consistency)
@@ -95,7 +95,7 @@ func GetCommand(a *cli.App) *cobra.Command {
 	c, f, valueOnly := &client.Client{}, &getFlags{}, false
 	cmd := &cobra.Command{
 		Use:   getUsage,
-		Short: "Read a key, or a range of keys",
+		Short: "Read a key or a range of keys",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := f.request(args)
 			if err != nil {
@@ -113,9 +113,9 @@ func GetCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	f.register(cmd.Flags())
-	cmd.Flags().Bool("stream", false, "as in etcdctl; the answer is the same")
+	cmd.Flags().Bool("stream", false, "accepted for compatibility with etcdctl")
 	cmd.Flags().MarkHidden("stream")
-	cmd.Flags().BoolVar(&valueOnly, "print-value-only", false, "write the values without the keys")
+	cmd.Flags().BoolVar(&valueOnly, "print-value-only", false, "print only the values")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }

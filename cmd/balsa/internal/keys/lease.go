@@ -15,13 +15,13 @@ import (
 
 func LeaseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "lease", Short: "Let keys end with the program that wrote them",
-		Long: `A lease ends when nobody has renewed it for its time to live, and the keys that
-were put under it are deleted with it.
+		Use: "lease", Short: "Grant, renew and revoke leases",
+		Long: `A lease expires unless it is renewed within its time to live (TTL). The keys
+attached to it are then deleted.
 
-  balsa lease grant 60                  says the id of a new lease
-  balsa put --lease ID KEY VALUE        puts a key under it
-  balsa lease keep-alive ID             renews it until Ctrl-C`,
+  balsa lease grant 60                  print the ID of a new lease
+  balsa put --lease ID KEY VALUE        attach a key to it
+  balsa lease keep-alive ID             renew it until Ctrl-C`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -35,10 +35,10 @@ were put under it are deleted with it.
 func parseTTL(s string) (int64, error) {
 	ttl, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
-		return 0, cli.InputError("%q is no time to live: write whole seconds, as in 60", s)
+		return 0, cli.InputError("%q is not a TTL: use whole seconds, such as 60", s)
 	}
 	if ttl < 1 {
-		return 0, cli.InputError("a lease cannot live for %d seconds: write 1 or more", ttl)
+		return 0, cli.InputError("invalid TTL %d: it must be at least 1 second", ttl)
 	}
 	return ttl, nil
 }
@@ -46,7 +46,7 @@ func parseTTL(s string) (int64, error) {
 func parseLeaseID(s string) (int64, error) {
 	id, err := strconv.ParseInt(s, 16, 64)
 	if err != nil || id == 0 {
-		return 0, cli.InputError(`%q is no lease id: write it in hexadecimal, as "balsa lease list" does`, s)
+		return 0, cli.InputError(`%q is not a lease ID: use the hexadecimal ID that "balsa lease list" prints`, s)
 	}
 	return id, nil
 }
@@ -54,9 +54,9 @@ func parseLeaseID(s string) (int64, error) {
 func leaseGrantCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{
-		Use: "grant TTL", Short: "Make a lease that lives for TTL seconds unless it is renewed",
-		Long: `Make a lease that lives for TTL seconds unless it is renewed. The server may
-give it longer: the answer says how long.`,
+		Use: "grant TTL", Short: "Create a lease with a TTL in seconds",
+		Long: `Create a lease that expires after TTL seconds unless it is renewed. The server
+may grant a longer TTL; the output shows the granted one.`,
 		Args: cli.ArgCount(1, 1, "lease grant TTL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ttl, err := parseTTL(args[0])
@@ -75,7 +75,7 @@ give it longer: the answer says how long.`,
 }
 
 func leaseRevokeCommand(a *cli.App) *cobra.Command {
-	return oneLeaseCommand(a, "revoke", "End a lease, and delete its keys", "",
+	return oneLeaseCommand(a, "revoke", "Revoke a lease and delete its keys", "",
 		func(ctx context.Context, c *client.Client, id int64) error {
 			return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
 				r, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id})
@@ -87,7 +87,7 @@ func leaseRevokeCommand(a *cli.App) *cobra.Command {
 		})
 }
 
-// oneLeaseCommand makes a command whose argument is the ID of a lease.
+// oneLeaseCommand returns a command whose argument is a lease ID.
 func oneLeaseCommand(a *cli.App, verb, short, long string,
 	run func(context.Context, *client.Client, int64) error) *cobra.Command {
 	c := &client.Client{}
@@ -107,7 +107,7 @@ func oneLeaseCommand(a *cli.App, verb, short, long string,
 
 func leaseTimeToLiveCommand(a *cli.App) *cobra.Command {
 	keys := false
-	cmd := oneLeaseCommand(a, "timetolive", "Show how long a lease has left", "",
+	cmd := oneLeaseCommand(a, "timetolive", "Show the remaining TTL of a lease", "",
 		func(ctx context.Context, c *client.Client, id int64) error {
 			return c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 				r, err := pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: keys})
@@ -117,7 +117,7 @@ func leaseTimeToLiveCommand(a *cli.App) *cobra.Command {
 				return printLeaseTimeToLive(client.NewPrinter(a, c), r, keys)
 			})
 		})
-	cmd.Flags().BoolVar(&keys, "keys", false, "show its keys, too")
+	cmd.Flags().BoolVar(&keys, "keys", false, "also list the attached keys")
 	return cmd
 }
 
@@ -142,10 +142,10 @@ func leaseListCommand(a *cli.App) *cobra.Command {
 func leaseKeepAliveCommand(a *cli.App) *cobra.Command {
 	once := false
 	cmd := oneLeaseCommand(a, "keep-alive", "Renew a lease until Ctrl-C",
-		`Renew a lease each third of its time to live, until Ctrl-C. The lease and its
-keys then stay for the rest of that time, unless "balsa lease revoke" ends them.`,
+		`Renew a lease every third of its TTL, until Ctrl-C. The lease and its keys then
+remain until the TTL runs out, or until "balsa lease revoke".`,
 		func(ctx context.Context, c *client.Client, id int64) error { return keepAlive(ctx, a, c, id, once) })
-	cmd.Flags().BoolVar(&once, "once", false, "renew it once")
+	cmd.Flags().BoolVar(&once, "once", false, "renew once and exit")
 	return cmd
 }
 

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// In etcdctl's JSON about leases, the fields of the header stand beside the others.
+// etcdctl's JSON for leases has the header's fields inline.
 
 type grantJSON struct {
 	*pb.ResponseHeader

@@ -18,15 +18,15 @@ func LockCommand(a *cli.App) *cobra.Command {
 	c, ttl := &client.Client{}, int64(0)
 	cmd := &cobra.Command{
 		Use:   lockUsage,
-		Short: "Hold a lock, or run a command under one",
-		Long: `Wait for the lock NAME, which one at a time can have, and run COMMAND under it;
-its exit code is passed on. Without COMMAND write the key that stands for the
-lock, and hold it until Ctrl-C.
+		Short: "Acquire a distributed lock, optionally to run a command",
+		Long: `Acquire the lock NAME, run COMMAND while holding it, and exit with COMMAND's
+exit code. Without COMMAND, print the lock's key and hold the lock until Ctrl-C.
 
   balsa lock backup -- tar -czf backup.tgz data
 
-If no server can be reached for as long as --ttl, others may get the lock: then
-COMMAND is told to end. It finds the lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
+If no server is reachable for --ttl seconds, another client may acquire the
+lock. COMMAND then receives SIGTERM, and SIGKILL 10 seconds later. Its
+environment has the lock's key and revision in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || args[0] == "" {
 				return cli.InputError("usage: balsa %s", lockUsage)
@@ -35,7 +35,7 @@ COMMAND is told to end. It finds the lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if ttl < 1 {
-				return cli.InputError("--ttl %d: a lock needs 1 second or more", ttl)
+				return cli.InputError("--ttl %d: it must be at least 1 second", ttl)
 			}
 			if len(args) > 1 {
 				if err := cli.FindCommand(args[1:]); err != nil {
@@ -48,7 +48,7 @@ COMMAND is told to end. It finds the lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
 		},
 	}
 	cmd.Flags().Int64Var(&ttl, "ttl", 10,
-		"seconds after which others get the lock if this program cannot say that it lives")
+		"TTL of the lock's lease, in seconds")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }
@@ -95,7 +95,7 @@ func runLock(a *cli.App, h *client.Session, name string, command []string) error
 
 // acquired is a key that has become the first of its queue.
 type acquired struct {
-	*pb.RangeResponse       // the answer that has the key
+	*pb.RangeResponse       // the response with the key
 	revision          int64 // the revision at which it was the first
 }
 
@@ -117,9 +117,9 @@ func acquire(a *cli.App, h *client.Session, name string, value []byte) (*acquire
 	}
 	switch {
 	case h.Lost() || err == nil && len(got.Kvs) == 0:
-		return nil, fmt.Errorf("the place among those who wait is %w", client.ErrSessionLost)
+		return nil, fmt.Errorf("the position in the queue is %w", client.ErrSessionLost)
 	case errors.Is(err, context.Canceled):
-		return nil, errors.New("interrupted while others had their turn")
+		return nil, errors.New("interrupted while waiting in the queue")
 	}
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func acquire(a *cli.App, h *client.Session, name string, value []byte) (*acquire
 	return &acquired{got, got.GetHeader().GetRevision()}, nil
 }
 
-// hold writes the key of a lock or a lead, and keeps it until the command is stopped.
+// hold prints the key of a lock or a leadership, and holds it until the command is stopped.
 func hold(a *cli.App, h *client.Session, got *acquired) error {
 	if err := client.NewPrinter(a, h.Client).Get(got.RangeResponse); err != nil {
 		return err

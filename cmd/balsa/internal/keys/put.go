@@ -23,23 +23,22 @@ type putFlags struct {
 }
 
 func (f *putFlags) register(fs *pflag.FlagSet) {
-	fs.StringVar(&f.lease, "lease", "0", "the id of the lease to attach, in hexadecimal")
-	fs.BoolVar(&f.prevKV, "prev-kv", false, "return the value that is replaced")
-	fs.BoolVar(&f.ignoreValue, "ignore-value", false, "keep the value")
-	fs.BoolVar(&f.ignoreLease, "ignore-lease", false, "keep the lease")
+	fs.StringVar(&f.lease, "lease", "0", "ID of the lease to attach, in hexadecimal")
+	fs.BoolVar(&f.prevKV, "prev-kv", false, "return the previous key-value pair")
+	fs.BoolVar(&f.ignoreValue, "ignore-value", false, "keep the current value")
+	fs.BoolVar(&f.ignoreLease, "ignore-lease", false, "keep the current lease")
 }
 
 const putUsage = "put KEY [VALUE]"
 
-// request returns the request that the arguments ask for. If they have no value, it is read from stdin, unless
-// that is nil.
+// request builds the request from the arguments. A missing value is read from stdin, unless that is nil.
 func (f *putFlags) request(args []string, stdin *valueInput) (*pb.PutRequest, error) {
 	if len(args) == 0 || len(args) > 2 || f.ignoreValue && len(args) == 2 {
 		return nil, cli.InputError("usage: balsa %s, without VALUE if --ignore-value is set", putUsage)
 	}
 	lease, err := strconv.ParseInt(f.lease, 16, 64)
 	if err != nil {
-		return nil, cli.InputError("--lease %q is no lease id: write it in hexadecimal", f.lease)
+		return nil, cli.InputError("--lease %q is not a lease ID: use hexadecimal", f.lease)
 	}
 	r := &pb.PutRequest{Key: []byte(args[0]), Lease: lease, PrevKv: f.prevKV, IgnoreValue: f.ignoreValue,
 		IgnoreLease: f.ignoreLease}
@@ -48,7 +47,7 @@ func (f *putFlags) request(args []string, stdin *valueInput) (*pb.PutRequest, er
 		r.Value = []byte(args[1])
 	case f.ignoreValue:
 	case stdin == nil:
-		return nil, cli.InputError("usage: balsa put KEY VALUE, as a transaction has no other input")
+		return nil, cli.InputError("usage: balsa put KEY VALUE; VALUE is required in a transaction")
 	default:
 		if r.Value, err = stdin.read(); err != nil {
 			return nil, err
@@ -57,7 +56,7 @@ func (f *putFlags) request(args []string, stdin *valueInput) (*pb.PutRequest, er
 	return r, nil
 }
 
-// valueInput is a value that comes from standard input. The user is asked for it only when it is read.
+// valueInput is a value from standard input. The prompt appears only when it is read.
 type valueInput struct {
 	app *cli.App
 	ctx context.Context
@@ -66,7 +65,7 @@ type valueInput struct {
 func (v *valueInput) read() ([]byte, error) {
 	typed := v.app.StdinIsTerminal()
 	if typed {
-		fmt.Fprintln(v.app.Stderr, "Type the value, then Ctrl-D on a line of its own. Ctrl-C writes nothing.")
+		fmt.Fprintln(v.app.Stderr, "Type the value, then Ctrl-D on a new line. Ctrl-C cancels.")
 	}
 	value, err := io.ReadAll(&cli.InterruptibleReader{Ctx: v.ctx, R: v.app.Stdin})
 	switch {
@@ -74,8 +73,8 @@ func (v *valueInput) read() ([]byte, error) {
 		return nil, err
 	case err != nil:
 		return nil, fmt.Errorf("cannot read the value: %w", err)
-	case typed && len(value) == 0: // a person who types Ctrl-D at once wants to leave
-		return nil, cli.InputError(`no value was typed: nothing is written; give "" for an empty value`)
+	case typed && len(value) == 0: // an immediate Ctrl-D means cancel
+		return nil, cli.InputError(`no value entered, nothing was written; pass "" for an empty value`)
 	}
 	return value, nil
 }
@@ -85,8 +84,8 @@ func PutCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   putUsage,
 		Short: "Write a key",
-		Long: `Write a key. Without VALUE the value is what comes from standard input.
-A value that begins with - needs -- before it.`,
+		Long: `Write a key. Without VALUE, the value is read from standard input. Put -- before
+a value that starts with -.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := f.request(args, &valueInput{a, cmd.Context()})
 			if err != nil {

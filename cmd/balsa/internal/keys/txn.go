@@ -16,10 +16,10 @@ func TxnCommand(a *cli.App) *cobra.Command {
 	c, interactive := &client.Client{}, false
 	cmd := &cobra.Command{
 		Use:   "txn",
-		Short: "Compare, and write or read, in one step",
-		Long: `Read a transaction from standard input and do it in one step. It has three
-parts, with an empty line after each: comparisons, what to do if all of them
-hold, and what to do if one does not.
+		Short: "Run an atomic transaction",
+		Long: `Read a transaction from standard input and apply it atomically. It has three
+sections, each ended by an empty line: the comparisons, the requests to run if
+all comparisons are true, and the requests to run otherwise.
 
   balsa txn <<'END'
   mod("key1") > "0"
@@ -29,11 +29,10 @@ hold, and what to do if one does not.
 
   put key1 "created"
   get key2
-
   END
 
-Compared are version, create, mod (numbers), value (text) and lease
-(hexadecimal) with =, !=, < or >.`,
+You can compare version, create and mod (numbers), value (text) and lease
+(hexadecimal), with =, !=, < or >.`,
 		Args: cli.ArgCount(0, 0, "txn [flags] < FILE"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			prompt := func(string) {}
@@ -41,7 +40,7 @@ Compared are version, create, mod (numbers), value (text) and lease
 			case interactive:
 				prompt = func(s string) { fmt.Fprintln(a.Stdout, s) }
 			case a.StdinIsTerminal():
-				fmt.Fprintln(a.Stderr, "Type the transaction, with an empty line after each part. Ctrl-C does nothing.")
+				fmt.Fprintln(a.Stderr, "Type the transaction, with an empty line after each section. Ctrl-C cancels.")
 				prompt = func(s string) { fmt.Fprintln(a.Stderr, s) }
 			}
 			r, err := readTxn(&cli.InterruptibleReader{Ctx: cmd.Context(), R: a.Stdin}, prompt)
@@ -60,7 +59,7 @@ Compared are version, create, mod (numbers), value (text) and lease
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "say what to type")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "prompt for each section")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }

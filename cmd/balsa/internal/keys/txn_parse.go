@@ -16,8 +16,8 @@ import (
 // txnLineBytesMax bounds one line of a transaction. No server of etcd accepts a larger request.
 const txnLineBytesMax = 64 << 20
 
-// readTxn reads a transaction in etcdctl's form: three parts, with an empty line after each. The last empty lines
-// may be missing. Lines that begin with # are ignored.
+// readTxn reads a transaction in etcdctl's syntax: three sections, each ended by an empty line. Trailing empty lines
+// are optional. Lines that start with # are ignored.
 func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 	lines := &lineReader{scanner: bufio.NewScanner(in)}
 	lines.scanner.Buffer(nil, txnLineBytesMax)
@@ -46,7 +46,7 @@ func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 		return nil, err
 	}
 	if lines.count == 0 {
-		return nil, cli.InputError("the transaction is empty: \"balsa txn --help\" shows one")
+		return nil, cli.InputError(`the transaction is empty: see "balsa txn --help" for an example`)
 	}
 	return r, nil
 }
@@ -83,7 +83,7 @@ func (l *lineReader) part(take func(string) error) error {
 func parseCompare(line string) (*pb.Compare, error) {
 	target, rest, ok := strings.Cut(line, "(")
 	if !ok {
-		return nil, errors.New(`write a comparison, as in mod("key") > "0"`)
+		return nil, errors.New(`expected a comparison, such as mod("key") > "0"`)
 	}
 	key, rest, err := quoted(strings.TrimSpace(rest))
 	if err != nil {
@@ -91,23 +91,23 @@ func parseCompare(line string) (*pb.Compare, error) {
 	}
 	rest, ok = strings.CutPrefix(strings.TrimSpace(rest), ")")
 	if !ok {
-		return nil, errors.New("the key needs a ) after it")
+		return nil, errors.New("expected ) after the key")
 	}
 	fields := strings.TrimSpace(rest)
 	end := strings.IndexAny(fields, "\" \t")
 	if end < 0 {
-		return nil, errors.New(`write what to compare with, as in mod("key") > "0"`)
+		return nil, errors.New(`expected an operator and a value, such as mod("key") > "0"`)
 	}
 	value, rest, err := quoted(strings.TrimSpace(fields[end:]))
 	if err != nil {
 		return nil, fmt.Errorf("the value: %w", err)
 	}
 	if strings.TrimSpace(rest) != "" {
-		return nil, fmt.Errorf("%s after the comparison", rest)
+		return nil, fmt.Errorf("unexpected %s after the comparison", rest)
 	}
 	c := &pb.Compare{Key: []byte(key)}
 	if c.Result, ok = compareResults[fields[:end]]; !ok {
-		return nil, fmt.Errorf("%s: compare with =, !=, < or >", fields[:end])
+		return nil, fmt.Errorf("unknown operator %s: use =, !=, < or >", fields[:end])
 	}
 	return c, setTarget(c, strings.TrimSpace(target), value)
 }
@@ -135,10 +135,10 @@ func setTarget(c *pb.Compare, target, value string) error {
 		c.Target, c.TargetUnion = pb.Compare_VALUE, &pb.Compare_Value{Value: []byte(value)}
 		return nil
 	default:
-		return fmt.Errorf("%s: compare version, create, mod, value or lease", target)
+		return fmt.Errorf("unknown target %s: use version, create, mod, value or lease", target)
 	}
 	if err != nil {
-		return fmt.Errorf("%q is no number", value)
+		return fmt.Errorf("%q is not a number", value)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func setTarget(c *pb.Compare, target, value string) error {
 func quoted(s string) (value, rest string, err error) {
 	literal, err := strconv.QuotedPrefix(s)
 	if err != nil {
-		return "", "", errors.New("put it in double quotes")
+		return "", "", errors.New("expected double quotes")
 	}
 	value, err = strconv.Unquote(literal)
 	return value, s[len(literal):], err
@@ -187,7 +187,7 @@ func parseOp(line string) (*pb.RequestOp, error) {
 		r, err := f.request(fs.Args())
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: r}}, err
 	}
-	return nil, errors.New("write get, put or del")
+	return nil, errors.New("expected get, put or del")
 }
 
 // splitWords splits a line at spaces. A word in double quotes is a Go string literal; a word in single quotes is
@@ -199,13 +199,13 @@ func splitWords(line string) ([]string, error) {
 		case '"':
 			word, after, err := quoted(rest)
 			if err != nil {
-				return nil, errors.New("a double quote is not closed")
+				return nil, errors.New("unterminated double quote")
 			}
 			words, rest = append(words, word), after
 		case '\'':
 			end := strings.IndexByte(rest[1:], '\'')
 			if end < 0 {
-				return nil, errors.New("a single quote is not closed")
+				return nil, errors.New("unterminated single quote")
 			}
 			words, rest = append(words, rest[1:end+1]), rest[end+2:]
 		default:
@@ -217,7 +217,7 @@ func splitWords(line string) ([]string, error) {
 		}
 	}
 	if len(words) == 0 {
-		return nil, errors.New("nothing to do")
+		return nil, errors.New("empty line")
 	}
 	return words, nil
 }

@@ -21,11 +21,11 @@ type watchFlags struct {
 }
 
 func (f *watchFlags) register(fs *pflag.FlagSet) {
-	fs.Int64Var(&f.rev, "rev", 0, "begin with the changes of this revision, which may be past")
-	fs.BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
-	fs.BoolVar(&f.prevKV, "prev-kv", false, "write what a key was before, too")
+	fs.Int64Var(&f.rev, "rev", 0, "revision to start at, which may be in the past")
+	fs.BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
+	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the previous key-value pair")
 	fs.BoolVar(&f.progress, "progress-notify", false,
-		"have the server tell now and then up to which revision all is reported")
+		"request periodic progress notifications")
 }
 
 const watchUsage = "watch KEY [RANGE_END] [-- COMMAND [ARG...]]"
@@ -36,7 +36,7 @@ type watchJob struct {
 	command []string // the command to run after each change; it may be empty
 }
 
-// job makes a watch of its arguments. If dash is not -1, the arguments from dash on are a command. If
+// job builds a watch from its arguments. If dash is not -1, the arguments from dash on are a command. If
 // fromEnvironment is not empty, it has the keys.
 func (f *watchFlags) job(args []string, dash int, fromEnvironment []string) (*watchJob, error) {
 	j := &watchJob{}
@@ -51,7 +51,7 @@ func (f *watchFlags) job(args []string, dash int, fromEnvironment []string) (*wa
 	}
 	if len(fromEnvironment) > 0 {
 		if len(args) > 0 {
-			return nil, cli.InputError("which key, %q or the environment's %q? Leave one away", args[0],
+			return nil, cli.InputError("both the argument %q and the environment's %q set the key: remove one", args[0],
 				fromEnvironment[0])
 		}
 		args = fromEnvironment
@@ -60,7 +60,7 @@ func (f *watchFlags) job(args []string, dash int, fromEnvironment []string) (*wa
 	case len(args) == 0 || len(args) > 2:
 		return nil, cli.InputError("usage: balsa %s", watchUsage)
 	case len(args) == 1 && args[0] == "" && !f.prefix:
-		return nil, cli.InputError(`no key is empty; all keys are watched with --prefix ""`)
+		return nil, cli.InputError(`the key is empty; to watch all keys, use --prefix ""`)
 	case f.rev < 0:
 		return nil, cli.InputError("--rev %d: the first revision is 1", f.rev)
 	}
@@ -81,7 +81,7 @@ func watchEnvironment(a *cli.App) ([]string, error) {
 	case key == "" && end == "":
 		return nil, nil
 	case key == "":
-		return nil, cli.InputError("%s is %q, and no variable has the key before it", variable, end)
+		return nil, cli.InputError("%s is %q, but the variable for the key is not set", variable, end)
 	case end == "":
 		return []string{key}, nil
 	}
@@ -92,19 +92,19 @@ func WatchCommand(a *cli.App) *cobra.Command {
 	c, f, interactive := &client.Client{}, &watchFlags{}, false
 	cmd := &cobra.Command{
 		Use:   watchUsage,
-		Short: "Report changes as they happen",
-		Long: `Write each change of a key, or of a range of keys, until Ctrl-C: PUT or DELETE,
-then the key, then the value. If the server goes, the watch goes on at another
-one of --endpoints, with nothing missing and nothing twice.
+		Short: "Stream the changes to a key or a range of keys",
+		Long: `Print each change to a key or a range of keys until Ctrl-C: PUT or DELETE, the
+key, and the value. If the server fails, the watch resumes at another of
+--endpoints, without losing or repeating events.
 
-COMMAND runs after each change, and finds it in ETCD_WATCH_EVENT_TYPE,
-ETCD_WATCH_KEY, ETCD_WATCH_VALUE and ETCD_WATCH_REVISION. If it fails, the watch
-ends.
+COMMAND runs after each event, with ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY,
+ETCD_WATCH_VALUE and ETCD_WATCH_REVISION in its environment. If it fails, the
+watch ends.
 
   balsa watch jobs/ --prefix
   balsa watch config -- systemctl reload app
 
-Without KEY it is that of ETCDCTL_WATCH_KEY, up to ETCDCTL_WATCH_RANGE_END.`,
+Without KEY, the range comes from ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			fromEnvironment, err := watchEnvironment(a)
 			if err != nil {
@@ -121,12 +121,13 @@ Without KEY it is that of ETCDCTL_WATCH_KEY, up to ETCDCTL_WATCH_RANGE_END.`,
 		},
 	}
 	f.register(cmd.Flags())
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "read watches from standard input, a line each")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false,
+		"read watch commands from standard input, one per line")
 	client.AddFlags(a, cmd, c)
 	return cmd
 }
 
-// runWatch reports changes until ctx ends. People end it with Ctrl-C.
+// runWatch prints events until ctx is done.
 func runWatch(ctx context.Context, a *cli.App, c *client.Client, job *watchJob, progress <-chan struct{}) error {
 	w := &client.Watcher{Conn: client.NewFailover(a, c), Request: job.request, Progress: progress}
 	defer w.Conn.Close()

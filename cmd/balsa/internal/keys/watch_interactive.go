@@ -13,15 +13,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// watchInteractive reads lines, and does what they say at the same time. A line begins a watch, or is the word
-// progress. A mistake in one line or one watch does not end the others.
+// watchInteractive reads commands from standard input: a line starts a concurrent watch, or requests progress. An error
+// in one line or one watch does not stop the others.
 func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, fromEnvironment []string) error {
 	if len(args) > 0 {
-		return cli.InputError("with --interactive a line of standard input says what to watch: watch %s",
+		return cli.InputError("--interactive takes no arguments; type this on standard input: watch %s",
 			strings.Join(args, " "))
 	}
 	if a.StdinIsTerminal() {
-		fmt.Fprintln(a.Stderr, `Type "watch KEY", with flags if you like, or "progress". Ctrl-C ends all.`)
+		fmt.Fprintln(a.Stderr, `Type "watch KEY [flags]" or "progress". Ctrl-C stops all watches.`)
 	}
 	all := &interactiveWatches{app: a, client: c, fromEnvironment: fromEnvironment}
 	ctx, cancel := context.WithCancel(ctx)
@@ -38,9 +38,9 @@ func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, f
 	case errors.Is(err, cli.ErrInterrupted):
 		return nil
 	case err != nil:
-		return cli.InputError("cannot read what to watch: %w", err)
+		return cli.InputError("cannot read standard input: %w", err)
 	}
-	return cli.InputError("the input has ended, and the watches with it")
+	return cli.InputError("end of input: all watches stopped")
 }
 
 // interactiveWatches are the watches that are running. They belong to the goroutine that reads the lines.
@@ -62,13 +62,13 @@ func (all *interactiveWatches) line(ctx context.Context, line string) error {
 		for _, p := range all.progress {
 			select {
 			case p <- struct{}{}:
-			default: // the watch is about to ask already
+			default: // a request is already pending
 			}
 		}
 		return nil
 	case "watch":
 	default:
-		return fmt.Errorf("%s: write watch KEY, or progress", words[0])
+		return fmt.Errorf("unknown command %s: expected watch KEY, or progress", words[0])
 	}
 	f, fs := &watchFlags{}, pflag.NewFlagSet("watch", pflag.ContinueOnError)
 	fs.Usage = func() {}

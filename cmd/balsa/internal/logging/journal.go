@@ -33,7 +33,7 @@ func openJournal(a *cli.App, socket string) (io.Writer, error) {
 	}
 	conn, err := net.Dial("unixgram", socket)
 	if err != nil {
-		return nil, fmt.Errorf("systemd's journal cannot be reached: %w", err)
+		return nil, fmt.Errorf("cannot connect to the systemd journal: %w", err)
 	}
 	return &journal{conn}, nil
 }

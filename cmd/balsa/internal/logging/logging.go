@@ -21,7 +21,7 @@ var Levels = map[string]slog.Level{
 	"panic": slog.LevelError, "fatal": slog.LevelError,
 }
 
-// New returns a logger that writes lines of JSON with etcd's keys, or lines for people.
+// New returns a logger that writes JSON lines with etcd's keys, or text for the format "console".
 func New(w io.Writer, level slog.Leveler, format string) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level, ReplaceAttr: etcdKeys}
 	if format == "console" {
@@ -98,7 +98,7 @@ func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 func ParseLevel(name string) (slog.Level, error) {
 	level, ok := Levels[name]
 	if !ok {
-		return 0, fmt.Errorf("is no log level: choose debug, info, warn or error")
+		return 0, fmt.Errorf("is not a log level: choose debug, info, warn or error")
 	}
 	return level, nil
 }

@@ -30,27 +30,29 @@ func certsInitCommand(a *cli.App) *cobra.Command {
 	c := &Generator{}
 	cmd := &cobra.Command{
 		Use:   "init [MEMBER=HOST,HOST...]...",
-		Short: "Make a CA, and certificates for members and clients",
-		Long: `Make a CA, and a certificate with its key for each member and client. A member's
-is good for its name, the hosts after it (names and IP addresses) and localhost.
-Without members there is one for this machine, with the addresses that it has.
+		Short: "Create a CA, and certificates for members and clients",
+		Long: `Create a CA, and a certificate and key for each member and client. A member's
+certificate is valid for its name, the hosts listed after it (DNS names and IP
+addresses) and localhost. Without arguments, one is created for this host and
+its addresses.
 
   balsa certs init n1=10.0.0.1 n2=10.0.0.2,n2.example n3=10.0.0.3
   balsa certs init n4=10.0.0.4 --clients alice     later, with the same CA
 
-If the folder has a CA already, that one signs. What is there is not overwritten
-unless you say so. Only the CA can make certificates: keep ca.key off the servers.`,
+An existing CA in the directory is reused. Existing certificates are replaced
+only with --overwrite. Anyone who has ca.key can issue certificates: keep it off
+the servers.`,
 		RunE: func(_ *cobra.Command, args []string) error { return initCerts(a, c, args) },
 	}
-	cmd.Flags().StringVar(&c.Dir, "dir", "certs", "the folder of the files")
+	cmd.Flags().StringVar(&c.Dir, "dir", "certs", "output directory")
 	cmd.Flags().StringSliceVar(&c.clients, "clients", nil,
-		"clients, or users where those log in with certificates (default: one, called client)")
-	cmd.Flags().IntVar(&c.Days, "days", 365, "for how many days the certificates are good; the CA is for ten years")
-	cmd.Flags().BoolVar(&c.Overwrite, "overwrite", false, "replace certificates that are there; never the CA")
+		"names of client certificates, which are also user names for certificate authentication (default: client)")
+	cmd.Flags().IntVar(&c.Days, "days", 365, "validity of the certificates in days; the CA is valid for ten years")
+	cmd.Flags().BoolVar(&c.Overwrite, "overwrite", false, "replace existing certificates, but never the CA")
 	return cmd
 }
 
-// initCerts makes the files. It looks first whether it can make all of them.
+// initCerts creates the files, after checking that none of them would be overwritten.
 func initCerts(a *cli.App, c *Generator, members []string) error {
 	if c.Days < 1 || c.Days > 3650 {
 		return cli.InputError("--days %d: choose 1 to 3650", c.Days)
@@ -62,7 +64,8 @@ func initCerts(a *cli.App, c *Generator, members []string) error {
 	for _, r := range requests {
 		for _, ending := range []string{".crt", ".key"} {
 			if path := filepath.Join(c.Dir, r.CommonName+ending); !c.Overwrite && Exists(path) {
-				return cli.InputError("%s is there already: --overwrite replaces it, --dir names another folder", path)
+				return cli.InputError("%s already exists: replace it with --overwrite, or choose another directory "+
+					"with --dir", path)
 			}
 		}
 	}
@@ -72,7 +75,7 @@ func initCerts(a *cli.App, c *Generator, members []string) error {
 	return printUsage(a, c, requests)
 }
 
-// Generate makes the certificates, and the CA if there is none.
+// Generate issues the certificates, and creates the CA if there is none.
 func (c *Generator) Generate(requests []certs.Request) error {
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return err
@@ -124,16 +127,16 @@ func (c *Generator) requests(members []string) (all []certs.Request, err error) 
 	seen := map[string]bool{"ca": true}
 	for _, r := range all {
 		if r.CommonName == "" || strings.ContainsAny(r.CommonName, `/\ `) || strings.HasPrefix(r.CommonName, ".") {
-			return nil, cli.InputError("%q cannot be the name of a file: write NAME or NAME=HOST,HOST", r.CommonName)
+			return nil, cli.InputError("%q is not a valid file name: use NAME or NAME=HOST,HOST", r.CommonName)
 		}
 		if seen[r.CommonName] {
-			return nil, cli.InputError("two certificates would be called %s: give each member and client its own name",
+			return nil, cli.InputError("duplicate certificate name %s: each member and client needs a unique name",
 				r.CommonName)
 		}
 		seen[r.CommonName] = true
 		for _, host := range r.Hosts {
 			if strings.ContainsAny(host, "/ ") || strings.Contains(host, ":") && net.ParseIP(host) == nil {
-				return nil, cli.InputError("%q: write the name or the IP address of a host, without http:// and port",
+				return nil, cli.InputError("%q: use a host name or an IP address, without scheme and port",
 					host)
 			}
 		}
@@ -141,7 +144,7 @@ func (c *Generator) requests(members []string) (all []certs.Request, err error) 
 	return all, nil
 }
 
-// localHost returns NAME=HOST,HOST for the machine, with all addresses at which others may reach it.
+// localHost returns NAME=HOST,HOST for this host, with all its routable addresses.
 func localHost() string {
 	name, err := os.Hostname()
 	if err != nil || name == "" {
@@ -158,13 +161,13 @@ func localHost() string {
 	return short + "=" + strings.Join(hosts, ",")
 }
 
-// ca returns the CA of the folder, or makes one.
+// ca loads the CA in the directory, or creates one.
 func (c *Generator) ca() (*certs.CA, error) {
 	cert, key := filepath.Join(c.Dir, "ca.crt"), filepath.Join(c.Dir, "ca.key")
 	if Exists(cert) || Exists(key) {
 		ca, err := certs.LoadCA(cert, key)
 		if err != nil {
-			return nil, cli.InputError("the CA that is in %s cannot sign: %w", c.Dir, err)
+			return nil, cli.InputError("cannot load the CA in %s: %w", c.Dir, err)
 		}
 		return ca, nil
 	}
@@ -175,7 +178,7 @@ func (c *Generator) ca() (*certs.CA, error) {
 	return ca, c.write("ca", ca.PEM)
 }
 
-// write writes a certificate and its key. Servers that use them go on with the old pair until both are there.
+// write writes a certificate and its key. Running servers keep the old pair until both are in place.
 func (c *Generator) write(name string, pair certs.PEM) error {
 	for _, f := range []struct {
 		name    string
@@ -195,29 +198,30 @@ func (c *Generator) write(name string, pair certs.PEM) error {
 	return nil
 }
 
-// printUsage says what was made, and how to use it.
+// printUsage lists the new files and shows how to use them.
 func printUsage(a *cli.App, c *Generator, requests []certs.Request) error {
 	w := a.Stdout
-	fmt.Fprintf(w, "In %s, each with its .key, and signed by ca.crt:\n\n", c.Dir)
+	fmt.Fprintf(w, "Created in %s, each with a .key file and signed by ca.crt:\n\n", c.Dir)
 	for _, r := range requests {
-		what := "a client"
+		what := "client"
 		if len(r.Hosts) > 0 {
-			what = "a member at " + strings.Join(r.Hosts, ", ")
+			what = "member at " + strings.Join(r.Hosts, ", ")
 		}
 		fmt.Fprintf(w, "  %-12s  %s\n", r.CommonName+".crt", what)
 	}
 	path := func(name string) string { return filepath.Join(c.Dir, name) }
 	if first := requests[0]; len(first.Hosts) > 0 {
-		fmt.Fprintf(w, "\nA member answers clients with TLS, and lets in those with a certificate of this CA:\n\n"+
+		fmt.Fprintf(w, "\nServe clients with mutual TLS:\n\n"+
 			"  %s server --listen-client-urls https://%s:2379 \\\n"+
 			"    --cert-file %s --key-file %s --trusted-ca-file %s\n",
 			a.Program, first.Hosts[0], path(first.CommonName+".crt"), path(first.CommonName+".key"), path("ca.crt"))
 	}
 	if last := requests[len(requests)-1]; len(last.Hosts) == 0 {
-		fmt.Fprintf(w, "\nA client, which may be etcdctl:\n\n  %s status --endpoints https://HOST:2379 \\\n"+
+		fmt.Fprintf(w, "\nConnect as a client (etcdctl takes the same TLS flags):\n\n"+
+			"  %s status --endpoints https://HOST:2379 \\\n"+
 			"    --cacert %s --cert %s --key %s\n",
 			a.Program, path("ca.crt"), path(last.CommonName+".crt"), path(last.CommonName+".key"))
 	}
-	fmt.Fprintf(w, "\nThe certificates end in %d days. Servers read new ones without a restart.\n", c.Days)
+	fmt.Fprintf(w, "\nThe certificates expire in %d days. Servers reload renewed ones without a restart.\n", c.Days)
 	return nil
 }

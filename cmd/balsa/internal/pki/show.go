@@ -19,12 +19,12 @@ import (
 
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "certs [FILE|FOLDER...]",
-		Short: "Show what certificates are for, and when they end",
-		Long: `Show whom certificates are for, who has signed them, and when they end. Without
-FILE it is those of the folder certs, where "balsa certs init" makes them.
+		Use:   "certs [FILE|DIR...]",
+		Short: "Inspect or create TLS certificates",
+		Long: `Show the name, expiry date, issuer and hosts of certificates. The default is the
+directory certs, where "balsa certs init" creates them.
 
-Exit code 1: one of them has ended, or cannot be read.`,
+The exit code is 1 if a certificate has expired or cannot be read.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -43,7 +43,7 @@ func showCerts(a *cli.App, paths []string) error {
 	for _, path := range paths {
 		files := []string{path}
 		if info, err := os.Stat(path); err != nil {
-			return cli.InputError("%w; \"balsa certs init\" makes certificates", err)
+			return cli.InputError(`%w; "balsa certs init" creates certificates`, err)
 		} else if info.IsDir() {
 			files = nil
 			for _, pattern := range []string{"*.crt", "*.pem"} {
@@ -62,7 +62,7 @@ func showCerts(a *cli.App, paths []string) error {
 				name := cert.Subject.CommonName
 				ends, ended := expiry(cert, time.Now())
 				if ended {
-					errs = append(errs, fmt.Errorf("%s: the certificate of %s has ended", file, name))
+					errs = append(errs, fmt.Errorf("%s: the certificate of %s has expired", file, name))
 				}
 				rows = append(rows, []string{file, name, ends, cert.Issuer.CommonName, purpose(cert)})
 			}
@@ -71,29 +71,29 @@ func showCerts(a *cli.App, paths []string) error {
 	if len(rows) > 0 {
 		(&client.Printer{W: a.Stdout}).Columns([]string{"FILE", "NAME", "ENDS", "SIGNED BY", "FOR"}, rows)
 	} else if len(errs) == 0 {
-		return cli.InputError("there are no certificates in %s: \"balsa certs init\" makes some",
+		return cli.InputError(`no certificates in %s: "balsa certs init" creates them`,
 			strings.Join(paths, ", "))
 	}
 	return errors.Join(errs...)
 }
 
-// expiry says when a certificate ends.
+// expiry formats a certificate's expiry.
 func expiry(cert *x509.Certificate, now time.Time) (text string, ended bool) {
 	left := cert.NotAfter.Sub(now)
 	date := cert.NotAfter.Format(time.DateOnly)
 	switch {
 	case left < 0:
-		return "ended " + date, true
+		return "expired " + date, true
 	case left < 2*Day:
 		return fmt.Sprintf("in %d h, %s", int(left.Hours()), date), false
 	}
 	return fmt.Sprintf("in %d days, %s", int((left+Day/2)/Day), date), false
 }
 
-// purpose says what a certificate is good for.
+// purpose describes what a certificate is valid for.
 func purpose(cert *x509.Certificate) string {
 	if cert.IsCA {
-		return "signing others"
+		return "signing (CA)"
 	}
 	hosts := cert.DNSNames
 	for _, ip := range cert.IPAddresses {

@@ -31,22 +31,22 @@ func RecordCommand(a *cli.App) *cobra.Command {
 	f := &recordFlags{}
 	cmd := &cobra.Command{
 		Use:   "record FILE",
-		Short: "Record what a running member is given and what it decides",
-		Long: `Record what the Raft of one running member is given and what it decides, until
-Ctrl-C or until the member ends. "balsa replay" takes the same decisions again.
+		Short: "Record the Raft inputs and outputs of a running member",
+		Long: `Record the inputs and outputs of one member's Raft core, until Ctrl-C or until
+the member stops. "balsa replay" replays the recording.
 
-The file keeps the newest steps, so it can wait for an incident for days. The
-member never waits for it. It holds keys, values and hashes of passwords that
-are written meanwhile, unless --no-values is given. With authentication on, it
-needs the role root.`,
+The file keeps only the newest steps, so a recording can run for days until an
+incident happens. It never blocks the member. The file contains the keys, values
+and password hashes written meanwhile, unless you pass --no-values. With
+authentication enabled, recording requires the root role.`,
 		Args: cli.ArgCount(1, 1, "record FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error { return record(cmd.Context(), a, f, args[0]) },
 	}
-	cmd.Flags().StringVar(&f.size, "size", "64MB", "how large the file gets; then its older half is dropped")
-	cmd.Flags().DurationVar(&f.duration, "duration", 0, "end after this time")
-	cmd.Flags().BoolVar(&f.noValues, "no-values", false, "only the sizes of writes leave the member")
+	cmd.Flags().StringVar(&f.size, "size", "64MB", "maximum file size; when it is reached, the older half is dropped")
+	cmd.Flags().DurationVar(&f.duration, "duration", 0, "stop after this time")
+	cmd.Flags().BoolVar(&f.noValues, "no-values", false, "record only the sizes of writes, not their keys and values")
 	client.AddFlags(a, cmd, &f.Client)
-	cmd.Flags().Lookup("endpoints").Usage = "the member to record"
+	cmd.Flags().Lookup("endpoints").Usage = "endpoint of the member to record"
 	return cmd
 }
 
@@ -54,13 +54,13 @@ func record(ctx context.Context, a *cli.App, f *recordFlags, path string) error 
 	size, err := humanize.ParseBytes(f.size)
 	switch _, absent := os.Lstat(path); {
 	case err != nil || size < humanize.MByte || size > 16*humanize.GByte:
-		return cli.InputError("--size %q: give a size from 1MB to 16GB", f.size)
+		return cli.InputError("--size %q: use a size from 1MB to 16GB", f.size)
 	case f.duration < 0:
 		return cli.InputError("--duration must not be negative")
 	case len(f.Endpoints) > 1:
-		return cli.InputError("a recording is of one member: name one with --endpoints")
+		return cli.InputError("a recording covers one member: pass a single endpoint in --endpoints")
 	case absent == nil:
-		return cli.InputError("%s exists, and may hold an incident: remove it, or choose another name", path)
+		return cli.InputError("%s exists and may hold an incident: remove it, or choose another name", path)
 	}
 	conn, err := f.Dial(ctx, f.Endpoints[0])
 	if err != nil {
@@ -79,17 +79,17 @@ func record(ctx context.Context, a *cli.App, f *recordFlags, path string) error 
 	if err != nil {
 		return r.explain(err)
 	}
-	// If this fails, RecvMsg says why.
+	// If this fails, RecvMsg returns the reason.
 	r.stream.SendMsg(&usagepb.RecordQuestion{NoValues: f.noValues, PartBytes: uint32(size / recording.PartsInFile)})
 	kept, err := recording.Keep(path, int64(size), r, func() {
 		if timer.Stop(); f.duration > 0 {
-			timer = time.AfterFunc(f.duration, func() { end(errors.New("its time was over")) })
+			timer = time.AfterFunc(f.duration, func() { end(errors.New("--duration has elapsed")) })
 		}
 		values := "with keys and values"
 		if r.started = true; f.noValues {
 			values = "without keys and values"
 		}
-		fmt.Fprintf(a.Stdout, "Recording %s to %s, %s, in %s at most. Ctrl-C ends it.\n",
+		fmt.Fprintf(a.Stdout, "Recording %s to %s, %s, up to %s. Ctrl-C stops it.\n",
 			f.RawEndpoints[0], path, values, humanize.Bytes(size))
 	})
 	if err != nil {
@@ -99,12 +99,12 @@ func record(ctx context.Context, a *cli.App, f *recordFlags, path string) error 
 	if kept.Dropped {
 		has = "the last " + has
 	}
-	fmt.Fprintf(a.Stdout, "The recording has ended: %s.\n%s has %s: \"%s replay %[2]s\" tells what happened.\n",
+	fmt.Fprintf(a.Stdout, "The recording has ended: %s.\n%s holds %s: \"%s replay %[2]s\" shows what happened.\n",
 		kept.Ended, path, has, a.Program)
 	return nil
 }
 
-// recordReader reads the recording that a member sends. Its errors are for people.
+// recordReader is an io.Reader over the recording that a member streams.
 type recordReader struct {
 	ctx     context.Context
 	stream  grpc.ClientStream
@@ -114,11 +114,11 @@ type recordReader struct {
 
 func (r *recordReader) Read(b []byte) (int, error) {
 	for len(r.rest) == 0 {
-		var answer usagepb.RecordAnswer
-		if err := r.stream.RecvMsg(&answer); err != nil {
+		var resp usagepb.RecordAnswer
+		if err := r.stream.RecvMsg(&resp); err != nil {
 			return 0, r.explain(err)
 		}
-		r.rest = answer.Data
+		r.rest = resp.Data
 	}
 	n := copy(b, r.rest)
 	r.rest = r.rest[n:]
@@ -130,9 +130,9 @@ func (r *recordReader) explain(err error) error {
 	case r.ctx.Err() != nil:
 		return context.Cause(r.ctx)
 	case code == codes.Unimplemented:
-		return errors.New("this server cannot be recorded: it is etcd, or an older Balsa")
+		return errors.New("this server does not support recording: it is etcd, or an older Balsa")
 	case code == codes.Unavailable && r.started:
-		return errors.New("the member died, or the connection to it broke")
+		return errors.New("the member died, or the connection to it was lost")
 	}
 	return client.CallError(err, true)
 }

@@ -26,7 +26,7 @@ import (
 const (
 	// incidentGap is how long nothing but the usual work happens between two incidents.
 	incidentGap = 10 * time.Second
-	// incidentLead is how long before an incident the playground begins.
+	// incidentLead is how long before an incident the playground starts.
 	incidentLead = time.Second
 )
 
@@ -39,11 +39,11 @@ type replayer struct {
 	out       *bufio.Writer
 	last      recording.Step
 	taken     uint64
-	ticks     int // that were not told yet
+	ticks     int // not printed yet
 	committed raft.Index
 	outages   incident.Outages
 	day       string    // of the last line
-	incident  time.Time // when the last one began
+	incident  time.Time // start of the last one
 	lastEvent time.Time // the last thing that happened in it
 }
 
@@ -51,13 +51,13 @@ func ReplayCommand(a *cli.App) *cobra.Command {
 	r := &replayer{}
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Take the decisions of a recorded member again, and tell them",
-		Long: `Give the inputs that "balsa record" has kept to the Raft of this program, and
-compare each decision with the member's. It needs no cluster.
+		Short: "Replay a recording step by step",
+		Long: `Feed the inputs from "balsa record" to this binary's Raft core, and compare each
+output with the recorded one. No cluster is needed.
 
-It tells elections, lost connections and whatever else is not the usual work.
-It fails at the first decision that differs, and shows both. The playground
-begins shortly before the last incident, unless --from says where.`,
+The command prints elections, lost connections and other unusual events. It
+fails at the first step that diverges, and shows both outputs. The playground
+starts shortly before the last incident, or at --from.`,
 		Args: cli.ArgCount(1, 1, "replay FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.path, r.out = args[0], bufio.NewWriter(a.Stdout)
@@ -65,11 +65,11 @@ begins shortly before the last incident, unless --from says where.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.BoolVar(&r.steps, "steps", false, "tell every step: writes, reads, heartbeats and ticks, too")
-	fs.Uint64Var(&r.from, "from", 0, "the first `step` to tell or show")
-	fs.Uint64Var(&r.to, "to", 0, "the last `step` to tell or show")
-	fs.BoolVar(&r.page, "page", false, "show it in the playground, at an address on this machine")
-	fs.StringVar(&r.trace, "trace", "", "write a `file` that any playground opens (.jsonl)")
+	fs.BoolVar(&r.steps, "steps", false, "print every step, including writes, reads, heartbeats and ticks")
+	fs.Uint64Var(&r.from, "from", 0, "first `step` to show")
+	fs.Uint64Var(&r.to, "to", 0, "last `step` to show")
+	fs.BoolVar(&r.page, "page", false, "serve the recording in the playground, on localhost")
+	fs.StringVar(&r.trace, "trace", "", "write a trace `file` for the playground (.jsonl)")
 	return cmd
 }
 
@@ -85,7 +85,7 @@ func (r *replayer) run(ctx context.Context) error {
 	defer f.Close()
 	own, _ := f.Stat()
 	if other, err := os.Stat(r.trace); err == nil && os.SameFile(own, other) {
-		return cli.InputError("--trace names the recording itself")
+		return cli.InputError("--trace would overwrite the recording itself")
 	}
 	ended, failure := replayAll(ctx, f, r.printStep)
 	if failure != nil {
@@ -95,7 +95,7 @@ func (r *replayer) run(ctx context.Context) error {
 	} else {
 		ended = "The recording ends: " + ended
 		r.print(r.last, incident.State(r.last.Status), ended+".")
-		fmt.Fprintf(r.out, "\nAll %d steps were taken again, and each decision is the same.\n", r.taken)
+		fmt.Fprintf(r.out, "\nReplayed all %d steps without divergence.\n", r.taken)
 	}
 	if r.last.Time.IsZero() || !r.page && r.trace == "" || ctx.Err() != nil {
 		return failure
@@ -103,7 +103,7 @@ func (r *replayer) run(ctx context.Context) error {
 	return errors.Join(failure, r.show(ctx, f, ended))
 }
 
-// replayAll calls each with all steps of a recording, and returns why that has ended.
+// replayAll calls each for every step of a recording, and returns why the recording ended.
 func replayAll(ctx context.Context, f io.Reader, each func(*recording.Replay, recording.Step)) (string, error) {
 	p, err := recording.NewReplay(bufio.NewReader(f))
 	if err != nil {
@@ -132,13 +132,13 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 		if p.NoValues {
 			values = "without"
 		}
-		fmt.Fprintf(r.out, "A recording of member %x, %s keys and values, by version %q.\n",
+		fmt.Fprintf(r.out, "Recording of member %x, %s keys and values, made by version %q.\n",
 			s.Status.ID, values, p.Program)
 	}
-	news := !r.outages.Repeats(s) && incident.IsNews(s)
+	notable := !r.outages.Repeats(s) && incident.IsNews(s)
 	switch {
-	case !r.wants(s) || !news && !r.steps:
-	case !news && s.Input == recording.Tick{}:
+	case !r.wants(s) || !notable && !r.steps:
+	case !notable && s.Input == recording.Tick{}:
 		r.ticks++
 	default:
 		all := []string{incident.Given(s)}
@@ -153,7 +153,7 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 	if s.Input == nil {
 		return
 	}
-	if r.taken++; news && r.wants(s) {
+	if r.taken++; notable && r.wants(s) {
 		if s.Time.Sub(r.lastEvent) > incidentGap {
 			r.incident = s.Time
 		}
@@ -171,7 +171,7 @@ func (r *replayer) print(s recording.Step, sentences ...string) {
 		fmt.Fprintf(r.out, "\n%s UTC    step\n", day)
 	}
 	if r.ticks > 0 {
-		fmt.Fprintf(r.out, "%22s  (ticks of its clock: %d)\n", "", r.ticks)
+		fmt.Fprintf(r.out, "%22s  (clock ticks: %d)\n", "", r.ticks)
 		r.ticks = 0
 	}
 	margin := fmt.Sprintf("%s %9d", s.Time.UTC().Format("15:04:05.000"), s.Number)
@@ -192,7 +192,7 @@ func (r *replayer) printFailure(err error) {
 	var d *recording.DivergedError
 	if !errors.As(err, &d) {
 		if r.taken > 0 {
-			fmt.Fprintf(r.out, "\nEach decision is the same up to step %d. The replay ends early.\n", r.last.Number)
+			fmt.Fprintf(r.out, "\nNo divergence up to step %d. The replay ends early.\n", r.last.Number)
 		}
 		return
 	}
@@ -200,7 +200,7 @@ func (r *replayer) printFailure(err error) {
 	add := func(who string, o recording.Outcome) {
 		decided := incident.Decided(o, r.committed)
 		if len(o.Drawn) > 0 {
-			decided = append(decided, "It draws a new election timeout, or asks how long others were silent.")
+			decided = append(decided, "It draws a new election timeout, or checks how long its peers have been silent.")
 		}
 		if len(decided) == 0 {
 			who += " nothing to do."
@@ -213,18 +213,19 @@ func (r *replayer) printFailure(err error) {
 	add("The member:", d.Step.Outcome)
 	add("The replay:", d.Replayed)
 	r.print(d.Step, all...)
-	fmt.Fprintf(r.out, "\n--steps --from %d tells what led there. With the member's own version this is a bug.\n",
+	fmt.Fprintf(r.out, "\n--steps --from %d shows the preceding steps. If this is the member's own version, it is a "+
+		"bug.\n",
 		max(d.Step.Number, 21)-20)
 }
 
-// recordedCommand says what the beginning of a command in the log is. It shows no hash of a password.
+// recordedCommand describes a command from its first bytes in the log. It never shows a password hash.
 func recordedCommand(data string) string {
 	const headerBytes = 16 // docs/internals/formats.md, "Commands in the log"
 	data = data[min(len(data), headerBytes):]
 	var c kv.Command
 	switch {
 	case c.UnmarshalBinary([]byte(data)) != nil:
-		return fmt.Sprintf("a command that begins with %.80q", data)
+		return fmt.Sprintf("a command that starts with %.80q", data)
 	case c.Put != nil:
 		return fmt.Sprintf("put %q %q", c.Put.Key, c.Put.Value)
 	case c.DeleteRange != nil && len(c.DeleteRange.RangeEnd) > 0:
@@ -232,11 +233,11 @@ func recordedCommand(data string) string {
 	case c.DeleteRange != nil:
 		return fmt.Sprintf("del %q", c.DeleteRange.Key)
 	case c.Txn != nil:
-		return fmt.Sprintf("a transaction that begins with %.80q", data)
+		return fmt.Sprintf("a transaction that starts with %.80q", data)
 	}
 	for field, v := range reflect.ValueOf(c).Fields() {
 		if !v.IsZero() {
-			return "a command of the kind " + field.Name
+			return "a command of type " + field.Name
 		}
 	}
 	return "an empty command"
@@ -265,14 +266,14 @@ func (r *replayer) show(ctx context.Context, f io.ReadSeeker, ended string) erro
 		return cli.InputError("the recording has no step between --from and --to")
 	}
 	if t.Last < r.last.Number {
-		ended = fmt.Sprintf("The recording goes on: --from %d shows what follows", t.Last)
+		ended = fmt.Sprintf("The recording continues: --from %d shows what follows", t.Last)
 	}
 	t.Note(ended + ".")
 	if r.trace != "" {
 		if err := os.WriteFile(r.trace, t.Bytes(), 0o666); err != nil {
 			return err
 		}
-		fmt.Fprintf(r.out, "Steps %d to %d are in %s, which the playground opens.\n", t.First, t.Last, r.trace)
+		fmt.Fprintf(r.out, "Wrote steps %d to %d to %s; open it in the playground.\n", t.First, t.Last, r.trace)
 	}
 	if r.page {
 		return r.serve(ctx, &t)
@@ -291,7 +292,7 @@ func (r *replayer) serve(ctx context.Context, t *incident.Trace) error {
 	mux.HandleFunc("GET /recording.jsonl", func(w http.ResponseWriter, _ *http.Request) { w.Write(lines) })
 	s := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
-	fmt.Fprintf(r.out, "Steps %d to %d are at http://%v/play#recording until Ctrl-C.\n", t.First, t.Last, l.Addr())
+	fmt.Fprintf(r.out, "Serving steps %d to %d at http://%v/play#recording until Ctrl-C.\n", t.First, t.Last, l.Addr())
 	r.out.Flush()
 	if err := s.Serve(l); ctx.Err() == nil {
 		return err

@@ -51,29 +51,14 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 	return cli.ExitFailure
 }
 
+// Command returns the root of the command tree.
 func Command(a *cli.App) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
 		Use:   "balsa",
-		Short: "A replicated key-value store that speaks the etcd v3 API",
-		Long: `Balsa is a replicated key-value store that speaks the etcd v3 API.
-
-  balsa dev            a cluster of three on this machine, to try it
-  balsa server         one member of a cluster, with etcd's own flags
-  balsa config check   what a server's settings come out as
-  balsa put, get, del  write, read and delete keys; txn and compact, too
-  balsa watch          report changes as they happen
-  balsa lease          let keys end with the program that wrote them
-  balsa lock, elect    let one at a time do something, or lead
-  balsa status         how the cluster is, what is wrong first
-  balsa top            who uses it: keys, size and requests by prefix
-  balsa members        who is in it; add, remove, replace and others change that
-  balsa user, role     who may read and write which keys; auth turns that on
-  balsa snapshot       save all data, and begin a new cluster with them
-  balsa certs          certificates for TLS: make them, see when they end
-  balsa record         keep what a member decides; replay tells it step by step
-  balsa bench          how fast it is
-  balsa sim            clusters under faults, simulated, to see that all holds`,
+		Short: "A replicated key-value store with the etcd v3 API",
+		Long: `Balsa is a replicated key-value store with the etcd v3 API.
+To try it, run "balsa dev".`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cli.UnknownCommand,
@@ -93,15 +78,23 @@ func Command(a *cli.App) *cobra.Command {
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ",
 		fmt.Sprintf(".FlagUsagesWrapped %d ", cli.TerminalColumns)))
 	client.AddParentFlags(a, root)
-	root.AddCommand(dev.Command(a), serve.Command(a), settings.Command(a), serve.VersionCommand(a),
-		keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a), keys.CompactCommand(a),
-		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a),
-		cluster.StatusCommand(a), cluster.TopCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a),
-		cluster.DefragCommand(a), cluster.DowngradeCommand(a),
-		users.UserCommand(a), users.RoleCommand(a), users.AuthCommand(a),
-		cluster.MembersCommand(a), cluster.MoveLeaderCommand(a), snapshot.FolderCommand(a), snapshot.Command(a),
-		pki.Command(a),
-		bench.Command(a), simulate.Command(a), recorder.RecordCommand(a), recorder.ReplayCommand(a))
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	group("Run servers", dev.Command(a), serve.Command(a), settings.Command(a))
+	group("Read and write keys", keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a),
+		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
+	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),
+		cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a), keys.CompactCommand(a),
+		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.FolderCommand(a))
+	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
+	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),
+		recorder.ReplayCommand(a))
+	root.AddCommand(serve.VersionCommand(a))
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		cmd.Long = cli.WrapHelp(cmd.Long)
@@ -112,9 +105,8 @@ func Command(a *cli.App) *cobra.Command {
 
 // Main runs the program with the arguments of the process, and returns the exit code.
 func Main(version string) int {
-	// gRPC must not write to the log by itself. A command says itself what is wrong with a connection, and goes on
-	// silently at another server. A server tells its client what is wrong with a call: in its log, each client
-	// could fill the disk.
+	// Silence gRPC's own log. Commands report connection errors themselves, or fail over silently. A server returns
+	// request errors to the client: if it logged them, any client could fill the disk.
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)

@@ -11,31 +11,31 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// diskFullWaiter keeps a server whose disk is full from ending. It waits for room, and then the member starts again: only a
-// start can tell from the disk what is there.
+// diskFullWaiter keeps the process alive while its disk is full. It waits for free space, and then the member restarts:
+// only recovery can establish what is on disk.
 type diskFullWaiter struct {
 	settings *settings.Server
 	manager  *systemd
-	pause    time.Duration // before the next start, if there seems to be room
+	pause    time.Duration // before the next restart, once there seems to be space
 	last     time.Time     // when the last wait ended
 }
 
-// The pause between two starts doubles while the disk is full again soon after each. There may be room by the count of
-// its bytes, and none for new files or for this user.
+// The pause between restarts doubles while the disk fills up again soon after each. There may be free bytes, but no
+// inodes or no quota for this user.
 const (
 	fullPauseMin = time.Second
 	fullPauseMax = time.Minute
 )
 
-// awaitSpace returns true when the member can start again, and false when ctx ends.
+// awaitSpace returns true when the member can restart, and false when ctx is done.
 func (f *diskFullWaiter) awaitSpace(ctx context.Context, cause error) bool {
 	log := f.settings.Config.Logger
-	log.Error("this member has stopped, because its disk is full", "cause", cause.Error())
+	log.Error("member stopped: the disk is full", "cause", cause.Error())
 	f.pause = min(2*f.pause, fullPauseMax)
 	if f.last.IsZero() || time.Since(f.last) > 2*fullPauseMax {
 		f.pause = fullPauseMin
 	}
-	debug.FreeOSMemory() // the data of the member that has ended
+	debug.FreeOSMemory() // the stopped member's data
 	f.manager.follow(waitingForSpace{})
 	err := server.AwaitRoom(ctx, f.settings.Config, cause, f.pause)
 	f.manager.follow(reopening{manager: f.manager})
@@ -43,7 +43,7 @@ func (f *diskFullWaiter) awaitSpace(ctx context.Context, cause error) bool {
 	return err == nil
 }
 
-// waitingForSpace is the member as systemd sees it while there is none: it lives, and systemd need do nothing.
+// waitingForSpace stands in for the stopped member, so that the systemd watchdog is still fed.
 type waitingForSpace struct{}
 
 func (waitingForSpace) Ready() <-chan struct{} {
@@ -68,7 +68,7 @@ func (r reopening) Err() error {
 	r.manager.mu.Lock()
 	defer r.manager.mu.Unlock()
 	if time.Since(r.manager.lastProgress) > reopenTimeout {
-		return errors.New("the start makes no progress")
+		return errors.New("the restart is making no progress")
 	}
 	return nil
 }

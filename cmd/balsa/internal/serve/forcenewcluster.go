@@ -23,18 +23,18 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// forceNewCluster makes the data folder a new cluster of this member alone, if --force-new-cluster asks for it. If
-// not, it notes that this start has not asked. It must come before everything that asks the folder or other
-// servers which cluster this is.
+// forceNewCluster turns the data directory into a new one-member cluster if --force-new-cluster is set, and otherwise
+// records that it was not. It must run before anything reads the cluster ID from the directory or compares it with
+// other servers'.
 func forceNewCluster(ctx context.Context, c *settings.Server, log *slog.Logger) error {
 	if err := dryRun(ctx, c); err != nil {
 		return settings.BootstrapError(c.ExplainStore(err))
 	}
-	folder := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: log}
-	_, err := balsa.ForceNewCluster(ctx, folder, c.ForceNew)
+	dataDir := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: log}
+	_, err := balsa.ForceNewCluster(ctx, dataDir, c.ForceNew)
 	if errors.Is(err, fs.ErrNotExist) {
-		return cli.InputError("--force-new-cluster goes on with the data of a member that has survived, and there is "+
-			"none in %s: name its folder with --data-dir, or leave the flag out", c.Config.Dir)
+		return cli.InputError("--force-new-cluster needs the data of a surviving member, and there is none in %s: "+
+			"set --data-dir to its data directory, or omit the flag", c.Config.Dir)
 	}
 	if err != nil && c.ForceNew {
 		return fmt.Errorf("--force-new-cluster: %w", err)
@@ -56,8 +56,8 @@ func dryRun(ctx context.Context, c *settings.Server) (err error) {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
 	if f, err := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir}); err == nil && f.Groups != nil {
-		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: "+
-			"name another one with --data-dir", c.Config.Dir)
+		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
+			"--data-dir", c.Config.Dir)
 	}
 	if err := dryRunRecovery(c, stage); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (nopStateMachine) Restore(r io.Reader) error {
 	return err
 }
 
-// nopDurableStateMachine is an idleMachine that has applied as much as a store on disk.
+// nopDurableStateMachine is a nopStateMachine that has applied as much as a store on disk.
 type nopDurableStateMachine struct {
 	nopStateMachine
 	disk kv.Disk

@@ -19,22 +19,21 @@ func Command(a *cli.App) *cobra.Command {
 	var showVersion bool
 	cmd := settings.NewServerCommand()
 	cmd.Short = "Run one member of a cluster"
-	cmd.Long = `Run one member of a cluster. The flags are etcd's; each can also be given as
-BALSA_NAME or ETCD_NAME in the environment, or in a configuration file under
-its own name. A flag wins over the environment, that over the file, but neither
-a flag nor an ETCD_ variable may weaken the file. "balsa config check" shows
-what comes out, docs/reference/settings.md has all of it.
+	cmd.Long = `Run one member of a cluster. The flags are etcd's. Each can also be set as
+BALSA_NAME or ETCD_NAME in the environment, or under its own name in a
+configuration file. Flags override the environment, which overrides the file,
+but neither a flag nor an ETCD_ variable may weaken the file. "balsa config
+check" shows the effective settings; see also docs/reference/settings.md.
 
---initial-cluster begins a cluster; all its members are started with the same.
---join adds this server to a cluster that runs. To start a server again, give
-the same flags again: its data folder knows who it is.
+--initial-cluster bootstraps a new cluster, and must be the same on all members.
+--join adds this server to a running cluster. To restart a member, use the same
+flags: its identity is in the data directory.
 
-If the disk is full the server waits, and goes on by itself when there is room.
+If the disk is full, the server waits and resumes when space is free.
 
-Exit codes: 1 something failed, 2 no server of the cluster could be reached,
-3 a setting is wrong, 20 this server was removed from the cluster, 21 its data
-folder was lost. After 20 and 21 a start with the same flags ends in the same
-way until somebody has done what the error says.`
+Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
+removed from the cluster, 21 data directory lost. After 20 or 21, a restart
+fails in the same way until you follow the advice in the error.`
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if showVersion {
 			PrintVersion(a)
@@ -50,7 +49,7 @@ way until somebody has done what the error says.`
 	return cmd
 }
 
-// runServer runs the member until ctx ends, or until the member stops by itself.
+// runServer runs the member until ctx is done or the member fails.
 func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []string) error {
 	unused, err := c.CheckEtcdData()
 	if err != nil {
@@ -80,7 +79,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		return err
 	}
 	if err := c.Config.LimitMemory(); err != nil {
-		c.Config.Logger.Warn("the garbage collector does not know how much memory there is", "error", err)
+		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
 	}
 	manager := newSystemd(a, c.Config.Logger)
 	c.Config.Progress = manager.progress

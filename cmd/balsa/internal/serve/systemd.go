@@ -18,31 +18,30 @@ import (
 )
 
 const (
-	// ReadyTimeout is how long a running member waits for a majority before it tells systemd that it is ready all
-	// the same. If units are started one after another, each when the one before is ready, a cluster would
-	// otherwise never begin. etcd waits without end, and is killed in such a case at TimeoutStartSec.
+	// ReadyTimeout is how long a running member waits for a quorum before it reports READY=1 anyway. Otherwise a
+	// cluster whose units are started one after another, each when the previous is ready, could never bootstrap. etcd
+	// waits forever, and is then killed at TimeoutStartSec.
 	ReadyTimeout = 5 * time.Second
-	// systemdInterval is how often systemd is told something new, at most.
+	// systemdInterval is the minimum interval between status updates.
 	systemdInterval = time.Second
-	// startExtension is how much more time a start that makes progress asks for, whatever TimeoutStartSec says. It
-	// counts from the start's last message.
+	// startExtension is the extra time that a start which makes progress requests, regardless of TimeoutStartSec. It
+	// counts from the last message.
 	startExtension = time.Minute
 )
 
-// systemd tells systemd how the server is: see sd_notify(3). If systemd does not want to know, its methods do
-// nothing.
+// systemd reports the server's state with sd_notify(3). Without NOTIFY_SOCKET its methods do nothing.
 type systemd struct {
 	socket string // where systemd listens; empty: it does not want to know
 	// A server that is silent for this long is dead to systemd. Zero: systemd does not watch.
 	watchdog time.Duration
 	log      *slog.Logger
 	warned   sync.Once
-	stop     context.CancelFunc // ends report
+	stop     context.CancelFunc // stops report
 
 	mu           sync.Mutex
 	lastProgress time.Time // when the start last made progress
-	lastNotified time.Time // when systemd was last told of progress
-	ready        bool      // systemd was told that the server is ready
+	lastNotified time.Time // when progress was last reported
+	ready        bool      // READY=1 may be sent
 }
 
 func newSystemd(a *cli.App, log *slog.Logger) *systemd {
@@ -68,30 +67,30 @@ func (s *systemd) notify(assignments ...string) {
 		conn.Close()
 	}
 	if err != nil {
-		s.warned.Do(func() { s.log.Warn("systemd cannot be told how this server is", "cause", err.Error()) })
+		s.warned.Do(func() { s.log.Warn("failed to notify systemd", "cause", err.Error()) })
 	}
 }
 
 // statusLine returns an assignment for the line that "systemctl status" shows.
 func statusLine(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", " ") }
 
-// progress takes in that a start makes progress, and asks systemd for more time.
+// progress records that the start is making progress, and requests more time from systemd.
 func (s *systemd) progress(p balsa.Progress) {
 	now := time.Now()
 	s.mu.Lock()
 	s.lastProgress = now
-	tell := !s.ready && now.Sub(s.lastNotified) >= systemdInterval
-	if tell {
+	due := !s.ready && now.Sub(s.lastNotified) >= systemdInterval
+	if due {
 		s.lastNotified = now
 	}
 	s.mu.Unlock()
-	if tell {
+	if due {
 		s.notify(statusLine(p.String()), fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startExtension.Microseconds()))
 	}
 }
 
-// mayBeReady reports whether systemd may be told that the server is ready: because it serves, or has waited for
-// long enough. It remembers the answer.
+// mayBeReady reports whether READY=1 may be sent: the server is serving, or has waited long enough. Once true, it stays
+// true.
 func (s *systemd) mayBeReady(serves bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,18 +119,18 @@ func (s *systemd) follow(m member) {
 	go s.report(ctx, m) // nothing waits for this goroutine, because it hangs if the member does
 }
 
-// report tells systemd that the member is ready, what it does whenever that changes, and that it lives. If the
-// member's Status does not return, the member is dead: then systemd hears nothing more.
+// report sends readiness, status changes and watchdog pings. If the member's Status hangs, the pings stop, and systemd
+// restarts the server.
 func (s *systemd) report(ctx context.Context, m member) {
-	news := time.NewTicker(systemdInterval)
-	defer news.Stop()
+	updates := time.NewTicker(systemdInterval)
+	defer updates.Stop()
 	var alive <-chan time.Time
 	if s.watchdog > 0 {
 		t := time.NewTicker(max(s.watchdog/2, time.Millisecond))
 		defer t.Stop()
 		alive = t.C
 	}
-	ready, told, said := m.Ready(), false, ""
+	ready, notified, previous := m.Ready(), false, ""
 	for {
 		select {
 		case <-alive:
@@ -141,43 +140,43 @@ func (s *systemd) report(ctx context.Context, m member) {
 			continue
 		case <-ready:
 			ready = nil
-		case <-news.C:
+		case <-updates.C:
 		case <-ctx.Done():
 			return
 		}
 		text := statusText(m)
-		if m.Err() != nil || !s.mayBeReady(ready == nil) || told && text == said {
+		if m.Err() != nil || !s.mayBeReady(ready == nil) || notified && text == previous {
 			continue
 		}
 		words := []string{statusLine(text)}
-		if !told {
+		if !notified {
 			words = append(words, "READY=1")
 		}
-		told, said = true, text
+		notified, previous = true, text
 		s.notify(words...)
 	}
 }
 
-// statusText says what a member does.
+// statusText returns the member's line in "systemctl status".
 func statusText(m member) string {
 	switch m.(type) {
 	case waitingForSpace:
-		return "waits for room on its disk, which is full"
+		return "disk full, waiting for free space"
 	case reopening:
-		return "reopens after its disk was full"
+		return "reopening after the disk was full"
 	}
 	s := m.Status()
 	switch s.Leader {
 	case 0:
-		return "waits for a leader, which takes a majority of the members"
+		return "waiting for a leader, which needs a quorum"
 	case s.ID:
-		return fmt.Sprintf("leads %d members", len(s.Members))
+		return fmt.Sprintf("leader of %d members", len(s.Members))
 	}
-	return fmt.Sprintf("follows %x, one of %d members", uint64(s.Leader), len(s.Members))
+	return fmt.Sprintf("follower of %x, in a cluster of %d members", uint64(s.Leader), len(s.Members))
 }
 
-// stopping tells systemd that the server stops, or why it could not start. If the disk is full the server does not
-// stop: see fullDisk.
+// stopping reports that the server is stopping, or why it failed to start. A full disk does not stop the server: see
+// diskFullWaiter.
 func (s *systemd) stopping(cause error) {
 	s.stop()
 	if server.IsDiskFull(cause) {

@@ -79,10 +79,10 @@ func TestWatchdogWhileReopening(t *testing.T) {
 	full := diskFullWaiter{settings: &settings.Server{}, manager: s}
 	full.settings.Config.Dir, full.settings.Config.Logger = t.TempDir(), log
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // the wait ends at once, however full this machine's disk is
+	cancel() // the wait returns at once, however full this host's disk is
 	full.awaitSpace(ctx, syscall.ENOSPC)
 	defer s.stop()
-	m.Await("STATUS=reopens")
+	m.Await("STATUS=reopening")
 	m.Await("WATCHDOG=1")
 	m.Await("WATCHDOG=1")
 	s.mu.Lock()

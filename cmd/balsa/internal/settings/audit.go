@@ -12,15 +12,16 @@ import (
 
 // auditLog has the settings of the log of who has called what.
 var auditLog = group{"Audit log", []Setting{
-	textSetting("audit-log", "", "where to log who calls what: a file, or - for the standard output (default: nowhere)",
+	textSetting("audit-log", "", "audit log destination: a file, or - for standard output (default: disabled)",
 		func(c *Server) *string { return &c.Config.AuditLog }),
-	{"audit-log-calls", "writes,refusals", "which calls: all, writes, refusals, or admin, which are changes of " +
-		"users, roles and members", kindList, nil, applyAuditCalls},
-	{"audit-log-bytes", "1073741824", "how much its files may take; the oldest lines go first", kindBytes, nil,
+	{"audit-log-calls", "writes,refusals", "requests to log: all, writes, refusals, or admin (changes to users, " +
+		"roles and members)", kindList, nil, applyAuditCalls},
+	{"audit-log-bytes", "1073741824", "maximum total size of the audit log files; the oldest entries are deleted first",
+		kindBytes, nil,
 		func(c *Server, v string) error {
 			n, err := count(v, math.MaxInt64)
 			if err == nil && n < audit.BytesMin {
-				return fmt.Errorf("is too little for a log: write a size with its unit, as in 1GiB")
+				return fmt.Errorf("is too small: use a size with a unit, such as 1GiB")
 			}
 			c.Config.AuditLogBytes = int64(n)
 			return err
@@ -31,7 +32,7 @@ func applyAuditCalls(c *Server, v string) error {
 	c.Config.AuditCalls = items(strings.ToLower(v))
 	for _, kind := range c.Config.AuditCalls {
 		if !slices.Contains(server.AuditKinds(), kind) {
-			return fmt.Errorf("contains %q: choose of %s", kind, strings.Join(server.AuditKinds(), ", "))
+			return fmt.Errorf("contains %q: choose from %s", kind, strings.Join(server.AuditKinds(), ", "))
 		}
 	}
 	return nil

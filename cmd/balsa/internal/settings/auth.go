@@ -8,16 +8,16 @@ import (
 )
 
 // authentication has the settings for how users prove who they are.
-var authentication = group{"Users", []Setting{
-	{"auth-token", "", "how clients' tokens are signed: simple, with a key of the cluster (default), or with " +
-		"keys from files, as in jwt,sign-method=RS256,priv-key=FILE", kindText, nil, applyAuthToken},
-	{"auth-token-ttl", "", "for how long a simple token counts after it was used (default: 5m)", kindSeconds, nil,
+var authentication = group{"Authentication", []Setting{
+	{"auth-token", "", "token type: simple (default), signed with a cluster key, or jwt with key files, such as " +
+		"jwt,sign-method=RS256,priv-key=FILE", kindText, nil, applyAuthToken},
+	{"auth-token-ttl", "", "lifetime of a simple token after its last use (default: 5m)", kindSeconds, nil,
 		applyTokenTTL},
-	{"bcrypt-cost", "", "how much work it is to check a password, from 4 to 31 (default: 10); one more is twice that",
+	{"bcrypt-cost", "", "bcrypt cost of password hashes, from 4 to 31 (default: 10); each step doubles the work",
 		kindNumber, nil, applyBcryptCost},
 }}
 
-var kindSeconds = kind{"seconds", "a time; without a unit in seconds",
+var kindSeconds = kind{"seconds", "duration (seconds without a unit)",
 	func(v string) (string, error) {
 		if v == "" {
 			return "", nil
@@ -47,7 +47,7 @@ func applyBcryptCost(c *Server, v string) error {
 	}
 	if c.Config.BcryptCost = int(n); int(n) < server.BcryptCostMin || int(n) > server.BcryptCostMax {
 		c.Config.BcryptCost = 0
-		c.notes = append(c.notes, fmt.Sprintf("--bcrypt-cost %d is not between %d and %d: 10 is used, as in etcd", n,
+		c.notes = append(c.notes, fmt.Sprintf("--bcrypt-cost %d is not between %d and %d: using 10, as etcd does", n,
 			server.BcryptCostMin, server.BcryptCostMax))
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Check a server's settings",
+		Short: "Validate the settings of a server",
 		Args:  cli.UnknownCommand,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -26,12 +26,12 @@ func configCheckCommand(a *cli.App) *cobra.Command {
 	write := "simple"
 	cmd := &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Show the settings that a server would use",
-		Long: `Show the settings that "balsa server" would use with the configuration file
-FILE, this environment and the same flags: one a line, with where it comes
-from. Nothing is started or written.
+		Short: "Validate and print the effective settings of a server",
+		Long: `Print the settings that "balsa server" would use with the configuration file
+FILE, the current environment and the same flags, each with its source. Nothing
+is started or written.
 
-Exit codes: 0 the settings are right, 3 the server would not start with them.`,
+Exit codes: 0 the settings are valid, 3 the server would not start.`,
 		Args: cli.ArgCount(0, 1, "config check [FILE] [flags of balsa server]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := cmd.Flag("config-file").Value.String()
@@ -39,7 +39,8 @@ Exit codes: 0 the settings are right, 3 the server would not start with them.`,
 			case write != "simple" && write != "json":
 				return cli.InputError("--write-out %q: choose simple or json", write)
 			case path != "" && len(args) > 0:
-				return cli.InputError("%s and --config-file %s: a server reads one configuration file", args[0], path)
+				return cli.InputError("both %s and --config-file %s are given: a server reads only one configuration "+
+					"file", args[0], path)
 			case len(args) > 0:
 				path = args[0]
 			}
@@ -48,7 +49,7 @@ Exit codes: 0 the settings are right, 3 the server would not start with them.`,
 			return printResult(a, r, write)
 		},
 	}
-	cmd.Flags().StringVarP(&write, "write-out", "w", write, "simple or json")
+	cmd.Flags().StringVarP(&write, "write-out", "w", write, "output format: simple or json")
 	AddFlags(cmd.Flags())
 	AddTextFlag(cmd.Flags(), "config-file", "", "file", "")
 	AddCompletions(cmd)
@@ -56,18 +57,18 @@ Exit codes: 0 the settings are right, 3 the server would not start with them.`,
 	return cmd
 }
 
-// checkDataDirState looks for whatever would be wrong with the data folder at a start.
+// checkDataDirState reports the problems with the data directory that a start would have.
 func (r *loadResult) checkDataDirState() {
 	c := r.settings
 	if len(r.errs) > 0 {
-		return // the settings are wrong, and may lead to another folder
+		return // invalid settings may point to the wrong directory
 	}
 	warnings, err := c.CheckEtcdData()
 	r.warnings = append(r.warnings, warnings...)
 	r.fail(err)
 	if c.ForceNew && !c.HasDataDir() {
-		r.fail(cli.InputError("--force-new-cluster goes on with the data of a member that has survived, and there is "+
-			"none in %s", c.Config.Dir))
+		r.fail(cli.InputError("--force-new-cluster needs the data of a surviving member, and there is none in %s",
+			c.Config.Dir))
 	}
 }
 

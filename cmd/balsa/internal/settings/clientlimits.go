@@ -3,18 +3,17 @@ package settings
 import "math"
 
 // clientLimits has the settings for what one client may have of a server.
-var clientLimits = group{"Each client", []Setting{
-	clientLimit("max-client-connections", "10000", "how many connections a client may have; "+
-		"0: any number, as in the next three",
+var clientLimits = group{"Per-client limits", []Setting{
+	clientLimit("max-client-connections", "10000", "maximum connections per client; 0: no limit",
 		func(c *Server) *int { return &c.Config.MaxClientConnections }),
-	clientLimit("max-client-streams", "20000", "how many calls it may have under way",
+	clientLimit("max-client-streams", "20000", "maximum requests and streams in flight per client; 0: no limit",
 		func(c *Server) *int { return &c.Config.MaxClientStreams }),
-	clientLimit("max-client-watches", "100000", "how many watches it may have",
+	clientLimit("max-client-watches", "100000", "maximum watches per client; 0: no limit",
 		func(c *Server) *int { return &c.Config.MaxClientWatches }),
-	clientLimit("max-client-request-rate", "200000", "how many calls it may make a second",
+	clientLimit("max-client-request-rate", "200000", "rate limit per client, in requests per second; 0: no limit",
 		func(c *Server) *int { return &c.Config.MaxClientRequestRate }),
-	{"max-client-answer-bytes", "0", "how much of answers it may leave unread; 0: half of the memory that there is " +
-		"for answers", kindBytes, nil, func(c *Server, v string) error {
+	{"max-client-answer-bytes", "0", "maximum unread response bytes per client; 0: half of the memory budget for " +
+		"responses", kindBytes, nil, func(c *Server, v string) error {
 		n, err := count(v, math.MaxInt64)
 		c.Config.MaxClientAnswerBytes = int64(n)
 		return err

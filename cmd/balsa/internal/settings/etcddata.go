@@ -89,12 +89,11 @@ func (d etcdDirs) find() (found, remedy string) {
 	return "", ""
 }
 
-// checkDataDir refuses the data folder of an etcd, which would otherwise be taken for an empty folder.
+// checkDataDir rejects etcd's data directory, which would otherwise be treated as empty.
 func checkDataDir(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
-		return cli.InputError("%s is the data folder of an etcd: make one for Balsa of it, with balsa snapshot "+
-			"restore "+
-			"%[1]s --data-dir NEW-FOLDER and the flags of this server", dir)
+		return cli.InputError("%s is etcd's data directory: migrate it with balsa snapshot restore %[1]s --data-dir "+
+			"NEW-DIR and the flags of this server", dir)
 	}
 	return nil
 }

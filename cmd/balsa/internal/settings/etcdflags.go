@@ -6,31 +6,30 @@ import (
 	"strings"
 )
 
-// reaction is what the server says if it is given a setting of etcd's that Balsa does not have.
+// reaction is how the server handles an etcd setting that Balsa lacks.
 type reaction int
 
 const (
 	noEffect    reaction = iota // a warning: Balsa has nothing that the setting could change
-	unsupported                 // a warning: the cluster lacks what was asked for, but is as safe without it
-	// rejection is an error: the cluster would be less safe than the setting says, or would be another cluster.
+	unsupported                 // a warning: the feature is missing, but the cluster is as safe without it
+	// rejection is an error: the cluster would be less safe than configured, or would be a different cluster.
 	rejection
 	silent      // nothing
 	renamedFlag // nothing: renamed has the setting that does the same
 )
 
-// etcdFlag is a flag that Balsa does not have. It is of etcd 3.7, or of an older version whose files and scripts
-// are still in use. The server accepts the names of all these flags: whatever starts etcd also starts Balsa, or is
-// told why not.
+// etcdFlag is a flag that Balsa lacks, from etcd 3.7 or from an older version whose files and scripts are still in use.
+// The server parses all of them, so whatever starts etcd also starts Balsa, or gets an error that explains why not.
 type etcdFlag struct {
 	reaction reaction
 	isBool   bool     // the flag needs no value
-	harmless []string // values that ask for nothing beyond what Balsa does anyway
-	why      string   // for refusal: what would come of the setting, and what to do
+	harmless []string // values that match what Balsa does anyway
+	why      string   // for rejection: the consequence, and what to do
 }
 
 const (
-	discoveryRejected = "name the members with --initial-cluster"
-	proxyRejected     = "this would be a member and no proxy; leave it out"
+	discoveryRejected = "list the members in --initial-cluster"
+	proxyRejected     = "the server would run as a member, not as a proxy; remove the setting"
 )
 
 // etcdFlags are these flags, by name.
@@ -90,7 +89,7 @@ var etcdSwitches = strings.Fields(`
 	experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag
 	experimental-enable-distributed-tracing`)
 
-// reactionTo returns what to say to a value. A value that is empty or switches something off asks for nothing.
+// reactionTo returns how a value is handled. An empty value, or one that disables something, is accepted silently.
 func (f etcdFlag) reactionTo(value string) reaction {
 	value = strings.ToLower(unquoted(value))
 	if slices.Contains([]string{"", "false", "off"}, value) || slices.Contains(f.harmless, value) {
@@ -105,8 +104,8 @@ func (f etcdFlag) reactionTo(value string) reaction {
 	return f.reaction
 }
 
-// sections are the parts of etcd's configuration file whose keys are not names of flags. Each has the prefix that
-// makes one of them.
+// sections are the parts of etcd's configuration file whose keys are not flag names, each with the prefix that turns a
+// key into one.
 var sections = map[string]string{
 	"client-transport-security": "", "peer-transport-security": "peer-", "discovery-config": "discovery-",
 	"socket-options": "socket-",
@@ -124,7 +123,7 @@ func sectionFlag(section, key string) string {
 		return "peer-" + name
 	}
 	if _, ok := etcdFlags[sections[section]+name]; !ok && section == "discovery-config" {
-		return "discovery" // whatever the key is, it asks for discovery
+		return "discovery" // any key here implies discovery
 	}
 	return sections[section] + name
 }

@@ -45,7 +45,7 @@ func readConfigFile(path string, known []string) (map[string]sourcedValue, error
 		return nil, nil
 	}
 	if document.Kind != yaml.MappingNode {
-		return nil, cli.InputError("--config-file %s: line %d: expected settings, one \"name: value\" a line", path,
+		return nil, cli.InputError(`--config-file %s: line %d: expected settings, one "name: value" per line`, path,
 			document.Line)
 	}
 	if err := f.read(document, "", 0); err != nil {
@@ -55,36 +55,36 @@ func readConfigFile(path string, known []string) (map[string]sourcedValue, error
 }
 
 var (
-	// afterKey matches a key and the blank after it, in a line that was copied from a web page. YAML takes such a
-	// blank for a letter.
+	// afterKey matches a key followed by a no-break space, as in a line copied from a web page. YAML does not treat
+	// that as white space.
 	afterKey  = regexp.MustCompile(`(?m)^([ "'\w-]+:)[ \t]*\x{a0}[ \t\x{a0}]*`)
 	tabIndent = regexp.MustCompile(`(?m)^ *\t[ \t]*[^ \t\r\n#]`)
 	variable  = regexp.MustCompile(`(?m)^ *(export +)?(ETCD|BALSA)_[A-Z0-9_]+=`)
 )
 
-// diagnoseSyntax returns the likely reason why a file cannot be read, if YAML's own words would not lead to it.
+// diagnoseSyntax returns the likely reason why a file does not parse, where YAML's own error would mislead.
 func diagnoseSyntax(b []byte) error {
 	isUTF16 := bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff"))
 	if !isUTF16 && !utf8.Valid(b) {
 		valid := bytes.ToValidUTF8(b, []byte("\x00"))
-		return fmt.Errorf("line %d has letters that are not UTF-8: save the file as UTF-8",
+		return fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8",
 			lineOf(valid, bytes.IndexByte(valid, 0)))
 	}
 	if at := variable.FindIndex(b); at != nil {
-		return fmt.Errorf("line %d sets a variable of the environment: load the file there (systemd: "+
-			"EnvironmentFile=, docker: --env-file), or write \"name: value\"",
+		return fmt.Errorf(`line %d sets an environment variable: load the file into the environment (systemd: `+
+			`EnvironmentFile=, docker: --env-file), or use "name: value"`,
 			lineOf(b, at[0]))
 	}
 	if at := tabIndent.FindIndex(b); at != nil {
-		return fmt.Errorf("line %d begins with a tab, which YAML does not allow: write blanks", lineOf(b, at[0]))
+		return fmt.Errorf("line %d begins with a tab, which YAML does not allow: use spaces", lineOf(b, at[0]))
 	}
 	return nil
 }
 
 func lineOf(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte("\n")) }
 
-// onlyDocument returns what a file says, or nil if it says nothing. A second document is an error, because it
-// would not be read.
+// onlyDocument returns the file's document, or nil if it is empty. A second document is an error, because it would be
+// ignored.
 func onlyDocument(b []byte) (*yaml.Node, error) {
 	var first, second yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(b))
@@ -95,7 +95,7 @@ func onlyDocument(b []byte) (*yaml.Node, error) {
 		return nil, err
 	}
 	if err := d.Decode(&second); err == nil && !isEmpty(&second) {
-		return nil, fmt.Errorf("line %d: a second document begins here: keep all settings in one", second.Line)
+		return nil, fmt.Errorf("line %d: a second YAML document starts here: keep all settings in one", second.Line)
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -118,10 +118,10 @@ func isEmpty(n *yaml.Node) bool {
 // depthMax is how deeply sections are nested in etcd's files.
 const depthMax = 4
 
-// read takes in the settings of the file, or of a section of it.
+// read collects the settings of the file, or of one section.
 func (f *configFile) read(settings *yaml.Node, section string, depth int) error {
-	if depth > depthMax { // a section that contains itself has no end
-		return cli.InputError("--config-file %s: line %d: sections within sections without end", f.path, settings.Line)
+	if depth > depthMax { // an alias can make a section contain itself
+		return cli.InputError("--config-file %s: line %d: sections are nested too deeply", f.path, settings.Line)
 	}
 	for i := 0; i+1 < len(settings.Content); i += 2 {
 		key, node := settings.Content[i], resolveAlias(settings.Content[i+1])
@@ -147,14 +147,14 @@ func (f *configFile) read(settings *yaml.Node, section string, depth int) error 
 		case value == "" && isSection:
 			continue
 		case isSection:
-			return cli.InputError("%s must have settings of its own", where)
+			return cli.InputError("%s must be a section with nested settings", where)
 		case !isEtcds && !slices.Contains(f.known, name):
-			return cli.InputError("%s is no setting%s", where, cli.DidYouMean(name, f.candidates(section), ""))
+			return cli.InputError("%s is not a known setting%s", where, cli.DidYouMean(name, f.candidates(section), ""))
 		case value == "":
 			continue
 		}
 		if other, ok := f.values[name]; ok && other.value != value {
-			return cli.InputError("%s contradicts %s: leave one of them", where, other.where)
+			return cli.InputError("%s conflicts with %s: remove one of them", where, other.where)
 		}
 		f.values[name] = sourcedValue{value, fromFile, where}
 	}
@@ -187,11 +187,11 @@ func fileValue(node *yaml.Node) (string, error) {
 		var items []string
 		for _, item := range node.Content {
 			if item = resolveAlias(item); item.Kind != yaml.ScalarNode {
-				return "", fmt.Errorf("must be a list of words")
+				return "", fmt.Errorf("must be a list of strings")
 			}
 			items = append(items, item.Value)
 		}
 		return strings.Join(items, ","), nil
 	}
-	return "", fmt.Errorf("must be one value")
+	return "", fmt.Errorf("must be a single value")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 )
 
-// FuzzConfigFile: any configuration file is either read, or refused as wrong input.
+// FuzzConfigFile: any configuration file is either read, or rejected as invalid input.
 func FuzzConfigFile(f *testing.F) {
 	samples, err := filepath.Glob("../../e2e/testdata/settings/*.yml")
 	if err != nil {

@@ -12,36 +12,35 @@ import (
 	"github.com/dustin/go-humanize"
 )
 
-// kind says how the value of a setting is written. Flags, environment and file use the same parse, so a value that
-// is right in a file is right on the command line.
+// kind is the syntax of a setting's value. Flags, the environment and the file share parse, so a value that is valid in
+// one is valid in all.
 type kind struct {
-	name string // what the help shows in the place of a value; a "bool" needs none
-	doc  string // what the manual says of it
-	// parse returns the one spelling that apply understands.
+	name string // the placeholder in the help; a "bool" has none
+	doc  string // its name in the reference
+	// parse returns the canonical form that apply expects.
 	parse func(string) (string, error)
 }
 
 var (
-	// A text is taken as it is. If quotes were removed from a name or a folder, the server would use another
-	// folder than before.
+	// Text is taken verbatim. Stripping quotes from a name or a path would change the data directory of an existing
+	// server.
 	kindText          = kind{"string", "text", func(v string) (string, error) { return v, nil }}
-	kindWord          = kind{"string", "a word", parseWord}
-	kindList          = kind{"list", "a list, with commas between", parseList}
-	kindURLs          = kind{"urls", "URLs, with commas between", parseList}
-	kindBool          = kind{"bool", "true or false", ParseBool}
-	kindNumber        = kind{"n", "a number", ParseNumber}
-	kindBytes         = kind{"bytes", "a size", parseBytes}
-	kindSizeOrPercent = kind{"bytes", "a size, or a share in percent", parseSizeOrPercent}
-	kindMilliseconds  = kind{"ms", "a time; without a unit in milliseconds", parseMilliseconds}
-	kindDuration      = kind{"duration", "a time with a unit", parseDuration}
+	kindWord          = kind{"string", "keyword", parseWord}
+	kindList          = kind{"list", "list", parseList}
+	kindURLs          = kind{"urls", "list of URLs", parseList}
+	kindBool          = kind{"bool", "boolean", ParseBool}
+	kindNumber        = kind{"n", "number", ParseNumber}
+	kindBytes         = kind{"bytes", "size", parseBytes}
+	kindSizeOrPercent = kind{"bytes", "size or percentage", parseSizeOrPercent}
+	kindMilliseconds  = kind{"ms", "duration (milliseconds without a unit)", parseMilliseconds}
+	kindDuration      = kind{"duration", "duration", parseDuration}
 )
 
 func parseWord(v string) (string, error)         { return strings.ToLower(unquoted(v)), nil }
 func parseMilliseconds(v string) (string, error) { return parseTime(v, time.Millisecond) }
 func parseDuration(v string) (string, error)     { return parseTime(v, time.Nanosecond) }
 
-// unquoted removes blanks and quotes around a value. Programs that read a file of variables without a shell leave
-// them there.
+// unquoted strips spaces and quotes around a value. Tools that read an environment file without a shell leave them in.
 func unquoted(v string) string {
 	v = strings.TrimSpace(v)
 	if len(v) >= 2 && (v[0] == '"' || v[0] == '\'') && strings.IndexByte(v[1:], v[0]) == len(v)-2 {
@@ -50,7 +49,7 @@ func unquoted(v string) string {
 	return v
 }
 
-// parseList accepts blanks around the items and a comma at the end, because templates write them.
+// parseList accepts spaces around the items and a trailing comma, because templates produce them.
 func parseList(v string) (string, error) {
 	var items []string
 	for item := range strings.SplitSeq(unquoted(v), ",") {
@@ -76,7 +75,7 @@ func ParseBool(v string) (string, error) {
 func ParseNumber(v string) (string, error) {
 	v = strings.TrimSuffix(unquoted(v), ".0")
 	if !strings.ContainsAny(v, "eE") || len(v) > 24 {
-		return v, nil // apply says if the number is too large
+		return v, nil // apply rejects a number that is too large
 	}
 	if f, _, err := big.ParseFloat(v, 10, 128, big.ToNearestEven); err == nil && f.IsInt() && f.MantExp(nil) < 128 {
 		return f.Text('f', 0), nil
@@ -96,7 +95,7 @@ func parseBytes(v string) (string, error) {
 	}
 	n, err := humanize.ParseBytes(number)
 	if err != nil || isNegative || !size.MatchString(number) {
-		return "", errors.New("is no size: write a number of bytes, or one with a unit as in 8GB or 2GiB")
+		return "", errors.New("is not a size: use a number of bytes, or a unit such as 8GB or 2GiB")
 	}
 	return strconv.FormatUint(n, 10), nil
 }
@@ -108,7 +107,7 @@ func parseSizeOrPercent(v string) (string, error) {
 	}
 	n, err := parseBytes(v)
 	if err != nil || strings.HasPrefix(n, "-") {
-		return "", errors.New("is no size: write one with a unit as in 2GiB, or a share of the memory as in 50%")
+		return "", errors.New("is not a size: use a unit such as 2GiB, or a percentage such as 50%")
 	}
 	return n, nil
 }
@@ -126,13 +125,13 @@ func parseTime(v string, unit time.Duration) (string, error) {
 	}
 	switch {
 	case (err != nil || d < 0) && unit == time.Millisecond:
-		return "", errors.New("is no time: write milliseconds, or a number with a unit as in 100ms or 2s")
+		return "", errors.New("is not a duration: use milliseconds, or a unit such as 100ms or 2s")
 	case err != nil || d < 0:
-		return "", errors.New("is no time: write a number with a unit, as in 5s or 2h")
+		return "", errors.New("is not a duration: use a unit, such as 5s or 2h")
 	case d > 0 && d < time.Millisecond && strconv.FormatInt(n, 10) == v:
-		return "", fmt.Errorf("has no unit, and would be %v: write %ds or %dms", d, n, n)
+		return "", fmt.Errorf("has no unit and would mean %v: use %ds or %dms", d, n, n)
 	case d > 0 && d < time.Millisecond:
-		return "", fmt.Errorf("is less than a millisecond: write a longer time, as in 100ms or 5s")
+		return "", fmt.Errorf("is less than a millisecond: use a longer duration, such as 100ms or 5s")
 	}
 	return d.String(), nil
 }

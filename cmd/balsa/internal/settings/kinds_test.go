@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestKinds: people, Ansible and Helm write the same value in different ways.
+// TestKinds: operators, Ansible and Helm write the same value in different ways.
 func TestKinds(t *testing.T) {
 	for _, test := range []struct {
 		kind     kind

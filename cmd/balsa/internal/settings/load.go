@@ -22,7 +22,7 @@ import (
 func NewServerCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "server", Args: cli.ArgCount(0, 0, "server [flags]")}
 	AddFlags(cmd.Flags())
-	AddTextFlag(cmd.Flags(), "config-file", "", "file", "a configuration file in etcd's format")
+	AddTextFlag(cmd.Flags(), "config-file", "", "file", "configuration file in etcd's format (YAML or JSON)")
 	cmd.Flags().SortFlags = false
 	showGroups(cmd)
 	AddCompletions(cmd)
@@ -32,7 +32,7 @@ func NewServerCommand() *cobra.Command {
 // loadResult is the result of reading all settings, from flags, environment and file.
 type loadResult struct {
 	settings *Server
-	values   map[string]sourcedValue // by the name of the setting, in the spelling that its kind has parsed
+	values   map[string]sourcedValue // by setting name, in canonical form
 	warnings []string
 	errs     []error // each is a reason why the server would not start
 }
@@ -123,25 +123,25 @@ func (r *loadResult) checkTogether() {
 	r.warnings = append(r.warnings, c.warnings()...)
 }
 
-// HasDataDir reports whether there is a data folder. If so, the settings about the beginning of the cluster cannot
-// keep the server from starting.
+// HasDataDir reports whether the data directory is initialized. If so, the bootstrap settings cannot keep the server
+// from starting.
 func (c *Server) HasDataDir() bool {
 	_, _, err := balsa.FolderOwner(c.Config.Dir)
 	return err == nil
 }
 
-// mayIgnore reports whether a setting may be wrong without harm. It needs the name and the folder, which are
-// applied before all others.
+// mayIgnore reports whether an invalid value of a setting is harmless. It needs name and data-dir, which are applied
+// first.
 func (c *Server) mayIgnore(name string) bool {
 	c.defaultDataDir()
 	return strings.HasPrefix(name, "initial-") && c.HasDataDir()
 }
 
 func ignoredAtRestart(err error) string {
-	return err.Error() + "; ignored, because the data folder says which member this is"
+	return err.Error() + "; ignored, because the data directory already identifies this member"
 }
 
-// defaultDataDir names the data folder if no setting does.
+// defaultDataDir sets the data directory if no setting does.
 func (c *Server) defaultDataDir() {
 	if c.Config.Dir == "" {
 		c.Config.Dir = c.Config.Name + ".balsa"
@@ -152,16 +152,16 @@ func (c *Server) defaultDataDir() {
 func (c *Server) warnings() (warnings []string) {
 	warnings = append(warnings, c.notes...)
 	for _, address := range c.wildcardAddresses(c.advertise) {
-		warnings = append(warnings, fmt.Sprintf("clients are told to reach this member at %s, which is no address to "+
-			"reach: set --advertise-client-urls", address))
+		warnings = append(warnings, fmt.Sprintf("the advertised client address %s is a wildcard address, which "+
+			"clients cannot dial: set --advertise-client-urls", address))
 	}
 	if n := len(c.Cluster); n%2 == 0 && n > 0 && c.state == "new" && !c.HasDataDir() {
-		warnings = append(warnings, fmt.Sprintf("a cluster of %d survives no more failures than one of %d", n, n-1))
+		warnings = append(warnings, fmt.Sprintf("a cluster of %d tolerates no more failures than one of %d", n, n-1))
 	}
 	return warnings
 }
 
-// finish checks what several settings say together, and completes the configuration.
+// finish validates the settings against each other, and completes the configuration.
 func (c *Server) finish(values map[string]sourcedValue) error {
 	if c.Config.Name == "" {
 		return cli.InputError("%s must not be empty", values["name"].where)
@@ -215,11 +215,11 @@ func (c *Server) checkFirstStart(values map[string]sourcedValue) error {
 			return cli.InputError("%s %w", g.where, err)
 		}
 	case g.value != "":
-		return cli.InputError("%s and %s exclude each other: one begins a cluster, the other asks one that runs who "+
-			"its "+
-			"members are", g.where, values["join"].where)
+		return cli.InputError("%s and %s are mutually exclusive: the first lists the members, the second fetches "+
+			"them from a running cluster", g.where, values["join"].where)
 	case len(c.PeerURLs) == 0:
-		return cli.InputError("--initial-advertise-peer-urls is missing: say where the other members reach this one")
+		return cli.InputError("--initial-advertise-peer-urls is missing: set it to the URL at which peers reach this " +
+			"member")
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (c *Server) Bootstrap() bootstrap.Config {
 	}
 }
 
-// wildcardAddresses returns those of the URLs' addresses at which nobody can reach a server.
+// wildcardAddresses returns the URLs' addresses that cannot be dialed, such as 0.0.0.0.
 func (c *Server) wildcardAddresses(urls []string) (all []string) {
 	for _, address := range slices.DeleteFunc(uniqueAddresses(urls), transport.IsSocket) {
 		host, _, _ := net.SplitHostPort(address) // parsed before, so there is no error

@@ -13,24 +13,26 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
-// maintenance has the settings for what a cluster does with its data by itself.
-var maintenance = group{"Upkeep", []Setting{
+// maintenance has the settings for automatic compaction and corruption checks.
+var maintenance = group{"Compaction and corruption checks", []Setting{
 	wordSetting("auto-compaction-mode", "periodic",
-		"keep old revisions for a time (periodic), or a number of them (revision)", []string{"periodic", "revision"},
+		"retain history by age (periodic) or by number of revisions (revision)", []string{"periodic", "revision"},
 		func(c *Server) *string { return &c.compactionMode }),
-	{"auto-compaction-retention", "0", "that time, in hours without a unit, or that number; 0: clients compact",
+	{"auto-compaction-retention", "0", "history to retain: a duration (hours without a unit) or a number of " +
+		"revisions; 0: no automatic compaction",
 		kindRetention, nil, (*Server).setRetention},
-	timeSetting("corrupt-check-time", "0s", "how often the leader compares the data of all members; 0: never",
+	timeSetting("corrupt-check-time", "0s", "interval at which the leader compares the data of all members; 0: never",
 		kindDuration, func(c *Server) *time.Duration { return &c.Config.CorruptCheckInterval }),
-	timeSetting("compact-hash-check-time", "1m0s", "the same for what was there at a compaction, with CompactHashCheck",
+	timeSetting("compact-hash-check-time", "1m0s",
+		"interval at which the leader compares the hashes of compacted revisions; needs CompactHashCheck",
 		kindDuration, func(c *Server) *time.Duration { return &c.compactHashCheck }),
-	{"feature-gates", "", "InitialCorruptCheck=true: serve only if the data are those of the others; " +
-		"CompactHashCheck=true: see above", kindList, nil, applyGates},
+	{"feature-gates", "", "InitialCorruptCheck=true: compare the data with the peers' before serving; " +
+		"CompactHashCheck=true: enable --compact-hash-check-time", kindList, nil, applyGates},
 }}
 
-var kindRetention = kind{"retention", "a time or a number", func(v string) (string, error) { return ParseNumber(v) }}
+var kindRetention = kind{"retention", "duration or number", func(v string) (string, error) { return ParseNumber(v) }}
 
-// setRetention must come after the mode, which says what the value means.
+// setRetention must run after the mode is set, which decides what the value means.
 func (c *Server) setRetention(v string) error {
 	if v == "" {
 		return nil
@@ -39,26 +41,26 @@ func (c *Server) setRetention(v string) error {
 	isNumber := err == nil && n >= 0
 	if c.compactionMode == "revision" {
 		if !isNumber {
-			return errors.New("is no number of revisions: write one, as in 1000, or choose --auto-compaction-mode " +
-				"periodic for a time")
+			return errors.New("is not a number of revisions: use one such as 1000, or set --auto-compaction-mode " +
+				"periodic for a duration")
 		}
 		c.Config.CompactionRevisions = n
 		return nil
 	}
 	if isNumber {
 		if n > int64(math.MaxInt64/time.Hour) {
-			return errors.New("is more hours than there are: write a number of hours, or a time with a unit, as in 30m")
+			return errors.New("is too many hours: use fewer, or a duration with a unit, such as 30m")
 		}
 		if n >= 1000 {
 			c.notes = append(c.notes, fmt.Sprintf("--auto-compaction-retention %d keeps old revisions for %d hours: "+
-				"to keep as many revisions set --auto-compaction-mode revision", n, n))
+				"to keep that many revisions, set --auto-compaction-mode revision", n, n))
 		}
 		c.Config.CompactionPeriod = time.Duration(n) * time.Hour
 		return nil
 	}
 	text, err := parseTime(v, time.Nanosecond)
 	if err != nil {
-		return errors.New("is no time: write a number of hours, or a time with a unit, as in 30m")
+		return errors.New("is not a duration: use a number of hours, or a unit such as 30m")
 	}
 	c.Config.CompactionPeriod, err = time.ParseDuration(text)
 	return err
@@ -66,9 +68,9 @@ func (c *Server) setRetention(v string) error {
 
 // ignoredGates are etcd's feature gates for things that Balsa does in another way, or does not have.
 var ignoredGates = map[string]string{
-	"StopGRPCServiceOnDefrag": "has no meaning in Balsa", "TxnModeWriteWithSharedBuffer": "has no meaning in Balsa",
-	"SetMemberLocalAddr": "is not supported yet", "FastLeaseKeepAlive": "has no meaning in Balsa",
-	"PriorityRequest": "has no meaning in Balsa",
+	"StopGRPCServiceOnDefrag": "has no effect in Balsa", "TxnModeWriteWithSharedBuffer": "has no effect in Balsa",
+	"SetMemberLocalAddr": "is not supported yet", "FastLeaseKeepAlive": "has no effect in Balsa",
+	"PriorityRequest": "has no effect in Balsa",
 	"LeaseCheckpoint": "is not supported yet", "LeaseCheckpointPersist": "is not supported yet",
 }
 
@@ -81,7 +83,7 @@ func applyGates(c *Server, v string) error {
 		}
 		on, err := ParseBool(value)
 		if err != nil {
-			return fmt.Errorf("does not say whether %s is on: write %s=true or %s=false", name, name, name)
+			return fmt.Errorf("has no valid value for %s: use %s=true or %s=false", name, name, name)
 		}
 		switch idle, known := ignoredGates[name]; {
 		case name == "InitialCorruptCheck":
@@ -89,7 +91,7 @@ func applyGates(c *Server, v string) error {
 		case name == "CompactHashCheck":
 			compactions = on == "true"
 		case !known:
-			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: there is no gate %s%s: ignored",
+			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: unknown gate %s%s: ignored",
 				name, cli.DidYouMean(name, []string{"InitialCorruptCheck", "CompactHashCheck"}, "")))
 		case on == "true":
 			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: %s %s: ignored", name, idle))
@@ -101,7 +103,7 @@ func applyGates(c *Server, v string) error {
 	return nil
 }
 
-// renamed are flags from before etcd 3.7, with the settings that have taken their place.
+// renamed maps flags from before etcd 3.7 to the settings that replace them.
 var renamed = map[string]string{
 	"experimental-corrupt-check-time":             "corrupt-check-time",
 	"experimental-compact-hash-check-time":        "compact-hash-check-time",
@@ -118,7 +120,7 @@ var renamedGates = map[string]string{
 	"experimental-compact-hash-check-enabled": "CompactHashCheck",
 }
 
-// rename gives the values of renamed flags to the settings that have taken their place, if these are not set.
+// rename copies the values of renamed flags to their replacements, unless those are set.
 func rename(values map[string]sourcedValue) {
 	gates := values["feature-gates"]
 	for _, old := range slices.Sorted(maps.Keys(renamed)) {

@@ -26,10 +26,10 @@ func TestUpkeepSettings(t *testing.T) {
 		{args: "--auto-compaction-retention 1000", want: "1000h0m0s 0 0s 0s false",
 			warn: "keeps old revisions for 1000 hours"},
 		{args: "--auto-compaction-retention 1d",
-			fail: `--auto-compaction-retention "1d" is no time: write a number of hours`},
-		{args: "--auto-compaction-retention -1", fail: "is no time"},
-		{args: "--auto-compaction-retention 99999999999", fail: "more hours than there are"},
-		{args: "--auto-compaction-mode revision --auto-compaction-retention 1h", fail: "is no number of revisions"},
+			fail: `--auto-compaction-retention "1d" is not a duration: use a number of hours`},
+		{args: "--auto-compaction-retention -1", fail: "is not a duration"},
+		{args: "--auto-compaction-retention 99999999999", fail: "too many hours"},
+		{args: "--auto-compaction-mode revision --auto-compaction-retention 1h", fail: "is not a number of revisions"},
 		{args: "--auto-compaction-mode none", fail: "must be periodic or revision"},
 
 		{args: "--corrupt-check-time 1h", want: "0s 0 1h0m0s 0s false"},
@@ -41,8 +41,8 @@ func TestUpkeepSettings(t *testing.T) {
 		{args: "--feature-gates=LeaseCheckpoint=true,PriorityRequest=false", want: "0s 0 0s 0s false",
 			warn: "--feature-gates: LeaseCheckpoint is not supported yet: ignored"},
 		{args: "--feature-gates=InitialCorrupCheck=true", want: "0s 0 0s 0s false",
-			warn: "there is no gate InitialCorrupCheck"},
-		{args: "--feature-gates=InitialCorruptCheck", fail: "write InitialCorruptCheck=true or"},
+			warn: "unknown gate InitialCorrupCheck"},
+		{args: "--feature-gates=InitialCorruptCheck", fail: "use InitialCorruptCheck=true or"},
 
 		{args: "--experimental-initial-corrupt-check --experimental-corrupt-check-time 2h",
 			want: "0s 0 2h0m0s 0s true"},
@@ -52,7 +52,7 @@ func TestUpkeepSettings(t *testing.T) {
 		{args: "--experimental-initial-corrupt-check=true --feature-gates=InitialCorruptCheck=false",
 			want: "0s 0 0s 0s false"},
 		{args: "--experimental-corrupt-check-time 2h --corrupt-check-time 3h", want: "0s 0 3h0m0s 0s false"},
-		{args: "--experimental-corrupt-check-time x", fail: `--experimental-corrupt-check-time "x" is no time`},
+		{args: "--experimental-corrupt-check-time x", fail: `--experimental-corrupt-check-time "x" is not a duration`},
 	} {
 		c, warnings, err := read(t, strings.Fields(test.args), nil, test.file)
 		name := test.args + test.file

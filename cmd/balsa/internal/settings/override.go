@@ -17,8 +17,8 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// Beside a configuration file etcd ignores all flags and variables, so images and units carry ones that nobody means.
-// Balsa uses them only where that cannot make the member less safe than the file alone does.
+// With a configuration file, etcd ignores all flags and variables, so images and units carry stale ones. Balsa uses
+// them only where that cannot make the member less safe than the file alone does.
 
 // override is a flag or an ETCD_ variable that differs from what the configuration file sets or leaves at its default.
 type override struct {
@@ -37,8 +37,8 @@ const (
 	weakens               // a variable is ignored; a flag is an error if it undoes what the file sets
 )
 
-// overrideRisks judges overrides by the name of their setting. Any override of a setting that is not here weakens, so a
-// new setting is protected until somebody decides otherwise.
+// overrideRisks classifies overrides by setting name. A setting that is not listed counts as weakening, so a new
+// setting is protected by default.
 var overrideRisks = func() map[string]func(override) risk {
 	all := map[string]func(override) risk{}
 	add := func(judge func(override) risk, names string) {
@@ -46,7 +46,8 @@ var overrideRisks = func() map[string]func(override) risk {
 			all[name] = judge
 		}
 	}
-	// The member's own certificates are for others to verify. For data-dir see checkFolder and checkEtcdData.
+	// The member's own certificates are for others to verify. For data-dir see checkDataDirConflict and
+	// CheckEtcdData.
 	add(func(override) risk { return noRisk }, `
 		name data-dir store heartbeat-interval election-timeout clock-drift memory store-cache-bytes
 		quota-backend-bytes max-txn-ops max-request-bytes max-learners max-concurrent-streams
@@ -112,7 +113,7 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 	all := maps.Clone(values)
 	for _, s := range All {
 		g := values[s.Name]
-		if g.origin <= fromFile || strings.HasPrefix(g.where, "BALSA_") { // nobody has set that for etcd
+		if g.origin <= fromFile || strings.HasPrefix(g.where, "BALSA_") { // cannot be left over from etcd
 			continue
 		}
 		value, invalid := s.kind.parse(g.value)
@@ -129,16 +130,15 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 		case r == noRisk, r == redirects && g.origin == fromFlag:
 		case g.origin == fromEnvironment:
 			values[s.Name] = base[s.Name]
-			warnings = append(warnings, fmt.Sprintf("%s is ignored beside a configuration file, as in etcd: "+
-				"to use it, set %s in the file", g.where, s.Name))
+			warnings = append(warnings, fmt.Sprintf("%s is ignored because a configuration file is used, as in etcd: "+
+				"to apply it, set %s in the file", g.where, s.Name))
 		case undone != "":
 			values[s.Name] = base[s.Name]
-			errs = append(errs, cli.InputError("%s would weaken %s, and etcd ignores flags beside a configuration "+
-				"file: "+
-				"remove the flag, or change the file", g.where, undone))
+			errs = append(errs, cli.InputError("%s would weaken %s, and etcd ignores flags when it reads a "+
+				"configuration file: remove the flag, or change the file", g.where, undone))
 		default:
-			warnings = append(warnings, fmt.Sprintf("%s is used, although etcd ignores flags beside a configuration "+
-				"file: remove it if it is left over", g.where))
+			warnings = append(warnings, fmt.Sprintf("%s is used, although etcd ignores flags when it reads a "+
+				"configuration file: remove it if it is a leftover", g.where))
 		}
 	}
 	return warnings, errs
@@ -198,7 +198,7 @@ func (o override) advertiseRisk() risk {
 	return unless(slices.ContainsFunc(o.urls(listen), isPlaintext) || o.every(client.IsSecure), redirects)
 }
 
-// listensWithin reports whether the listeners of an override let in nobody whom the file keeps out.
+// listensWithin reports whether an override's listeners admit only clients that the file admits.
 func (o override) listensWithin() bool {
 	main, ca, advertised := "listen-client-urls", "trusted-ca-file", o.urls("advertise-client-urls")
 	if o.name == "listen-peer-urls" {
@@ -212,8 +212,8 @@ func (o override) listensWithin() bool {
 		if slices.ContainsFunc(append(o.urls(o.name), o.urls(main)...), reaches) {
 			return true
 		}
-		// A file without listen URLs may count on the environment for them: it advertises a remote address, or
-		// certificates keep strangers out.
+		// A file without listen URLs may rely on the environment for them: it advertises a remote address, or requires
+		// client certificates.
 		return !o.inFile(main) && (client.IsSecure(u) && o.all[ca].value != "" ||
 			slices.ContainsFunc(advertised, func(b string) bool {
 				return (client.IsSecure(u) || isPlaintext(b)) && !isLocal(b)
@@ -222,8 +222,8 @@ func (o override) listensWithin() bool {
 	return o.every(within)
 }
 
-// reachesNoFurther reports whether everybody who can connect to the URL u can connect to base. Another port counts as
-// further unless anyPort is set: a firewall may guard only the file's.
+// reachesNoFurther reports whether every client that can connect to the URL u can connect to base. Another port counts
+// as further unless anyPort is set: a firewall may guard only the file's.
 func reachesNoFurther(u, base string, anyPort bool) bool {
 	a, b := transport.AddressOf(u), transport.AddressOf(base)
 	if transport.IsSocket(b) || isLocal(u) {

@@ -49,7 +49,7 @@ func fill(t *testing.T, page, mark, table string) string {
 func settingsTable() string {
 	var b strings.Builder
 	for _, g := range groups {
-		fmt.Fprintf(&b, "\n**%s**\n\n| setting | value | default | what it is |\n|---|---|---|---|\n", g.title)
+		fmt.Fprintf(&b, "\n### %s\n\n| setting | value | default | description |\n|---|---|---|---|\n", g.title)
 		for _, s := range g.settings {
 			value := s.kind.doc
 			if s.words != nil {
@@ -73,14 +73,14 @@ func etcdTable() string {
 	for _, name := range slices.Sorted(maps.Keys(etcdFlags)) {
 		f := etcdFlags[name]
 		text := map[reaction]string{
-			noEffect: "a warning: it has no meaning in Balsa", unsupported: "a warning: it is not supported yet",
-			rejection:   "an error: " + f.why,
-			renamedFlag: "nothing: it is the setting that has its name in etcd 3.7, or a feature gate",
+			noEffect: "warning: no effect in Balsa", unsupported: "warning: not supported yet",
+			rejection:   "error: " + f.why,
+			renamedFlag: "alias of the setting or feature gate in etcd 3.7",
 		}[f.reaction]
 		names[text] = append(names[text], code(name))
 	}
 	var b strings.Builder
-	b.WriteString("\n| what the server says | settings |\n|---|---|\n")
+	b.WriteString("\n| result | settings |\n|---|---|\n")
 	for _, text := range slices.Sorted(maps.Keys(names)) {
 		fmt.Fprintf(&b, "| %s | %s |\n", text, strings.Join(names[text], ", "))
 	}

@@ -67,11 +67,11 @@ func TestSettings(t *testing.T) {
 				"http://127.0.0.1:23811] 100ms 1s"},
 		{name: "one dash", args: "-name=x -heartbeat-interval 50", want: "x x.balsa 50ms"},
 		{name: "flag over all", args: "--name flag", env: "ETCD_NAME=etcd BALSA_NAME=balsa", file: "name: file",
-			want: "flag flag.balsa", warn: "--name on the command line is used, BALSA_NAME is not"},
+			want: "flag flag.balsa", warn: "--name on the command line overrides BALSA_NAME"},
 		{name: "BALSA_ over ETCD_", env: "BALSA_NAME=balsa ETCD_NAME=etcd", file: "name: file",
-			want: "balsa balsa.balsa", warn: "BALSA_NAME in the environment is used, "},
+			want: "balsa balsa.balsa", warn: "BALSA_NAME in the environment overrides "},
 		{name: "environment over file", env: "ETCD_NAME=etcd", file: "name: file", want: "etcd etcd.balsa",
-			warn: "conf.yml line 1: name is not"},
+			warn: "conf.yml line 1: name"},
 		{name: "file over default", file: "name: file\ndata-dir:\nelection-timeout: 2000",
 			want: "file file.balsa 100ms 2s"},
 		{name: "flag and file mix", args: "--election-timeout 3000", file: "name: file\nelection-timeout: 2000",
@@ -79,7 +79,7 @@ func TestSettings(t *testing.T) {
 		{name: "a flag that repeats the environment", args: "--name x", env: "ETCD_NAME=x", want: "x x.balsa"},
 		{name: "file in the environment", env: "ETCD_CONFIG_FILE=testdata/etcd.conf.yml",
 			want: "sample sample.etcd client [10.0.0.1:2379 127.0.0.1:2379] 200ms 2s",
-			warn: "has no meaning in Balsa: ignored"},
+			warn: "has no effect in Balsa: ignored"},
 		{name: "units", args: "--heartbeat-interval 50ms --election-timeout 1s", want: "50ms 1s"},
 		{name: "JSON", file: `{"name": "j", "listen-client-urls": "http://127.0.0.1:1"}`,
 			want: "j j.balsa client [127.0.0.1:1]"},
@@ -96,17 +96,17 @@ func TestSettings(t *testing.T) {
 			want: "[default http://127.0.0.1:2380]"},
 		{name: "etcd's flags", args: "--snapshot-count=5 --pre-vote --strict-reconfig-check=false " +
 			"--feature-gates=InitialCorruptCheck=true",
-			warn: "--pre-vote has no meaning in Balsa: ignored; --snapshot-count has no meaning in Balsa: ignored"},
+			warn: "--pre-vote has no effect in Balsa: ignored; --snapshot-count has no effect in Balsa: ignored"},
 		{name: "etcd's variables", env: "ETCD_WAL_DIR=x ETCD_PORT_2379_TCP=x ETCDCTL_API=3",
 			warn: "ETCD_WAL_DIR is not supported yet: ignored"},
 		{name: "a variable that is misspelt", env: "BALSA_NAMEE=x",
-			warn: "BALSA_NAMEE is set, and no setting has that name: ignored"},
+			warn: "BALSA_NAMEE is not a known setting: ignored"},
 		{name: "clients' variables", env: "BALSA_ENDPOINTS=x BALSA_WRITE_OUT=json"},
 		{name: "an address that nobody reaches", args: "--listen-client-urls http://0.0.0.0:2379",
-			warn: "clients are told to reach this member at 0.0.0.0:2379, which is no address to reach: set " +
+			warn: "the advertised client address 0.0.0.0:2379 is a wildcard address, which clients cannot dial: set " +
 				"--advertise-client-urls"},
 		{name: "an even cluster", args: "--initial-cluster default=http://localhost:2380,b=http://b:2380",
-			warn: "a cluster of 2 survives no more failures than one of 1"},
+			warn: "a cluster of 2 tolerates no more failures than one of 1"},
 		{name: "an even cluster that this one joins",
 			args: "--initial-cluster-state existing --initial-cluster default=http://localhost:2380,b=http://b:2380",
 			want: "default"},
@@ -126,9 +126,9 @@ func TestSettings(t *testing.T) {
 				"peer-transport-security:\ndiscovery-config: {token: '', client: {endpoints: []}}\n" +
 				"socket-options: {reuse-port: no}", want: "default"},
 		{name: "one data folder, twice", env: "ETCD_DATA_DIR=./x", file: "data-dir: x/", want: "default ./x",
-			warn: "ETCD_DATA_DIR in the environment is used"},
+			warn: "ETCD_DATA_DIR in the environment overrides"},
 		{name: "a data folder that was typed", args: "--data-dir y", env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",
-			want: "default y", warn: "--data-dir on the command line is used, ETCD_DATA_DIR is not"},
+			want: "default y", warn: "--data-dir on the command line overrides ETCD_DATA_DIR"},
 		{name: "a data folder of an image's own", env: "ETCD_DATA_DIR=/a BALSA_DATA_DIR=/b", want: "default /b"},
 		{name: "words in capitals", args: "--initial-cluster-state NEW --log-level Debug", file: "LOG_FORMAT: Console",
 			want: "default"},
@@ -206,7 +206,7 @@ func TestSettingsNumbers(t *testing.T) {
 	}
 }
 
-// TestMemorySetting: sizes as people write them, in all places, and a share of what there is.
+// TestMemorySetting: sizes in all spellings and from all sources, and percentages.
 func TestMemorySetting(t *testing.T) {
 	there := server.AvailableMemory()
 	for _, test := range []struct {
@@ -246,22 +246,22 @@ func TestAccessSettings(t *testing.T) {
 // what would be right.
 func TestSettingsWrong(t *testing.T) {
 	for _, test := range []struct{ args, env, file, want string }{
-		{args: "--initial-clutser x", want: "there is no flag --initial-clutser (did you mean --initial-cluster?); " +
-			"server --help lists them"},
-		{args: "--no-such-thing-at-all", want: "there is no flag --no-such-thing-at-all; server --help lists them"},
-		{args: "-q", want: "there is no flag -q; server --help lists them"},
-		{args: "--heartbeat-interval soon", want: `--heartbeat-interval "soon" is no time: write milliseconds, or a ` +
-			`number with a unit as in 100ms or 2s`},
-		{env: "ETCD_HEARTBEAT_INTERVAL=-5", want: `ETCD_HEARTBEAT_INTERVAL "-5" is no time: write milliseconds, or a ` +
-			`number with a unit as in 100ms or 2s`},
-		{file: "a: 1\n", want: "line 1: a is no setting"},
+		{args: "--initial-clutser x", want: "unknown flag --initial-clutser (did you mean --initial-cluster?); see " +
+			"server --help"},
+		{args: "--no-such-thing-at-all", want: "unknown flag --no-such-thing-at-all; see server --help"},
+		{args: "-q", want: "unknown flag -q; see server --help"},
+		{args: "--heartbeat-interval soon", want: `--heartbeat-interval "soon" is not a duration: use milliseconds, ` +
+			`or a unit such as 100ms or 2s`},
+		{env: "ETCD_HEARTBEAT_INTERVAL=-5", want: `ETCD_HEARTBEAT_INTERVAL "-5" is not a duration: use milliseconds, ` +
+			`or a unit such as 100ms or 2s`},
+		{file: "a: 1\n", want: "line 1: a is not a known setting"},
 		{file: "name: x\nlisten-client-url: http://x:1\n",
-			want: "line 2: listen-client-url is no setting (did you mean listen-client-urls?)"},
-		{file: "name: [a, {b: c}]\n", want: "line 1: name must be a list of words"},
-		{file: "name: {a: b}\n", want: "line 1: name must be one value"},
-		{file: "just words\n", want: `line 1: expected settings, one "name: value" a line`},
-		{file: "\tname: x\n", want: "line 1 begins with a tab, which YAML does not allow: write blanks"},
-		{file: "heartbeat-interval: x\n", want: `conf.yml line 1: heartbeat-interval "x" is no time`},
+			want: "line 2: listen-client-url is not a known setting (did you mean listen-client-urls?)"},
+		{file: "name: [a, {b: c}]\n", want: "line 1: name must be a list of strings"},
+		{file: "name: {a: b}\n", want: "line 1: name must be a single value"},
+		{file: "just words\n", want: `line 1: expected settings, one "name: value" per line`},
+		{file: "\tname: x\n", want: "line 1 begins with a tab, which YAML does not allow: use spaces"},
+		{file: "heartbeat-interval: x\n", want: `conf.yml line 1: heartbeat-interval "x" is not a duration`},
 		{args: "--config-file /none", want: "--config-file: open /none: no such file or directory"},
 		{args: "--heartbeat-interval 300", want: "--election-timeout (1s) must be at least five times " +
 			"--heartbeat-interval (300ms)"},
@@ -270,7 +270,7 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--listen-client-urls localhost:2379",
 			want: `--listen-client-urls "localhost:2379" contains "localhost:2379": use http://HOST:PORT`},
 		{args: "--listen-client-urls https://localhost:2379",
-			want: "https://localhost:2379 needs a certificate: name it with --cert-file and --key-file"},
+			want: "https://localhost:2379 needs a certificate: set --cert-file and --key-file"},
 		{args: "--listen-client-urls http://localhost",
 			want: `contains "http://localhost" without a port: use http://HOST:PORT`},
 		{args: "--listen-client-urls http://localhost:1/x",
@@ -282,14 +282,13 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--initial-cluster default=http://0.0.0.0:2380",
 			want: `--initial-cluster contains "http://0.0.0.0:2380" is a wildcard address`},
 		{args: "--initial-advertise-peer-urls http://[::]:2380",
-			want: `--initial-advertise-peer-urls "http://[::]:2380" contains "http://[::]:2380" stands for all ` +
-				`addresses`},
+			want: `--initial-advertise-peer-urls "http://[::]:2380" contains "http://[::]:2380" is a wildcard address`},
 		{args: "--initial-cluster default=http://a:1,default=http://localhost:2380",
 			want: `--initial-cluster gives the name "default" to http://a:1 and http://localhost:2380`},
-		{args: "--initial-cluster x", want: `--initial-cluster contains "x": write NAME=http://HOST:PORT, with ` +
-			`commas between`},
+		{args: "--initial-cluster x", want: `--initial-cluster contains "x": use NAME=http://HOST:PORT, separated by ` +
+			`commas`},
 		{args: "--initial-cluster a=http://a:1,b=http://a:1",
-			want: "--initial-cluster gives http://a:1 to a and to b: each member needs a URL of its own"},
+			want: "--initial-cluster assigns http://a:1 to both a and b: each member needs its own URL"},
 		{args: "--initial-cluster a=http://a:1",
 			want: `--initial-cluster does not name this member, "default": add default=http://localhost:2380, or say ` +
 				`with --name which one this is`},
@@ -298,67 +297,68 @@ func TestSettingsWrong(t *testing.T) {
 				"at http://localhost:2380: they must agree"},
 		{args: "--initial-cluster-state old", want: `--initial-cluster-state "old" must be new or existing`},
 		{args: "--max-txn-ops 0", want: "--max-txn-ops and --max-request-bytes must not be 0"},
-		{args: "--max-txn-ops many", want: `--max-txn-ops "many" is no number between 0 and 1048576`},
-		{args: "--max-request-bytes 25165825", want: `--max-request-bytes "25165825" is more than 25165824 (24 MiB), ` +
-			`which is what members can send each other at once`},
+		{args: "--max-txn-ops many", want: `--max-txn-ops "many" is not a number between 0 and 1048576`},
+		{args: "--max-request-bytes 25165825",
+			want: `--max-request-bytes "25165825" exceeds 25165824 (24 MiB), the limit for a message between members`},
 		{args: "--max-learners 0", want: `--max-learners "0" must not be 0`},
 		{args: "--join a", want: `--join "a" contains "a": use HOST:PORT`},
-		{args: "--join a:1", want: "--initial-advertise-peer-urls is missing: say where the other members reach this " +
-			"one"},
+		{args: "--join a:1", want: "--initial-advertise-peer-urls is missing: set it to the URL at which peers reach " +
+			"this member"},
 		{args: "--join a:1 --listen-peer-urls http://0.0.0.0:2380", want: "--initial-advertise-peer-urls is missing"},
 		{args: "--join a:1 --initial-cluster default=http://localhost:2380",
-			want: "--initial-cluster and --join exclude each other"},
+			want: "--initial-cluster and --join are mutually exclusive"},
 		{args: "--join a:1", env: "ETCD_INITIAL_CLUSTER=default=http://localhost:2380",
-			want: "ETCD_INITIAL_CLUSTER and --join exclude each other"},
-		{args: "--log-level loud", want: `--log-level "loud" is no log level: choose debug, info, warn or error`},
+			want: "ETCD_INITIAL_CLUSTER and --join are mutually exclusive"},
+		{args: "--log-level loud", want: `--log-level "loud" is not a log level: choose debug, info, warn or error`},
 		{args: "--log-format xml", want: `--log-format "xml" must be json or console`},
 		{args: "--enable-pprof=maybe", want: `--enable-pprof "maybe" must be true or false`},
 		{args: "--force-new-cluster=maybe", want: `--force-new-cluster "maybe" must be true or false`},
 		{args: "--tls-min-version 1.1", want: `--tls-min-version "1.1" must be TLS1.2 or TLS1.3`},
-		{args: "--cipher-suites ROT13", want: `contains "ROT13", which is no cipher suite that Go knows`},
+		{args: "--cipher-suites ROT13", want: `contains "ROT13", which is not a known cipher suite`},
 		{args: "--cipher-suites TLS_RSA_WITH_AES_128_GCM_SHA256 --tls-min-version TLS1.3",
-			want: "--cipher-suites are those of TLS 1.2, which --tls-min-version excludes"},
+			want: "--cipher-suites applies only to TLS 1.2, which --tls-min-version excludes"},
 		{args: "--auth-token jwt,pub-key=x", want: "sign-method= is no method"},
 		{args: "--auth-token jwt,sign-method=RS256,pub-key=/none", want: "pub-key: open /none: no such file"},
 		{args: "--auth-token jwt,sign-method=RS256", want: "needs priv-key=FILE, or pub-key=FILE"},
 		{args: "--auth-token magic", want: `"magic" is no kind of token: choose simple or jwt`},
-		{args: "--auth-token-ttl soon", want: `--auth-token-ttl "soon" is no time`},
-		{args: "--bcrypt-cost much", want: `--bcrypt-cost "much" is no number`},
+		{args: "--auth-token-ttl soon", want: `--auth-token-ttl "soon" is not a duration`},
+		{args: "--bcrypt-cost much", want: `--bcrypt-cost "much" is not a number`},
 		{args: "--host-whitelist http://a.example",
-			want: `contains "http://a.example": write the name or the address of a host alone`},
-		{args: "--cors ui.example", want: `--cors "ui.example" contains "ui.example": write http://HOST, ` +
+			want: `contains "http://a.example": use only a host name or an IP address`},
+		{args: "--cors ui.example", want: `--cors "ui.example" contains "ui.example": use http://HOST, ` +
 			`https://HOST:PORT or *`},
-		{args: "--cors https://ui.example/x", want: `write http://HOST, https://HOST:PORT or *`},
+		{args: "--cors https://ui.example/x", want: "use http://HOST, https://HOST:PORT or *"},
 		{args: "--enable-grpc-gateway=maybe", want: `--enable-grpc-gateway "maybe" must be true or false`},
-		{args: "--proxy on", want: "--proxy is not supported: this would be a member"},
+		{args: "--proxy on", want: "--proxy is not supported: the server would run as a member"},
 		{file: "peer-transport-security: {cert-fil: a}\n",
-			want: "peer-transport-security cert-fil is no setting (did you mean peer-cert-file?)"},
-		{file: "socket-options: &a {b: *a}\n", want: "line 1: sections within sections without end"},
-		{file: "peer-transport-security: on\n", want: "line 1: peer-transport-security must have settings of its own"},
+			want: "peer-transport-security cert-fil is not a known setting (did you mean peer-cert-file?)"},
+		{file: "socket-options: &a {b: *a}\n", want: "line 1: sections are nested too deeply"},
+		{file: "peer-transport-security: on\n",
+			want: "line 1: peer-transport-security must be a section with nested settings"},
 		{file: "discovery-config: {token: x}\n",
-			want: "line 1: discovery-config token is not supported: name the members with --initial-cluster"},
+			want: "line 1: discovery-config token is not supported: list the members in --initial-cluster"},
 		{file: "discovery-config:\n  client:\n    endpoints: [http://x:1]\n",
 			want: "line 3: discovery-config endpoints is not supported"},
 		{file: "log-level: info\nname: B\xfcro\n",
-			want: "line 2 has letters that are not UTF-8: save the file as UTF-8"},
+			want: "line 2 is not valid UTF-8: save the file as UTF-8"},
 		{file: "# etcd\nETCD_NAME=x\nETCD_DATA_DIR=/x\n",
-			want: "line 2 sets a variable of the environment: load the file there"},
-		{file: "name: x\nname: y\n", want: "line 2: name contradicts "},
-		{file: "name: x\n---\nname: y\n", want: "line 2: a second document begins here"},
+			want: "line 2 sets an environment variable: load the file into the environment"},
+		{file: "name: x\nname: y\n", want: "line 2: name conflicts with "},
+		{file: "name: x\n---\nname: y\n", want: "line 2: a second YAML document starts here"},
 		{env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",
-			want: `conf.yml line 1: data-dir names the data folder "/b", and ETCD_DATA_DIR names "/a"`},
+			want: `conf.yml line 1: data-dir sets the data directory to "/b", but ETCD_DATA_DIR sets it to "/a"`},
 		{env: "ETCD_DATA_DIR=/a BALSA_DATA_DIR=/b", file: "data-dir: /a",
-			want: `data-dir names the data folder "/a", and BALSA_DATA_DIR names "/b"`},
-		{args: "--grpc-keepalive-timeout 20", want: `--grpc-keepalive-timeout "20" has no unit, and would be 20ns: ` +
-			`write 20s or 20ms`},
+			want: `data-dir sets the data directory to "/a", but BALSA_DATA_DIR sets it to "/b"`},
+		{args: "--grpc-keepalive-timeout 20", want: `--grpc-keepalive-timeout "20" has no unit and would mean 20ns: ` +
+			`use 20s or 20ms`},
 		{args: "--election-timeout 10us", want: `--election-timeout "10us" is less than a millisecond`},
-		{args: "--quota-backend-bytes 1.500", want: `--quota-backend-bytes "1.500" is no size: write a number of ` +
-			`bytes, or one with a unit as in 8GB or 2GiB`},
-		{args: "--memory 512", want: `--memory "512" is less than a server needs, which is 64 MiB: write a size with ` +
-			`its unit, as in 2GiB`},
-		{args: "--memory 0%", want: `--memory "0%" must be more than 0% and at most 100%, as in 50%`},
-		{args: "--memory -1", want: `--memory "-1" is no size: write one with a unit as in 2GiB, or a share`},
-		{env: "ETCD_DISCOVERY=https://x", want: "ETCD_DISCOVERY is not supported: name the members with " +
+		{args: "--quota-backend-bytes 1.500", want: `--quota-backend-bytes "1.500" is not a size: use a number of ` +
+			`bytes, or a unit such as 8GB or 2GiB`},
+		{args: "--memory 512", want: `--memory "512" is below the minimum of 64 MiB: use a size with a unit, such as ` +
+			`2GiB`},
+		{args: "--memory 0%", want: `--memory "0%" must be greater than 0% and at most 100%, such as 50%`},
+		{args: "--memory -1", want: `--memory "-1" is not a size: use a unit such as 2GiB, or a percentage`},
+		{env: "ETCD_DISCOVERY=https://x", want: "ETCD_DISCOVERY is not supported: list the members in " +
 			"--initial-cluster"},
 		{args: "--name=", want: "--name must not be empty"},
 		{args: "extra", want: "usage: balsa server [flags]"},
@@ -396,7 +396,7 @@ func TestCheckDataDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ dir, want string }{
-		{empty, ""}, {used, ""}, {empty + "/none", ""}, {etcd, "is the data folder of an etcd"},
+		{empty, ""}, {used, ""}, {empty + "/none", ""}, {etcd, "is etcd's data directory"},
 	} {
 		err := checkDataDir(test.dir)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// origin says where the value of a setting comes from. Later ones win over earlier ones.
+// origin is the source of a setting's value. Later ones override earlier ones.
 type origin int
 
 const (
@@ -22,7 +22,7 @@ const (
 	fromFlag
 )
 
-// sourcedValue is the value of a setting. where says in an error where the value was given.
+// sourcedValue is the value of a setting. where names its source in errors.
 type sourcedValue struct {
 	value  string
 	origin origin
@@ -94,13 +94,13 @@ func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[strin
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		used := values[name]
 		if g, ok := file[name]; ok && used.origin == fromEnvironment && g.value != used.value {
-			warn("%s in the environment is used, %s is not", used.where, g.where)
+			warn("%s in the environment overrides %s", used.where, g.where)
 		} else if used.origin == fromFlag && env[name].value != used.value {
-			warn("--%s on the command line is used, %s is not", name, env[name].where)
+			warn("--%s on the command line overrides %s", name, env[name].where)
 		}
 	}
 	for _, name := range unknown {
-		warn("%s is set, and no setting has that name: ignored", name)
+		warn("%s is not a known setting: ignored", name)
 	}
 	r.values = values
 }
@@ -132,7 +132,7 @@ func environment(environ []string, known func(string) bool) (env map[string]sour
 // checkEtcdFlags returns a warning for each of etcd's settings that does nothing here. For those that must not be
 // ignored it returns errors, one for each reason.
 func checkEtcdFlags(values map[string]sourcedValue) (warnings []string, errs []error) {
-	refused := map[string][]string{} // by the reason: where the refused settings are set
+	rejected := map[string][]string{} // by reason: where the rejected settings are set
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		f, ok := etcdFlags[name]
 		if !ok {
@@ -141,25 +141,25 @@ func checkEtcdFlags(values map[string]sourcedValue) (warnings []string, errs []e
 		g := values[name]
 		switch f.reactionTo(g.value) {
 		case noEffect:
-			warnings = append(warnings, fmt.Sprintf("%s has no meaning in Balsa: ignored", g.where))
+			warnings = append(warnings, fmt.Sprintf("%s has no effect in Balsa: ignored", g.where))
 		case unsupported:
 			warnings = append(warnings, fmt.Sprintf("%s is not supported yet: ignored", g.where))
 		case rejection:
-			refused[f.why] = append(refused[f.why], g.where)
+			rejected[f.why] = append(rejected[f.why], g.where)
 		}
 	}
-	for _, why := range slices.Sorted(maps.Keys(refused)) {
+	for _, why := range slices.Sorted(maps.Keys(rejected)) {
 		verb := "is"
-		if len(refused[why]) > 1 {
+		if len(rejected[why]) > 1 {
 			verb = "are"
 		}
-		errs = append(errs, cli.InputError("%s %s not supported: %s", strings.Join(refused[why], ", "), verb, why))
+		errs = append(errs, cli.InputError("%s %s not supported: %s", strings.Join(rejected[why], ", "), verb, why))
 	}
 	return warnings, errs
 }
 
-// checkDataDirConflict returns an error if two sources name different data folders. A member that starts in the wrong
-// folder starts empty, and forgets its votes. For other settings one source wins, but here a forgotten variable
+// checkDataDirConflict returns an error if two sources name different data directories. A member that starts in the
+// wrong one starts empty, and forgets its votes. For other settings one source wins, but here a forgotten variable
 // would decide. A flag may decide: it was typed for this start.
 func checkDataDirConflict(fs *pflag.FlagSet, environ []string, file map[string]sourcedValue) error {
 	if f := fs.Lookup("data-dir"); f.Changed && f.Value.String() != "" {
@@ -176,8 +176,8 @@ func checkDataDirConflict(fs *pflag.FlagSet, environ []string, file map[string]s
 	}
 	for _, g := range all {
 		if absPath(g.value) != absPath(all[0].value) {
-			return cli.InputError("%s names the data folder %q, and %s names %q: leave only the right one, because in "+
-				"the wrong one this member would start empty", all[0].where, all[0].value, g.where, g.value)
+			return cli.InputError("%s sets the data directory to %q, but %s sets it to %q: remove the wrong one, in "+
+				"which this member would start empty", all[0].where, all[0].value, g.where, g.value)
 		}
 	}
 	return nil
@@ -185,7 +185,7 @@ func checkDataDirConflict(fs *pflag.FlagSet, environ []string, file map[string]s
 
 func absPath(dir string) string {
 	path, err := filepath.Abs(dir)
-	if err != nil { // there is no working folder any more
+	if err != nil { // the working directory is gone
 		return filepath.Clean(dir)
 	}
 	return path

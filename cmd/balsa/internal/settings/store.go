@@ -10,10 +10,10 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// StoreDir is where a server keeps its keys, inside its data folder.
+// StoreDir is the subdirectory of the data directory that holds the disk store.
 const StoreDir = "store"
 
-// ConfigureStore has the server keep its keys where the setting says.
+// ConfigureStore applies --store.
 func (c *Server) ConfigureStore() {
 	if c.store == "memory" {
 		return
@@ -44,18 +44,16 @@ const (
 	memtableMin = 1 << 20
 )
 
-// ExplainStore says what to do about the error of a start if the keys are on disk, and the setting says that they are
-// to be in memory.
+// ExplainStore adds advice to a startup error if the keys are on disk but --store is memory.
 func (c *Server) ExplainStore(err error) error {
 	if c.store != "memory" {
 		return err
 	}
-	folder, unread := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
-	if unread != nil || !folder.StateElsewhere {
+	dataDir, unread := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	if unread != nil || !dataDir.StateElsewhere {
 		return err
 	}
-	return cli.InputError("--store memory does not go with %s, whose keys are only on disk: start it with --store "+
-		"disk; "+
-		"or make a new data folder, with \"balsa snapshot restore %[1]s --data-dir NEW\" for a new cluster, or an "+
-		"empty one with \"balsa members replace\"", c.Config.Dir)
+	return cli.InputError(`--store memory cannot open %s, whose keys are only in the disk store: start it with `+
+		`--store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW" for a new cluster, `+
+		`or an empty one after "balsa members replace"`, c.Config.Dir)
 }

@@ -38,110 +38,116 @@ type group struct {
 
 // groups is the table of the settings of "balsa server". They are applied in this order.
 var groups = []group{
-	{"This member", []Setting{
-		textSetting("name", "default", "this member's name", func(c *Server) *string { return &c.Config.Name }),
-		textSetting("data-dir", "", "its data folder (default NAME.balsa)",
+	{"Member", []Setting{
+		textSetting("name", "default", "name of this member", func(c *Server) *string { return &c.Config.Name }),
+		textSetting("data-dir", "", "data directory (default NAME.balsa)",
 			func(c *Server) *string { return &c.Config.Dir }),
-		wordSetting("store", "disk", "where it keeps the keys: on disk, or in memory", []string{"disk", "memory"},
+		wordSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
 			func(c *Server) *string { return &c.store }),
 	}},
-	{"Addresses", []Setting{
-		urlsSetting("listen-client-urls", "http://localhost:2379", "where to answer clients",
+	{"Listeners", []Setting{
+		urlsSetting("listen-client-urls", "http://localhost:2379", "URLs to listen on for client traffic",
 			func(c *Server) *[]string { return &c.listenClient }),
-		urlsSetting("advertise-client-urls", "", "where clients reach it (default: as they are answered)",
+		urlsSetting("advertise-client-urls", "", "client URLs to advertise (default: --listen-client-urls)",
 			func(c *Server) *[]string { return &c.advertise }),
-		{"listen-peer-urls", "http://localhost:2380", "where to answer the other members", kindURLs, nil,
+		{"listen-peer-urls", "http://localhost:2380", "URLs to listen on for peer traffic", kindURLs, nil,
 			func(c *Server, v string) (err error) {
 				c.listenPeer, err = parseURLs(v)
 				return err
 			}},
-		{"initial-advertise-peer-urls", "http://localhost:2380", "where the other members reach it", kindURLs, nil,
+		{"initial-advertise-peer-urls", "http://localhost:2380", "peer URLs to advertise to the other members",
+			kindURLs, nil,
 			func(c *Server, v string) (err error) {
 				c.PeerURLs, err = client.ParsePeerURLs(v)
 				return err
 			}},
-		urlsSetting("listen-metrics-urls", "", "where to serve /metrics and the health checks as well",
+		urlsSetting("listen-metrics-urls", "", "additional URLs that serve /metrics and the health checks",
 			func(c *Server) *[]string { return &c.listenMetrics }),
-		urlsSetting("listen-client-http-urls", "", "where to serve HTTP as well; /debug/ is then served only there",
+		urlsSetting("listen-client-http-urls", "", "additional URLs that serve HTTP; /debug/ is then served only there",
 			func(c *Server) *[]string { return &c.clientHTTP }),
 	}},
 	clientTLS, peerTLS, commonTLS,
-	{"Calls over HTTP", []Setting{
-		{"enable-grpc-gateway", "true", "answer calls in JSON over HTTP, below /v3/", kindBool, nil,
+	{"HTTP gateway and web UI", []Setting{
+		{"enable-grpc-gateway", "true", "serve the JSON API under /v3/", kindBool, nil,
 			func(c *Server, v string) error {
 				c.Config.NoGateway = v == "false"
 				return nil
 			}},
-		{"cors", "", "sites whose pages may make them, as in https://ui.example (default: all)", kindList, nil,
+		{"cors", "", "origins allowed by CORS, such as https://ui.example (default: all)", kindList, nil,
 			applyCORS},
-		{"host-whitelist", "", "hosts that HTTP requests may name, so that no site has its own name lead here " +
-			"(default: all)", kindList, nil, applyHosts},
+		{"host-whitelist", "", "allowed Host headers of HTTP requests, against DNS rebinding (default: all)", kindList,
+			nil, applyHosts},
 		webUISetting,
 	}},
-	{"The cluster", []Setting{
-		{"initial-cluster", "", "its first members, as NAME=URL,NAME=URL (default: this one); later, places to look " +
-			"for them", kindList, nil,
+	{"Clustering", []Setting{
+		{"initial-cluster", "", "initial members, as NAME=URL,NAME=URL (default: this member); after bootstrap, only " +
+			"hints for finding them", kindList, nil,
 			func(c *Server, v string) error {
 				c.clusterText = v
 				return nil
 			}},
-		textSetting("initial-cluster-token", "etcd-cluster", "what tells this cluster from others",
+		textSetting("initial-cluster-token", "etcd-cluster",
+			"token that distinguishes this cluster from others at bootstrap",
 			func(c *Server) *string { return &c.token }),
-		wordSetting("initial-cluster-state", "new", "new, or existing for a member that joins",
+		wordSetting("initial-cluster-state", "new", "new, or existing for a member that joins a running cluster",
 			[]string{"new", "existing"}, func(c *Server) *string { return &c.state }),
-		{"join", "", "servers of a cluster to join, as clients reach them; adds this one unless it is a member",
+		{"join", "", "client URLs of a cluster to join; adds this server unless it is already a member",
 			kindURLs, nil, applyJoin},
-		boolSetting("force-new-cluster", "go on alone with this data folder, as a new cluster: when most members are "+
-			"lost for good", func(c *Server) *bool { return &c.ForceNew }),
+		boolSetting("force-new-cluster", "turn this data directory into a new one-member cluster, after a permanent "+
+			"loss of quorum", func(c *Server) *bool { return &c.ForceNew }),
 	}},
-	{"Times and limits", []Setting{
-		timeSetting("heartbeat-interval", "100", "how often a leader speaks", kindMilliseconds,
+	{"Timeouts and limits", []Setting{
+		timeSetting("heartbeat-interval", "100", "interval between the leader's heartbeats", kindMilliseconds,
 			func(c *Server) *time.Duration { return &c.Config.HeartbeatInterval }),
-		timeSetting("election-timeout", "1000", "how long to wait for a leader before an election", kindMilliseconds,
+		timeSetting("election-timeout", "1000", "time without a leader before a follower starts an election",
+			kindMilliseconds,
 			func(c *Server) *time.Duration { return &c.Config.ElectionTimeout }),
-		{"clock-drift", "0.1%", "by how much clocks may differ in speed, for leases: they last longer by that",
+		{"clock-drift", "0.1%", "maximum difference in clock rate between members; leases last longer by this fraction",
 			kindText, nil, applyClockDrift},
-		{"memory", "100%", "how much memory the server may take: a size, or a share of what its control group or the " +
-			"machine has; near it, calls are refused", kindSizeOrPercent, nil, applyMemory},
-		{"store-cache-bytes", "0", "how much of it is for keys that are on disk; 0: an eighth, at most 256 MiB",
+		{"memory", "100%", "memory limit: a size, or a percentage of the cgroup's or host's memory; near the limit, " +
+			"requests are rejected", kindSizeOrPercent, nil, applyMemory},
+		{"store-cache-bytes", "0", "cache size of the disk store; 0: an eighth of --memory, at most 256 MiB",
 			kindBytes, nil, applyStoreCache},
-		{"quota-backend-bytes", "0", "how large the store may grow; 0: as its disk allows, or with --store memory " +
-			"2/3 of the memory; negative: no limit", kindBytes, nil, applyQuota},
-		{"max-txn-ops", "128", "how many operations a transaction may have", kindNumber, nil,
+		{"quota-backend-bytes", "0", "maximum size of the store; 0: limited by the disk, or 2/3 of --memory with " +
+			"--store memory; negative: no limit", kindBytes, nil, applyQuota},
+		{"max-txn-ops", "128", "maximum number of operations in a transaction", kindNumber, nil,
 			func(c *Server, v string) error {
 				n, err := count(v, 1<<20)
 				c.Config.MaxTxnOps = int(n)
 				return err
 			}},
-		{"max-request-bytes", "1572864", "how large a write may be", kindBytes, nil, applyMaxRequestBytes},
-		{"max-learners", "1", "how many learners there may be, as far as they are added here", kindNumber, nil,
+		{"max-request-bytes", "1572864", "maximum size of a write request", kindBytes, nil, applyMaxRequestBytes},
+		{"max-learners", "1", "maximum number of learners, checked by the member that receives the request", kindNumber,
+			nil,
 			applyMaxLearners},
-		{"max-concurrent-streams", "4294967295", "how many calls one connection may have open", kindNumber, nil,
+		{"max-concurrent-streams", "4294967295", "maximum concurrent streams per client connection", kindNumber, nil,
 			func(c *Server, v string) error {
 				n, err := count(v, math.MaxUint32)
 				c.Config.MaxConcurrentStreams = uint32(n)
 				return err
 			}},
 		timeSetting("watch-progress-notify-interval", "10m0s",
-			"how often quiet watches are told how far they are, if they ask for it", kindDuration,
+			"interval of progress notifications for idle watches that request them", kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.WatchProgressInterval }),
-		timeSetting("grpc-keepalive-min-time", "5s", "how often a client may ping", kindDuration,
+		timeSetting("grpc-keepalive-min-time", "5s", "minimum interval between a client's keepalive pings",
+			kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.KeepAliveMinTime }),
-		{"grpc-keepalive-interval", "2h", "how often to ping a silent client; 0: never", kindDuration, nil,
+		{"grpc-keepalive-interval", "2h", "interval at which the server pings an idle client; 0: never", kindDuration,
+			nil,
 			func(c *Server, v string) (err error) {
 				if c.Config.KeepAliveInterval, err = time.ParseDuration(v); c.Config.KeepAliveInterval == 0 {
 					c.Config.KeepAliveInterval = -1
 				}
 				return err
 			}},
-		timeSetting("grpc-keepalive-timeout", "20s", "how long to wait for its answer", kindDuration,
+		timeSetting("grpc-keepalive-timeout", "20s", "time to wait for the response to a ping", kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.KeepAliveTimeout }),
 	}},
 	authentication,
 	clientLimits,
 	maintenance,
 	auditLog,
-	{"Log and profiles", []Setting{
+	{"Logging and profiling", []Setting{
 		{"log-level", "info", "debug, info, warn or error", kindWord, []string{"debug", "info", "warn", "error"},
 			func(c *Server, v string) (err error) {
 				c.LogLevel, err = logging.ParseLevel(v)
@@ -149,15 +155,15 @@ var groups = []group{
 			}},
 		wordSetting("log-format", "json", "json or console", []string{"json", "console"},
 			func(c *Server) *string { return &c.LogFormat }),
-		{"log-outputs", "default", "stderr, stdout, systemd/journal, or files; several with commas between", kindList,
+		{"log-outputs", "default", "comma-separated list of stderr, stdout, systemd/journal or files", kindList,
 			nil, func(c *Server, v string) error {
 				c.LogOutputs = strings.Split(v, ",")
 				return nil
 			}},
-		timeSetting("warning-unary-request-duration", "300ms", "what takes longer is logged as a slow request",
+		timeSetting("warning-unary-request-duration", "300ms", "requests that take longer are logged as slow",
 			kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.SlowRequest }),
-		{"metrics", "extensive", "extensive, or basic, which leaves out how long calls take, by method", kindWord,
+		{"metrics", "extensive", "extensive, or basic, which omits the latency histograms by method", kindWord,
 			[]string{"basic", "extensive"}, func(c *Server, v string) error {
 				if v != "basic" && v != "extensive" {
 					return errors.New("must be basic or extensive")
@@ -165,7 +171,7 @@ var groups = []group{
 				c.Config.BasicMetrics = v == "basic"
 				return nil
 			}},
-		boolSetting("enable-pprof", "serve Go's profiles on /debug/pprof/",
+		boolSetting("enable-pprof", "serve Go profiles under /debug/pprof/",
 			func(c *Server) *bool { return &c.Config.Pprof }),
 	}},
 }
@@ -235,13 +241,13 @@ func applyJoin(c *Server, v string) error {
 // memoryMin is less than any server can work with. Who writes 512 means MiB.
 const memoryMin = 64 << 20
 
-// applyMemory accepts what parseShare returns.
+// applyMemory accepts what parseSizeOrPercent returns.
 func applyMemory(c *Server, v string) error {
 	there := server.AvailableMemory()
 	if share, ok := strings.CutSuffix(v, "%"); ok {
 		percent, err := strconv.ParseFloat(share, 64)
 		if err != nil || !(percent > 0 && percent <= 100) {
-			return errors.New("must be more than 0% and at most 100%, as in 50%")
+			return errors.New("must be greater than 0% and at most 100%, such as 50%")
 		}
 		c.Config.MemoryBytes = int64(float64(there) * percent / 100)
 		return nil
@@ -251,11 +257,11 @@ func applyMemory(c *Server, v string) error {
 	case err != nil:
 		return err
 	case n < memoryMin:
-		return fmt.Errorf("is less than a server needs, which is %d MiB: write a size with its unit, as in 2GiB",
+		return fmt.Errorf("is below the minimum of %d MiB: use a size with a unit, such as 2GiB",
 			memoryMin>>20)
 	case int64(n) > there:
-		c.notes = append(c.notes, fmt.Sprintf("--memory %d is more than this process may use, which is %d: the system "+
-			"may kill it before it refuses calls", n, there))
+		c.notes = append(c.notes, fmt.Sprintf("--memory %d is more than this process may use, which is %d: it may be "+
+			"OOM-killed before it rejects requests", n, there))
 	}
 	c.Config.MemoryBytes = int64(n)
 	return nil
@@ -280,7 +286,7 @@ func applyStoreCache(c *Server, v string) error {
 func applyMaxRequestBytes(c *Server, v string) error {
 	n, err := count(v, math.MaxInt64)
 	if n > server.MaxRequestBytesLimit {
-		return fmt.Errorf("is more than %d (%d MiB), which is what members can send each other at once",
+		return fmt.Errorf("exceeds %d (%d MiB), the limit for a message between members",
 			server.MaxRequestBytesLimit, server.MaxRequestBytesLimit>>20)
 	}
 	c.Config.MaxRequestBytes = int(n)
@@ -295,7 +301,7 @@ func applyClockDrift(c *Server, v string) error {
 		drift /= 100
 	}
 	if err != nil || !(drift > 0 && drift <= 1) {
-		return errors.New("must be more than 0% and at most 100%, as in 0.1%")
+		return errors.New("must be greater than 0% and at most 100%, such as 0.1%")
 	}
 	c.Config.ClockDrift = drift
 	return nil
@@ -316,7 +322,7 @@ func applyCORS(c *Server, v string) error {
 		u, err := url.Parse(origin)
 		if origin != "*" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 			strings.Trim(u.Path, "/") != "") {
-			return fmt.Errorf("contains %q: write http://HOST, https://HOST:PORT or *", origin)
+			return fmt.Errorf("contains %q: use http://HOST, https://HOST:PORT or *", origin)
 		}
 		c.Config.CORS = append(c.Config.CORS, origin)
 	}
@@ -326,7 +332,7 @@ func applyCORS(c *Server, v string) error {
 func applyHosts(c *Server, v string) error {
 	for _, host := range items(v) {
 		if strings.Contains(host, "/") {
-			return fmt.Errorf("contains %q: write the name or the address of a host alone", host)
+			return fmt.Errorf("contains %q: use only a host name or an IP address", host)
 		}
 		c.Config.HostWhitelist = append(c.Config.HostWhitelist, host)
 	}
@@ -344,16 +350,16 @@ func items(v string) []string {
 func count(value string, most uint64) (uint64, error) {
 	n, err := strconv.ParseUint(value, 10, 64)
 	if err != nil || n > most {
-		return 0, fmt.Errorf("is no number between 0 and %d", most)
+		return 0, fmt.Errorf("is not a number between 0 and %d", most)
 	}
 	return n, nil
 }
 
-// Server is what the settings of "balsa server" say.
+// Server is the parsed settings of "balsa server".
 type Server struct {
 	Config         server.Config
 	store          string   // where the keys are
-	storeCache     int64    // bytes; 0: see storeMemory
+	storeCache     int64    // bytes; 0: see ConfigureStore
 	listenClient   []string // URLs, as in the next fields
 	listenPeer     []string
 	advertise      []string
@@ -371,13 +377,13 @@ type Server struct {
 	selfSigned     time.Duration // how long certificates of --auto-tls are good for
 	joinTLS        func(host string) *tls.Config
 	joinUser       *client.Login // who this server is for them
-	ForceNew       bool          // make the data folder a new cluster: see forceNewCluster
+	ForceNew       bool          // --force-new-cluster
 	LogLevel       slog.Level
 	LogFormat      string
 	LogOutputs     []string
 
 	etcdDirs         etcdDirs
 	compactionMode   string
-	compactHashCheck time.Duration // how often, if CompactHashCheck is on
+	compactHashCheck time.Duration // interval, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed
 }

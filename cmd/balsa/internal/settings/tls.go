@@ -19,71 +19,77 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// tlsSettings is what the settings say about TLS on one side: between clients and this member, or between members.
+// tlsSettings is the TLS configuration of one side: clients or peers.
 type tlsSettings struct {
 	files certs.Config
 	auto  bool // make a certificate for this member, unless one is named
 }
 
-var clientTLS = group{"TLS with clients, for https:// and unixs:// URLs", []Setting{
-	fileSetting("cert-file", "this member's certificate",
+var clientTLS = group{"Client TLS, for https:// and unixs:// URLs", []Setting{
+	fileSetting("cert-file", "certificate of this member",
 		func(c *Server) *string { return &c.client.files.Cert }),
-	fileSetting("key-file", "its key", func(c *Server) *string { return &c.client.files.Key }),
-	fileSetting("trusted-ca-file", "the CAs of clients, which need certificates then",
+	fileSetting("key-file", "private key of that certificate", func(c *Server) *string { return &c.client.files.Key }),
+	fileSetting("trusted-ca-file", "CA bundle to verify clients with; clients must then present a certificate",
 		func(c *Server) *string { return &c.client.files.CA }),
-	boolSetting("client-cert-auth", "clients need certificates, by default of a CA that the system trusts",
+	boolSetting("client-cert-auth", "require client certificates, by default signed by one of the system's roots",
 		func(c *Server) *bool { return &c.client.files.DemandCert }),
-	fileSetting("client-crl-file", "certificates that were revoked",
+	fileSetting("client-crl-file", "certificate revocation list",
 		func(c *Server) *string { return &c.client.files.CRL }),
-	namesSetting("client-cert-allowed-cn", "common names, of which a client's certificate must have one",
+	namesSetting("client-cert-allowed-cn", "allowed common names of client certificates",
 		func(c *Server) *[]string { return &c.client.files.CommonNames }),
-	namesSetting("client-cert-allowed-hostname", "host names, of which it must have one",
+	namesSetting("client-cert-allowed-hostname", "allowed host names (SANs) of those certificates",
 		func(c *Server) *[]string { return &c.client.files.HostNames }),
-	fileSetting("client-cert-file", "what this member shows as a client of others (default: --cert-file)",
+	fileSetting("client-cert-file", "certificate for connecting to other servers as a client (default: --cert-file)",
 		func(c *Server) *string { return &c.client.files.DialCert }),
-	fileSetting("client-key-file", "its key", func(c *Server) *string { return &c.client.files.DialKey }),
-	boolSetting("auto-tls", "make a certificate, which clients cannot verify, if none is named",
+	fileSetting("client-key-file", "private key of that certificate", func(c *Server) *string {
+		return &c.client.files.DialKey
+	}),
+	boolSetting("auto-tls", "generate a self-signed certificate if none is set; clients cannot verify it",
 		func(c *Server) *bool { return &c.client.auto }),
 }}
 
-var peerTLS = group{"TLS between members, for https:// URLs", []Setting{
-	fileSetting("peer-cert-file", "this member's certificate",
+var peerTLS = group{"Peer TLS, for https:// and unixs:// URLs", []Setting{
+	fileSetting("peer-cert-file", "certificate of this member",
 		func(c *Server) *string { return &c.peer.files.Cert }),
-	fileSetting("peer-key-file", "its key", func(c *Server) *string { return &c.peer.files.Key }),
-	fileSetting("peer-trusted-ca-file", "the CAs of the other members",
+	fileSetting("peer-key-file", "private key of that certificate", func(c *Server) *string {
+		return &c.peer.files.Key
+	}),
+	fileSetting("peer-trusted-ca-file", "CA bundle to verify peers with",
 		func(c *Server) *string { return &c.peer.files.CA }),
-	boolSetting("peer-client-cert-auth", "members need certificates, which they always do with TLS",
+	boolSetting("peer-client-cert-auth", "require peer certificates; always on with peer TLS",
 		func(c *Server) *bool { return &c.peer.files.DemandCert }),
-	fileSetting("peer-crl-file", "certificates that were revoked",
+	fileSetting("peer-crl-file", "certificate revocation list",
 		func(c *Server) *string { return &c.peer.files.CRL }),
-	namesSetting("peer-cert-allowed-cn", "common names, of which a member's certificate must have one",
+	namesSetting("peer-cert-allowed-cn", "allowed common names of peer certificates",
 		func(c *Server) *[]string { return &c.peer.files.CommonNames }),
-	namesSetting("peer-cert-allowed-hostname", "host names, of which it must have one",
+	namesSetting("peer-cert-allowed-hostname", "allowed host names (SANs) of those certificates",
 		func(c *Server) *[]string { return &c.peer.files.HostNames }),
-	fileSetting("peer-client-cert-file", "what this member shows to members that it dials (default: --peer-cert-file)",
+	fileSetting("peer-client-cert-file", "certificate for dialing peers (default: --peer-cert-file)",
 		func(c *Server) *string { return &c.peer.files.DialCert }),
-	fileSetting("peer-client-key-file", "its key", func(c *Server) *string { return &c.peer.files.DialKey }),
-	boolSetting("peer-auto-tls", "make a certificate, which others cannot verify, if none is named",
+	fileSetting("peer-client-key-file", "private key of that certificate", func(c *Server) *string {
+		return &c.peer.files.DialKey
+	}),
+	boolSetting("peer-auto-tls", "generate a self-signed certificate if none is set; peers cannot verify it",
 		func(c *Server) *bool { return &c.peer.auto }),
 }}
 
-var commonTLS = group{"TLS, for both", []Setting{
-	{"tls-min-version", "", "the lowest version (default: TLS1.2)", kindTLSVersion, tlsVersions,
+var commonTLS = group{"Client and peer TLS", []Setting{
+	{"tls-min-version", "", "minimum TLS version (default: TLS1.2)", kindTLSVersion, tlsVersions,
 		func(c *Server, v string) error {
 			c.tlsMin = tlsVersionIDs[v]
 			return nil
 		}},
-	{"tls-max-version", "", "the highest (default: the newest)", kindTLSVersion, tlsVersions,
+	{"tls-max-version", "", "maximum TLS version (default: the newest)", kindTLSVersion, tlsVersions,
 		func(c *Server, v string) error {
 			c.tlsMax = tlsVersionIDs[v]
 			return nil
 		}},
-	{"cipher-suites", "", "for TLS 1.2 (default: those that Go thinks safe)", kindList, nil,
+	{"cipher-suites", "", "cipher suites for TLS 1.2 (default: Go's secure suites)", kindList, nil,
 		func(c *Server, v string) (err error) {
 			c.cipherSuites, err = parseCipherSuites(v)
 			return err
 		}},
-	{"self-signed-cert-validity", "", "for how many years the server makes its own certificates (default: 1)",
+	{"self-signed-cert-validity", "", "validity of self-signed certificates, in years (default: 1)",
 		kindNumber, nil, func(c *Server, v string) error {
 			n, err := count(cmp.Or(v, "1"), 100)
 			if n == 0 && err == nil {
@@ -108,7 +114,7 @@ func namesSetting(name, usage string, to func(*Server) *[]string) Setting {
 }
 
 var (
-	kindFile       = kind{"file", "a file", func(v string) (string, error) { return v, nil }}
+	kindFile       = kind{"file", "file", func(v string) (string, error) { return v, nil }}
 	kindTLSVersion = kind{"version", "TLS1.2 or TLS1.3", parseTLSVersion}
 	tlsVersions    = []string{"TLS1.2", "TLS1.3"}
 	tlsVersionIDs  = map[string]uint16{"TLS1.2": tls.VersionTLS12, "TLS1.3": tls.VersionTLS13}
@@ -136,7 +142,7 @@ func parseCipherSuites(v string) (ids []uint16, err error) {
 	for _, name := range items(v) {
 		id, ok := known[strings.ToUpper(name)]
 		if !ok {
-			return nil, fmt.Errorf("contains %q, which is no cipher suite that Go knows, such as "+
+			return nil, fmt.Errorf("contains %q, which is not a known cipher suite: use a name such as "+
 				"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", name)
 		}
 		ids = append(ids, id)
@@ -146,16 +152,16 @@ func parseCipherSuites(v string) (ids []uint16, err error) {
 
 func isPlaintext(u string) bool { return !client.IsSecure(u) }
 
-// clientURLs returns all URLs at which clients are answered.
+// clientURLs returns all URLs that serve clients.
 func (c *Server) clientURLs() []string {
 	return slices.Concat(c.listenClient, c.clientHTTP, c.listenMetrics)
 }
 
-// checkTLS checks what the settings of TLS say together, and reads the files.
+// checkTLS validates the TLS settings against each other, and reads the files.
 func (c *Server) checkTLS() error {
 	if c.tlsMin == tls.VersionTLS13 && len(c.cipherSuites) > 0 {
-		return cli.InputError("--cipher-suites are those of TLS 1.2, which --tls-min-version excludes: leave one of " +
-			"them")
+		return cli.InputError("--cipher-suites applies only to TLS 1.2, which --tls-min-version excludes: remove one " +
+			"of them")
 	}
 	if err := c.checkSecurity(&c.client, "--", c.clientURLs()); err != nil {
 		return err
@@ -175,38 +181,37 @@ func (c *Server) warnPlaintextClients() {
 			c.notes = append(c.notes, fmt.Sprintf("clients need no certificate at %s, which has no TLS", urls[i]))
 		}
 	} else if i := slices.IndexFunc(c.advertise, isPlaintext); i >= 0 {
-		c.notes = append(c.notes, fmt.Sprintf("--advertise-client-urls sends clients to %s, and this member answers "+
-			"only with TLS: write https:// there", c.advertise[i]))
+		c.notes = append(c.notes, fmt.Sprintf("--advertise-client-urls sends clients to %s, but this member serves "+
+			"only TLS: use https:// there", c.advertise[i]))
 	}
 }
 
-// checkSecurity checks the settings of one side, whose flags begin with prefix. urls are where it is answered.
+// checkSecurity validates one side, whose flags start with prefix. urls are its listen URLs.
 func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) error {
 	s.files.MinVersion, s.files.MaxVersion, s.files.CipherSuites = c.tlsMin, c.tlsMax, c.cipherSuites
 	first := slices.IndexFunc(urls, client.IsSecure)
 	isNamed := s.files.Cert != "" || s.files.Key != ""
 	switch {
 	case first < 0 && (isNamed || s.files.CA != "" || s.files.DemandCert || s.auto):
-		c.notes = append(c.notes, fmt.Sprintf("%s is answered without TLS, and %scert-file and the like do nothing "+
-			"there: write https:// for TLS", strings.Join(urls, ","), prefix))
+		c.notes = append(c.notes, fmt.Sprintf("%s is served without TLS, so %scert-file and related flags have no "+
+			"effect: use https:// for TLS", strings.Join(urls, ","), prefix))
 		return nil
 	case first < 0:
 		return nil
 	case isNamed && s.auto:
-		c.notes = append(c.notes, prefix+"auto-tls does nothing, because a certificate is named")
+		c.notes = append(c.notes, prefix+"auto-tls has no effect, because a certificate is set")
 		s.auto = false
 	case !isNamed && !s.auto:
-		return cli.InputError("%s needs a certificate: name it with %scert-file and %[2]skey-file; "+
-			"\"balsa certs init\" makes one", urls[first], prefix)
+		return cli.InputError(`%s needs a certificate: set %scert-file and %[2]skey-file; "balsa certs init" creates `+
+			`them`, urls[first], prefix)
 	}
 	if s == &c.peer {
 		if err := c.checkPeers(urls); err != nil {
 			return err
 		}
 		if s.files.CA == "" && !s.auto {
-			return cli.InputError("%s needs --peer-trusted-ca-file: whoever has a server's certificate of that CA "+
-				"can be "+
-				"a member", urls[first])
+			return cli.InputError("%s needs --peer-trusted-ca-file: any holder of a server certificate from that CA "+
+				"can act as a member", urls[first])
 		}
 		s.files.DemandCert = true
 		// Members with a second certificate for dialling have it because the first is not good for clients. The second
@@ -221,15 +226,15 @@ func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) err
 	return err
 }
 
-// checkPeers refuses settings that say two things of who can be a member, and warns of those that let anybody be one.
+// checkPeers rejects conflicting peer authentication settings, and warns of those that let anyone act as a member.
 func (c *Server) checkPeers(urls []string) error {
 	if c.peer.auto && c.peer.files.CA != "" {
-		return cli.InputError("--peer-auto-tls makes a certificate that no CA has signed, and --peer-trusted-ca-file " +
-			"demands one of a CA: name it with --peer-cert-file and --peer-key-file, or leave one of them out")
+		return cli.InputError("--peer-auto-tls generates a self-signed certificate, but --peer-trusted-ca-file " +
+			"requires one signed by a CA: set --peer-cert-file and --peer-key-file, or remove one of the two flags")
 	}
 	if c.peer.auto {
-		c.notes = append(c.notes, "--peer-auto-tls lets everybody be a member who reaches --listen-peer-urls: "+
-			"\"balsa certs init\" makes certificates for members")
+		c.notes = append(c.notes, `--peer-auto-tls does not authenticate peers, so anyone who can reach `+
+			`--listen-peer-urls can act as a member: "balsa certs init" creates peer certificates`)
 	}
 	if !slices.ContainsFunc(urls, isPlaintext) {
 		return nil
@@ -238,17 +243,16 @@ func (c *Server) checkPeers(urls []string) error {
 		without, with := transport.URLOf(address, false), transport.URLOf(address, true)
 		there := slices.DeleteFunc(slices.Clone(urls), func(u string) bool { return transport.AddressOf(u) != address })
 		if !slices.ContainsFunc(there, isPlaintext) || !slices.ContainsFunc(there, client.IsSecure) {
-			return cli.InputError("--listen-peer-urls: with http:// at one address, members need no TLS at any of "+
-				"them. "+
-				"Write https:// alone, or for a time both for each address: %s,%s", without, with)
+			return cli.InputError("--listen-peer-urls: http:// on one address makes TLS optional on all of them. Use "+
+				"only https://, or during a migration both schemes for each address: %s,%s", without, with)
 		}
 	}
-	c.notes = append(c.notes, "members may speak without TLS, and others can read and forge that: once all members "+
-		"speak TLS, write https:// alone in --listen-peer-urls")
+	c.notes = append(c.notes, "members may speak without TLS, and such traffic can be read and forged: once all "+
+		"members use TLS, keep only https:// in --listen-peer-urls")
 	return nil
 }
 
-// load reads the files, and says in the log when they change.
+// load reads the files, and logs when they change.
 func (s *tlsSettings) load(log *slog.Logger) (*certs.Files, error) {
 	config := s.files
 	config.Logger = log
@@ -259,7 +263,7 @@ func (s *tlsSettings) load(log *slog.Logger) (*certs.Files, error) {
 	return files, nil
 }
 
-// ConfigureTLS lets the server speak TLS where its URLs say so.
+// ConfigureTLS enables TLS for the URLs that need it.
 func (c *Server) ConfigureTLS() error {
 	c.Config.Certificates = map[string]func() []*x509.Certificate{}
 	if slices.ContainsFunc(c.clientURLs(), client.IsSecure) {
@@ -289,7 +293,7 @@ func (c *Server) ConfigureTLS() error {
 	return nil
 }
 
-// configureJoinTLS lets the server ask those of --join with TLS.
+// configureJoinTLS enables TLS for the requests to --join.
 func (c *Server) configureJoinTLS() error {
 	servers := c.client
 	servers.files.CommonNames, servers.files.HostNames = nil, nil // they are demanded of clients
@@ -298,9 +302,8 @@ func (c *Server) configureJoinTLS() error {
 		return c.joinWithEitherCA(servers)
 	}
 	if servers.files.TrustAnybody && c.joinUser.DialOptions() != nil {
-		return cli.InputError("--join %s: with --auto-tls this server cannot tell who answers there, and would send "+
-			"the "+
-			"password all the same: name the servers' CA with --trusted-ca-file", strings.Join(c.join, ","))
+		return cli.InputError("--join %s: with --auto-tls this server cannot verify the cluster, and would send the "+
+			"password anyway: set the servers' CA with --trusted-ca-file", strings.Join(c.join, ","))
 	}
 	files, err := servers.load(c.Config.Logger)
 	if err == nil {
@@ -309,8 +312,8 @@ func (c *Server) configureJoinTLS() error {
 	return err
 }
 
-// joinWithEitherCA takes servers with a certificate of the members' CA, or of one that the system trusts. Clients that need
-// no certificates are no reason to name a CA of clients.
+// joinWithEitherCA accepts servers whose certificate is signed by the peer CA or by one of the system's roots. A
+// cluster without client certificates has no reason to set a client CA.
 func (c *Server) joinWithEitherCA(servers tlsSettings) error {
 	known, err := servers.load(c.Config.Logger)
 	if err != nil {

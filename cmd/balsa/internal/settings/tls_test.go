@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 )
 
-// TestTLSSettings: all of etcd's spellings lead to the same, and what cannot work is refused before the start.
+// TestTLSSettings: all of etcd's spellings are equivalent, and invalid combinations are rejected before the start.
 func TestTLSSettings(t *testing.T) {
 	p := clitest.NewPKI(t, "a", "b")
 	files := strings.NewReplacer("DIR", p.Dir)
@@ -43,18 +43,18 @@ func TestTLSSettings(t *testing.T) {
 			}},
 		{name: "made by itself", args: "--listen-client-urls https://localhost:1,unixs://localhost:2 --auto-tls",
 			check: func(c *Server) bool { return c.Config.ClientTLS != nil && c.selfSigned == 365*24*time.Hour }},
-		{name: "named, and by itself", args: on + " --auto-tls", warn: "--auto-tls does nothing",
+		{name: "named, and by itself", args: on + " --auto-tls", warn: "--auto-tls has no effect",
 			check: func(c *Server) bool { return c.client.files.SelfSigned == nil }},
 		{name: "in the clear", args: "--cert-file DIR/a.crt --key-file DIR/a.key",
-			warn: "http://localhost:2379 is answered without TLS"},
+			warn: "http://localhost:2379 is served without TLS"},
 		{name: "another's key", args: on + " --key-file DIR/b.key", fail: "does not match"},
 		{name: "no key", args: "--listen-client-urls https://localhost:1 --cert-file DIR/a.crt",
 			fail: "one is of no use without the other"},
 		{name: "no file", args: on + " --trusted-ca-file DIR/none", fail: "DIR/none: no such file"},
 		{name: "probes", args: "--listen-metrics-urls https://localhost:1",
-			fail: "https://localhost:1 needs a certificate: name it with --cert-file"},
+			fail: "https://localhost:1 needs a certificate: set --cert-file"},
 		{name: "peers", args: "--listen-peer-urls https://localhost:1",
-			fail: "https://localhost:1 needs a certificate: name it with --peer-cert-file"},
+			fail: "https://localhost:1 needs a certificate: set --peer-cert-file"},
 		{name: "peers without a CA", args: peers,
 			fail: "https://localhost:1 needs --peer-trusted-ca-file"},
 		{name: "no clients among the members", args: peers + " --peer-trusted-ca-file DIR/ca.crt",
@@ -63,11 +63,11 @@ func TestTLSSettings(t *testing.T) {
 			"--peer-client-cert-file DIR/b.crt --peer-client-key-file DIR/b.key",
 			check: func(c *Server) bool { return !c.peer.files.Members }},
 		{name: "members by themselves", args: "--listen-peer-urls https://localhost:1 --peer-auto-tls",
-			warn:  "lets everybody be a member",
+			warn:  "does not authenticate peers",
 			check: func(c *Server) bool { return c.peer.files.TrustAnybody && c.Config.PeerTLS.Unverified }},
 		{name: "members by themselves, and a CA",
 			args: "--listen-peer-urls https://localhost:1 --peer-auto-tls --peer-trusted-ca-file DIR/ca.crt",
-			fail: "--peer-auto-tls makes a certificate that no CA has signed"},
+			fail: "--peer-auto-tls generates a self-signed certificate"},
 		{name: "members with and without TLS",
 			args:  peers + ",http://localhost:1 --peer-trusted-ca-file DIR/ca.crt",
 			warn:  "members may speak without TLS",
@@ -78,7 +78,7 @@ func TestTLSSettings(t *testing.T) {
 		{name: "a password for whoever answers", env: "BALSA_USER=root:x",
 			args: "--listen-client-urls https://localhost:1 --auto-tls --join https://localhost:2 " +
 				"--initial-advertise-peer-urls http://localhost:3",
-			fail: "name the servers' CA with --trusted-ca-file"},
+			fail: "set the servers' CA with --trusted-ca-file"},
 		{name: "a misspelt key", file: "client-transport-security: {cert-fiel: x}", fail: "did you mean cert-file?"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -25,7 +25,7 @@ func parseURLs(value string) ([]string, error) {
 	return out, nil
 }
 
-// addresses returns the host:port of each URL, or the URL itself if it is no http://host:port.
+// addresses returns the host:port of each http:// URL, and other URLs unchanged.
 func addresses(urls []string) []string {
 	var out []string
 	for _, s := range urls {
@@ -57,14 +57,14 @@ func parseCluster(value string) (members []server.Member, err error) {
 	for _, pair := range strings.Split(value, ",") {
 		name, text, ok := strings.Cut(strings.TrimSpace(pair), "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("contains %q: write NAME=http://HOST:PORT, with commas between", pair)
+			return nil, fmt.Errorf("contains %q: use NAME=http://HOST:PORT, separated by commas", pair)
 		}
 		peerURL, err := endpoint.PeerURL(text)
 		if err != nil {
 			return nil, fmt.Errorf("contains %w", err)
 		}
 		if other, ok := seen[peerURL]; ok {
-			return nil, fmt.Errorf("gives %s to %s and to %s: each member needs a URL of its own", peerURL, other, name)
+			return nil, fmt.Errorf("assigns %s to both %s and %s: each member needs its own URL", peerURL, other, name)
 		}
 		seen[peerURL] = name
 		if i := slices.IndexFunc(members, func(m server.Member) bool { return m.Name == name }); i >= 0 {

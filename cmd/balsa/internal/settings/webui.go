@@ -8,12 +8,12 @@ import (
 	"github.com/balsa-raft/balsa/page/live"
 )
 
-// webUISetting says whether people can look at the cluster in a browser.
-var webUISetting = wordSetting("page", "off", "a page at / that shows the cluster and its keys: off, read, or edit, "+
-	"with which people can change keys there", []string{"off", "read", "edit"},
+// webUISetting enables the web UI.
+var webUISetting = wordSetting("page", "off", "web UI at / that shows the cluster and its keys: off, read, or edit, "+
+	"which also allows changing keys", []string{"off", "read", "edit"},
 	func(c *Server) *string { return &c.page })
 
-// addWebUI has the server answer people who use a browser, if its settings say so.
+// addWebUI adds the web UI to the server, if it is enabled.
 func (c *Server) addWebUI() {
 	if c.page == "off" {
 		return

@@ -35,7 +35,7 @@ type simOptions struct {
 	all      bool
 }
 
-// simRuns is what "balsa sim" is asked to do.
+// simRuns holds the flags of "balsa sim".
 type simRuns struct {
 	simOptions
 	seeds    int
@@ -53,16 +53,16 @@ func Command(a *cli.App) *cobra.Command {
 	s := &simRuns{run: sim.Run, shrinks: sim.Shrink}
 	cmd := &cobra.Command{
 		Use:   "sim",
-		Short: "Simulate clusters under faults, and check what must hold",
-		Long: `Simulate clusters under faults, and check what must hold: the code of this program, on simulated ` +
-			`disks, links and clocks. Each seed is a run of
-its own, and the same every time. It ends with a table of the situations that were reached.
+		Short: "Simulate clusters under faults and check invariants",
+		Long: `Run this binary's code on simulated disks, networks and clocks, inject faults,
+and check safety and liveness properties. Each seed is one deterministic run.
+The output ends with a coverage table.
 
-Without --seeds and --minutes it runs 1000 seeds. Ctrl-C ends it and prints what was done. When a property does not ` +
-			`hold, the exit code is 1, and there is
-one line that runs the seed again. Then a smaller run is looked for that fails in the same way, perhaps of another ` +
-			`seed, and shown on one screen: what does not
-hold, what was found, who led, and the events that lead there. Its whole story goes to a file, and so does a trace.
+The default is 1000 seeds. Ctrl-C stops and prints the results so far. If a
+property is violated, the exit code is 1, and the command that replays the seed
+is printed. The simulator then shrinks the failure, possibly to another seed,
+and prints a summary: the property, the leaders, and the events that led to it.
+The full event log (the story) and a trace are written to files.
 
 ` + simNames(),
 		Example: `  balsa sim --minutes 10
@@ -79,11 +79,11 @@ hold, what was found, who led, and the events that lead there. Its whole story g
 	}
 	f := cmd.Flags()
 	s.addTo(f)
-	f.IntVar(&s.seeds, "seeds", 1000, "how many seeds; 0: as many as there is time for")
-	f.Float64Var(&s.minutes, "minutes", 0, "begin no other seed after so long; 0: no limit")
-	f.Uint64Var(&s.first, "first", 1, "the first seed")
-	f.IntVar(&s.parallel, "parallel", runtime.GOMAXPROCS(0), "how many runs at the same time")
-	f.StringVar(&s.dir, "dir", ".", "the folder for the story and the trace of a failure")
+	f.IntVar(&s.seeds, "seeds", 1000, "number of seeds; 0: no limit")
+	f.Float64Var(&s.minutes, "minutes", 0, "start no new seed after this many minutes; 0: no limit")
+	f.Uint64Var(&s.first, "first", 1, "first seed")
+	f.IntVar(&s.parallel, "parallel", runtime.GOMAXPROCS(0), "number of concurrent runs")
+	f.StringVar(&s.dir, "dir", ".", "directory for the story and the trace of a failure")
 	cmd.AddCommand(simReplayCommand(a))
 	return cmd
 }
@@ -91,13 +91,13 @@ hold, what was found, who led, and the events that lead there. Its whole story g
 // simNames returns the names that --faults and --without accept.
 func simNames() string {
 	var b strings.Builder
-	b.WriteString("What can go wrong, by the names that --faults and --without take:\n")
+	b.WriteString("Faults, for --faults and --without:\n")
 	for _, f := range sim.FaultNames() {
 		fmt.Fprintf(&b, "  %-13s %s\n", f.Name, f.Meaning)
 	}
-	fmt.Fprintf(&b, "What can happen to messages of one kind alone, as --without takes it: loss.KIND, duplicate.KIND "+
-		"and delay.KIND, or loss.but.KIND for\nall other kinds; they are %s.\n", strings.Join(sim.MessageNames(), ", "))
-	b.WriteString("What makes runs hard to read, for --without:\n")
+	fmt.Fprintf(&b, "\nMessage faults, for --without: loss.KIND, duplicate.KIND and delay.KIND, or loss.but.KIND for "+
+		"all other kinds. The kinds are %s.\n\n", strings.Join(sim.MessageNames(), ", "))
+	b.WriteString("Sources of noise, for --without:\n")
 	for _, f := range sim.SimpleNames() {
 		fmt.Fprintf(&b, "  %-13s %s\n", f.Name, f.Meaning)
 	}
@@ -106,23 +106,21 @@ func simNames() string {
 
 func (s *simOptions) addTo(f *pflag.FlagSet) {
 	f.IntVar(&s.members, "members", 0,
-		"how many members the clusters begin with, up to 9 (default: as the seed decides)")
+		"initial cluster size, up to 9 (default: chosen by the seed)")
 	f.DurationVar(&s.duration, "duration", 0,
-		"how long faults and clients go on in a run, in simulated time (default: as the seed decides)")
+		"simulated time during which faults and clients are active (default: chosen by the seed)")
 	f.StringVar(&s.faults, "faults", "",
-		"what goes wrong, as power,loss,members (the names are above); all or none (default: as the seed decides)")
+		"faults to inject, such as power,loss,members, or all or none (default: chosen by the seed)")
 	f.StringVar(&s.workload, "workload", "",
-		"what clients do: "+strings.Join(sim.Workloads, ", ")+" (default: as the seed decides)")
-	f.StringVar(&s.without, "without", "", "leave this out of what the seed decides: faults by name, loss.append (of "+
-		"messages of one kind), f3 or f3-9 (single faults), a3, c2, c2.5 (clients and single turns of theirs), "+
-		"calls; or what makes runs hard to read, as bursts or simple (the names are above)")
-	f.StringVar(&s.only, "only", "", "leave out all single faults and turns but these")
-	f.StringVar(&s.add, "add", "", "faults beside what the seed decides, as power.n2@2.5s,partition.n1@3s: what "+
-		"strikes whom and when; the others go on")
+		"client workload: "+strings.Join(sim.Workloads, ", ")+" (default: chosen by the seed)")
+	f.StringVar(&s.without, "without", "", "remove from the run: faults by name, message faults (loss.append), "+
+		"single faults (f3, f3-9), clients and their turns (a3, c2, c2.5), calls, or sources of noise (bursts, simple)")
+	f.StringVar(&s.only, "only", "", "keep only these single faults and client turns")
+	f.StringVar(&s.add, "add", "", "extra faults as FAULT.MEMBER@TIME, such as power.n2@2.5s,partition.n1@3s")
 	f.BoolVar(&s.all, "all", false,
-		"the story leaves nothing out: also calls that are refused, one by one, and heartbeats that say nothing new")
+		"include every event in the story, also each rejected call and idle heartbeat")
 	f.DurationVar(&s.shrink, "shrink", 30*time.Second,
-		"look so long for a smaller run that fails in the same way; 0: not at all")
+		"time limit for shrinking a failure; 0: do not shrink")
 }
 
 // options returns the options for package sim.
@@ -150,7 +148,7 @@ func (s *simOptions) options(seed uint64) (o sim.Options, err error) {
 type simTotal struct {
 	mu        sync.Mutex
 	began     time.Time
-	cpu       time.Duration // what this process had used when it began
+	cpu       time.Duration // CPU time of the process at the start
 	next      uint64
 	runs      int
 	simulated time.Duration
@@ -171,21 +169,21 @@ func (t *simTotal) add(r *sim.Report) {
 	t.coverage.Add(&r.Coverage)
 }
 
-// line returns a line that says how far the runs are.
+// line returns the progress line.
 func (t *simTotal) line() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	wall := time.Since(t.began).Seconds()
 	reached, of := t.coverage.Reached()
-	line := fmt.Sprintf("%d seeds, %.1f a second, %s simulated",
+	line := fmt.Sprintf("%d seeds, %.1f per second, %s simulated",
 		t.runs, float64(t.runs)/max(wall, 0.001), t.simulated.Round(time.Second))
 	if cpu := (cpuTime() - t.cpu).Seconds(); cpu > 0 {
-		line += fmt.Sprintf(" (%.0f s a CPU second)", t.simulated.Seconds()/cpu)
+		line += fmt.Sprintf(" (%.0f s per CPU second)", t.simulated.Seconds()/cpu)
 	}
 	return line + fmt.Sprintf(", %d faults, coverage %d of %d", t.faults, reached, of)
 }
 
-// cpuTime returns the processor time that this process has used. It is zero if that is not known.
+// cpuTime returns the CPU time of this process, or zero if it is unknown.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -226,10 +224,11 @@ func runSim(ctx context.Context, a *cli.App, s *simRuns) error {
 	if t.failed != nil {
 		return simFailed(a, s, *t.failed, t.failure)
 	}
-	fmt.Fprintf(a.Stdout, "\nHow often each situation came up, and what was going on when each fault struck:\n\n%v",
+	fmt.Fprintf(a.Stdout, "\nCoverage: how many times each situation occurred, and what was in progress at each "+
+		"fault:\n\n%v",
 		&t.coverage)
 	if names := t.coverage.Empty(t.runs); len(names) > 0 && s.plain() {
-		fmt.Fprintf(a.Stdout, "\nNever, and so many seeds should: %s\n", strings.Join(names, "; "))
+		fmt.Fprintf(a.Stdout, "\nNot reached, though expected with this many seeds: %s\n", strings.Join(names, "; "))
 	}
 	return nil
 }
@@ -269,8 +268,8 @@ func (s *simRuns) work(ctx context.Context, o sim.Options, t *simTotal) {
 	}
 }
 
-// showProgress keeps one line up to date. If the output is no terminal, it writes a new line now and then. The
-// function that it returns ends this.
+// showProgress keeps one line up to date, or prints a line periodically if the output is not a terminal, until end is
+// called.
 func showProgress(a *cli.App, t *simTotal) (end func()) {
 	every, format := 30*time.Second, "%s\n"
 	if a.IsTerminal(a.Stderr) {
@@ -327,7 +326,7 @@ func simFailed(a *cli.App, s *simRuns, o sim.Options, failure error) error {
 	return fmt.Errorf("seed %d: %s does not hold", v.Seed, v.Property)
 }
 
-// replayLineMax is how long arguments may be that people are to copy.
+// replayLineMax is the maximum length of arguments that are printed for the user to copy.
 const replayLineMax = 120
 
 // replayArgs returns the arguments that repeat a run: its seed and its flags. If these are many, it is the trace
@@ -350,7 +349,7 @@ func printShrunk(a *cli.App, small *sim.Shrunk) {
 	fmt.Fprintf(a.Stdout, "\nsmaller after %d runs: %v\nbefore  %v\nafter   %v\n",
 		small.Runs, small.Violation, small.Before, small.After)
 	if small.Unfinished {
-		fmt.Fprintln(a.Stdout, "        the time was over: with a longer --shrink it may become smaller")
+		fmt.Fprintln(a.Stdout, "        time limit reached: a longer --shrink may reduce it further")
 	}
 }
 
@@ -396,7 +395,7 @@ func (f *failingWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// simReplay is what "balsa sim replay" is asked to do.
+// simReplay holds the flags of "balsa sim replay".
 type simReplay struct {
 	simOptions
 	story, trace string
@@ -408,12 +407,14 @@ func simReplayCommand(a *cli.App) *cobra.Command {
 	s := &simReplay{}
 	cmd := &cobra.Command{
 		Use:   "replay SEED",
-		Short: "Run one seed again, and tell its story",
-		Long: `Run one seed again, and tell its story: a line for everything that happens, with the simulated time. ` +
-			`The same seed and flags are the same run, with
-the same program. When something does not hold, the story begins with a summary. --trace writes the run as data, a ` +
-			`line of JSON each; docs/internals/formats.md describes
-them. --from takes the seed and the flags from a trace; flags that are given beside it count instead of its own.
+		Short: "Replay one seed and print its event log",
+		Long: `Replay one seed and print its story: one line per event, with the simulated
+time. The same seed, flags and binary always give the same run. If a property is
+violated, the story starts with a summary.
+
+--trace writes the run as JSON lines; see docs/internals/formats.md. --from
+reads the seed and the flags from a trace; flags on the command line override
+them.
 
 ` + simNames(),
 		Example: `  balsa sim replay 42
@@ -434,17 +435,17 @@ them. --from takes the seed and the flags from a trace; flags that are given bes
 			}
 			seed, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
-				return cli.InputError("the seed %q is no number", args[0])
+				return cli.InputError("the seed %q is not a number", args[0])
 			}
 			return runReplay(a, s, seed)
 		},
 	}
 	f := cmd.Flags()
 	s.addTo(f)
-	f.StringVar(&s.story, "story", "-", "the file for the story; - is standard output; empty: none")
-	f.StringVar(&s.trace, "trace", "", "the file for the trace")
-	f.StringVar(&s.from, "from", "", "a trace whose run is to be repeated, in place of a seed")
-	f.BoolVar(&s.small, "small", false, "look for a smaller run that fails in the same way, and tell that one's story")
+	f.StringVar(&s.story, "story", "-", "file for the story; -: standard output; empty: none")
+	f.StringVar(&s.trace, "trace", "", "file for the trace")
+	f.StringVar(&s.from, "from", "", "replay the run in this trace instead of a seed")
+	f.BoolVar(&s.small, "small", false, "shrink the failure first, and print the story of the smaller run")
 	return cmd
 }
 
@@ -464,7 +465,7 @@ func (s *simReplay) readFlags(given *pflag.FlagSet) (seed uint64, err error) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	of.addTo(flags)
 	if err := flags.Parse(strings.Fields(h.Flags)); err != nil {
-		return 0, cli.InputError("--from %s: the flags of its run: %v", s.from, err)
+		return 0, cli.InputError("--from %s: invalid flags in the trace: %v", s.from, err)
 	}
 	given.Visit(func(f *pflag.Flag) {
 		if flags.Lookup(f.Name) != nil {
@@ -513,13 +514,13 @@ func runReplay(a *cli.App, s *simReplay, seed uint64) error {
 	case err != nil:
 		return err
 	case failure != nil:
-		if !shown || a.IsTerminal(a.Stdout) { // on a terminal the beginning of the story is out of sight
+		if !shown || a.IsTerminal(a.Stdout) { // on a terminal the start of the story has scrolled away
 			printSummary(a, failure)
 		}
 		return failure
 	}
 	fmt.Fprintf(a.Stdout,
-		"seed %d: all that was checked holds: %v simulated, %d steps, %d faults, %d client turns, trace %016x\n",
+		"seed %d: all checks passed: %v simulated, %d steps, %d faults, %d client turns, trace %016x\n",
 		seed, report.Time.Round(time.Millisecond), report.Steps, report.Faults, report.Turns, report.Trace)
 	return nil
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/sim"
 )
 
-// TestSimFails: if something does not hold, the run ends with a line that repeats it, and with files that tell
-// what happened.
+// TestSimFails: after a violation the output has the command that replays it, and the story and the trace are written.
 func TestSimFails(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
 		var out, progress bytes.Buffer
@@ -68,7 +67,7 @@ func TestSimFails(t *testing.T) {
 	}
 }
 
-// TestReplayArgs: what people are to copy is short, or the name of a file.
+// TestReplayArgs: the arguments to copy are short, or the name of a file.
 func TestReplayArgs(t *testing.T) {
 	o := sim.Options{Seed: 7, Members: 3}
 	if got := replayArgs(o, "t.jsonl"); got != "7 --members=3" {

@@ -19,22 +19,20 @@ func FolderCommand(a *cli.App) *cobra.Command {
 	write := "simple"
 	cmd := &cobra.Command{
 		Use:   "folder DIR",
-		Short: "Show what the data folder of a stopped server holds",
-		Long: `Show what the data folder of a stopped server holds, and change nothing in it.
+		Short: "Inspect the data directory of a stopped server",
+		Long: `Show what the data directory of a stopped server contains, without changing it.
 
-When most members of a cluster are lost for good, one that has survived can go on alone, with "balsa server ` +
-			`--force-new-cluster".
-Run this on each survivor first, and take the one whose last entry has the highest term, and of those with the same ` +
-			`term the one
-with the highest index.`,
+After a permanent loss of quorum, one survivor can start a new cluster with
+"balsa server --force-new-cluster". Run this command on each survivor first, and
+choose the one whose last entry has the highest term, then the highest index.`,
 		Args: cli.ArgCount(1, 1, "folder DIR [flags]"),
 		RunE: func(_ *cobra.Command, args []string) error { return showDataDir(a, args[0], write) },
 	}
-	cmd.Flags().StringVarP(&write, "write-out", "w", write, "simple or json")
+	cmd.Flags().StringVarP(&write, "write-out", "w", write, "output format: simple or json")
 	return cmd
 }
 
-// DataDirJSON is a balsa.Folder in JSON. Its fields have the names that etcd's answers use for the same things.
+// DataDirJSON is a balsa.Folder in JSON. Its field names follow etcd's responses.
 type DataDirJSON struct {
 	Dir            string          `json:"dir"`
 	Cluster        uint64          `json:"cluster_id"`
@@ -44,7 +42,7 @@ type DataDirJSON struct {
 	LastIndex      uint64          `json:"last_index"`
 	SnapshotTerm   uint64          `json:"snapshot_term"`
 	SnapshotIndex  uint64          `json:"snapshot_index"`
-	KeysInStore    bool            `json:"keys_in_store,omitempty"` // the snapshot is without them: see whereKeysAre
+	KeysInStore    bool            `json:"keys_in_store,omitempty"` // not in the snapshot: see storeNote
 	Written        string          `json:"written,omitempty"`
 	Members        []dataDirMember `json:"members"`
 	// Groups is there only for the directory of a host with many groups.
@@ -64,9 +62,9 @@ func showDataDir(a *cli.App, dir, format string) error {
 	f, err := balsa.ReadFolder(balsa.Config{Dir: dir})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return cli.InputError("%s is not the data folder of a server: name what --data-dir names there", dir)
+		return cli.InputError("%s is not the data directory of a server: pass the server's --data-dir", dir)
 	case errors.Is(err, balsa.ErrLocked):
-		return cli.InputError("%s is in use: stop its server first, or ask the server (balsa status)", dir)
+		return cli.InputError(`%s is in use: stop its server first, or query it with "balsa status"`, dir)
 	case err != nil:
 		return err
 	}
@@ -101,12 +99,12 @@ func newDataDirJSON(f balsa.Folder) DataDirJSON {
 	return out
 }
 
-// storeNote says where a server has its keys whose newest snapshot is without them.
+// storeNote says where the keys are if the newest snapshot does not contain them.
 func storeNote(dir string) string {
 	store := filepath.Join(dir, settings.StoreDir)
 	if _, err := os.Stat(store); err != nil {
-		return fmt.Sprintf("The keys were in %s alone, and they cannot be read: %v. Without them this folder is of no "+
-			"use: take another survivor, or a backup.", store, err)
+		return fmt.Sprintf("The only copy of the keys was in %s, which cannot be read: %v. This directory is "+
+			"unusable without them: use another survivor, or a backup.", store, err)
 	}
-	return fmt.Sprintf("The keys are in %s, and in no other file: copy and move %s only as a whole.", store, dir)
+	return fmt.Sprintf("The keys are in %s and in no other file: copy or move %s only as a whole.", store, dir)
 }

@@ -15,12 +15,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// restoreSettings are the settings of a server that say for which member of which new cluster the data folder is
-// made.
+// restoreSettings are the server settings that identify the member and the new cluster.
 var restoreSettings = []string{"name", "data-dir", "initial-cluster", "initial-cluster-token",
 	"initial-advertise-peer-urls"}
 
-// restoreFlags has the flags of a restore that are no settings of a server.
+// restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {
 	skipHashCheck, withoutUsers bool
 	etcdWAL                     string
@@ -29,35 +28,35 @@ type restoreFlags struct {
 func snapshotRestoreCommand(a *cli.App) *cobra.Command {
 	r := &restoreFlags{}
 	cmd := &cobra.Command{
-		Use:   "restore FILE|FOLDER",
-		Short: "Make a new cluster's data folder of a backup",
-		Long: `Make a data folder of a backup, for a member of a new cluster that begins with its
-keys and leases. FILE is one that "balsa snapshot save" or etcdctl has saved,
-FOLDER the data folder of a stopped server, Balsa's or etcd's.
+		Use:   "restore FILE|DIR",
+		Short: "Restore a backup into the data directory of a new cluster",
+		Long: `Create the data directory for a member of a new cluster from a backup. FILE is a
+snapshot from "balsa snapshot save" or etcdctl; DIR is the data directory of a
+stopped Balsa or etcd server.
 
-For a cluster of several run it on each of its servers, with the same FILE and
-the same --initial-cluster; or make a cluster of one, and let others join it.
-All flags, variables and the configuration file of "balsa server" are read, too:
-give the ones that the server will be started with.
+For several members, run the command on each host with the same FILE and the
+same --initial-cluster, or restore one member and let the others join it. The
+command reads the flags, variables and configuration file of "balsa server":
+pass the ones that the server will start with.
 
-The revision is raised, so that clients of the old cluster notice that this is
-another one: caches are read anew, as Kubernetes does it. --bump-revision 0
-keeps the revisions and the history.`,
-		Args: cli.ArgCount(1, 1, "snapshot restore FILE|FOLDER --data-dir FOLDER [flags]"),
+The revision is bumped and the history is compacted, so that clients of the old
+cluster, such as Kubernetes, reload their caches. --bump-revision 0 keeps the
+revisions and the history.`,
+		Args: cli.ArgCount(1, 1, "snapshot restore FILE|DIR --data-dir DIR [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error { return restoreSnapshot(a, cmd, args[0], r) },
 	}
 	fs := cmd.Flags()
 	settings.AddFlags(fs)
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(restoreSettings, f.Name) })
-	settings.AddTextFlag(fs, "config-file", "", "file", "the server's configuration file")
+	settings.AddTextFlag(fs, "config-file", "", "file", "configuration file of the server")
 	settings.AddTextFlag(fs, "bump-revision", strconv.Itoa(backup.RaiseDefault), "n",
-		"by how much the revision is raised; 0 keeps the history")
+		"amount to add to the revision; 0 keeps the history")
 	settings.AddTextFlag(fs, "mark-compacted", "", "bool", "")
 	fs.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
-		"take a file without a checksum, as a copy of an etcd's db file is")
+		"accept a file without a checksum, such as a copy of etcd's db file")
 	fs.BoolVar(&r.withoutUsers, "without-users", false,
-		"leave an etcd's users and roles behind: whoever reaches the cluster may then read and write all")
-	fs.StringVar(&r.etcdWAL, "etcd-wal-dir", "", "the log of the etcd whose FOLDER it is, if that had a --wal-dir")
+		"drop the users and roles; anyone who can reach the cluster then has full access")
+	fs.StringVar(&r.etcdWAL, "etcd-wal-dir", "", "WAL directory of the etcd in DIR, if it used --wal-dir")
 	fs.Uint64("initial-memory-map-size", 0, "") // etcdutl has it for its own database
 	for _, name := range []string{"mark-compacted", "initial-memory-map-size"} {
 		fs.Lookup(name).Hidden = true
@@ -66,11 +65,11 @@ keeps the revisions and the history.`,
 	return cmd
 }
 
-// options returns what the flags ask for.
+// options parses the flags.
 func (r *restoreFlags) options(fs *pflag.FlagSet) (o backup.RestoreOptions, err error) {
 	text, _ := settings.ParseNumber(fs.Lookup("bump-revision").Value.String())
 	if o.Raise, err = strconv.ParseInt(text, 10, 64); err != nil || o.Raise < 0 {
-		return o, cli.InputError("--bump-revision %q must be a number, by which the revision is raised, or 0", text)
+		return o, cli.InputError("--bump-revision %q must be a number, 0 or greater", text)
 	}
 	o.KeepRevisions = o.Raise == 0
 	if f := fs.Lookup("mark-compacted"); f.Changed {
@@ -79,9 +78,8 @@ func (r *restoreFlags) options(fs *pflag.FlagSet) (o backup.RestoreOptions, err 
 			return o, cli.InputError("--mark-compacted %w", err)
 		}
 		if mark == strconv.FormatBool(o.KeepRevisions) {
-			return o, cli.InputError("--mark-compacted=%s does not go with --bump-revision %d: what is before a "+
-				"raised "+
-				"revision is compacted, and nothing else is; leave it out", mark, o.Raise)
+			return o, cli.InputError("--mark-compacted=%s conflicts with --bump-revision %d: the history is "+
+				"compacted exactly when the revision is bumped; omit --mark-compacted", mark, o.Raise)
 		}
 	}
 	return o, nil
@@ -99,8 +97,8 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	for _, text := range warnings {
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
 	}
-	if c.HasDataDir() { // with a data folder some settings would mean something else
-		return dirInUse(fmt.Errorf("%s is the data folder of a server already, and stays as it is", c.Config.Dir))
+	if c.HasDataDir() { // an existing data directory changes what some settings mean
+		return dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
 	}
 	config, err := c.Bootstrap().Founder()
 	if err != nil {
@@ -116,7 +114,7 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	return printNextSteps(a, cmd, c, config)
 }
 
-// restoreDataDir makes the data folder of a source.
+// restoreDataDir creates the data directory from source.
 func restoreDataDir(a *cli.App,
 	config balsa.Config, source string, r *restoreFlags, options backup.RestoreOptions, temporary *tempDir,
 ) error {
@@ -129,10 +127,10 @@ func restoreDataDir(a *cli.App,
 	}
 	defer closeStore(store)
 	if info.Kind == backup.EtcdFile && !info.Verified && !r.skipHashCheck {
-		return cli.InputError("%s has no checksum at its end: if it is a copy of an etcd's db file, add "+
-			"--skip-hash-check; if it was saved as a snapshot it is cut off, use another copy", source)
+		return cli.InputError("%s has no checksum: if it is a copy of etcd's db file, add --skip-hash-check; if it "+
+			"was saved as a snapshot, it is truncated: use another copy", source)
 	}
-	writing := newByteProgress(a, "writing and reading back "+config.Dir)
+	writing := newByteProgress(a, "writing and verifying "+config.Dir)
 	options.Progress, options.OpenDisk = writing.update, temporary.openDisk
 	restored, err := backup.Restore(config, store, options)
 	writing.Clear()
@@ -142,15 +140,15 @@ func restoreDataDir(a *cli.App,
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Stdout, "%s has %s, all read back and compared.\n", config.Dir, contentOf(restored))
+	fmt.Fprintf(a.Stdout, "%s has %s, restored and verified.\n", config.Dir, contentOf(restored))
 	return nil
 }
 
 func dirInUse(err error) error {
-	return cli.InputError("%w: name a new folder with --data-dir, or move that one away", err)
+	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away", err)
 }
 
-// printNextSteps says how to start the cluster.
+// printNextSteps prints how to start the cluster.
 func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config balsa.Config) error {
 	line := a.Program + " server"
 	cmd.Flags().Visit(func(f *pflag.Flag) {
@@ -162,7 +160,7 @@ func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config b
 	if f := cmd.Flags(); f.Changed("initial-advertise-peer-urls") && !f.Changed("listen-peer-urls") {
 		line += " --listen-peer-urls " + shellQuote(strings.Join(c.PeerURLs, ","))
 	}
-	fmt.Fprintf(a.Stdout, "Start it with\n  %s\nand the URLs for clients, if they are not this machine's alone.\n",
+	fmt.Fprintf(a.Stdout, "Start it with\n  %s\nand add client URLs if clients connect from other hosts.\n",
 		line)
 	cluster, _, err := balsa.FolderOwner(config.Dir)
 	if err != nil || len(config.Members) == 1 {
@@ -174,8 +172,8 @@ func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config b
 			others = append(others, m.Name)
 		}
 	}
-	fmt.Fprintf(a.Stdout, "Restore %s from the same backup first. Each must say that it is of cluster %x, as %s is, "+
-		"or the others refuse it.\n", strings.Join(others, " and "), cluster, c.Config.Name)
+	fmt.Fprintf(a.Stdout, "Restore %s from the same backup first. Each must report cluster %x, as %s does, or the "+
+		"others reject it.\n", strings.Join(others, " and "), cluster, c.Config.Name)
 	return nil
 }
 

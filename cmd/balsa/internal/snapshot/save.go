@@ -15,17 +15,17 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// saveTimeout is so long that it is no limit. A snapshot takes as long as its data need.
+// saveTimeout is effectively unlimited: a snapshot takes time in proportion to its size.
 const saveTimeout = 30 * 24 * time.Hour
 
 func snapshotSaveCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{
 		Use:   "save FILE",
-		Short: "Save all data of a running cluster",
-		Long: `Save all keys of a running cluster, with their history and leases, as they are at
-one moment. The cluster goes on meanwhile. The file has its name once it is
-whole, checked and on disk. It is of etcd's kind: etcdutl takes it, too.`,
+		Short: "Back up a running cluster to a file",
+		Long: `Save a consistent snapshot of a running cluster, with its history and leases.
+The cluster keeps serving meanwhile. FILE appears only after it is complete,
+verified and synced to disk. It has etcd's format, so etcdutl reads it too.`,
 		Args: cli.ArgCount(1, 1, "snapshot save FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("command-timeout") {
@@ -54,7 +54,7 @@ func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string
 		return err
 	}
 	// The first line is etcdctl's.
-	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\nIt has revision %d and %s, and is whole: \"%s snapshot restore\" "+
-		"begins a cluster with it.\n", path, info.Revision, humanize.Bytes(uint64(info.Bytes)), a.Program)
+	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\nRevision %d, %s, verified. \"%s snapshot restore\" creates a "+
+		"cluster from it.\n", path, info.Revision, humanize.Bytes(uint64(info.Bytes)), a.Program)
 	return nil
 }

@@ -15,12 +15,12 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "snapshot", Aliases: []string{"backup"},
-		Short: "Save the data of a cluster, and begin a new one with them",
-		Long: `Save the data of a cluster, and begin a new cluster with them.
+		Short: "Back up and restore a cluster",
+		Long: `Back up a cluster, and restore a backup into a new cluster.
 
-Files are etcd's: etcdutl takes what "balsa snapshot save" has written, and
-Balsa takes what etcdctl has saved. A stopped server's data folder will do in
-the place of a file, Balsa's and etcd's alike.`,
+The files have etcd's format: etcdutl reads what "balsa snapshot save" writes,
+and Balsa reads what etcdctl saves. The data directory of a stopped Balsa or
+etcd server can be used in place of a file.`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -35,18 +35,18 @@ func snapshotStatusCommand(a *cli.App) *cobra.Command {
 		write = "text"
 	}
 	cmd := &cobra.Command{
-		Use:   "status FILE|FOLDER",
-		Short: "Show what a saved file, or a stopped server's data folder, holds",
-		Long: `Show what a saved file, or the data folder of a stopped server, holds. All of it
-is read, and nothing is changed.`,
-		Args: cli.ArgCount(1, 1, "snapshot status FILE|FOLDER [flags]"),
+		Use:   "status FILE|DIR",
+		Short: "Inspect a snapshot file or a data directory",
+		Long: `Show what a snapshot file, or the data directory of a stopped server, contains.
+The command reads all of it and changes nothing.`,
+		Args: cli.ArgCount(1, 1, "snapshot status FILE|DIR [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := &tempDir{}
 			return withTempDir(cmd.Context(), s, func() error { return showSnapshot(a, args[0], write, s) })
 		},
 	}
 	cmd.Flags().StringVarP(&write, "write-out", "w", write,
-		"simple, json, fields or table, as etcdutl writes them, or text")
+		"output format: simple, json, fields or table as in etcdutl, or text")
 	return cmd
 }
 
@@ -113,20 +113,19 @@ func printSnapshot(p *client.Printer, path string, st Status, info backup.Info) 
 	return nil
 }
 
-// describeSnapshot says in words what a source of data holds.
+// describeSnapshot describes a snapshot or a data directory in the format "text".
 func describeSnapshot(path string, info backup.Info) string {
 	kind := map[backup.Kind]string{
-		backup.EtcdFile: "a file of etcd's kind", backup.EtcdFolder: "the data folder of an etcd",
-		backup.BalsaFolder: "the data folder of a Balsa",
+		backup.EtcdFile: "a snapshot in etcd's format", backup.EtcdFolder: "an etcd data directory",
+		backup.BalsaFolder: "a Balsa data directory",
 	}[info.Kind]
 	text := fmt.Sprintf("%s is %s, with %s.\nIts history goes back to revision %d. HashKV is %d.",
 		path, kind, contentOf(info), max(info.Compacted, 1), info.Hash)
 	switch {
 	case info.Kind == backup.EtcdFile && info.Verified:
-		text += "\nThe file is whole: it ends with the right checksum."
+		text += "\nThe checksum is valid."
 	case info.Kind == backup.EtcdFile:
-		text += "\nIt has no checksum at its end, as a copy of an etcd's db file has none: to restore it add " +
-			"--skip-hash-check."
+		text += "\nIt has no checksum, like a copy of etcd's db file: to restore it, add --skip-hash-check."
 	}
 	return text
 }

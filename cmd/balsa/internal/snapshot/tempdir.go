@@ -16,10 +16,10 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// tempDir is a temporary folder for keys that a command reads: those that are too many for memory, and those that a
-// stopped server has on its disk, which must stay as they are. The folder is made when it is needed.
+// tempDir is a lazily created temporary directory for the keys that a command reads: those that do not fit in memory,
+// and a copy of a stopped server's store, which must not be modified.
 type tempDir struct {
-	beside string // where it is, unless TMPDIR says so; empty: among the temporary files
+	beside string // the path to create it next to, unless TMPDIR is set; empty: the system's default
 
 	mu      sync.Mutex
 	dir     string
@@ -34,7 +34,7 @@ const (
 	tempCacheBytes = 64 << 20
 )
 
-// withTempDir calls do, and removes the folder after that, or when ctx ends.
+// withTempDir calls do, and removes the directory when do returns or ctx is done.
 func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- do() }()
@@ -46,7 +46,7 @@ func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 	}
 	dir, removed := s.remove()
 	if dir != "" && server.IsDiskFull(err) {
-		err = fmt.Errorf("%w: make room, or set TMPDIR to a folder with more of it: temporary files were in %s",
+		err = fmt.Errorf("%w: free some space, or set TMPDIR to a directory with more: temporary files were in %s",
 			err, filepath.Dir(dir))
 	}
 	if removed != nil {
@@ -72,13 +72,13 @@ func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
 	}
 	store := filepath.Join(source, settings.StoreDir)
 	if _, err := os.Stat(store); err != nil {
-		return nil, fmt.Errorf("the server has kept its keys in %s alone, and they cannot be read: %w: "+
-			"bring that folder back, or take a backup or another member's data folder", store, err)
+		return nil, fmt.Errorf("the only copy of the keys is in %s, which cannot be read: %w: put that directory "+
+			"back, or use a backup or another member's data directory", store, err)
 	}
 	return disk.OpenCopy(options, store)
 }
 
-// make makes the folder, if it is not there yet.
+// make creates the directory if it does not exist yet.
 func (s *tempDir) make() (err error) {
 	const name = "balsa-temporary-*"
 	switch {
@@ -87,7 +87,7 @@ func (s *tempDir) make() (err error) {
 	case s.dir != "":
 		return nil
 	case s.beside != "" && os.Getenv("TMPDIR") == "":
-		beside, err := filepath.Abs(s.beside) // else the folder above "new/" or "." would be that one itself
+		beside, err := filepath.Abs(s.beside) // or the parent of "new/" or "." would be that directory itself
 		if err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (s *tempDir) make() (err error) {
 	return err
 }
 
-// existing returns the folder, or the nearest one above it that exists.
+// existing returns dir, or its nearest ancestor that exists.
 func existing(dir string) string {
 	for {
 		above := filepath.Dir(dir)
@@ -110,8 +110,8 @@ func existing(dir string) string {
 	}
 }
 
-// remove removes the folder, and returns its name if there was one. Something may still write to it, if the command
-// was stopped.
+// remove removes the directory, and returns its name if there was one. It retries, because an interrupted command may
+// still be writing there.
 func (s *tempDir) remove() (dir string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,7 +127,7 @@ func (s *tempDir) remove() (dir string, err error) {
 	return s.dir, err
 }
 
-// closeStore ends a store that backup.Read has returned.
+// closeStore closes a store that backup.Read has returned.
 func closeStore(s *kv.Store) {
 	if on, ok := s.OnDisk(); ok {
 		_ = on.Close() // what is on its disk is not needed any more

@@ -49,7 +49,7 @@ func TestTempDir(t *testing.T) {
 	}
 }
 
-// TestTempDirBeside: without TMPDIR, temporary files are on the disk of the new folder.
+// TestTempDirBeside: without TMPDIR, temporary files are on the disk of the new data directory.
 func TestTempDirBeside(t *testing.T) {
 	t.Setenv("TMPDIR", "")
 	dir := t.TempDir()
@@ -58,7 +58,7 @@ func TestTempDirBeside(t *testing.T) {
 	if err := s.make(); err != nil || filepath.Dir(s.dir) != dir {
 		t.Errorf("it is %s, %v", s.dir, err)
 	}
-	// A folder to restore into must stay empty, however it is spelled.
+	// The target of a restore must stay empty, however it is spelled.
 	empty := filepath.Join(dir, "empty")
 	if err := os.Mkdir(empty, 0o700); err != nil {
 		t.Fatal(err)

@@ -17,13 +17,13 @@ import (
 
 func AuthCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "auth", Short: "Let only users in, or everybody",
-		Long: `While authentication is on, each client has to say which user it is, and may do what
-the user's roles allow.
+		Use: "auth", Short: "Enable or disable authentication",
+		Long: `With authentication enabled, every client must log in as a user, and has the
+permissions of that user's roles (RBAC).
 
-  balsa user add root       makes the user who may do everything
-  balsa auth enable         turns authentication on
-  balsa --user root get k   asks for the password, and reads a key`,
+  balsa user add root       create the administrator
+  balsa auth enable         enable authentication
+  balsa --user root get k   prompt for the password, and read a key`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -32,8 +32,8 @@ the user's roles allow.
 	return cmd
 }
 
-// newCommand makes a command for users, roles or authentication. Its use says how many arguments it takes: [] stands
-// around those that may be left out.
+// newCommand returns a subcommand of auth, user or role. The number of arguments comes from use, in which optional ones
+// are in brackets.
 func newCommand(a *cli.App, parent, use, short string,
 	run func(ctx context.Context, c *client.Client, args []string) error) *cobra.Command {
 	c := &client.Client{}
@@ -51,7 +51,7 @@ type authCall[Request, Response any] func(
 	pb.AuthClient, context.Context, Request, ...grpc.CallOption,
 ) (Response, error)
 
-// query makes a call that changes nothing.
+// query sends a read-only request.
 func query[Request, Response any](
 	ctx context.Context, c *client.Client, method authCall[Request, Response], request Request,
 ) (response Response, err error) {
@@ -62,7 +62,7 @@ func query[Request, Response any](
 	return response, err
 }
 
-// mutate makes a call that changes something. In the format simple it writes what was done.
+// mutate sends a request that changes something. The format simple prints done.
 func mutate[Request any, Response authResponse](
 	ctx context.Context, a *cli.App, c *client.Client, method authCall[Request, Response], request Request, done string,
 ) error {
@@ -76,7 +76,7 @@ func mutate[Request any, Response authResponse](
 }
 
 func authEnableCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "auth", "enable", "Let only users in", func(ctx context.Context, c *client.Client,
+	return newCommand(a, "auth", "enable", "Enable authentication", func(ctx context.Context, c *client.Client,
 		_ []string) error {
 		_, err := query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
 		if failedWith(err, rpctypes.ErrGRPCRootRoleNotExist) {
@@ -86,7 +86,7 @@ func authEnableCommand(a *cli.App) *cobra.Command {
 			_, err = query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
 		}
 		if failedWith(err, rpctypes.ErrGRPCRootUserNotExist) {
-			return fmt.Errorf(`%w: there must be one, who may do everything; "balsa user add root" makes it`, err)
+			return fmt.Errorf(`%w: create it first with "balsa user add root"`, err)
 		}
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func authEnableCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-// grantRootRole gives the user root the role root, and makes that first if need be.
+// grantRootRole grants the role root to the user root, and creates the role if needed.
 func grantRootRole(ctx context.Context, a *cli.App, c *client.Client) error {
 	_, err := query(ctx, c, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: "root"})
 	if err != nil && !failedWith(err, rpctypes.ErrGRPCRoleAlreadyExist) {
@@ -113,7 +113,7 @@ func failedWith(err error, errs ...error) bool {
 }
 
 func authDisableCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "auth", "disable", "Let everybody in", func(ctx context.Context, c *client.Client,
+	return newCommand(a, "auth", "disable", "Disable authentication", func(ctx context.Context, c *client.Client,
 		_ []string) error {
 		if _, err := query(ctx, c, pb.AuthClient.AuthDisable, &pb.AuthDisableRequest{}); err != nil {
 			return err
@@ -124,7 +124,7 @@ func authDisableCommand(a *cli.App) *cobra.Command {
 }
 
 func authStatusCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "auth", "status", "Say whether authentication is on", func(
+	return newCommand(a, "auth", "status", "Show whether authentication is enabled", func(
 		ctx context.Context, c *client.Client, _ []string,
 	) error {
 		r, err := query(ctx, c, pb.AuthClient.AuthStatus, &pb.AuthStatusRequest{})

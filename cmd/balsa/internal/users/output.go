@@ -10,10 +10,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// authResponse is an answer about users and roles.
+// authResponse is a response of the Auth service.
 type authResponse interface{ GetHeader() *pb.ResponseHeader }
 
-// printChanged writes the answer to a change, which says no more than that it was made.
+// printChanged prints the response to a change, which has only a header.
 func printChanged(p *client.Printer, done string, r authResponse) error {
 	switch p.Format {
 	case "json":

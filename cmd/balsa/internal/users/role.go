@@ -14,13 +14,12 @@ import (
 
 func RoleCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "role", Short: "Add, change and delete roles",
-		Long: `A role says which keys its users may read and write. Whoever has the role root may
-do everything.
+		Use: "role", Short: "Manage roles and their permissions",
+		Long: `A role grants read or write access to keys. The root role has full access.
 
-  balsa role add reader                                      makes a role
-  balsa role grant-permission reader read /app/ --prefix     lets it read keys
-  balsa user grant-role ann reader                           gives it to a user`,
+  balsa role add reader
+  balsa role grant-permission reader read /app/ --prefix
+  balsa user grant-role ann reader`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -31,7 +30,7 @@ do everything.
 }
 
 func roleAddCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "role", "add ROLE", "Add a role, which allows nothing yet", func(
+	return newCommand(a, "role", "add ROLE", "Add a role without permissions", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		return mutate(ctx, a, c, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: args[0]},
@@ -40,7 +39,7 @@ func roleAddCommand(a *cli.App) *cobra.Command {
 }
 
 func roleDeleteCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "role", "delete ROLE", "Delete a role, which all users lose", func(
+	return newCommand(a, "role", "delete ROLE", "Delete a role and revoke it from all users", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		return mutate(ctx, a, c, pb.AuthClient.RoleDelete, &pb.AuthRoleDeleteRequest{Role: args[0]},
@@ -49,7 +48,7 @@ func roleDeleteCommand(a *cli.App) *cobra.Command {
 }
 
 func roleGetCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "role", "get ROLE", "Show what a role allows", func(
+	return newCommand(a, "role", "get ROLE", "Show the permissions of a role", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		r, err := query(ctx, c, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: args[0]})
@@ -74,7 +73,7 @@ func roleListCommand(a *cli.App) *cobra.Command {
 func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
 	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite KEY [RANGE_END]",
-		"Let a role read or write keys", func(ctx context.Context, c *client.Client, args []string) error {
+		"Grant a role read or write access to keys", func(ctx context.Context, c *client.Client, args []string) error {
 			access, ok := authpb.Permission_Type_value[strings.ToUpper(args[1])]
 			if !ok {
 				return cli.InputError("%q: choose read, write or readwrite", args[1])
@@ -94,7 +93,7 @@ func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 
 func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
-	cmd := newCommand(a, "role", "revoke-permission ROLE KEY [RANGE_END]", "Take a permission from a role", func(
+	cmd := newCommand(a, "role", "revoke-permission ROLE KEY [RANGE_END]", "Revoke a permission from a role", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		key, end, err := keys.of(args[1:])
@@ -113,18 +112,18 @@ func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// permissionFlags say which keys a permission is for.
+// permissionFlags select the keys of a permission.
 type permissionFlags struct{ prefix, fromKey bool }
 
 func (f *permissionFlags) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "all keys that begin with KEY")
-	cmd.Flags().BoolVar(&f.fromKey, "from-key", false, "all keys from KEY on")
+	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
+	cmd.Flags().BoolVar(&f.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
 }
 
 func (f *permissionFlags) of(args []string) (key, end []byte, err error) {
 	key, end, err = client.KeyRange(args, f.prefix, f.fromKey)
 	if err == nil && len(key) == 0 {
-		err = cli.InputError(`the key is empty: write "" with --prefix for all keys`)
+		err = cli.InputError(`the key is empty: use "" with --prefix for all keys`)
 	}
 	return key, end, err
 }

@@ -14,14 +14,14 @@ import (
 
 func UserCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "user", Short: "Add, change and delete users",
-		Long: `Users say who they are with a password or a certificate. What a user may read
-and write is in its roles. None of that counts before "balsa auth enable".
+		Use: "user", Short: "Manage users",
+		Long: `Users authenticate with a password or a client certificate, and get their
+permissions from roles. Nothing is enforced before "balsa auth enable".
 
-  balsa user add ann                    asks for a password
-  balsa role add reader                 makes a role
+  balsa user add ann
+  balsa role add reader
   balsa role grant-permission reader read /app/ --prefix
-  balsa user grant-role ann reader      gives it to ann`,
+  balsa user grant-role ann reader`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -34,7 +34,7 @@ and write is in its roles. None of that counts before "balsa auth enable".
 func userAddCommand(a *cli.App) *cobra.Command {
 	var noPassword, interactive bool
 	var password string
-	cmd := newCommand(a, "user", "add NAME", "Add a user, who may do nothing yet", func(
+	cmd := newCommand(a, "user", "add NAME", "Add a user without roles", func(
 		ctx context.Context, c *client.Client, args []string,
 	) (err error) {
 		r := &pb.AuthUserAddRequest{Name: args[0], Password: password}
@@ -43,7 +43,7 @@ func userAddCommand(a *cli.App) *cobra.Command {
 		switch {
 		case noPassword, password != "":
 		case both && name == "":
-			return cli.InputError("the user's name is empty")
+			return cli.InputError("the user name is empty")
 		case both:
 			r.Name, r.Password = name, after
 		default:
@@ -53,16 +53,18 @@ func userAddCommand(a *cli.App) *cobra.Command {
 		}
 		return mutate(ctx, a, c, pb.AuthClient.UserAdd, r, fmt.Sprintf("User %s created", r.Name))
 	})
-	cmd.Long = `Add a user, who may do nothing yet. A terminal is asked for the password. It may
-also follow the name after a colon, or stand on a line of standard input.`
-	cmd.Flags().StringVar(&password, "new-user-password", "", "the password")
-	cmd.Flags().BoolVar(&noPassword, "no-password", false, "the user has a certificate with its name, and no password")
+	cmd.Long = `Add a user without roles. On a terminal, the command prompts for the password.
+You can also pass it as NAME:PASSWORD, or as a line on standard input.`
+	cmd.Flags().StringVar(&password, "new-user-password", "", "password of the new user")
+	cmd.Flags().BoolVar(&noPassword, "no-password", false,
+		"create a user that can authenticate only with a client certificate")
 	interactiveFlag(cmd, &interactive)
 	return cmd
 }
 
 func interactiveFlag(cmd *cobra.Command, to *bool) {
-	cmd.Flags().BoolVar(to, "interactive", true, "ask a terminal for the password, and do not read it as a line")
+	cmd.Flags().BoolVar(to, "interactive", true,
+		"prompt for the password on a terminal; false: read it from standard input")
 }
 
 func userDeleteCommand(a *cli.App) *cobra.Command {
@@ -99,7 +101,7 @@ func userGetCommand(a *cli.App) *cobra.Command {
 		}
 		return nil
 	})
-	cmd.Flags().BoolVar(&detail, "detail", false, "show what the roles allow, too")
+	cmd.Flags().BoolVar(&detail, "detail", false, "also show the permissions of the roles")
 	return cmd
 }
 
@@ -131,7 +133,7 @@ func userPasswdCommand(a *cli.App) *cobra.Command {
 }
 
 func userGrantRoleCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "user", "grant-role NAME ROLE", "Give a role to a user", func(
+	return newCommand(a, "user", "grant-role NAME ROLE", "Grant a role to a user", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		return mutate(ctx, a, c, pb.AuthClient.UserGrantRole,
@@ -141,7 +143,7 @@ func userGrantRoleCommand(a *cli.App) *cobra.Command {
 }
 
 func userRevokeRoleCommand(a *cli.App) *cobra.Command {
-	return newCommand(a, "user", "revoke-role NAME ROLE", "Take a role from a user", func(
+	return newCommand(a, "user", "revoke-role NAME ROLE", "Revoke a role from a user", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		return mutate(ctx, a, c, pb.AuthClient.UserRevokeRole,
