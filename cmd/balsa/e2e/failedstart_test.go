@@ -3,9 +3,10 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -94,27 +95,37 @@ func (s *stopped) clone(t *testing.T) *stopped {
 	return &c
 }
 
+var fileHashSeed = maphash.MakeSeed()
+
 // files returns the hash of each file by its name, and the directories.
-func (s *stopped) files(t *testing.T) map[string][32]byte {
-	all := map[string][32]byte{}
+func (s *stopped) files(t *testing.T) map[string]uint64 {
+	all := map[string]uint64{}
 	noError(t, fs.WalkDir(os.DirFS(s.dir), ".", func(name string, e fs.DirEntry, err error) error {
-		var b []byte
-		if err == nil && !e.IsDir() {
-			b, err = os.ReadFile(filepath.Join(s.dir, name))
+		if all[name] = 0; err != nil || e.IsDir() {
+			return err
 		}
-		all[name] = sha256.Sum256(b)
+		f, err := os.Open(filepath.Join(s.dir, name))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		var h maphash.Hash
+		h.SetSeed(fileHashSeed)
+		_, err = io.Copy(&h, f)
+		all[name] = h.Sum64()
 		return err
 	}))
 	return all
 }
 
-func (s *stopped) expectFiles(t *testing.T, before map[string][32]byte, cause any) {
+func (s *stopped) expectFiles(t *testing.T, before map[string]uint64, cause any) {
 	t.Helper()
 	after := s.files(t)
 	all := maps.Clone(before)
 	maps.Copy(all, after)
 	for name := range all {
-		if before[name] != after[name] {
+		_, was := before[name]
+		if _, is := after[name]; was != is || before[name] != after[name] {
 			t.Errorf("%s was changed by a start that says: %v", name, cause)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -72,7 +74,7 @@ func (p *process) kill() {
 	p.cmd.Wait()
 }
 
-// binary builds the program, once for all tests.
+// binary returns the path of the program.
 func binary(t *testing.T) string {
 	t.Helper()
 	path, err := built()
@@ -84,11 +86,22 @@ func binary(t *testing.T) string {
 
 var buildDir string // removed by TestMain
 
+// realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
+// TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
+var realBinary = os.Getenv("LONG_TESTS") != ""
+
 var built = sync.OnceValues(func() (path string, err error) {
 	if buildDir, err = os.MkdirTemp("", "balsa-test"); err != nil {
 		return "", err
 	}
 	path = filepath.Join(buildDir, "balsa")
+	if !realBinary {
+		self, err := os.Executable()
+		if err != nil {
+			return "", err
+		}
+		return path, os.Symlink(self, path)
+	}
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "..").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
@@ -96,6 +109,12 @@ var built = sync.OnceValues(func() (path string, err error) {
 })
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "balsa" {
+		os.Exit(root.Main(cli.DevVersion))
+	}
+	if !realBinary {
+		debug.SetGCPercent(400) // the live heap is small, and each command builds the whole command tree
+	}
 	os.Unsetenv("NOTIFY_SOCKET") // if a service manager has started the tests, it must hear nothing of their servers
 	long.Overlap()
 	code := m.Run()
@@ -253,11 +272,14 @@ func startLoad(c *processCluster, writers int) *load {
 		l.wait.Add(1)
 		go func() {
 			defer l.wait.Done()
-			for i := 0; ctx.Err() == nil; i++ {
-				if !l.put(w+i, fmt.Sprintf("writer/%02d/%06d", w, i)) {
-					// No server listens there. Yield the CPU for a moment.
-					time.Sleep(5 * time.Millisecond)
+			for i, failures := 0, 0; ctx.Err() == nil; i++ {
+				if l.put(w+i, fmt.Sprintf("writer/%02d/%06d", w, i)) {
+					failures = 0
+					continue
 				}
+				// Back off, or the writers take the CPU from members that are starting.
+				failures++
+				time.Sleep(time.Duration(min(failures, 10)) * 5 * time.Millisecond)
 			}
 		}()
 	}
