@@ -116,6 +116,7 @@ var layers = []layer{
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},
 	{path: program + "clitest", only: []string{"certs", program + "cli"}, thirdParty: []string{yaml}},
 	{path: program + "logging", only: []string{program + "cli"}},
+	{path: program + "systemd", only: []string{root, program + "cli"}},
 	{path: program + "client", thirdParty: commandImports},
 	{path: program + "settings", thirdParty: append([]string{yaml}, commandImports...)},
 	{path: program + "pki", thirdParty: commandImports},

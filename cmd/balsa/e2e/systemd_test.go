@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
@@ -74,7 +74,7 @@ func TestSystemdStartsAClusterOneByOne(t *testing.T) {
 	began := time.Now()
 	c := startUnder(t, m, ",b=http://"+silent(t)+",c=http://"+silent(t), "WATCHDOG_USEC=200000", "WATCHDOG_PID=1")
 	_, before := m.Await("READY=1")
-	if took := time.Since(began); took < serve.ReadyTimeout ||
+	if took := time.Since(began); took < systemd.ReadyTimeout ||
 		!slices.Contains(before, "STATUS=waiting for a leader, which needs a quorum") {
 		t.Errorf("after %v it has said %q", took, before)
 	}

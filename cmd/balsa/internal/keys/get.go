@@ -34,7 +34,7 @@ func (f *getFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
 	fs.BoolVar(&f.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
 	fs.BoolVar(&f.keysOnly, "keys-only", false, "return keys without values")
-	fs.BoolVar(&f.countOnly, "count-only", false, "number of distinct keys")
+	fs.BoolVar(&f.countOnly, "count-only", false, "return only the number of keys")
 }
 
 const getUsage = "get KEY [RANGE_END]"

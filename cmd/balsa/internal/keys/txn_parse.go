@@ -103,7 +103,7 @@ func parseCompare(line string) (*pb.Compare, error) {
 		return nil, fmt.Errorf("the value: %w", err)
 	}
 	if strings.TrimSpace(rest) != "" {
-		return nil, fmt.Errorf("unexpected %s after the comparison", rest)
+		return nil, fmt.Errorf("unexpected %s after the comparison", strings.TrimSpace(rest))
 	}
 	c := &pb.Compare{Key: []byte(key)}
 	if c.Result, ok = compareResults[fields[:end]]; !ok {

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
@@ -81,11 +82,11 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	if err := c.Config.LimitMemory(); err != nil {
 		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
 	}
-	manager := newSystemd(a, c.Config.Logger)
-	c.Config.Progress = manager.progress
-	full := diskFullWaiter{settings: c, manager: manager}
+	notifier := systemd.New(a, c.Config.Logger)
+	c.Config.Progress = notifier.Progress
+	full := diskFullWaiter{settings: c, notifier: notifier}
 	for {
-		err := runMember(ctx, c, manager)
+		err := runMember(ctx, c, notifier)
 		if !server.IsDiskFull(err) || ctx.Err() != nil {
 			return err
 		}
@@ -96,18 +97,18 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 }
 
 // runMember runs the member once.
-func runMember(ctx context.Context, c *settings.Server, manager *systemd) error {
+func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifier) error {
 	member, err := bootstrap.Open(ctx, c.Bootstrap())
 	if err != nil {
-		manager.stopping(err)
+		notifier.Stopping(err, server.IsDiskFull(err))
 		if ctx.Err() != nil {
 			return nil // stopped before it was open
 		}
 		return settings.BootstrapError(c.ExplainStore(err))
 	}
-	manager.follow(member)
+	notifier.Follow(member)
 	err = settings.BootstrapError(member.Wait(ctx))
-	manager.stopping(err)
+	notifier.Stopping(err, server.IsDiskFull(err))
 	if err == nil {
 		c.Config.Logger.Info("stopping")
 	}

@@ -108,8 +108,8 @@ var groups = []group{
 			"requests are rejected", kindSizeOrPercent, nil, applyMemory},
 		{"store-cache-bytes", "0", "cache size of the disk store; 0: an eighth of --memory, at most 256 MiB",
 			kindBytes, nil, applyStoreCache},
-		{"quota-backend-bytes", "0", "maximum size of the store; 0: limited by the disk, or 2/3 of --memory with " +
-			"--store memory; negative: no limit", kindBytes, nil, applyQuota},
+		{"quota-backend-bytes", "0", "maximum size of the store; 0: limited by the disk, or with the memory store " +
+			"2/3 of the memory limit; negative: no limit", kindBytes, nil, applyQuota},
 		{"max-txn-ops", "128", "maximum number of operations in a transaction", kindNumber, nil,
 			func(c *Server, v string) error {
 				n, err := count(v, 1<<20)

@@ -1,4 +1,5 @@
-package serve
+// Package systemd reports a server's readiness, status and liveness to systemd.
+package systemd
 
 import (
 	"context"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/server"
 )
 
 const (
@@ -22,15 +22,15 @@ const (
 	// cluster whose units are started one after another, each when the previous is ready, could never bootstrap. etcd
 	// waits forever, and is then killed at TimeoutStartSec.
 	ReadyTimeout = 5 * time.Second
-	// systemdInterval is the minimum interval between status updates.
-	systemdInterval = time.Second
+	// updateInterval is the minimum interval between status updates.
+	updateInterval = time.Second
 	// startExtension is the extra time that a start which makes progress requests, regardless of TimeoutStartSec. It
 	// counts from the last message.
 	startExtension = time.Minute
 )
 
-// systemd reports the server's state with sd_notify(3). Without NOTIFY_SOCKET its methods do nothing.
-type systemd struct {
+// Notifier reports the server's state with sd_notify(3). Without NOTIFY_SOCKET its methods do nothing.
+type Notifier struct {
 	socket string // where systemd listens; empty: it does not want to know
 	// A server that is silent for this long is dead to systemd. Zero: systemd does not watch.
 	watchdog time.Duration
@@ -44,8 +44,9 @@ type systemd struct {
 	ready        bool      // READY=1 may be sent
 }
 
-func newSystemd(a *cli.App, log *slog.Logger) *systemd {
-	s := &systemd{socket: a.Getenv("NOTIFY_SOCKET"), log: log, stop: func() {}}
+// New returns a Notifier for the socket and the watchdog that the environment names.
+func New(a *cli.App, log *slog.Logger) *Notifier {
+	s := &Notifier{socket: a.Getenv("NOTIFY_SOCKET"), log: log, stop: func() {}}
 	if pid := a.Getenv("WATCHDOG_PID"); pid == "" || pid == strconv.Itoa(os.Getpid()) {
 		// The number is systemd's own, so it is well-formed. Without one there is no watchdog.
 		micros, _ := strconv.ParseUint(a.Getenv("WATCHDOG_USEC"), 10, 40)
@@ -56,7 +57,7 @@ func newSystemd(a *cli.App, log *slog.Logger) *systemd {
 
 // notify sends assignments to systemd, one on each line. It waits for one second at most: a systemd that does not
 // listen must not hold up the member.
-func (s *systemd) notify(assignments ...string) {
+func (s *Notifier) notify(assignments ...string) {
 	if s.socket == "" {
 		return
 	}
@@ -74,12 +75,12 @@ func (s *systemd) notify(assignments ...string) {
 // statusLine returns an assignment for the line that "systemctl status" shows.
 func statusLine(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", " ") }
 
-// progress records that the start is making progress, and requests more time from systemd.
-func (s *systemd) progress(p balsa.Progress) {
+// Progress records that the start is making progress, and requests more time from systemd.
+func (s *Notifier) Progress(p balsa.Progress) {
 	now := time.Now()
 	s.mu.Lock()
 	s.lastProgress = now
-	due := !s.ready && now.Sub(s.lastNotified) >= systemdInterval
+	due := !s.ready && now.Sub(s.lastNotified) >= updateInterval
 	if due {
 		s.lastNotified = now
 	}
@@ -91,7 +92,7 @@ func (s *systemd) progress(p balsa.Progress) {
 
 // mayBeReady reports whether READY=1 may be sent: the server is serving, or has waited long enough. Once true, it stays
 // true.
-func (s *systemd) mayBeReady(serves bool) bool {
+func (s *Notifier) mayBeReady(serves bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ready = s.ready || serves || time.Since(s.lastProgress) >= ReadyTimeout
@@ -105,8 +106,8 @@ type member interface {
 	Status() balsa.Status
 }
 
-// follow keeps systemd informed of a running member, until follow or stopping is called.
-func (s *systemd) follow(m member) {
+// Follow keeps systemd informed of a running member, until Follow or Stopping is called.
+func (s *Notifier) Follow(m member) {
 	if s.socket == "" {
 		return
 	}
@@ -121,8 +122,8 @@ func (s *systemd) follow(m member) {
 
 // report sends readiness, status changes and watchdog pings. If the member's Status hangs, the pings stop, and systemd
 // restarts the server.
-func (s *systemd) report(ctx context.Context, m member) {
-	updates := time.NewTicker(systemdInterval)
+func (s *Notifier) report(ctx context.Context, m member) {
+	updates := time.NewTicker(updateInterval)
 	defer updates.Stop()
 	var alive <-chan time.Time
 	if s.watchdog > 0 {
@@ -175,14 +176,14 @@ func statusText(m member) string {
 	return fmt.Sprintf("follower of %x, in a cluster of %d members", uint64(s.Leader), len(s.Members))
 }
 
-// stopping reports that the server is stopping, or why it failed to start. A full disk does not stop the server: see
-// diskFullWaiter.
-func (s *systemd) stopping(cause error) {
+// Stopping reports that the server is stopping, or why it failed to start. A full disk does not stop the server: see
+// WhileDiskFull.
+func (s *Notifier) Stopping(cause error, diskFull bool) {
 	s.stop()
-	if server.IsDiskFull(cause) {
+	if diskFull {
 		return
 	}
-	text := "stops"
+	text := "stopping"
 	// A start that was stopped before it was complete ends with Canceled.
 	if cause != nil && !errors.Is(cause, context.Canceled) {
 		text = cause.Error()

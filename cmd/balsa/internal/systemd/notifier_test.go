@@ -1,18 +1,15 @@
-package serve
+package systemd
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 )
 
 // hanging is a member whose Status stops returning at some time.
@@ -35,11 +32,11 @@ func (h *hanging) Status() balsa.Status {
 func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
 	t.Parallel()
 	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
-	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=20000"}),
+	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=20000"}),
 		slog.New(slog.DiscardHandler))
 	dead := &hanging{ready: make(chan struct{})}
 	close(dead.ready)
-	s.follow(dead)
+	s.Follow(dead)
 	m.Await("READY=1")
 	m.Await("WATCHDOG=1")
 	dead.hangs.Store(true)
@@ -56,16 +53,16 @@ func TestWatchdogStopsWhenMemberHangs(t *testing.T) {
 func TestSystemdWaitsForAStart(t *testing.T) {
 	t.Parallel()
 	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
-	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket}), slog.New(slog.DiscardHandler))
-	s.progress(balsa.Progress{Done: 1 << 20, Total: 4 << 20})
+	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket}), slog.New(slog.DiscardHandler))
+	s.Progress(balsa.Progress{Done: 1 << 20, Total: 4 << 20})
 	want := []string{"STATUS=reading the log: 25% of 4 MiB", "EXTEND_TIMEOUT_USEC=60000000"}
 	if got := m.Next(clitest.Timeout); !slices.Equal(got, want) {
 		t.Errorf("it says %q, want %q", got, want)
 	}
-	if s.progress(balsa.Progress{Done: 2 << 20, Total: 4 << 20}); s.mayBeReady(false) || !s.mayBeReady(true) {
+	if s.Progress(balsa.Progress{Done: 2 << 20, Total: 4 << 20}); s.mayBeReady(false) || !s.mayBeReady(true) {
 		t.Error("it is ready before it serves, or not when it does")
 	}
-	if s.stopping(errors.New("no room\nREADY=1")); !slices.Equal(m.Next(clitest.Timeout),
+	if s.Stopping(errors.New("no room\nREADY=1"), false); !slices.Equal(m.Next(clitest.Timeout),
 		[]string{"STOPPING=1", "STATUS=no room READY=1"}) {
 		t.Error("it does not say why it stops")
 	}
@@ -75,12 +72,8 @@ func TestSystemdWaitsForAStart(t *testing.T) {
 func TestWatchdogWhileReopening(t *testing.T) {
 	t.Parallel()
 	m, log := clitest.NewNotifyListener(t, clitest.SocketPath(t)), slog.New(slog.DiscardHandler)
-	s := newSystemd(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=100000"}), log)
-	full := diskFullWaiter{settings: &settings.Server{}, manager: s}
-	full.settings.Config.Dir, full.settings.Config.Logger = t.TempDir(), log
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // the wait returns at once, however full this host's disk is
-	full.awaitSpace(ctx, syscall.ENOSPC)
+	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=100000"}), log)
+	s.WhileDiskFull(func() error { return nil })
 	defer s.stop()
 	m.Await("STATUS=reopening")
 	m.Await("WATCHDOG=1")
@@ -88,7 +81,7 @@ func TestWatchdogWhileReopening(t *testing.T) {
 	s.mu.Lock()
 	s.lastProgress = s.lastProgress.Add(-reopenTimeout)
 	s.mu.Unlock()
-	if (reopening{manager: s}).Err() == nil {
+	if (reopening{notifier: s}).Err() == nil {
 		t.Error("a start without progress counts as alive")
 	}
 }
