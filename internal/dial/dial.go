@@ -134,13 +134,13 @@ func (d Dialer) connect(ctx context.Context, at endpoint.Endpoint) (net.Conn, er
 // explain says what an error of a handshake means where its text does not.
 func explain(err error) error {
 	if r := (tls.RecordHeaderError{}); errors.As(err, &r) {
-		return errors.New("the server does not speak TLS: write http://")
+		return errors.New("the server does not use TLS: use http://")
 	}
 	switch text := err.Error(); {
 	case strings.HasSuffix(text, "tls: certificate required"):
-		return errors.New("the server wants to see a certificate")
+		return errors.New("the server requires a client certificate")
 	case strings.HasPrefix(text, "remote error: "):
-		return fmt.Errorf("the server does not accept the certificate that it is shown: %s",
+		return fmt.Errorf("the server rejected the client certificate: %s",
 			strings.TrimPrefix(text, "remote error: "))
 	}
 	return err
@@ -165,9 +165,9 @@ func (c *listened) Read(b []byte) (int, error) {
 		// In TLS 1.3 a client learns only after its handshake that its certificate is refused.
 		cause = &TLSError{explain(err)}
 	case !c.secure && bytes.HasPrefix(b[:n], []byte("HTTP/1.")) && bytes.Contains(b[:n], []byte("https://")):
-		cause = &TLSError{errors.New("the server speaks TLS: write https://")}
+		cause = &TLSError{errors.New("the server requires TLS: use https://")}
 	case !c.secure && n == 0 && errors.Is(err, io.EOF):
-		cause = fmt.Errorf("%w; if it speaks TLS, write https://", ErrNoGRPC)
+		cause = fmt.Errorf("%w; if it requires TLS, use https://", ErrNoGRPC)
 	default:
 		return n, err
 	}

@@ -35,7 +35,7 @@ func TestRefusedCertificate(t *testing.T) {
 	d := Dialer{Timeout: 10 * time.Second, TLS: anybody}
 	for range 100 {
 		if _, err := d.Endpoint(t.Context(), "https://"+l.Addr().String()); err == nil ||
-			!strings.HasSuffix(err.Error(), "the server wants to see a certificate") {
+			!strings.HasSuffix(err.Error(), "the server requires a client certificate") {
 			t.Error(err)
 		}
 	}

@@ -123,9 +123,9 @@ func TestClientTLS(t *testing.T) {
 		{args: append([]string{"--endpoints", endpoint}, all...)},
 		{args: []string{"--endpoints", endpoint}, env: (&dev.Cluster{Dir: dir}).Environment()},
 		{args: append([]string{"--endpoints", endpoint, "--insecure-skip-tls-verify"}, all[2:]...)},
-		{args: []string{"--endpoints", endpoint}, fail: "the server speaks TLS: write https://"},
+		{args: []string{"--endpoints", endpoint}, fail: "the server requires TLS: use https://"},
 		{args: []string{"--endpoints", "https://" + endpoint}, fail: "signed by unknown authority (for TLS, --cacert"},
-		{args: append([]string{"--endpoints", endpoint}, all[:2]...), fail: "the server wants to see a certificate"},
+		{args: append([]string{"--endpoints", endpoint}, all[:2]...), fail: "the server requires a client certificate"},
 		{args: append([]string{"--endpoints", endpoint}, all[:4]...), fail: "--cert and --key must be set together"},
 	} {
 		got := tryWith(t, test.env, "", append([]string{"status"}, test.args...)...)

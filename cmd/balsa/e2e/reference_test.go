@@ -78,14 +78,18 @@ func cliReference() string {
 	return b.String()
 }
 
-// writeCommand writes a command and its subcommands. It omits the shared flags, and what the parent already has.
+// writeCommand writes a command and its subcommands. It omits the shared flags, and those of the parent.
 func writeCommand(b *strings.Builder, cmd *cobra.Command, shared, parent []string) {
 	level := "###"
 	if cmd.Parent().HasParent() {
 		level = "####"
 	}
 	fmt.Fprintf(b, "\n%s `%s %s`\n", level, cmd.Parent().CommandPath(), cmd.Use)
-	paragraphs := strings.Split(cmp.Or(cmd.Long, cmd.Short+"."), "\n\n")
+	long, _, hasFaults := strings.Cut(cmp.Or(cmd.Long, cmd.Short+"."), "\n\nFaults, for ")
+	if hasFaults {
+		long += " `--help` lists the names of the faults."
+	}
+	paragraphs := strings.Split(long, "\n\n")
 	if cmd.Example != "" {
 		paragraphs = append(paragraphs, cmd.Example)
 	}
@@ -94,9 +98,7 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, shared, parent []strin
 	}
 	var text strings.Builder
 	for _, p := range paragraphs {
-		if !strings.Contains(cmd.Parent().Long, p) {
-			text.WriteString(markdown(p))
-		}
+		text.WriteString(markdown(p))
 	}
 	b.WriteString(strings.ReplaceAll(text.String(), "```\n\n```text\n", "\n")) // an example with empty lines
 	rows := slices.DeleteFunc(flagRows(cmd), func(row string) bool { return slices.Contains(shared, row) })
