@@ -25,7 +25,8 @@ var (
 	otherKeys = []string{"id", "node", "peer", "to", "leader", "peer-id", "node-id", "memberID", "cluster", "clusterID"}
 	// inTranscripts are the files that write the names of the simulator's and the core's transcripts, as n2, and those
 	// where a decimal number is what people have typed.
-	inTranscripts = []string{"raft/event.go", "raft/status.go", "cmd/balsa/internal/dev/dev.go"}
+	inTranscripts = []string{"raft/event.go", "raft/status.go", "cmd/balsa/internal/dev/dev.go",
+		"cmd/balsa/internal/clitest/deploy.go"}
 	// ownWords are rooms that speak to developers, who run members with small numbers.
 	ownWords = []string{"sim/...", "internal/...", "balsatest", "vfs/..."}
 	logCalls = []string{"Debug", "Info", "Warn", "Error", "Log", "warn", "tell", "With"}
