@@ -98,7 +98,7 @@ Ctrl-C stops the cluster. The data is kept for the next run.
 	again.stop()
 }
 
-// TestDevLog: if the output is no terminal, dev writes log lines, and nothing else.
+// TestDevLog: if the output is not a terminal, dev writes log lines, and nothing else.
 func TestDevLog(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "balsa-dev"), 1, nil, "--nodes", "1")
@@ -189,7 +189,7 @@ func TestDevWrong(t *testing.T) {
 	}
 }
 
-// TestDevStopsEarly: Ctrl-C before the cluster is ready is no error.
+// TestDevStopsEarly: Ctrl-C before the cluster is ready is not an error.
 func TestDevStopsEarly(t *testing.T) {
 	t.Parallel()
 	a := clitest.NewApp(nil)

@@ -137,7 +137,7 @@ func (p *pods) start(program string, i int) *exec.Cmd {
 		for k, address := range list {
 			host, port, err := net.SplitHostPort(address)
 			if err != nil {
-				continue // it is no address
+				continue // not an address
 			}
 			pod := i
 			if len(list) > 1 {

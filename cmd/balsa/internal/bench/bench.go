@@ -47,6 +47,7 @@ var benchWorkloads = map[string][]string{"put": {"put"}, "get": {"get"}, "mixed"
 
 const benchUsage = "bench [flags] put|get|mixed|txn"
 
+// Command returns "balsa bench".
 func Command(a *cli.App) *cobra.Command {
 	b := &options{client: &client.Client{}}
 	cmd := &cobra.Command{

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// AlarmCommand returns "balsa alarm".
 func AlarmCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "alarm", Short: "List or disarm alarms",

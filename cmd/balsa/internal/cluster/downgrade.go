@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// DowngradeCommand returns "balsa downgrade".
 func DowngradeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "downgrade", Short: "Keep a rollback to 0.1.0 possible during an upgrade",

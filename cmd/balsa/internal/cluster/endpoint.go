@@ -31,19 +31,12 @@ in etcdctl's format. For a readable summary, use "balsa status".`,
 
 	var revision int64
 	hashKV := eachEndpointCommand(a, "hashkv", "Print a hash of each endpoint's key-value history", &cluster,
-		func(ctx context.Context, c *client.Client, all []target) error {
+		func(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
 			return runEndpointHashKV(ctx, a, c, all, revision)
 		})
 	hashKV.Flags().Int64Var(&revision, "rev", 0, "revision to read at (default: the latest)")
-	cmd.AddCommand(
-		eachEndpointCommand(a, "health", "Check the health of each endpoint", &cluster,
-			func(ctx context.Context, c *client.Client, all []target) error {
-				return runEndpointHealth(ctx, a, c, all)
-			}),
-		eachEndpointCommand(a, "status", "Show the status of each endpoint", &cluster, func(ctx context.Context,
-			c *client.Client, all []target) error {
-			return runEndpointStatus(ctx, a, c, all)
-		}), hashKV)
+	cmd.AddCommand(eachEndpointCommand(a, "health", "Check the health of each endpoint", &cluster, runEndpointHealth),
+		eachEndpointCommand(a, "status", "Show the status of each endpoint", &cluster, runEndpointStatus), hashKV)
 	return cmd
 }
 
@@ -55,7 +48,7 @@ type target struct {
 }
 
 func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
-	run func(context.Context, *client.Client, []target) error) *cobra.Command {
+	run func(context.Context, *cli.App, *client.Client, []target) error) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{
 		Use: verb, Short: short, Args: cli.ArgCount(0, 0, "endpoint "+verb+" [flags]"),
@@ -68,7 +61,7 @@ func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
 				}
 				all = members.endpoints(c)
 			}
-			return run(cmd.Context(), c, all)
+			return run(cmd.Context(), a, c, all)
 		},
 	}
 	client.AddFlags(a, cmd, c)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
+// MembersCommand returns "balsa members".
 func MembersCommand(a *cli.App) *cobra.Command {
 	cmd := memberListCommand(a, "members", "List, add, remove or replace members")
 	cmd.Aliases = []string{"member"}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// MoveLeaderCommand returns "balsa move-leader".
 func MoveLeaderCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{

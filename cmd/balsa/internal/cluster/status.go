@@ -51,6 +51,7 @@ type memberStatus struct {
 	lag       uint64     // entries that were committed some time ago, and that it has not applied yet
 }
 
+// StatusCommand returns "balsa status".
 func StatusCommand(a *cli.App) *cobra.Command {
 	c := &client.Client{}
 	cmd := &cobra.Command{

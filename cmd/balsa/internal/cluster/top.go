@@ -28,6 +28,7 @@ type topFlags struct {
 // topSorts are the columns to sort by. The first name of each is its own, the others can be used as well.
 var topSorts = [][]string{{"size", "bytes", "space"}, {"keys", "count"}, {"reads", "read"}, {"writes", "write"}}
 
+// TopCommand returns "balsa top".
 func TopCommand(a *cli.App) *cobra.Command {
 	c, f := &client.Client{}, &topFlags{}
 	var depth int32

@@ -46,6 +46,7 @@ type Cluster struct {
 	found      bool   // the directory holds the cluster of an earlier run
 }
 
+// Command returns "balsa dev".
 func Command(a *cli.App) *cobra.Command {
 	d := &Cluster{version: a.Version}
 	cmd := &cobra.Command{
@@ -224,7 +225,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	}
 	servers, err := OpenAll(ctx, configs)
 	if ctx.Err() != nil {
-		return CloseAll(servers) // stopped before it was ready, which is no error
+		return CloseAll(servers) // stopped before it was ready, which is not an error
 	}
 	if err != nil {
 		return err

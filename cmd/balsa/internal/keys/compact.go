@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// CompactCommand returns "balsa compact".
 func CompactCommand(a *cli.App) *cobra.Command {
 	c, physical := &client.Client{}, false
 	cmd := &cobra.Command{

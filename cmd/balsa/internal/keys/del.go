@@ -35,6 +35,7 @@ func (f *delFlags) request(args []string) (*pb.DeleteRangeRequest, error) {
 	return &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: f.prevKV}, nil
 }
 
+// DelCommand returns "balsa del".
 func DelCommand(a *cli.App) *cobra.Command {
 	c, f := &client.Client{}, &delFlags{}
 	cmd := &cobra.Command{

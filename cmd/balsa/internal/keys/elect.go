@@ -17,6 +17,7 @@ const electUsage = "elect NAME PROPOSAL, or elect --listen NAME"
 // is etcdctl's.
 const electTTL = 60
 
+// ElectCommand returns "balsa elect".
 func ElectCommand(a *cli.App) *cobra.Command {
 	c, listen := &client.Client{}, false
 	cmd := &cobra.Command{

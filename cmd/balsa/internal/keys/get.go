@@ -91,6 +91,7 @@ func (f *getFlags) sort(r *pb.RangeRequest) error {
 	return nil
 }
 
+// GetCommand returns "balsa get".
 func GetCommand(a *cli.App) *cobra.Command {
 	c, f, valueOnly := &client.Client{}, &getFlags{}, false
 	cmd := &cobra.Command{

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// LeaseCommand returns "balsa lease".
 func LeaseCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lease", Short: "Grant, renew and revoke leases",

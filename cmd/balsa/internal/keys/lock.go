@@ -14,6 +14,7 @@ import (
 
 const lockUsage = "lock NAME [COMMAND [ARG...]]"
 
+// LockCommand returns "balsa lock".
 func LockCommand(a *cli.App) *cobra.Command {
 	c, ttl := &client.Client{}, int64(0)
 	cmd := &cobra.Command{

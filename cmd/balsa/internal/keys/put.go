@@ -79,6 +79,7 @@ func (v *valueInput) read() ([]byte, error) {
 	return value, nil
 }
 
+// PutCommand returns "balsa put".
 func PutCommand(a *cli.App) *cobra.Command {
 	c, f := &client.Client{}, &putFlags{}
 	cmd := &cobra.Command{

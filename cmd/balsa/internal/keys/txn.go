@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// TxnCommand returns "balsa txn".
 func TxnCommand(a *cli.App) *cobra.Command {
 	c, interactive := &client.Client{}, false
 	cmd := &cobra.Command{

@@ -88,6 +88,7 @@ func watchEnvironment(a *cli.App) ([]string, error) {
 	return []string{key, end}, nil
 }
 
+// WatchCommand returns "balsa watch".
 func WatchCommand(a *cli.App) *cobra.Command {
 	c, f, interactive := &client.Client{}, &watchFlags{}, false
 	cmd := &cobra.Command{

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// Command returns "balsa certs".
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs [FILE|DIR...]",

@@ -27,6 +27,7 @@ type recordFlags struct {
 	noValues bool
 }
 
+// RecordCommand returns "balsa record".
 func RecordCommand(a *cli.App) *cobra.Command {
 	f := &recordFlags{}
 	cmd := &cobra.Command{

@@ -47,6 +47,7 @@ type replayer struct {
 	lastEvent time.Time // the last thing that happened in it
 }
 
+// ReplayCommand returns "balsa replay".
 func ReplayCommand(a *cli.App) *cobra.Command {
 	r := &replayer{}
 	cmd := &cobra.Command{

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// Command returns "balsa server".
 func Command(a *cli.App) *cobra.Command {
 	var showVersion bool
 	cmd := settings.NewServerCommand()

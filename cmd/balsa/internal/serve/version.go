@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// VersionCommand returns "balsa version".
 func VersionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version",

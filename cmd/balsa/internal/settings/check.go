@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// Command returns "balsa config".
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",

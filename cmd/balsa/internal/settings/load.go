@@ -194,7 +194,7 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 		values["listen-peer-urls"].origin == fromDefault):
 		c.PeerURLs = nil // see checkFirstStart
 	case c.join != nil:
-		c.PeerURLs, _ = client.ParsePeerURLs(strings.Join(c.listenPeer, ",")) // parsed before, so there is no error
+		c.PeerURLs, _ = client.ParsePeerURLs(strings.Join(c.listenPeer, ",")) // validated earlier, so it cannot fail
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func (c *Server) Bootstrap() bootstrap.Config {
 // wildcardAddresses returns the URLs' addresses that cannot be dialed, such as 0.0.0.0.
 func (c *Server) wildcardAddresses(urls []string) (all []string) {
 	for _, address := range slices.DeleteFunc(uniqueAddresses(urls), transport.IsSocket) {
-		host, _, _ := net.SplitHostPort(address) // parsed before, so there is no error
+		host, _, _ := net.SplitHostPort(address) // validated earlier, so it cannot fail
 		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 			all = append(all, address)
 		}

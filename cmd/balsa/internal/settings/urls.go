@@ -29,7 +29,7 @@ func parseURLs(value string) ([]string, error) {
 func addresses(urls []string) []string {
 	var out []string
 	for _, s := range urls {
-		if u, _ := url.Parse(s); u.Scheme == "http" { // parsed before, so there is no error
+		if u, _ := url.Parse(s); u.Scheme == "http" { // validated earlier, so it cannot fail
 			s = u.Host
 		}
 		out = append(out, s)

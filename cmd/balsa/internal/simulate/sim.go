@@ -49,6 +49,7 @@ type simRuns struct {
 	shrinks func(sim.Options, time.Duration, func(sim.Size)) (*sim.Shrunk, error)
 }
 
+// Command returns "balsa sim".
 func Command(a *cli.App) *cobra.Command {
 	s := &simRuns{run: sim.Run, shrinks: sim.Shrink}
 	cmd := &cobra.Command{
@@ -469,7 +470,7 @@ func (s *simReplay) readFlags(given *pflag.FlagSet) (seed uint64, err error) {
 	}
 	given.Visit(func(f *pflag.Flag) {
 		if flags.Lookup(f.Name) != nil {
-			flags.Set(f.Name, f.Value.String()) // parsed before, so there is no error
+			flags.Set(f.Name, f.Value.String()) // validated earlier, so it cannot fail
 		}
 	})
 	s.simOptions = of

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// FolderCommand returns "balsa folder".
 func FolderCommand(a *cli.App) *cobra.Command {
 	write := "simple"
 	cmd := &cobra.Command{

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// Command returns "balsa snapshot".
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "snapshot", Aliases: []string{"backup"},

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 )
 
+// AuthCommand returns "balsa auth".
 func AuthCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "auth", Short: "Enable or disable authentication",

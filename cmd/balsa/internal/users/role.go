@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// RoleCommand returns "balsa role".
 func RoleCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "role", Short: "Manage roles and their permissions",

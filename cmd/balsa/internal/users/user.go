@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// UserCommand returns "balsa user".
 func UserCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "user", Short: "Manage users",
