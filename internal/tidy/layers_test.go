@@ -63,8 +63,8 @@ var layers = []layer{
 	{path: "certs", only: []string{}}, // for embedders, too
 	{path: "internal/long"},           // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
-	{path: "transport", only: []string{"internal/endpoint", "internal/must", "raft", "wire"}, // satisfies host's interface unseen
-		tests: []string{"certs"}},
+	{path: "transport", only: []string{"internal/endpoint", "internal/must", "raft", "wire"},
+		tests: []string{"certs"}}, // satisfies host's interface unseen
 	{path: root},
 	{path: "internal/released/member", only: []string{root}},                          // built with each release
 	{path: "balsatest", only: []string{"vfs", "vfs/memfs", "transport/memnet", root}}, // for embedders' own tests
