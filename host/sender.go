@@ -83,6 +83,8 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 			s.loads = append(s.loads, loadWork{group: work.group, load: *work.load})
 		case work.offer != nil:
 			s.offer(work.group, *work.offer, now)
+		case work.reply == nil && raft.NodeID(work.group.leader.Load()) == work.peer:
+			// This member asked for it as the leader of an earlier term. The new leader has not asked for anything.
 		case work.reply == nil:
 			s.begin(work.group, work.peer, 1, now)
 		case work.reply.LastIncludedIndex == 0: // see askForState
