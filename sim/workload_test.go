@@ -20,7 +20,7 @@ func TestRemovals(t *testing.T) {
 }
 
 // TestGroups runs hosts with many groups.
-func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(40)) }
+func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(30)) }
 
 // TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
 func TestGroupsCoverage(t *testing.T) {

@@ -37,7 +37,7 @@ func Exercise(w *cluster.World) {
 			g.demandService()
 		}
 		for i := 0; i < rounds && w.Failure == nil; i++ {
-			if r.demandQuiescence(); w.Chance(150) {
+			if r.demandQuiescence(); w.Chance(250) {
 				r.stopHost()
 			} else {
 				r.operateOnSome()
@@ -131,21 +131,34 @@ func (r *run) operateOnSome() {
 	r.operated = nil
 }
 
-// stopHost kills, restarts or isolates a host.
+// stopHost kills, restarts or isolates a host, or keeps the others from hearing it.
 func (r *run) stopHost() {
 	w := r.w
 	m := loop.Pick(w.Rand, w.Members...)
-	switch w.Rand.IntN(3) {
+	switch w.Rand.IntN(4) {
 	case 0:
 		m.Die(cluster.Death{})
 	case 1:
 		m.Die(cluster.Death{Power: true})
 		m.Restart()
+		for _, g := range r.groups {
+			g.on(m.ID).stoppedUntil = w.Now + loop.Pick(w.Rand, 0, untilChecked) // it may not join all groups again
+		}
 	case 2:
 		m.Tell("is isolated")
 		w.Network.LeaveAlone(m)
+	case 3:
+		m.Tell("is not heard")
+		for _, o := range w.Members {
+			w.Network.Link(m.ID, o.ID).Cut = o != m
+		}
 	}
 	r.demandLeaders()
+	r.demandOfAll(electionBound*w.Knobs.ElectionTimeout(), "has a leader without a quorum", func(g *group) bool {
+		p := g.on(m.ID)
+		alone := len(g.where((*replica).votes)) == 1
+		return alone || !p.runs() || p.available() || p.live.Status().Role != raft.Leader
+	})
 	r.pick().demandService()
 	w.Network.Mend()
 	m.Restart()

@@ -37,8 +37,10 @@ func (p *replica) reconcile() {
 	case p.live == nil:
 		m.Guard(p.maintain)
 	case p.live.Err() != nil:
-		p.checkStopped(p.live.Err())
-		p.stopFor(max(p.stoppedUntil-m.W.Now, m.W.Knobs.ElectionTimeout()/2))
+		if m.W.Now >= p.stoppedUntil || !p.wanted() { // an application may be slow to close what has failed
+			p.checkStopped(p.live.Err())
+			p.stopFor(m.W.Knobs.ElectionTimeout() / 2)
+		}
 	case !p.wanted():
 		p.close()
 	default:
