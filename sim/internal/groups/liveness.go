@@ -124,7 +124,9 @@ func (r *run) operateOnSome() {
 	w.Run(r.operateUntil, nil)
 	r.demandLeaders()
 	for _, g := range r.operated {
-		g.demandService()
+		if w.Chance(500) { // a call wakes the group, and would hide a replica that fails to do so
+			g.demandService()
+		}
 	}
 	r.recover()
 	w.Run(w.Now+2*w.Knobs.ElectionTimeout(), nil) // other groups may still be waking up
@@ -197,7 +199,7 @@ func (r *run) demandLeaders() {
 	})
 }
 
-// demandService demands that each available member serves a write, and then a read.
+// demandService demands that each available member serves a read, and then a write.
 func (g *group) demandService() {
 	for _, p := range g.where((*replica).wanted) {
 		served, busy := false, false
@@ -215,12 +217,12 @@ func (g *group) demandService() {
 }
 
 func (p *replica) probe(then func(error)) {
-	p.writeThen(p.newCommand(), p.live.Propose, func(err error) {
+	p.readThen(func(err error) {
 		if err != nil || !p.runs() {
 			then(errDied)
 			return
 		}
-		p.readThen(then)
+		p.writeThen(p.newCommand(), p.live.Propose, then)
 	})
 }
 
