@@ -1,11 +1,14 @@
-# P is a package, T a time: make fuzz P=./wire T=1m
+# P is a package, T a duration: make fuzz P=./wire T=1m
 P ?= ./...
 T ?= 20s
 
 # N is how many seeds: make sim N=10000; one again: go test ./sim -run Seeds -seed=S -v
 N ?= 1000
 
-.PHONY: check test race sim fuzz update bench dev
+.PHONY: quick check test race sim fuzz update bench dev
+
+quick: # the packages changed since the last commit, or since SINCE=main
+	bash .ci/quick $(SINCE)
 
 check: # everything that must hold before a change is merged
 	bash .ci/run
