@@ -43,6 +43,7 @@ type diskLoader struct {
 	most        int // changes in a batch; zero: loadChangesMax
 }
 
+// A restore writes a snapshot to the disk in batches of at most this many versions and bytes.
 const (
 	loadChangesMax = 4096
 	loadBytesMax   = 4 << 20

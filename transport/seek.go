@@ -17,8 +17,8 @@ import (
 
 const (
 	seekPauseMin  = 100 * time.Millisecond
-	seekPauseIdle = time.Second // while every peer is reached
-	seekPauseMax  = 5 * time.Second
+	seekPauseIdle = time.Second     // while every peer is reached
+	seekPauseMax  = 5 * time.Second // the backoff stops growing here
 	// seekMax bounds the addresses that are asked at once.
 	seekMax = 64
 )

@@ -8,7 +8,7 @@
 //	go run ./internal/mutants -seeds 2000 -only lease,raft/read.go
 //	go run ./internal/mutants -seeds 300 -workload groups -only host/sleep,host/refill.go,host/rem
 //
-// It keeps the results in internal/mutants/RESULTS.md.
+// It keeps the results in mutants.out, a Markdown page that is not committed.
 package main
 
 import (
@@ -36,7 +36,7 @@ func main() {
 		"what the simulator knows of the members")
 	flag.BoolVar(&o.again, "again", false, "also those that the page has a result of")
 	flag.BoolVar(&o.survivors, "survivors", false, "only those that the page says nothing has noticed, again")
-	flag.StringVar(&o.page, "o", "internal/mutants/RESULTS.md", "the page")
+	flag.StringVar(&o.page, "o", "mutants.out", "the page")
 	flag.DurationVar(&o.limit, "limit", 3*time.Minute, "how long the seeds of one mutant may take")
 	flag.DurationVar(&o.total, "total", 24*time.Hour, "begin no other mutant after so long")
 	flag.Parse()

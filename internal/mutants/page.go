@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// page is internal/mutants/RESULTS.md. It keeps the results from one run to the next.
+// page is the report. It keeps the results from one run to the next.
 type page struct{ rows map[string]*row }
 
 // row says what has failed in each of the three ways to try a fault. A field is empty if the fault was not tried
@@ -151,8 +151,8 @@ func flow(paragraph, indent string) string {
 const introduction = `# Mutants
 
 This page shows rules that were broken on purpose, and what noticed it. Each time one line was changed, in a copy of
-the source. Measured on 2026-11-23; transport, balsa, kv and server on 2026-12-20. The faults themselves are in the
-tables beside this page, and a test checks that each of them can still be planted. To measure again:
+the source. The faults themselves are in the tables of internal/mutants, and a
+test checks that each of them can still be planted. To measure again:
 
     go run ./internal/mutants -again -tests
     go run ./internal/mutants -again -seeds 2000

@@ -14,7 +14,7 @@ import (
 func pages(t *testing.T) map[string][]byte {
 	t.Helper()
 	texts := map[string][]byte{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/adr/*.md", "internal/*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "docs/*/*.md"} {
 		names, err := fs.Glob(os.DirFS("../.."), pattern)
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no pages are found as %s: %v", pattern, err)

@@ -20,7 +20,7 @@ import (
 const widthMax = 120
 
 // recorded names the files that a program writes: how wide they are is up to that program.
-var recorded = []string{"internal/mutants/RESULTS.md", "deploy/prometheus/etcd.yaml"}
+var recorded = []string{"deploy/prometheus/etcd.yaml"}
 
 // TestWidth: a line that does not fit on the screen is not read.
 func TestWidth(t *testing.T) {

@@ -40,7 +40,7 @@ type Options struct {
 const (
 	cacheBytes       = 256 << 20
 	memtableBytes    = 32 << 20
-	memtablesMax     = 4
+	memtablesMax     = 4   // that are not flushed yet; then writes wait
 	valueInFileBytes = 128 // values from here on are kept apart from their keys: half as much is written
 	// valueFilesMax is how many files may have the values of neighbours. If that is too few, values that are
 	// overwritten at random are written again at each merge: with 10 million keys and 100 files, 10 bytes for each
