@@ -6,7 +6,7 @@ import (
 )
 
 // A leader promotes no learner whose command version is too old. Members report their version with each
-// acknowledgement. This file has the two cases in which the host needs more: see host/report.go.
+// acknowledgement. This file has the two cases in which the host needs more: see host/membership_report.go.
 
 // leveled is the server's state machine, whose feature levels take the place of command versions.
 type leveled[C, R any] interface {

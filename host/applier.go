@@ -36,9 +36,9 @@ type applyWork struct {
 	offer   raft.Index
 	refill  *snapshot.Meta
 	taking  *Taking // a caller asks for a snapshot
-	share   int64   // the log is to be no longer than this: see sharedlog.go
+	share   int64   // the log is to be no longer than this: see wal_shared.go
 
-	farewell bool // see leave.go
+	farewell bool // see group_leave.go
 }
 
 // appliersMax bounds the machines that work at the same time, or that block. Others wait for one of them to be done.

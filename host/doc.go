@@ -35,7 +35,7 @@
 // reads a clock or starts a goroutine, and nothing draws a random number from a source that it was not given.
 //
 // A part that is idle acts at once. While it is busy, what comes in forms its next batch. Only commands may wait
-// although the shard is idle: a few new ones wait for those that are under way, for a tick at most (gather.go).
+// although the shard is idle: a few new ones wait for those that are under way, for a tick at most (proposal_batch.go).
 //
 // # Outcomes
 //
@@ -56,23 +56,4 @@
 // stops acknowledging, voting and serving, and says why (docs/adr/0005). A state machine that returns an error
 // stops its group. A snapshot that cannot be written or received costs that snapshot alone: the log is kept, or
 // the leader sends it again.
-//
-// # Files
-//
-//	the member         host.go, errors.go, recover.go, progress.go
-//	its data folder    folder.go, smallfile.go, identity.go, owner.go, epoch.go, promise.go, founders.go, alone.go
-//	the parts          shard.go, writer.go, preparer.go, reader.go, applier.go, snapshotter.go, sender.go, receiver.go
-//	how they run       run.go, step.go, inbox.go, crew.go, pace.go, watch.go
-//	its groups         groups.go, join.go, leave.go, removed.go, remains.go, stored.go, budget.go, sharedlog.go,
-//	                   groupfounders.go
-//	groups that sleep  sleep.go, sleep_lookout.go
-//	a group            group.go, machine.go, durable.go, solekeeper.go, compaction.go, compactsoon.go, offer.go,
-//	                   refill.go, taking.go, interrupt.go
-//	calls              proposal.go, order.go, gather.go, read.go, level.go, monotonic.go, waiter.go, transfer.go,
-//	                   drain.go, pools.go
-//	members            change.go, members.go, admission.go, shown.go, vouch.go, find.go
-//	sessions           session.go, session_apply.go, session_entry.go, session_snapshot.go
-//	new commands       version.go, report.go
-//	other beginnings   beginning.go, backup.go, newcluster.go, load.go
-//	what others see    observer.go, notice.go, trace.go, meter.go, record.go
 package host

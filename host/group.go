@@ -91,7 +91,7 @@ type applierSide struct {
 	taken, kept raft.Index
 	place       place // the last command of the machine's state, if placed says that it is known
 	placed      bool
-	offered     raft.Index // the entry of the last offer: see offer.go
+	offered     raft.Index // the entry of the last offer: see snapshot_outgoing.go
 	appliedTerm raft.Term
 	machineAt   []byte  // the configuration that is in force at taken, encoded
 	broken      bool    // the machine has failed, and is given nothing more
@@ -118,7 +118,7 @@ type shared struct {
 	diskStuck     atomic.Bool
 	refill        refill
 
-	copies atomic.Int32 // that callers have: see taking.go
+	copies atomic.Int32 // that callers have: see snapshot_request.go
 
 	readsWaiting   atomic.Int64
 	readsAbandoned atomic.Int64 // since abandoned reads were last dropped

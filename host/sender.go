@@ -38,7 +38,7 @@ type sendWork struct {
 	load  *raft.Load
 	offer *snapshot.Meta
 
-	farewell bool // see leave.go
+	farewell bool // see group_leave.go
 }
 
 // stream is a snapshot on its way to a member.

@@ -79,7 +79,7 @@ type sessions struct {
 	answers        int       // of all sessions
 	bytes          uint64    // of them
 	order          []*Answer // those with bytes, in the order of execution; some may be gone from the table
-	version        uint32    // the newest of commands: see version.go; zero is 1
+	version        uint32    // the newest of commands: see statemachine_version.go; zero is 1
 }
 
 type session struct {

@@ -14,7 +14,7 @@ import (
 //	kind 1  registration   SessionsMax u32, OpenMax u32, AnswersMax u32, AnswerBytesMax u64
 //	kind 2  command        session u64, serial u64, wanted u64; then the command
 //	kind 3  end            session u64
-//	kind 4  version        version u32; it concerns all commands, and not sessions: see version.go
+//	kind 4  version        version u32; it concerns all commands, and not sessions: see statemachine_version.go
 //
 // So the header of all other commands has nothing about sessions.
 

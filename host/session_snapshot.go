@@ -20,8 +20,8 @@ import (
 //	session  = number id, number wanted, number of answers, that many answers
 //	answer   = number serial, number index, state byte; with state 1 also number of bytes, bytes
 //
-// If there are commands of a later version than 1 (version.go), the format is 2, and the payload ends with the number
-// of that version. Otherwise the format is 1.
+// If there are commands of a later version than 1 (statemachine_version.go), the format is 2, and the payload ends with
+// the number of that version. Otherwise the format is 1.
 //
 // A number is an unsigned varint in its shortest form. Of the sessions the one that was used the longest ago comes
 // first. An answer's serial is stored less that of the answer before it, and the first one's less wanted. The

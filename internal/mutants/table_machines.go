@@ -45,7 +45,7 @@ var ofMachines = []mutant{
 	{"old-voters-not-in-turn", "raft/machine.go",
 		`s.triedPeer, s.retryAt = p.id,`, `s.triedPeer, s.retryAt = 0,`,
 		"a leader without state and a voter of 0.2.0 without state transfer leadership to each other forever"},
-	{"no-snapshot-from-a-learner", "host/refill.go",
+	{"no-snapshot-from-a-learner", "host/snapshot_refill.go",
 		`holder = g.raft.StateHolder(r.least)`, `holder = 0`,
 		"the cluster never serves again if only a learner has the state"},
 	{"no-change-without-state", "host/shard.go",

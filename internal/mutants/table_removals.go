@@ -28,17 +28,17 @@ var ofRemovals = []mutant{
 	{"count-what-is-lost", "raft/replication.go",
 		`if m.ReadSeq < p.since {`, `if false {`,
 		"an entry counts as copied to a member that has lost it"},
-	{"promises-go-with-the-log", "host/recover.go",
+	{"promises-go-with-the-log", "host/group_recover.go",
 		`		state.HardState = former.HardState
 `, `		state.HardState = raft.HardState{}
 `,
 		"a member whose host has removed the group votes a second time in its term"},
-	{"joined-before-it-is-durable", "host/removed.go",
+	{"joined-before-it-is-durable", "host/group_remove.go",
 		`	if err := fsys.SyncDir(dir); err != nil {
 		return r, fmt`, `	if err := error(nil); err != nil {
 		return r, fmt`,
 		"after a loss of power the next start deletes what the member has acknowledged since it came back"},
-	{"members-of-the-shorter-log", "host/remains.go",
+	{"members-of-the-shorter-log", "host/group_tombstone.go",
 		`if r.LastIndex != now.LastIndex || r.LastTerm != now.LastTerm {`, `if false {`,
 		"a member that is removed twice does not vote, and a quorum elects no leader"},
 	{"stuck-snapshot-comes-back", "snapshot/store.go",

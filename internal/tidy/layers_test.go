@@ -137,6 +137,7 @@ var layers = []layer{
 	{path: "examples/jobs", only: []string{root}},
 	{path: "examples/shards", only: []string{root}, tests: []string{"transport/memnet"}},
 	{path: "examples/ledger", only: []string{root}, thirdParty: []string{"go.etcd.io/bbolt"}},
+	{path: "test/api"},
 }
 
 // Tests may import, beside what their package may: the transcripts, the simulator, and these.

@@ -1,0 +1,145 @@
+package host
+
+import (
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// CompactionOptions say when the log is compacted. The zero value is good.
+type CompactionOptions struct {
+	// LogBytes is how much log is written after a snapshot, at least, before the next one is taken; 64 MiB by
+	// default. If the last snapshot was larger than that, its size counts instead. So a large state is not written
+	// again and again for a few commands, and the log never grows much beyond the state (§5.1.2). Small snapshots
+	// come after 8 MiB at the latest: see SoleKeeper.
+	LogBytes int64
+	// TailBytes is how much of the log before a snapshot is kept; 16 MiB by default. A member that was away
+	// briefly then needs no snapshot.
+	TailBytes int64
+	// ChunkBytes is how much of a snapshot one message carries; 256 KiB by default.
+	ChunkBytes int
+	// BytesPerSecond bounds what is sent of snapshots. By default it is 16 MiB, or eight times the growth of the log
+	// if that is more.
+	BytesPerSecond int64
+	// EntryBytesPerSecond bounds what is read back from the log for members that lag; 8 MiB by default. If the log
+	// itself grows more than half as fast, the bound is twice its growth.
+	EntryBytesPerSecond int64
+	// SharedTimes is how many times LogBytes the WAL of all groups takes on disk, about; by default there is no such
+	// bound. To stay within it, those with the most log write snapshots early, and keep no tail: see wal_shared.go.
+	SharedTimes int64
+}
+
+func (o CompactionOptions) sharedBytes() int64 { return o.SharedTimes * o.LogBytes }
+
+func (o CompactionOptions) withDefaults() CompactionOptions {
+	if o.LogBytes == 0 {
+		o.LogBytes = 64 << 20
+	}
+	if o.TailBytes == 0 {
+		o.TailBytes = 16 << 20
+	}
+	if o.ChunkBytes == 0 {
+		o.ChunkBytes = 256 << 10
+	}
+	if o.EntryBytesPerSecond == 0 {
+		o.EntryBytesPerSecond = 8 << 20
+	}
+	return o
+}
+
+// compaction decides when a group's log is compacted, and up to where. Owned by the applier, except for what the
+// snapshotter reports.
+type compaction struct {
+	options CompactionOptions
+	total   int64  // bytes of entries applied since start
+	since   int64  // total at the last snapshot
+	asked   int64  // total when a SoleKeeper last wanted no small one
+	small   int64  // how much log comes between two small snapshots; zero: smallLogBytes
+	marks   []mark // places in the log, TailBytes/8 apart, back to where the tail begins
+	share   int64  // how much log the group may keep, for the next snapshot alone; zero: as much as ever
+
+	busy         atomic.Bool  // a snapshot is being written
+	snapshotSize atomic.Int64 // of the last one
+	squeezing    atomic.Bool  // the applier has yet to handle a request of the preparer: see wal_shared.go
+}
+
+type mark struct {
+	index raft.Index
+	total int64
+}
+
+// count takes in what was applied.
+func (c *compaction) count(es []raft.Entry) {
+	for i := range es {
+		c.total += int64(es[i].Size())
+	}
+	if n := len(c.marks); n == 0 || c.total-c.marks[n-1].total >= c.tailBytes()/8 {
+		c.marks = append(c.marks, mark{index: es[len(es)-1].Index, total: c.total})
+		for len(c.marks) > 1 && c.total-c.marks[1].total >= c.tailBytes() {
+			c.marks = c.marks[1:]
+		}
+	}
+}
+
+// smallLogBytes is how much log comes between two small snapshots of a small state, unless LogBytes is less. With less
+// between them the log's folder gets no smaller, because it shrinks by whole segments.
+const smallLogBytes = 8 << 20
+
+// smallLogShare is the part of a large state that comes between them, up to LogBytes. Each Sync makes a machine write
+// what it would rather gather, and then it merges more often.
+const smallLogShare = 4
+
+// dueSmall reports whether it is time for a small snapshot.
+func (c *compaction) dueSmall() bool {
+	return c.total-max(c.since, c.asked) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.busy.Load()
+}
+
+// fit sets how often small snapshots of a state come.
+func (c *compaction) fit(stateBytes int64) {
+	c.small = min(max(stateBytes/smallLogShare, smallLogBytes), c.options.LogBytes)
+}
+
+// tailBytes is how much of the log is kept. It goes back to the small snapshot before the last one: see chooseSnapshot.
+func (c *compaction) tailBytes() int64 {
+	if c.small <= smallLogBytes {
+		return c.options.TailBytes
+	}
+	return max(c.options.TailBytes, 2*c.small)
+}
+
+// due reports whether it is time for a snapshot.
+func (c *compaction) due() bool {
+	return c.total-c.since >= max(c.options.LogBytes, c.snapshotSize.Load()) && !c.busy.Load()
+}
+
+// begin starts a snapshot. It returns the last entry that the log can forget once the snapshot is written, or zero
+// if the whole log is tail.
+func (c *compaction) begin() raft.Index {
+	c.busy.Store(true)
+	c.since, c.share = c.total, 0
+	if len(c.marks) > 0 && c.total-c.marks[0].total >= c.tailBytes() {
+		return c.marks[0].index
+	}
+	return 0
+}
+
+// squeeze has the log forget all before the next snapshot, of entry i. Other members that lack some of it are spared a
+// snapshot as long as the group's log is smaller than its share.
+func (c *compaction) squeeze(i raft.Index, share int64) {
+	c.share = share
+	c.marks = []mark{{index: i, total: c.total - c.tailBytes()}}
+}
+
+// postpone is called when no snapshot could be taken: the next attempt comes after as much log again.
+func (c *compaction) postpone() { c.since = c.total }
+
+// restart is called when a snapshot has taken the log's place: what was counted is of the former log.
+func (c *compaction) restart() { c.since, c.marks = c.total, nil }
+
+// done is called by the snapshotter when a snapshot is written, or given up; then size is zero.
+func (c *compaction) done(size int64) {
+	if size > 0 {
+		c.snapshotSize.Store(size)
+	}
+	c.busy.Store(false)
+}

@@ -1,0 +1,144 @@
+package host
+
+import (
+	"errors"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Receiver writes the chunks of snapshots that leaders send. It gives the core a snapshot once that is whole and
+// durable.
+type Receiver struct {
+	host  *Host
+	inbox *inbox[receiveWork]
+	batch []receiveWork // scratch
+}
+
+type receiveWork struct {
+	group *Group
+	from  raft.NodeID
+	chunk raft.InstallSnapshot
+
+	farewell bool // see group_leave.go
+}
+
+// receiveBytesMax bounds the chunks that wait here. Chunks over it are dropped, and are sent again.
+const receiveBytesMax = 8 << 20
+
+// incoming is a snapshot that a group is being sent. Owned by the receiver.
+type incoming struct {
+	meta     snapshot.Meta
+	receiver *snapshot.Receiver // nil when it is whole
+	began    time.Duration      // by Host.clock
+}
+
+// Step writes what has come in. It reports whether there is more to do.
+func (r *Receiver) Step() (more bool) {
+	r.batch = r.inbox.take(r.batch)
+	for i := range r.batch {
+		if work := &r.batch[i]; work.farewell {
+			r.farewell(work.group)
+		} else {
+			r.take(work)
+		}
+	}
+	return !r.inbox.empty()
+}
+
+func (r *Receiver) take(work *receiveWork) {
+	g, c := work.group, &work.chunk
+	if g.Err() != nil || r.host.Err() != nil || c.Term < raft.Term(g.term.Load()) {
+		return // this member has stopped, or the leader was deposed
+	}
+	meta := snapshot.Meta{
+		Group: g.id, Index: c.LastIncludedIndex, Term: c.LastIncludedTerm, Configuration: c.Configuration,
+	}
+	whole := g.incoming.isWhole(meta)
+	offset, err := r.write(g, meta, c)
+	if err != nil && r.host.interrupted(g.id) != nil {
+		g.incoming.drop()
+		return
+	}
+	if err != nil {
+		r.host.logger.Warn("a snapshot could not be received; its leader will try again",
+			"group", uint64(g.id), "index", uint64(meta.Index), "error", err)
+		r.host.tookSince(trace.ReceivingFailed, work.from, g.incoming.began)
+		g.incoming.drop()
+		offset = 0
+	}
+	r.host.transport.Send(work.from, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
+		Term: c.Term, LastIncludedIndex: meta.Index, Offset: offset,
+	}})
+	if err == nil && g.incoming.receiver == nil {
+		if !whole {
+			r.host.tookSince(trace.Receiving, work.from, g.incoming.began)
+		}
+		g.arrived(meta)
+		if c.LeaderID == r.host.config.ID {
+			return // this member asked for it as the leader, and only its state machine needs it
+		}
+		final := *c
+		final.Data = nil
+		r.host.shard.inbox.put(input{kind: inputMessage, group: g, from: work.from, message: final}, 0, 0)
+	}
+}
+
+// drop ends a transfer that is not completed. What has come of it stays on disk, so that it can be resumed.
+func (in *incoming) drop() {
+	if in.receiver != nil {
+		in.receiver.Close()
+	}
+	*in = incoming{}
+}
+
+func (in *incoming) isWhole(meta snapshot.Meta) bool {
+	return in.meta.Index == meta.Index && in.meta.Term == meta.Term && in.receiver == nil
+}
+
+// write adds a chunk, and returns how many bytes of the snapshot there are.
+func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) (offset uint64, err error) {
+	in := &g.incoming
+	if in.isWhole(meta) {
+		return c.Size, nil // whole already: the answer was lost
+	}
+	if in.meta.Index != meta.Index || in.meta.Term != meta.Term {
+		in.drop()
+		in.meta, in.began = meta, r.host.now()
+		in.receiver, err = r.host.snapshots.Receive(meta, int64(c.Size))
+		if errors.Is(err, snapshot.ErrExists) {
+			return c.Size, nil // it was received before a restart, or this member wrote it itself
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	if int64(c.Offset) == in.receiver.Offset() && len(c.Data) > 0 {
+		if err := in.receiver.Write(int64(c.Offset), c.Data); err != nil {
+			return 0, err
+		}
+	}
+	offset = uint64(in.receiver.Offset())
+	if offset < c.Size {
+		return offset, nil
+	}
+	if err := in.receiver.Commit(); err != nil {
+		return 0, err
+	}
+	in.receiver = nil
+	r.forgetOvertaken(g, meta)
+	return offset, nil
+}
+
+// forgetOvertaken is called when a snapshot has become whole. It removes the snapshot if this member has a newer
+// one, of entries that it has executed itself. Otherwise the member would keep both until it wrote its next one.
+// If the entries of the newer one are not executed yet, the one that has come may still be needed.
+func (r *Receiver) forgetOvertaken(g *Group, meta snapshot.Meta) {
+	newest, ok, err := r.host.snapshots.Latest(g.id)
+	if err == nil && ok && newest.Index > meta.Index && newest.Index <= g.Executed() {
+		r.host.pruneSnapshots(g, newest.Index)
+	}
+}

@@ -1,0 +1,232 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"io"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/trace"
+)
+
+// Snapshotter writes snapshots of the states that the applier has pinned.
+type Snapshotter struct {
+	host *Host
+	crew *crew[snapshotWork]
+	// rest returns what is called between two pieces of a snapshot. That fails once the group has stopped. If rest is
+	// nil, there are no rests.
+	rest func(*Group) func() error
+
+	copies copies
+}
+
+// snapshottersMax bounds the snapshots that are written at the same time. A machine that blocks while it writes its
+// state takes one place.
+const snapshottersMax = 16
+
+func newSnapshotter(h *Host) *Snapshotter {
+	s := &Snapshotter{host: h}
+	s.crew = newCrew(s.do, snapshottersMax)
+	return s
+}
+
+func (s *Snapshotter) put(work snapshotWork) { s.crew.put(&work.group.toSnapshot, work) }
+
+type snapshotWork struct {
+	group   *Group
+	meta    snapshot.Meta
+	write   func(io.Writer) error // nil: the snapshot exists, and the machine continues from it
+	compact raft.Index            // the last entry that the log can forget afterwards; zero: none
+	spare   spare                 // see Group.compact
+	offer   bool                  // it is for other members
+	taking  *Taking               // a caller waits for it: see snapshot_request.go
+
+	farewell bool // see group_leave.go
+}
+
+// Step writes what waits. It reports whether there is more to do.
+func (s *Snapshotter) Step() (more bool) { return s.crew.step() }
+
+func (s *Snapshotter) do(work *snapshotWork) {
+	if work.farewell {
+		s.farewell(work.group)
+		return
+	}
+	if err := work.group.Err(); err != nil {
+		s.giveUp(work, err)
+		return
+	}
+	s.write(work)
+}
+
+func (s *Snapshotter) write(work *snapshotWork) {
+	g, m := work.group, work.meta
+	switch {
+	case work.offer:
+		s.writeOffer(work)
+		return
+	case work.taking != nil:
+		s.take(work)
+		return
+	}
+	// This comes before the snapshot exists. Once the snapshot is the newest one, the state that a machine has
+	// kept itself counts only if it goes at least as far.
+	if err := g.sync(); err != nil {
+		g.unwritten = err
+		s.giveUp(work, err)
+		s.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+		return
+	}
+	if work.write == nil {
+		s.host.pruneSnapshots(g, s.pruneBefore(m))
+		return
+	}
+	began := s.host.now()
+	size, err := s.store(s.host.snapshots, m, work)
+	if err == nil {
+		s.host.tookSince(trace.Snapshotting, 0, began)
+	} else if last, _ := s.host.snapshots.End(g.id); errors.Is(err, snapshot.ErrExists) && last == m.Index {
+		err = nil // nothing was applied since that snapshot, and the log can be compacted up to it all the same
+	}
+	g.unwritten = err
+	if err != nil || m.Small {
+		g.compaction.done(0)
+	} else {
+		g.compaction.done(size)
+	}
+	if errors.Is(err, ErrClosed) {
+		return
+	}
+	g.notify(NoticeSnapshotTaken, m.Index, err)
+	if err != nil {
+		s.host.logger.Warn("a snapshot could not be written; the log is kept",
+			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
+		return
+	}
+	s.host.logger.Debug("a snapshot was written", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
+	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
+	s.host.shard.inbox.put(in, 0, 0)
+	s.host.pruneSnapshots(g, s.pruneBefore(m))
+}
+
+// writeOffer writes a snapshot for members that lack what the log has forgotten.
+func (s *Snapshotter) writeOffer(work *snapshotWork) {
+	g, m := work.group, work.meta
+	s.host.logger.Info("a snapshot is being made for members that need one",
+		"group", uint64(g.id), "index", uint64(m.Index))
+	size, err := s.store(s.host.offers.Load(), m, work)
+	if err != nil {
+		size = 0
+	}
+	g.compaction.done(size)
+	switch {
+	case errors.Is(err, ErrClosed):
+	case err != nil:
+		s.host.logger.Warn("a snapshot for members that need one could not be written; it will be tried again",
+			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
+	default:
+		s.host.sender.inbox.put(sendWork{group: g, offer: &m}, 0, 0)
+	}
+}
+
+// pruneSnapshots removes a group's snapshots before an entry.
+func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
+	if err := h.snapshots.Prune(g.id, before); err != nil {
+		h.logger.Warn("old snapshots could not be removed", "group", uint64(g.id), "error", err)
+	}
+}
+
+// giveUp lets the machine release what it has pinned.
+func (s *Snapshotter) giveUp(work *snapshotWork, err error) {
+	if work.write != nil {
+		work.write(failingWriter{err})
+		work.group.compaction.done(0)
+	}
+}
+
+// close gives up what waits.
+func (s *Snapshotter) close() {
+	for l, work := s.crew.take(); l != nil; l, work = s.crew.take() {
+		for i := range work {
+			s.giveUp(&work[i], ErrClosed)
+		}
+	}
+}
+
+// interrupted returns ErrClosed if nobody needs the snapshot any more.
+func (w *snapshotWork) interrupted() error {
+	if w.group.Err() != nil || w.taking != nil && w.taking.left.Load() {
+		return ErrClosed
+	}
+	return nil
+}
+
+// store writes a snapshot and makes it durable. It fails with ErrClosed if it is interrupted.
+func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotWork) (size int64, err error) {
+	w, err := in.Create(m)
+	if err != nil {
+		return 0, errors.Join(err, work.write(failingWriter{err}))
+	}
+	counted := pieceWriter{w: w, interrupted: work.interrupted}
+	if s.rest != nil {
+		counted.rest = s.rest(work.group)
+		if in == s.host.offers.Load() {
+			counted.rest = s.whileAhead(counted.rest)
+		}
+	}
+	// A state machine may ignore the writer's error. The log must not be compacted for a truncated snapshot.
+	if err := work.write(&counted); err != nil || counted.err != nil {
+		w.Abort()
+		return 0, cmp.Or(counted.err, err)
+	}
+	return counted.n, w.Commit()
+}
+
+// whileAhead leaves out the rests after pieces that were not written snapshotLead times as fast as the log grows.
+func (s *Snapshotter) whileAhead(rest func() error) func() error {
+	appended := &s.host.writer.appended
+	allowed := appended.Load()
+	return func() error {
+		if allowed += pieceBytes / snapshotLead; appended.Load() > allowed {
+			return nil
+		}
+		return rest()
+	}
+}
+
+// pieceBytes is how much of a snapshot is written between two rests.
+const pieceBytes = 256 << 10
+
+// pieceWriter counts what is written, and takes a rest after each piece.
+type pieceWriter struct {
+	w      io.Writer
+	n      int64
+	rest   func() error
+	rested int64 // n at the last rest
+
+	interrupted func() error
+	err         error // of interrupted or rest; all further writes fail with it
+}
+
+func (p *pieceWriter) Write(b []byte) (written int, err error) {
+	for len(b) > 0 && err == nil {
+		if p.err = cmp.Or(p.err, p.interrupted()); p.err == nil && p.n-p.rested >= pieceBytes && p.rest != nil {
+			p.err, p.rested = p.rest(), p.n
+		}
+		if p.err != nil {
+			return written, p.err
+		}
+		var n int
+		n, err = p.w.Write(b[:min(len(b), pieceBytes)])
+		p.n += int64(n)
+		written += n
+		b = b[n:]
+	}
+	return written, err
+}
+
+// failingWriter lets a machine give up what it has pinned when there is nowhere to write it.
+type failingWriter struct{ err error }
+
+func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }

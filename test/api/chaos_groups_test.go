@@ -1,0 +1,256 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// chaosGroup is a group, and what its operator wants of it.
+type chaosGroup struct {
+	chaos   *chaos
+	id      balsa.GroupID
+	first   balsa.GroupConfig
+	referee referee
+
+	operator sync.Mutex     // held by whoever changes what follows
+	members  []balsa.Member // none after the group's end
+	leaving  balsa.NodeID   // a former member, until the change is known to be made
+	moved    bool
+
+	mu    sync.Mutex
+	story []string
+}
+
+func newChaosGroup(c *chaos, id balsa.GroupID, r *rand.Rand) *chaosGroup {
+	g := &chaosGroup{chaos: c, id: id, first: balsa.GroupConfig{ID: id}}
+	for _, i := range r.Perm(chaosHosts)[:3] {
+		g.first.Members = append(g.first.Members, balsa.Member{ID: balsa.NodeID(i + 1)})
+	}
+	g.members = slices.Clone(g.first.Members)
+	return g
+}
+
+// operate does one thing to one group.
+func (c *chaos) operate(r *rand.Rand) {
+	time.Sleep(time.Duration(1+r.IntN(300)) * time.Millisecond)
+	g := c.pick(r)
+	if !g.operator.TryLock() {
+		return
+	}
+	defer g.operator.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*chaosTimeout)
+	defer cancel()
+	if g.seat(); g.finishMove(ctx) != nil || len(g.members) == 0 {
+		return
+	}
+	i := r.IntN(len(g.members))
+	s := g.seatOn(g.members[i].ID)
+	if s == nil {
+		return
+	}
+	switch n := r.IntN(8); {
+	case n == 0:
+		s.note("machine fails")
+		s.machine.fails.Store(true)
+	case n == 1:
+		s.note("closed")
+		s.leave(s.Close)
+	case n == 2:
+		s.note("aborted")
+		s.leave(s.Abort)
+	case g.serves(ctx) != nil: // what follows deletes a copy, which must not be the last
+	case n == 3:
+		s.note("removed as a member")
+		s.remove()
+	case n == 4 && int(g.id) > len(c.groups)/2:
+		s.note("group ends")
+		g.members = nil
+	default:
+		to := c.hosts[1+r.IntN(chaosHosts)].life.Load()
+		if to == nil || g.isMember(to.id) || g.seatIn(to) != nil || to.ending.Load() {
+			return
+		}
+		s.note("moves away")
+		g.leaving, g.members[i].ID, g.moved = s.life.id, to.id, true
+		g.seat()
+		g.finishMove(ctx)
+	}
+	if r.IntN(2) == 0 {
+		g.seat()
+	}
+}
+
+// finishMove makes the members what they are to be.
+func (g *chaosGroup) finishMove(ctx context.Context) error {
+	if g.leaving == 0 {
+		return nil
+	}
+	for _, m := range g.members {
+		if s := g.seatOn(m.ID); s != nil && s.Status().Leader != 0 {
+			if err := s.ChangeMembers(ctx, balsa.Change{Members: g.members}); err != nil || s.life.dead.Load() {
+				return fmt.Errorf("host %d changes the members: %v", m.ID, err)
+			}
+			s.note("has changed the members")
+			g.leaving = 0
+			return nil
+		}
+	}
+	return errors.New("no member knows a leader")
+}
+
+func (g *chaosGroup) isMember(id balsa.NodeID) bool {
+	return slices.ContainsFunc(g.members, func(m balsa.Member) bool { return m.ID == id })
+}
+
+// seat has the group run on the hosts of its members, and removes it from the others.
+func (g *chaosGroup) seat() {
+	for i := range g.chaos.hosts {
+		l := g.chaos.hosts[i].life.Load()
+		if l == nil {
+			continue
+		}
+		s, member := g.seatIn(l), g.isMember(l.id)
+		if s != nil && s.Err() != nil {
+			switch err := s.Err(); {
+			case errors.Is(err, balsa.ErrRemoved) && !member:
+				s.note("removed after it has stopped")
+				s.remove()
+				continue
+			case !errors.Is(err, errUnlucky) && !errors.Is(err, balsa.ErrClosed):
+				g.checkIn(l, err)
+			}
+		}
+		switch {
+		case !member && l.id != g.leaving:
+			if s != nil {
+				s.note("removed")
+				s.remove()
+			}
+		case s != nil && s.Err() == nil, s == nil && !member:
+		default:
+			if s != nil {
+				s.leave(s.Close)
+			}
+			if g.moved {
+				g.join(l, balsa.GroupConfig{ID: g.id, Join: g.first.Cluster()})
+			} else {
+				g.join(l, g.first)
+			}
+		}
+	}
+}
+
+func (g *chaosGroup) join(l *chaosLife, config balsa.GroupConfig) {
+	s := &chaosSeat{group: g, life: l}
+	s.machine.seat = s
+	var err error
+	if s.Node, err = balsa.Join(context.Background(), l.Host, config, &s.machine); err != nil {
+		g.checkIn(l, err)
+		return
+	}
+	s.note("joins")
+	l.seats.Store(g.id, s)
+}
+
+func (s *chaosSeat) leave(how func() error) { s.group.checkIn(s.life, how()) }
+
+func (s *chaosSeat) remove() {
+	if err := s.life.Remove(s.group.id); !errors.Is(err, balsa.ErrNoGroup) {
+		s.group.checkIn(s.life, err)
+	}
+	s.life.seats.Delete(s.group.id)
+}
+
+func (g *chaosGroup) seatIn(l *chaosLife) *chaosSeat {
+	if l != nil {
+		if s, ok := l.seats.Load(g.id); ok {
+			return s.(*chaosSeat)
+		}
+	}
+	return nil
+}
+
+func (g *chaosGroup) seatOn(id balsa.NodeID) *chaosSeat {
+	return g.seatIn(g.chaos.hosts[id].life.Load())
+}
+
+func (g *chaosGroup) anySeat(r *rand.Rand) *chaosSeat {
+	for _, i := range r.Perm(chaosHosts) {
+		if s := g.seatOn(balsa.NodeID(i + 1)); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// serves returns nil if the group takes a write, and all members can read it.
+func (g *chaosGroup) serves(ctx context.Context) error {
+	for i, m := range g.members {
+		s := g.seatOn(m.ID)
+		if s == nil {
+			return fmt.Errorf("it does not run on host %d", m.ID)
+		}
+		if i == 0 {
+			if err := s.write(ctx, 0); err != nil {
+				return fmt.Errorf("host %d writes: %w", m.ID, err)
+			}
+		}
+		if err := s.read(ctx); err != nil {
+			return fmt.Errorf("host %d reads: %w", m.ID, err)
+		}
+	}
+	return nil
+}
+
+// mustServe fails the test unless the group serves soon.
+func (g *chaosGroup) mustServe() {
+	var err error
+	for end := time.Now().Add(chaosPatience); time.Now().Before(end); time.Sleep(chaosTimeout / 2) {
+		g.seat()
+		ctx, cancel := context.WithTimeout(context.Background(), 5*chaosTimeout)
+		if err = g.finishMove(ctx); err == nil {
+			err = g.serves(ctx)
+		}
+		if cancel(); err == nil {
+			return
+		}
+	}
+	for id := range balsa.NodeID(chaosHosts) {
+		if s := g.seatOn(id + 1); s != nil {
+			err = fmt.Errorf("%w\n%+v", err, s.Status())
+		}
+	}
+	g.check(fmt.Errorf("it does not serve: %w", err))
+}
+
+// note adds to the story that a failure of the group is shown with.
+func (s *chaosSeat) note(what string) {
+	g := s.group
+	g.chaos.count(what)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.story = append(g.story, fmt.Sprintf("%v: host %d: %s", time.Since(g.chaos.began), s.life.id, what))
+}
+
+// checkIn is check for the calls of a process, which may fail when it ends.
+func (g *chaosGroup) checkIn(l *chaosLife, err error) {
+	if err != nil && !l.ending.Load() {
+		g.check(fmt.Errorf("host %d: %w", l.id, err))
+	}
+}
+
+func (g *chaosGroup) check(err error) {
+	if err != nil {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.chaos.check(fmt.Errorf("group %d: %w\n%s", g.id, err, strings.Join(g.story[max(0, len(g.story)-25):], "\n")))
+	}
+}

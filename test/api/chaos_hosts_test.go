@@ -1,0 +1,136 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+// chaosHost is a computer. Only the test's own goroutine starts and ends its processes.
+type chaosHost struct {
+	disk *memfs.FS
+	life atomic.Pointer[chaosLife] // nil while no process runs
+}
+
+// chaosLife is a process, from its start to its end.
+type chaosLife struct {
+	*balsa.Host
+	id    balsa.NodeID
+	seats sync.Map // *chaosSeat by GroupID
+
+	ending atomic.Bool // its calls may fail
+	dead   atomic.Bool // its goroutines still run, but nobody hears of what they do
+}
+
+func chaosName(id balsa.NodeID) string { return fmt.Sprint("host", uint64(id)) }
+
+// strike lets hosts and links fail. The faults take turns, starting with a power cut of all hosts.
+func (c *chaos) strike(r *rand.Rand) {
+	faults := []struct {
+		name string
+		do   func(balsa.NodeID)
+	}{
+		{"loses power with all others", func(balsa.NodeID) { c.cutPower(1, 2, 3, 4, 5); c.heal() }},
+		{"loses power", func(id balsa.NodeID) { c.cutPower(id) }},
+		{"is aborted", func(id balsa.NodeID) { c.check(c.end(id, (*balsa.Host).Abort)) }},
+		{"is closed", func(id balsa.NodeID) { c.check(c.end(id, (*balsa.Host).Close)) }},
+		{"is cut off", func(id balsa.NodeID) { c.link(id, memnet.Link{Down: true}) }},
+	}
+	for i := 0; i < *chaosFaults && !c.t.Failed(); i++ {
+		time.Sleep(time.Duration(r.Int64N(int64(2 * chaosTimeout))))
+		f, id := faults[i%len(faults)], balsa.NodeID(1+r.IntN(chaosHosts))
+		c.t.Logf("%v: host %d %s", time.Since(c.began), id, f.name)
+		c.start(id)
+		f.do(id)
+		time.Sleep(6 * chaosTimeout >> r.IntN(6))
+		if r.IntN(4) > 0 {
+			c.heal()
+		}
+	}
+}
+
+// link sets all links of a host.
+func (c *chaos) link(id balsa.NodeID, l memnet.Link) {
+	for other := range balsa.NodeID(chaosHosts) {
+		c.net.BothWays(chaosName(id), chaosName(other+1), l)
+	}
+}
+
+// heal mends all links, and starts all hosts.
+func (c *chaos) heal() {
+	c.t.Logf("%v: all is mended", time.Since(c.began))
+	for id := range balsa.NodeID(chaosHosts) {
+		c.link(id+1, memnet.Link{Delay: 2 * time.Millisecond})
+		c.start(id + 1)
+	}
+}
+
+// start starts a host, unless it runs, with all groups that it has data of.
+func (c *chaos) start(id balsa.NodeID) {
+	h, l := &c.hosts[id], &chaosLife{id: id}
+	if h.life.Load() != nil {
+		return
+	}
+	if h.disk == nil {
+		h.disk = memfs.New()
+	}
+	config := balsa.Config{
+		Dir: "data", ID: id, FS: h.disk, Network: c.net.Host(chaosName(id)), Logger: slog.New(slog.DiscardHandler),
+		HeartbeatInterval: chaosTimeout / 4, ElectionTimeout: chaosTimeout,
+		SnapshotLogBytes: int64(2<<10 + 40**chaosGroups), LogTailBytes: 1 << 10, // all logs together reach their bound
+	}
+	for id := range balsa.NodeID(chaosHosts) {
+		config.Members = append(config.Members, balsa.Member{ID: id + 1, Address: chaosName(id+1) + ":7000"})
+	}
+	var err error
+	if l.Host, err = balsa.OpenHost(context.Background(), config); err != nil {
+		c.check(fmt.Errorf("host %d does not start: %w", id, err))
+		return
+	}
+	for _, group := range l.Groups() {
+		c.groups[group-1].join(l, balsa.GroupConfig{ID: group})
+	}
+	h.life.Store(l)
+}
+
+// end ends a host's process, if there is one.
+func (c *chaos) end(id balsa.NodeID, how func(*balsa.Host) error) error {
+	l := c.hosts[id].life.Swap(nil)
+	if l == nil {
+		return nil
+	}
+	if !l.ending.Swap(true) {
+		c.check(l.Err())
+	}
+	return how(l.Host)
+}
+
+func (c *chaos) abort() {
+	for id := range balsa.NodeID(chaosHosts) {
+		c.check(c.end(id+1, (*balsa.Host).Abort))
+	}
+}
+
+// cutPower ends hosts, which lose all that they have not synced.
+func (c *chaos) cutPower(ids ...balsa.NodeID) {
+	for _, id := range ids {
+		h := &c.hosts[id]
+		if l := h.life.Load(); l != nil {
+			l.ending.Store(true)
+			l.dead.Store(true)
+		}
+		c.net.Host(chaosName(id)).Crash()
+		h.disk = h.disk.CrashClone(memfs.CrashConfig{})
+	}
+	for _, id := range ids {
+		c.end(id, (*balsa.Host).Abort)
+	}
+}

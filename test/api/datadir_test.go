@@ -1,0 +1,230 @@
+package api_test
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+func (c *cluster) force(i int, asked bool) (done bool, logged string) {
+	c.t.Helper()
+	var log bytes.Buffer
+	config := c.config(i)
+	config.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	done, err := balsa.ForceNewCluster(c.t.Context(), config, asked)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return done, log.String()
+}
+
+// TestForceNewCluster: two of three members are lost, and the third goes on alone, with the configuration that it
+// has always had. Two new members join. Then the old ones come back, which were only out of reach: they are not
+// members any more.
+func TestForceNewCluster(t *testing.T) {
+	long.Test(t)
+	c := newCluster(t, 3)
+	for k := 1; k <= 10; k++ {
+		c.add(k%3, k)
+	}
+	old := c.nodes[0].Status().Cluster
+	c.stop(1)
+	c.stop(2)
+	c.stop(0)
+	done, logged := c.force(0, true)
+	for _, part := range []string{"data folder of member 1", "Its last entry has term", "The other members are 2 (",
+		"goes on alone"} {
+		if !strings.Contains(logged, part) {
+			t.Errorf("the log does not say %q:\n%s", part, logged)
+		}
+	}
+	if !done {
+		t.Fatal("the member does not go on alone")
+	}
+	c.start(0)
+	if got := c.read(0); got != 55 {
+		t.Fatalf("it goes on with %d, want 55", got)
+	}
+	fresh := c.nodes[0].Status().Cluster
+	if fresh == old {
+		t.Fatalf("the new cluster has the old one's id, %x", old)
+	}
+
+	four, five := c.newMember(), balsa.Member{ID: 5, Address: loopback.Address(t)}
+	c.join(four)
+	c.join(five)
+	c.mustChange(0, c.members[0], four, five)
+	c.start(1)
+	c.start(2)
+	if got := c.add(3, 100); got != 155 {
+		t.Errorf("the new cluster's sum is %d, want 155", got)
+	}
+	if got := c.add(1, 1); got != 56 {
+		t.Errorf("the old cluster's sum is %d, want 56", got)
+	}
+
+	// The flag has stayed in a unit file, so the next start asks again.
+	c.stop(0)
+	if done, logged := c.force(0, true); done || !strings.Contains(logged, "nothing is changed now") {
+		t.Errorf("a restart makes another new cluster: %v\n%s", done, logged)
+	}
+	c.start(0)
+	if got := c.read(0); got != 155 {
+		t.Errorf("after a restart the sum is %d, want 155", got)
+	}
+	for i, want := range map[int]uint64{0: fresh, 1: old, 2: old, 3: fresh, 4: fresh} {
+		if s := c.nodes[i].Status(); s.Cluster != want || len(s.Members) != 3 {
+			t.Errorf("member %d is of cluster %x with %d members, want %x with 3", i+1, s.Cluster, len(s.Members), want)
+		}
+	}
+
+	// A start has not asked. After it, another disaster can be survived in the same way.
+	for i := range c.nodes {
+		c.stop(i)
+	}
+	c.force(0, false)
+	c.start(0)
+	c.stop(0)
+	if done, _ := c.force(0, true); !done {
+		t.Error("the second disaster has no way back")
+	}
+	c.start(0)
+	if got := c.read(0); got != 155 {
+		t.Errorf("after the second disaster the sum is %d, want 155", got)
+	}
+}
+
+// TestForceNewClusterIsRefused: a new cluster is refused if it would do harm, or nothing.
+func TestForceNewClusterIsRefused(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.add(0, 1)
+	if _, err := balsa.ForceNewCluster(t.Context(), c.config(0), true); !errors.Is(err, balsa.ErrLocked) {
+		t.Errorf("while the member runs: %v", err)
+	}
+	c.stop(0)
+	before := c.folder(0)
+	if _, err := balsa.ForceNewCluster(t.Context(), c.config(0), true); err == nil ||
+		!strings.Contains(err.Error(), "they are a majority, so that nothing is lost") {
+		t.Errorf("while the others are well: %v", err)
+	}
+	if after := c.folder(0); after.String() != before.String() {
+		t.Errorf("the folder held\n%v\nand holds\n%v", before, after)
+	}
+	c.start(0)
+	c.add(0, 1)
+
+	config := c.config(0)
+	config.Dir = t.TempDir()
+	if _, err := balsa.ForceNewCluster(t.Context(), config, true); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("an empty folder: %v", err)
+	}
+	if files, _ := os.ReadDir(config.Dir); len(files) > 0 {
+		t.Errorf("there is something in the empty folder now: %v", files)
+	}
+	if done, err := balsa.ForceNewCluster(t.Context(), config, false); done || err != nil {
+		t.Errorf("not asked, and an empty folder: %v, %v", done, err)
+	}
+	c.stop(1)
+	config = c.config(1)
+	config.ID = 3
+	if _, err := balsa.ForceNewCluster(t.Context(), config, true); err == nil ||
+		!strings.Contains(err.Error(), "belongs to member 2, not to 3") {
+		t.Errorf("another member's folder: %v", err)
+	}
+}
+
+func (c *cluster) folder(i int) balsa.Folder {
+	c.t.Helper()
+	f, err := balsa.ReadFolder(c.config(i))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return f
+}
+
+// TestReadFolder: an operator can compare the survivors before choosing one of them.
+func TestReadFolder(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	begin := time.Now()
+	c.add(0, 1)
+	if _, err := balsa.ReadFolder(c.config(0)); !errors.Is(err, balsa.ErrLocked) {
+		t.Errorf("while the member runs: %v", err)
+	}
+	c.read(2)
+	c.stop(2)
+	c.add(0, 2)
+	status := c.nodes[0].Status()
+	c.stop(0)
+	c.stop(1)
+	f, late := c.folder(0), c.folder(2)
+	if f.Cluster != status.Cluster || f.Member != 1 || len(f.Members) != 3 ||
+		f.Members[1].Address != c.members[1].Address {
+		t.Errorf("got %+v, want member 1 of %+v", f, status)
+	}
+	if f.LastIndex < status.LastIndex || f.LastTerm < status.Term {
+		t.Errorf("the last entry is %d of term %d, want %d of term %d",
+			f.LastIndex, f.LastTerm, status.LastIndex, status.Term)
+	}
+	if late.LastTerm > f.LastTerm || late.LastTerm == f.LastTerm && late.LastIndex >= f.LastIndex {
+		t.Errorf("the member that stopped earlier has more: %v\n%v", late, f)
+	}
+	if age := f.Written.Sub(begin); age < -time.Minute || age > 10*time.Minute {
+		t.Errorf("last written at %v, and the test began at %v", f.Written, begin)
+	}
+	moved := c.config(0)
+	moved.Dir = filepath.Join(t.TempDir(), "member[1]") // as a pattern it would not match itself
+	if err := os.Rename(c.config(0).Dir, moved.Dir); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := balsa.ReadFolder(moved); err != nil || got.Written.IsZero() {
+		t.Errorf("in %s: last written at %v: %v", moved.Dir, got.Written, err)
+	}
+	if _, err := balsa.ReadFolder(balsa.Config{Dir: t.TempDir()}); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("an empty folder: %v", err)
+	}
+}
+
+// TestFolderString: the text says what is certain, and what is not.
+func TestFolderString(t *testing.T) {
+	f := balsa.Folder{Dir: "d", Cluster: 0xabc, Member: 1, LastTerm: 3, LastIndex: 70,
+		Members: []balsa.Member{{ID: 1}, {ID: 0x1f, Address: "a:1"}}}
+	for _, test := range []struct {
+		snapshot balsa.Index
+		want     string
+	}{
+		{0, "There is no snapshot. Which of the 70 entries in the log were agreed on cannot be told"},
+		{50, "agreed on the entries up to index 50, term 2: they are in the newest snapshot. " +
+			"Which of the 20 entries after it"},
+		{70, "agreed on all entries"},
+	} {
+		if f.SnapshotIndex = test.snapshot; f.SnapshotIndex > 0 {
+			f.SnapshotTerm = 2
+		}
+		for _, want := range []string{test.want, "member 1 of cluster abc", "term 3 and index 70",
+			"The other members are 1f (a:1).", "is lost"} {
+			if !strings.Contains(f.String(), want) {
+				t.Errorf("%q is not in\n%v", want, f)
+			}
+		}
+	}
+	f.SnapshotIndex, f.StateElsewhere = 50, true
+	if want := "Their state is not in the snapshots"; !strings.Contains(f.String(), want) {
+		t.Errorf("%q is not in\n%v", want, f)
+	}
+	if empty := (balsa.Folder{Dir: "d", Member: 1}).String(); !strings.Contains(empty, "There is nothing in it") ||
+		strings.Contains(empty, "go on alone") {
+		t.Errorf("an empty log: %s", empty)
+	}
+}

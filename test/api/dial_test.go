@@ -1,0 +1,124 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// TestConversations: members speak the program's own protocol with each other, whichever of them begins, and also
+// after one of them has started again.
+func TestConversations(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	serve := func(i int) {
+		go http.Serve(c.nodes[i].Listener(), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, i)
+		}))
+	}
+	get := func(from, to int) (string, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return c.nodes[from].Dial(ctx, balsa.NodeID(to+1))
+		}
+		client := http.Client{Transport: &http.Transport{DialContext: dial}}
+		defer client.CloseIdleConnections()
+		r, err := http.NewRequestWithContext(ctx, "GET", "http://member", nil)
+		if err != nil {
+			return "", err
+		}
+		answer, err := client.Do(r)
+		if err != nil {
+			return "", err
+		}
+		defer answer.Body.Close()
+		b, err := io.ReadAll(answer.Body)
+		return string(b), err
+	}
+	if _, err := get(0, 1); err == nil || !strings.Contains(err.Error(), "takes no conversations") {
+		t.Errorf("asked a member whose program has no listener: %v", err)
+	}
+	serve(0)
+	serve(1)
+	both := func(when string) {
+		t.Helper()
+		for from := range 2 {
+			if got, err := get(from, 1-from); err != nil || got != fmt.Sprint(1-from) {
+				t.Errorf("%s: member %d hears %q, %v", when, from, got, err)
+			}
+		}
+	}
+	both("at first")
+	open, err := c.nodes[0].Dial(t.Context(), 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped := c.nodes[1]
+	c.stop(1)
+	open.SetReadDeadline(time.Now().Add(patience))
+	if _, err := open.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a conversation outlives its node: %v", err)
+	}
+	if _, err := stopped.Dial(t.Context(), 1); !errors.Is(err, balsa.ErrClosed) {
+		t.Errorf("dialled by a node that is closed: %v", err)
+	}
+	if _, err := stopped.Listener().Accept(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("accepted by a node that is closed: %v", err)
+	}
+	c.start(1)
+	serve(1)
+	both("after a restart")
+}
+
+// TestConversationWithAReleasedMember: a member of 0.1.0 is recognised, whichever of the two has
+// started first. It connects, and refuses no connection.
+func TestConversationWithAReleasedMember(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts a process")
+	}
+	t.Parallel()
+	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
+	old := &process{t: t, args: append([]string{"1", filepath.Join(dir, "1")}, addresses...)}
+	old.start(released.Named(t, "0.1.0").Build(t, released.Member))
+	defer func() { old.cmd.Process.Kill() }()
+	config := balsa.Config{Dir: filepath.Join(dir, "2"), ID: 2, Logger: slog.New(slog.DiscardHandler)}
+	for i, address := range addresses {
+		config.Members = append(config.Members, balsa.Member{ID: balsa.NodeID(i + 1), Address: address})
+	}
+	node, err := balsa.Open(t.Context(), config, &adder{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	for err = nil; !errors.Is(err, balsa.ErrNoConversation); _, err = node.Dial(ctx, 1) {
+		if ctx.Err() != nil {
+			t.Fatalf("it is not recognised: %v", err)
+		}
+		time.Sleep(time.Millisecond) // until the two are connected, any server could be at the address
+	}
+	node.Close()
+	old.stdin.Close()
+	old.cmd.Wait()
+	if said := old.said.String(); strings.Contains(said, "refused a connection") ||
+		!strings.Contains(said, "connected to peer") {
+		t.Errorf("the old member has logged\n%s", said)
+	}
+}

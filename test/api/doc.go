@@ -1,0 +1,2 @@
+// Package api holds the black-box tests of package balsa. They use only its exported API, as an application does.
+package api

@@ -1,0 +1,51 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// TestMonotonic: a member that is started alone knows less than it has shown before. Local reads see that, and
+// Monotonic reads wait for another member.
+func TestMonotonic(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	defer cancel()
+	if _, err := c.nodes[0].Propose(ctx, 1); err != nil {
+		t.Fatal(err)
+	}
+	shown, err := c.nodes[0].Read(ctx, balsa.Monotonic)
+	if err != nil || c.machines[0].value() != 1 {
+		t.Fatalf("before: %d as of %d, %v", c.machines[0].value(), shown, err)
+	}
+	for i := range c.nodes {
+		c.stop(i)
+	}
+
+	c.start(0)
+	if i, err := c.nodes[0].Read(ctx, balsa.Local); err != nil || i >= shown {
+		t.Errorf("alone, local: as of %d, %v; want less than %d", i, err, shown)
+	}
+	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	if i, err := c.nodes[0].Read(short, balsa.Monotonic); !errors.Is(err, balsa.ErrNoLeader) ||
+		!errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("alone: as of %d, %v", i, err)
+	}
+	if err := c.nodes[0].Behind(); !errors.Is(err, balsa.ErrNoLeader) {
+		t.Errorf("alone: behind: %v", err)
+	}
+
+	c.start(1)
+	if i, err := c.nodes[0].Read(ctx, balsa.Monotonic); err != nil || i < shown || c.machines[0].value() != 1 {
+		t.Errorf("with another one: %d as of %d, %v", c.machines[0].value(), i, err)
+	}
+	if err := c.nodes[0].Behind(); err != nil {
+		t.Errorf("with another one: behind: %v", err)
+	}
+}

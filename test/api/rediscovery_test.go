@@ -1,0 +1,218 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+// awaitAddresses waits until every member that runs lists the members at the addresses in want.
+func (c *cluster) awaitAddresses(want []balsa.Member) {
+	c.t.Helper()
+	var last []string
+	for until := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+		last = nil
+		for _, n := range c.nodes {
+			if n != nil {
+				last = append(last, fmt.Sprint(addressesOf(n.Status().Members)))
+			}
+		}
+		if !slices.ContainsFunc(last, func(known string) bool { return known != fmt.Sprint(addressesOf(want)) }) {
+			return
+		}
+		if time.Now().After(until) {
+			c.t.Fatalf("the members are at %v; known are %v", addressesOf(want), last)
+		}
+	}
+}
+
+func addressesOf(members []balsa.Member) (all []string) {
+	for _, m := range members {
+		all = append(all, m.Address)
+	}
+	return all
+}
+
+// TestAllMembersMove: all members come back at other addresses. They find each other by what they were told at the
+// start, serve, and list each other there. This works even if they exchange their addresses.
+func TestAllMembersMove(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := newCluster(t, 3)
+	sum := 0
+	fresh := func() (all []balsa.Member) {
+		for i := range c.members {
+			all = append(all, balsa.Member{ID: c.members[i].ID, Address: loopback.Address(t)})
+		}
+		return all
+	}
+	round := func() (all []balsa.Member) {
+		for i := range c.members {
+			all = append(all, balsa.Member{ID: c.members[i].ID, Address: c.members[(i+1)%3].Address})
+		}
+		return all
+	}
+	for i, next := range []func() []balsa.Member{fresh, round, fresh, round} {
+		sum++
+		if got := c.add(i%3, 1); got != sum {
+			t.Fatalf("the sum is %d, want %d", got, sum)
+		}
+		for i := range c.nodes {
+			c.stop(i)
+		}
+		c.members = next()
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.awaitAddresses(c.members)
+	}
+	for i := range c.nodes {
+		if got := c.read(i); got != sum {
+			t.Errorf("member %d reads %d, want %d", i, got, sum)
+		}
+	}
+}
+
+// TestOneMemberMoves: the others are not told, and find it all the same. A member that is started later, with
+// addresses of long ago, knows from its log where the others are.
+func TestOneMemberMoves(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	first := slices.Clone(c.members)
+	now := slices.Clone(first)
+	c.add(0, 1)
+	for _, i := range []int{1, 0, 2} { // one after another, so that in the end none is where it was
+		c.stop(i)
+		now[i].Address = loopback.Address(t)
+		c.members = slices.Clone(first)
+		c.members[i].Address = now[i].Address
+		c.start(i)
+		c.awaitAddresses(now)
+	}
+	if got := c.add(1, 1); got != 2 {
+		t.Errorf("the sum is %d, want 2", got)
+	}
+}
+
+// TestSeek: members know today's addresses, but not which member is at which of them.
+func TestSeek(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.add(0, 1)
+	for i := range c.nodes {
+		c.stop(i)
+	}
+	first, today := slices.Clone(c.members), []string(nil)
+	for range c.members {
+		today = append(today, loopback.Address(t))
+	}
+	for i := range c.nodes {
+		config := c.config(i)
+		config.Members = slices.Clone(first)
+		config.Members[i].Address = today[i]
+		config.Seek = func(context.Context) []string { return today }
+		c.machines[i] = &adder{}
+		n, err := balsa.Open(t.Context(), config, c.machines[i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.nodes[i] = n
+	}
+	if got := c.add(2, 1); got != 2 {
+		t.Errorf("the sum is %d, want 2", got)
+	}
+}
+
+// TestLoneMemberMoves: the only member of a cluster lists its own new address. It does not if the list is right,
+// and what the member was told is old.
+func TestLoneMemberMoves(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.add(0, 1)
+	was := c.members[0].Address
+	c.stop(0)
+	c.members = []balsa.Member{{ID: 1, Address: loopback.Address(t)}}
+	c.start(0)
+	c.awaitAddresses(c.members)
+
+	is := c.members
+	c.stop(0)
+	config := c.config(0)
+	config.Listen = is[0].Address
+	config.Members = []balsa.Member{{ID: 1, Address: was}}
+	n, err := balsa.Open(t.Context(), config, &adder{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.nodes[0] = n
+	c.add(0, 1)
+	time.Sleep(5 * config.ElectionTimeout)
+	c.awaitAddresses(is)
+}
+
+// TestAddressOfTheNextMove: an administrator tells the cluster a new address before the member is there. The
+// address stays, and the member is still reached where it is. The member has started before the change, so what it
+// was told is older.
+func TestAddressOfTheNextMove(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.add(0, 1)
+	next := slices.Clone(c.members)
+	next[2].Address = loopback.Address(t)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := c.nodes[0].ChangeMembers(ctx, balsa.Change{Members: next}); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitAddresses(next)
+	time.Sleep(5 * c.config(0).ElectionTimeout)
+	c.awaitAddresses(next)
+	c.stop(1)
+	if got := c.add(0, 1); got != 2 { // together with the member that is not where it is listed
+		t.Errorf("the sum is %d, want 2", got)
+	}
+	c.stop(2)
+	c.members = next
+	c.start(1)
+	c.start(2)
+	if got := c.add(2, 1); got != 3 {
+		t.Errorf("the sum is %d, want 3", got)
+	}
+	c.awaitAddresses(next)
+}
+
+// TestAnyPort: members that take any free port find each other if each is told where those are that started before it.
+// They are listed where they are, also when each has come back at another port.
+func TestAnyPort(t *testing.T) {
+	t.Parallel()
+	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], 3), machines: make([]*adder, 3)}
+	for sum := 1; sum <= 2; sum++ {
+		c.members = nil
+		for i := range c.nodes {
+			c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1), Address: "127.0.0.1:0"})
+		}
+		for i, n := range c.nodes {
+			if n != nil {
+				n.Abort()
+			}
+			c.nodes[i] = nil
+		}
+		for i := range c.nodes {
+			c.start(i)
+			n := c.nodes[i]
+			t.Cleanup(func() { n.Abort() })
+			c.members[i].Address = n.Address()
+		}
+		if got := c.add(2, 1); got != sum {
+			t.Errorf("the sum is %d, want %d", got, sum)
+		}
+		c.awaitAddresses(c.members)
+	}
+}

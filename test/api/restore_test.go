@@ -1,0 +1,195 @@
+package api_test
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+// adding returns the state of an adder with that sum.
+func adding(sum string) balsa.State {
+	return balsa.State{Write: func(w io.Writer) error { _, err := io.WriteString(w, sum); return err }}
+}
+
+// unstarted is a cluster of members that have no folders yet.
+func unstarted(t *testing.T, n int) *cluster {
+	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], n), machines: make([]*adder, n)}
+	for i := range n {
+		c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1), Address: loopback.Address(t)})
+	}
+	t.Cleanup(func() {
+		for i := range c.nodes {
+			c.stop(i)
+		}
+	})
+	return c
+}
+
+func (c *cluster) restore(i int, s balsa.State) {
+	c.t.Helper()
+	if err := balsa.RestoreFolder(c.config(i), s); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// TestRestoreFolder: a cluster is gone, and its state is taken from one member's folder. A new cluster of three
+// begins with this state, with the old configuration, and goes on after its last entry.
+func TestRestoreFolder(t *testing.T) {
+	t.Parallel()
+	old := newCluster(t, 3)
+	for k := 1; k <= 10; k++ {
+		old.add(k%3, k)
+	}
+	old.read(1)
+	for i := range old.nodes {
+		old.stop(i)
+	}
+	machine := &adder{}
+	folder, err := balsa.LoadFolder(old.config(1), machine)
+	if err != nil || machine.value() != 55 {
+		t.Fatalf("the folder holds %d, %v; want 55", machine.value(), err)
+	}
+	write, err := machine.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var state strings.Builder
+	if err := write(&state); err != nil {
+		t.Fatal(err)
+	}
+
+	c := unstarted(t, 3)
+	for i := range c.nodes {
+		s := adding(state.String())
+		s.Index = folder.LastIndex
+		c.restore(i, s)
+		c.start(i)
+	}
+	if got := c.add(2, 1); got != 56 {
+		t.Errorf("it goes on with %d, want 56", got)
+	}
+	for i := range c.nodes {
+		if got := c.read(i); got != 56 {
+			t.Errorf("member %d has %d, want 56", i, got)
+		}
+	}
+	if s := c.nodes[0].Status(); s.FirstIndex <= folder.LastIndex || s.Cluster == folder.Cluster {
+		t.Errorf("it begins with entry %d, as cluster %x; the old one %x ended with entry %d",
+			s.FirstIndex, s.Cluster, folder.Cluster, folder.LastIndex)
+	}
+}
+
+// TestRestoreFolderForOne: one member begins with a state, and others join and get it.
+func TestRestoreFolderForOne(t *testing.T) {
+	t.Parallel()
+	c := unstarted(t, 1)
+	c.restore(0, adding("41"))
+	c.start(0)
+	c.add(0, 1)
+	second := c.newMember()
+	i := c.join(second)
+	c.mustChange(0, c.members[0], second)
+	if got := c.read(i); got != 42 {
+		t.Errorf("who has joined has %d, want 42", got)
+	}
+}
+
+// TestRestoredApart: three members should begin with one state, but one of them was given another state, or none.
+// That member is refused, and says why. The other two are a cluster.
+func TestRestoredApart(t *testing.T) {
+	for _, test := range []struct {
+		name, want string
+		state      balsa.State
+	}{
+		{"another", "it was not from the same backup", adding("8")},
+		{"none", "went on without the others", balsa.State{}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			c := unstarted(t, 3)
+			c.restore(0, adding("7"))
+			c.restore(1, adding("7"))
+			if test.state.Write != nil {
+				c.restore(2, test.state)
+			}
+			var logged lockedLog
+			config := c.config(2)
+			config.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+			third, err := balsa.Open(t.Context(), config, &adder{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer third.Close()
+			c.start(0)
+			c.start(1)
+			if got := c.add(0, 1); got != 8 {
+				t.Errorf("the two go on with %d, want 8", got)
+			}
+			until := time.Now().Add(patience)
+			for !strings.Contains(logged.String(), test.want) {
+				if time.Now().After(until) {
+					t.Fatalf("the third does not say %q:\n%s", test.want, logged.String())
+				}
+				time.Sleep(time.Millisecond)
+			}
+			if s := third.Status(); s.Leader != 0 || s.CommitIndex > 1 {
+				t.Errorf("the third takes part: %+v", s)
+			}
+		})
+	}
+}
+
+// lockedLog is written and read by several goroutines.
+type lockedLog struct {
+	mu sync.Mutex
+	strings.Builder
+}
+
+func (l *lockedLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.Builder.Write(b)
+}
+
+func (l *lockedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.Builder.String()
+}
+
+// TestRestoreFolderRefuses: settings that cannot work are refused, and the state is released all the same.
+func TestRestoreFolderRefuses(t *testing.T) {
+	for want, change := range map[string]func(*balsa.Config){
+		"Config.Join is set":           func(c *balsa.Config) { c.Join, c.Members = 5, nil },
+		"Config.Members does not have": func(c *balsa.Config) { c.ID = 9 },
+		"nobody could reach member 1": func(c *balsa.Config) {
+			c.Members = []balsa.Member{{ID: 1, Address: ":7001"}}
+		},
+		"the folder is not empty":           func(c *balsa.Config) { c.Dir = filepath.Dir(c.Dir) },
+		"is the data folder of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, adding("1")) },
+	} {
+		c := unstarted(t, 1)
+		config := c.config(0)
+		balsa.RestoreFolder(balsa.Config{Dir: filepath.Join(c.dir, "other"), ID: 1, Members: c.members}, adding("1"))
+		change(&config)
+		var told error
+		err := balsa.RestoreFolder(config, balsa.State{Write: func(w io.Writer) error {
+			_, told = w.Write([]byte("1"))
+			return told
+		}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		if told == nil || !errors.Is(err, told) {
+			t.Errorf("%s: the state is told %v", want, told)
+		}
+	}
+}

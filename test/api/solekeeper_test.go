@@ -1,0 +1,229 @@
+package api_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+)
+
+// soleDiary is a diary that wants no copy of itself beside the log.
+type soleDiary struct {
+	*diary
+}
+
+func (d soleDiary) KeepsAlone() (stateBytes int64, yes bool) { return 0, true }
+
+// soleDiaries is a cluster of three members with such diaries, in real files.
+type soleDiaries struct {
+	*cluster
+	diaries []*diary
+	nodes   []*balsa.Node[uint64, int]
+	next    uint64
+}
+
+func newSoleDiaries(t *testing.T) *soleDiaries {
+	c := &soleDiaries{
+		cluster: newCluster(t, 3), diaries: make([]*diary, 3), nodes: make([]*balsa.Node[uint64, int], 3),
+	}
+	for i := range c.nodes {
+		c.cluster.stop(i)
+	}
+	c.dir = t.TempDir()
+	for i := range c.nodes {
+		if err := c.open(i, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Cleanup(func() {
+		for i := range c.nodes {
+			c.close(i)
+		}
+	})
+	return c
+}
+
+func (c *soleDiaries) file(i int) string { return filepath.Join(c.dir, "diary"+string(rune('0'+i))) }
+
+func (c *soleDiaries) open(i int, join uint64) (err error) {
+	config := c.config(i)
+	config.SnapshotLogBytes, config.LogTailBytes = 2000, 500
+	if join != 0 {
+		config.Members, config.Join, config.Listen = nil, join, c.members[i].Address
+	}
+	c.diaries[i] = openDiary(c.t, c.file(i))
+	n, err := balsa.Open(c.t.Context(), config, soleDiary{c.diaries[i]})
+	if err == nil {
+		c.nodes[i] = n
+	}
+	return err
+}
+
+func (c *soleDiaries) close(i int) {
+	if c.nodes[i] != nil {
+		if err := c.nodes[i].Close(); err != nil {
+			c.t.Error(err)
+		}
+		c.nodes[i] = nil
+	}
+}
+
+// write proposes so many commands at a member.
+func (c *soleDiaries) write(i, n int) {
+	c.t.Helper()
+	for range n {
+		r, err := c.nodes[i].Propose(c.t.Context(), c.next)
+		c.next++
+		if err != nil || r.Value != int(c.next) {
+			c.t.Fatalf("command %d is answered with %d, %v", c.next-1, r.Value, err)
+		}
+	}
+}
+
+// expectAll waits until a member has executed everything.
+func (c *soleDiaries) expectAll(i int) {
+	c.t.Helper()
+	for until := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+		commands := c.diaries[i].now().Commands
+		if len(commands) == int(c.next) && slices.IsSorted(commands) {
+			return
+		}
+		if time.Now().After(until) {
+			c.t.Fatalf("member %d has %d commands of %d: %+v", i, len(commands), c.next, c.nodes[i].Status())
+		}
+	}
+}
+
+// await waits until something holds.
+func (c *soleDiaries) await(what string, holds func() bool) {
+	c.t.Helper()
+	for until := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(until) {
+			c.t.Fatalf("in vain: %s", what)
+		}
+	}
+}
+
+// TestSoleKeeper: the log is compacted without whole snapshots. A member that has lost its disk is replaced, and sent
+// the state. So is one whose machine alone has lost its state.
+func TestSoleKeeper(t *testing.T) {
+	long.Test(t)
+	c := newSoleDiaries(t)
+	c.write(0, 300)
+	for i := range c.nodes {
+		c.await("the log is compacted", func() bool { return c.nodes[i].Status().FirstIndex > 100 })
+		if size := c.nodes[i].Status().SnapshotBytes; size != 0 {
+			t.Errorf("member %d has written a snapshot of %d bytes", i, size)
+		}
+	}
+
+	cluster := c.nodes[0].Status().Cluster
+	c.close(2)
+	if err := errors.Join(os.RemoveAll(c.config(2).Dir), os.Remove(c.file(2))); err != nil {
+		t.Fatal(err)
+	}
+	change := func(members []balsa.Member) {
+		t.Helper()
+		if err := c.nodes[0].ChangeMembers(t.Context(), balsa.Change{Members: members}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	change(c.members[:2])
+	if err := c.open(2, cluster); err != nil {
+		t.Fatal(err)
+	}
+	change(c.members)
+	c.write(1, 50)
+	c.expectAll(2)
+	if n := c.diaries[2].restores; n != 1 {
+		t.Errorf("the new member was restored %d times", n)
+	}
+	for i := range c.nodes {
+		c.await("the snapshot for the new member is removed", func() bool {
+			left, _ := filepath.Glob(filepath.Join(c.config(i).Dir, "offers", "*"))
+			return len(left) == 0
+		})
+	}
+
+	c.write(2, 300)
+	c.expectAll(1)
+	c.close(1)
+	if err := os.Remove(c.file(1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.open(1, 0); err != nil {
+		t.Fatal(err)
+	}
+	c.write(0, 50)
+	c.expectAll(1)
+	if n := c.diaries[1].restores; n != 1 {
+		t.Errorf("the member whose machine had lost its state was restored %d times", n)
+	}
+}
+
+// TestSoleKeeperAlone: a machine that has lost its state does not start with a hole if nobody else has it.
+func TestSoleKeeperAlone(t *testing.T) {
+	dir := t.TempDir()
+	config := balsa.Config{
+		Dir: filepath.Join(dir, "data"), ID: 1, Members: []balsa.Member{{ID: 1, Address: loopback.Address(t)}},
+		SnapshotLogBytes: 2000, LogTailBytes: 500,
+	}
+	open := func() (*balsa.Node[uint64, int], error) {
+		return balsa.Open(t.Context(), config, soleDiary{openDiary(t, filepath.Join(dir, "diary"))})
+	}
+	n, err := open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A compaction reaches the WAL with the next write. Without one, the next start replays the whole log.
+	for i, compacted := uint64(0), false; !compacted; i++ {
+		compacted = n.Status().FirstIndex > 1
+		if _, err := n.Propose(t.Context(), i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(n.Close(), os.Remove(filepath.Join(dir, "diary"))); err != nil {
+		t.Fatal(err)
+	}
+	if n, err = open(); !errors.Is(err, balsa.ErrStateLost) {
+		t.Errorf("it starts: %v", err)
+		n.Close()
+	}
+}
+
+// TestSoleKeeperFolder: what reads a data folder says that the state is not in it, and goes on from a copy of the
+// machine's files.
+func TestSoleKeeperFolder(t *testing.T) {
+	t.Parallel()
+	c := newSoleDiaries(t)
+	c.write(0, 200)
+	c.expectAll(1)
+	c.close(1)
+	f := c.folder(1)
+	if !f.StateElsewhere || f.SnapshotIndex < 100 {
+		t.Errorf("the folder says %+v", f)
+	}
+	config := c.config(1)
+	if _, err := balsa.LoadFolder(config, &journal{}); !errors.Is(err, balsa.ErrStateElsewhere) {
+		t.Errorf("into a machine that keeps nothing: %v", err)
+	}
+	if _, err := balsa.LoadFolder(config, soleDiary{&diary{}}); !errors.Is(err, balsa.ErrStateElsewhere) {
+		t.Errorf("into an empty machine: %v", err)
+	}
+	d := openDiary(t, c.file(1))
+	if d.now().index() == 0 {
+		t.Fatal("the machine was never synced")
+	}
+	if _, err := balsa.LoadFolder(config, soleDiary{d}); err != nil {
+		t.Fatal(err)
+	}
+	if n := len(d.now().Commands); n != 200 || d.restores > 0 {
+		t.Errorf("it has executed %d commands, after %d restores", n, d.restores)
+	}
+}

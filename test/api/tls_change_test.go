@@ -1,0 +1,270 @@
+package api_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/papers"
+)
+
+// underLoad is a cluster whose callers write without a pause while its members are changed.
+type underLoad struct {
+	*cluster
+	roll    *roll
+	callers sync.WaitGroup
+}
+
+func newUnderLoad(t *testing.T, tls func(member int) *balsa.TLS) *underLoad {
+	t.Helper()
+	c := newCluster(t, 3)
+	for i := range c.nodes {
+		c.stop(i)
+	}
+	c.dir = t.TempDir()
+	u := &underLoad{cluster: c, roll: &roll{t: t}}
+	for i := range c.nodes {
+		u.roll.seats = append(u.roll.seats, &seat{})
+		u.open(i, tls(i))
+	}
+	t.Cleanup(func() {
+		for _, s := range u.roll.seats {
+			s.node.Close()
+		}
+	})
+	for w := range 8 {
+		u.callers.Go(func() {
+			for !u.roll.ended.Load() && !t.Failed() {
+				u.roll.write(w)
+			}
+		})
+	}
+	return u
+}
+
+func (u *underLoad) open(i int, tls *balsa.TLS) {
+	u.t.Helper()
+	config := u.config(i)
+	config.HeartbeatInterval, config.ElectionTimeout = 0, 0 // the defaults
+	config.TLS = tls
+	machine := &journal{}
+	n, err := balsa.Open(u.t.Context(), config, machine)
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	s := u.roll.seats[i]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.node, s.machine = n, machine
+}
+
+func (u *underLoad) close(i int) {
+	u.t.Helper()
+	if err := u.roll.seats[i].node.Close(); err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+func (u *underLoad) await(what string, done func() bool) {
+	u.t.Helper()
+	for until := time.Now().Add(patience); !done(); time.Sleep(time.Millisecond) {
+		if time.Now().After(until) {
+			u.t.Fatalf("did not happen: %s", what)
+		}
+	}
+}
+
+// awaitAll waits until the members that run are connected to each other, and up to date.
+func (u *underLoad) awaitAll(running ...int) {
+	u.t.Helper()
+	for _, i := range running {
+		n := u.roll.seats[i].node
+		ctx, cancel := context.WithTimeout(u.t.Context(), patience)
+		_, err := n.Read(ctx, balsa.Linearizable)
+		cancel()
+		if err != nil {
+			u.t.Fatalf("member %d does not catch up: %v", i, err)
+		}
+		u.await(fmt.Sprintf("member %d is connected to the others", i), func() bool {
+			connected := 0
+			for _, c := range n.Connections() {
+				if c.Connected {
+					connected++
+				}
+			}
+			return connected == len(running)-1
+		})
+	}
+}
+
+// end ends the writes, and checks that every member has each acknowledged one, once.
+func (u *underLoad) end() {
+	u.t.Helper()
+	u.roll.ended.Store(true)
+	u.callers.Wait()
+	if len(u.roll.writes) == 0 || u.roll.unknown > 0 {
+		u.t.Errorf("%d writes were acknowledged, %d ended in doubt", len(u.roll.writes), u.roll.unknown)
+	}
+	u.awaitAll(0, 1, 2)
+	for i, s := range u.roll.seats {
+		times := map[uint64]int{}
+		s.machine.mu.Lock()
+		for _, command := range s.machine.commands {
+			times[command]++
+		}
+		s.machine.mu.Unlock()
+		for _, w := range u.roll.writes {
+			if times[w.command] != 1 {
+				u.t.Errorf("member %d has an acknowledged write %d times", i, times[w.command])
+			}
+		}
+	}
+	u.t.Logf("%d writes, %d given again", len(u.roll.writes), u.roll.refused)
+}
+
+// TestClusterChangesToTLSAndBack takes a cluster from clear to both, to TLS only, and back, member by member.
+func TestClusterChangesToTLSAndBack(t *testing.T) {
+	long.Test(t)
+	ca := papers.NewCA(t)
+	tls := withTLS(papers.New(t, ca))
+	both := *tls
+	both.OrClear = true
+	u := newUnderLoad(t, func(int) *balsa.TLS { return nil })
+	watch := watchStalls(t)
+	for _, step := range []struct {
+		name   string
+		tls    *balsa.TLS
+		unsafe bool
+	}{{"both", &both, true}, {"TLS only", tls, false}, {"both again", &both, true}, {"clear", nil, false}} {
+		for i := range u.roll.seats {
+			u.close(i)
+			u.open(i, step.tls)
+			u.awaitAll(0, 1, 2)
+			if s := u.roll.seats[i].node.Status(); (s.Unsafe != "") != step.unsafe {
+				t.Errorf("%s: the status says %q", step.name, s.Unsafe)
+			}
+		}
+		for i, s := range u.roll.seats {
+			for _, c := range s.node.Connections() {
+				// A member that has no time for a handshake is spoken with in the clear, as long as that is allowed.
+				if c.TLS != (step.tls != nil) && watch.sum() < time.Second/2 {
+					t.Errorf("%s: member %d has %+v, and says %q", step.name, i, c, s.node.Status().Unsafe)
+				}
+			}
+		}
+		t.Logf("%s: %d writes so far", step.name, u.roll.next.Load())
+	}
+	u.end()
+}
+
+// TestMemberThatMissedTheChange: a member that was down while the others changed to TLS cannot speak with them, and
+// harms nobody. Once it has TLS, it goes on.
+func TestMemberThatMissedTheChange(t *testing.T) {
+	long.Test(t)
+	tls := withTLS(papers.New(t, papers.NewCA(t)))
+	both := *tls
+	both.OrClear = true
+	u := newUnderLoad(t, func(int) *balsa.TLS { return nil })
+	u.awaitAll(0, 1, 2)
+	u.change(&both)
+	u.close(2)
+	for i := range 2 {
+		u.close(i)
+		u.open(i, tls)
+		u.awaitAll(0, 1)
+	}
+	u.open(2, nil)
+	missing := u.roll.seats[2].node
+	u.await("the others refuse it", func() bool { return u.roll.seats[0].node.Status().Refused > 0 })
+	if s := missing.Status(); s.Leader != 0 {
+		t.Errorf("it knows of leader %d", s.Leader)
+	}
+	u.awaitAll(0, 1)
+	u.close(2)
+	u.open(2, tls)
+	u.end()
+}
+
+// change changes all members, one after the other.
+func (u *underLoad) change(tls *balsa.TLS) {
+	u.t.Helper()
+	for i := range u.roll.seats {
+		u.close(i)
+		u.open(i, tls)
+		u.awaitAll(0, 1, 2)
+	}
+}
+
+// TestNewCAWhileMembersRun takes a cluster from one CA to another without a restart. All the while members open new
+// connections to each other, and none fails.
+func TestNewCAWhileMembersRun(t *testing.T) {
+	long.Test(t)
+	old, next := papers.NewCA(t), papers.NewCA(t)
+	var files []papers.Papers
+	for range 3 {
+		files = append(files, papers.New(t, old))
+	}
+	u := newUnderLoad(t, func(i int) *balsa.TLS { return withTLS(files[i]) })
+	u.awaitAll(0, 1, 2)
+	for _, s := range u.roll.seats {
+		go accept(s.node.Listener())
+	}
+	dialled := 0
+	stop := make(chan struct{})
+	var dialling sync.WaitGroup
+	dialling.Go(func() {
+		for ; ; dialled++ {
+			select {
+			case <-stop:
+				return
+			default:
+			}
+			from, to := dialled%3, (dialled/3+1+dialled)%3
+			if from == to {
+				continue
+			}
+			conn, err := u.roll.seats[from].node.Dial(t.Context(), balsa.NodeID(to+1))
+			if err != nil {
+				t.Errorf("member %d cannot connect to member %d: %v", from, to, err)
+				return
+			}
+			conn.Close()
+		}
+	})
+	const taken = 1500 * time.Millisecond // by then all use files that have changed
+	for _, change := range []func(papers.Papers){
+		func(p papers.Papers) { p.Trust(old, next) },
+		func(p papers.Papers) { p.Issue(next) },
+		func(p papers.Papers) { p.Trust(next) },
+	} {
+		for _, p := range files {
+			change(p)
+			time.Sleep(taken / 3)
+		}
+		time.Sleep(taken)
+	}
+	close(stop)
+	dialling.Wait()
+	t.Logf("%d connections", dialled)
+	late := papers.New(t, old)
+	late.Trust(old, next)
+	if place, err := withTLS(late).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
+		t.Errorf("a certificate of the old CA is still taken: %+v", place)
+	}
+	u.end()
+}
+
+func accept(l net.Listener) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		conn.Close()
+	}
+}

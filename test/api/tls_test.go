@@ -1,0 +1,76 @@
+package api_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/papers"
+)
+
+// withTLS returns what a member needs to speak TLS with those that have papers of the same CA.
+func withTLS(p papers.Papers) *balsa.TLS {
+	return &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name)}
+}
+
+func TestMembersSpeakTLS(t *testing.T) {
+	t.Parallel()
+	ca := papers.NewCA(t)
+	c := newCluster(t, 3, func(config *balsa.Config) { config.TLS = withTLS(papers.New(t, ca)) })
+	sum := 0
+	for i := range c.nodes {
+		sum += i + 1
+		if got := c.add(i, i+1); got != sum {
+			t.Errorf("member %d answers %d, want %d", i, got, sum)
+		}
+	}
+	for i := range c.nodes {
+		if got := c.read(i); got != sum {
+			t.Errorf("member %d reads %d, want %d", i, got, sum)
+		}
+		if s := c.nodes[i].Status(); s.Unsafe != "" {
+			t.Errorf("member %d says %q", i, s.Unsafe)
+		}
+	}
+	c.stop(0)
+	done, err := balsa.ForceNewCluster(t.Context(), c.config(0), true)
+	if done || err == nil || !strings.Contains(err.Error(), "answer") {
+		t.Errorf("a member leaves a majority that speaks TLS: %v", err)
+	}
+	c.start(0)
+	peer := c.members[0].Address
+	place, err := withTLS(papers.New(t, ca)).FindPlace(t.Context(), peer, c.members[1].Address)
+	if err != nil || place.Member != 2 {
+		t.Errorf("a server with a certificate is told %+v, %v", place, err)
+	}
+	if place, err := balsa.FindPlace(t.Context(), peer, ""); err == nil {
+		t.Errorf("a server without TLS is told %+v", place)
+	} else {
+		t.Log(err)
+	}
+	if place, err := withTLS(papers.New(t, papers.NewCA(t))).FindPlace(t.Context(), peer, ""); err == nil {
+		t.Errorf("a server of another cluster is told %+v", place)
+	} else {
+		t.Log(err)
+	}
+}
+
+// TestUnverifiedMembers: members that take every certificate speak with each other, and say what that means.
+func TestUnverifiedMembers(t *testing.T) {
+	t.Parallel()
+	files, err := certs.Load(certs.Config{
+		SelfSigned: &certs.Request{CommonName: "anybody", Valid: time.Hour}, TrustAnybody: true, DemandCert: true,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := &balsa.TLS{Accept: files.Accept(), Dial: files.Dial(""), OrClear: true, Unverified: true}
+	c := newCluster(t, 2, func(config *balsa.Config) { config.TLS = secure })
+	c.add(0, 1)
+	got := c.nodes[0].Status().Unsafe
+	if !strings.Contains(got, "everybody") || !strings.Contains(got, "; members may speak without TLS") {
+		t.Errorf("the status says %q", got)
+	}
+}

@@ -1,0 +1,132 @@
+package api_test
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// process is a member in a process of its own: internal/released/member.
+type process struct {
+	t     *testing.T
+	args  []string
+	cmd   *exec.Cmd
+	stdin io.WriteCloser
+	lines *bufio.Scanner
+	said  bytes.Buffer
+}
+
+func (p *process) start(program string) {
+	p.t.Helper()
+	p.cmd = exec.Command(program, p.args...)
+	p.cmd.Stderr = &p.said
+	out, err := p.cmd.StdoutPipe()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+		p.t.Fatal(err)
+	}
+	if err := p.cmd.Start(); err != nil {
+		p.t.Fatal(err)
+	}
+	p.lines = bufio.NewScanner(out)
+}
+
+// stop lets the member close its node.
+func (p *process) stop() {
+	p.t.Helper()
+	p.stdin.Close()
+	if err := p.cmd.Wait(); err != nil {
+		p.t.Fatalf("member %s: %v\n%s", p.args[0], err, &p.said)
+	}
+}
+
+// ask sends the member a line, and returns the numbers of its answer.
+func (p *process) ask(format string, args ...any) (numbers [3]int) {
+	p.t.Helper()
+	fmt.Fprintf(p.stdin, format+"\n", args...)
+	if !p.lines.Scan() || strings.HasPrefix(p.lines.Text(), "error") {
+		p.t.Fatalf("member %s: "+format+": %s\n%s",
+			append(append([]any{p.args[0]}, args...), p.lines.Text(), &p.said)...)
+	}
+	fmt.Sscan(p.lines.Text(), &numbers[0], &numbers[1], &numbers[2])
+	return numbers
+}
+
+// TestUpgradedLibrary: the members of a program were built with a release. One by one they are replaced by
+// members that are built with today's code, and two of them go back for a while. Each is away until the others
+// have compacted the log that it has. So members of both versions send it a snapshot.
+func TestUpgradedLibrary(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	today := released.BuildToday(t, released.Member)
+	for _, r := range released.All(t) {
+		t.Run(r.Name, func(t *testing.T) {
+			t.Parallel()
+			upgradeLibrary(t, r.Build(t, released.Member), today)
+		})
+	}
+}
+
+func upgradeLibrary(t *testing.T, old, today string) {
+	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
+	var members []*process
+	for i := range addresses {
+		id := fmt.Sprint(i + 1)
+		p := &process{t: t, args: append([]string{id, filepath.Join(dir, id)}, addresses...)}
+		p.start(old)
+		defer func() { p.cmd.Process.Kill() }()
+		members = append(members, p)
+	}
+	const added = 5
+	opened := members[0].ask("open %d", added)
+	sum := opened[0]
+	for step, change := range []struct {
+		member int
+		to     string
+	}{{0, today}, {1, today}, {0, old}, {2, today}, {1, old}, {0, today}, {1, today}} {
+		p, other := members[change.member], members[(change.member+1)%3]
+		last := p.ask("read")[2]
+		p.stop()
+		for other.ask("read")[1] <= last+1 {
+			for range 50 {
+				sum++
+				if got := other.ask("add 1")[0]; got != sum {
+					t.Fatalf("step %d: the sum is %d, want %d", step, got, sum)
+				}
+			}
+		}
+		p.start(change.to)
+		if got := p.ask("read"); got[0] != sum || got[1] <= last+1 {
+			t.Errorf("step %d: member %d has the sum %d and the log from %d on, want %d, from after %d",
+				step, change.member+1, got[0], got[1], sum, last)
+		}
+		if again := p.ask("again %d %d %d", added, opened[1], opened[2])[0]; again != opened[0] {
+			t.Errorf("step %d: a command of a session is answered with %d, first it was %d", step, again, opened[0])
+		}
+	}
+	for _, p := range members {
+		if got := p.ask("read")[0]; got != sum {
+			t.Errorf("member %s has the sum %d, want %d", p.args[0], got, sum)
+		}
+	}
+	for _, p := range members {
+		p.stdin.Close()
+	}
+	for _, p := range members {
+		p.cmd.Wait()
+	}
+}
