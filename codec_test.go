@@ -2,109 +2,43 @@ package balsa
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"reflect"
+	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// plain is encoded as JSON.
-type plain struct {
-	Name string
-	N    int
+type unexported struct {
+	Key    string
+	amount int
 }
 
-// packed has a binary form of its own, of fields that JSON does not see.
-type packed struct{ name string }
-
-func (p packed) AppendBinary(b []byte) ([]byte, error) { return append(b, "packed:"+p.name...), nil }
-func (p *packed) UnmarshalBinary(b []byte) error {
-	rest, ok := bytes.CutPrefix(b, []byte("packed:"))
-	if !ok {
-		return fmt.Errorf("%q is not packed", b)
+// TestOpenRefusesLoss: a new member refuses a type that loses something, with the field's name. One that has data goes
+// on, and warns.
+func TestOpenRefusesLoss(t *testing.T) {
+	var log bytes.Buffer
+	config := Config{Dir: "data", FS: memfs.New(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	commands, err := newMachine[unexported, int](nil)
+	if err != nil {
+		t.Fatal(err)
 	}
-	p.name = string(rest)
-	return nil
-}
-
-// marshalled has MarshalBinary instead of AppendBinary, and has it on its pointer.
-type marshalled struct{ name string }
-
-func (m *marshalled) MarshalBinary() ([]byte, error) { return []byte("marshalled:" + m.name), nil }
-func (m *marshalled) UnmarshalBinary(b []byte) error {
-	m.name = strings.TrimPrefix(string(b), "marshalled:")
-	return nil
-}
-
-// odd is a type whose JSON cannot be read back.
-type odd struct{ Kind fmt.Stringer }
-
-type kind string
-
-func (k kind) String() string { return string(k) }
-
-type named []byte
-
-// TestCodecs: every type of command comes out of the log as it went in, in its own form.
-func TestCodecs(t *testing.T) {
-	testCodec(t, []byte("abc"), "abc")
-	testCodec(t, []byte{}, "")
-	testCodec(t, "abc", "abc")
-	testCodec(t, 42, "42")
-	testCodec(t, plain{"a", 1}, `{"Name":"a","N":1}`)
-	testCodec(t, &plain{"a", 1}, `{"Name":"a","N":1}`)
-	testCodec(t, (*plain)(nil), "null")
-	testCodec(t, named("abc"), `"YWJj"`)
-	testCodec(t, packed{"a"}, "packed:a")
-	testCodec(t, &packed{"a"}, "packed:a")
-	testCodec(t, marshalled{"a"}, "marshalled:a")
-	testCodec(t, &marshalled{"a"}, "marshalled:a")
-	testCodec[any](t, "abc", `"abc"`)
-	testCodec(t, json.RawMessage(`{"a":1}`), `{"a":1}`)
-}
-
-func testCodec[C any](t *testing.T, c C, want string) {
-	t.Helper()
-	codec := CodecFor[C]()
-	head := strings.Repeat("h", 16)
-	b, err := codec.Append([]byte(head), c)
-	if err != nil || string(b) != head+want {
-		t.Errorf("%T is encoded as %q, %v; want %q", c, b, err, head+want)
-		return
+	if err := commands.checkTypes(config); err == nil || !strings.Contains(err.Error(), "unexported.amount") {
+		t.Errorf("a new member: %v", err)
 	}
-	got, err := codec.Decode(b[len(head):])
-	if err != nil || !reflect.DeepEqual(got, c) {
-		t.Errorf("%#v is read back as %#v, %v", c, got, err)
+	results, _ := newMachine[int, unexported](nil)
+	if err := results.checkTypes(config); err != nil {
+		t.Errorf("results that no session stores: %v", err)
 	}
-}
-
-// TestCodecRefuses: a command that could not be read back is refused before it is in the log. There it would stop
-// every member at every start.
-func TestCodecRefuses(t *testing.T) {
-	refuse(t, odd{kind("a")}, "read back")
-	refuse[fmt.Stringer](t, kind("a"), "read back")
-	refuse(t, func() {}, "unsupported type")
-	refuse(t, json.RawMessage(`{`), "unexpected end")
-}
-
-func refuse[C any](t *testing.T, c C, want string) {
-	t.Helper()
-	if b, err := CodecFor[C]().Append(nil, c); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%T is encoded as %q, %v; want %q", c, b, err, want)
+	if err := results.checkResults(config.Logger); err == nil || !strings.Contains(err.Error(), "unexported.amount") {
+		t.Errorf("a session of a new member: %v", err)
 	}
-}
-
-// TestDecodeRefuses: commands that another program wrote are errors.
-func TestDecodeRefuses(t *testing.T) {
-	if _, err := CodecFor[plain]().Decode([]byte("{")); err == nil {
-		t.Error("half an object is read")
+	config.Join = 7
+	if err := commands.checkTypes(config); err != nil || !strings.Contains(log.String(), "unexported.amount") {
+		t.Errorf("a member that joins: %v; the log: %s", err, &log)
 	}
-	if _, err := CodecFor[packed]().Decode([]byte("x")); err == nil || errors.Unwrap(err) != nil {
-		t.Errorf("what is not packed is read: %v", err)
-	}
-	if _, err := CodecFor[*packed]().Decode([]byte("x")); err == nil {
-		t.Error("what is not packed is read")
+	if err := errors.Join(results.checkTypes(config), results.checkResults(config.Logger)); err != nil {
+		t.Errorf("a session of a member that joins: %v", err)
 	}
 }

@@ -353,67 +353,11 @@ func (c Config) transport(h *host.Host) transport.Config {
 	return t
 }
 
-// Result is the outcome of a command that was applied.
-type Result[R any] struct {
-	Value R     // what the state machine gave to Entry.Reply
-	Index Index // the command's place in the log
-}
-
-// Status is one member's own view of the cluster at one moment.
-type Status struct {
-	ID           NodeID
-	Cluster      uint64 // for Config.Join
-	Leader       NodeID // zero: this member knows of none
-	Term         Term
-	Role         string // "leader", "follower", "candidate", "pre-candidate"
-	CommitIndex  Index  // the last entry that this member knows to be committed
-	AppliedIndex Index  // the last entry that its state machine has executed
-	FirstIndex   Index  // the first entry that its log still holds
-	LastIndex    Index
-	DurableIndex Index  // the last entry that is on its disk
-	LogBytes     int64  // what the log occupies on disk
-	LogWritten   uint64 // bytes that were written to the log since the start
-	// SnapshotBytes is the size of the last snapshot that this member has written, or was brought forward by,
-	// since it started. Zero: there was none.
-	SnapshotBytes int64
-	// Members are the members as this one knows them: those that are in force, committed or not.
-	Members []Member
-	// MembersVersion names this list of members, for Change.Base.
-	MembersVersion uint64
-	// MembersPending says what the change of the members that is under way waits for. It is empty if there is none.
-	MembersPending string
-	LeaderChanges  uint64       // changes of the leader that this member has seen since the start
-	Pending        int          // proposals that wait on this member for their outcome
-	Sessions       int          // sessions in the replicated state
-	Peers          []PeerStatus // the other members, as a leader knows them; empty on all others
-
-	// Unsafe says what is unsafe between the members though this one has TLS. While TLS.OrClear is set, others can read
-	// and forge what they say, and Unsafe names the members to which this one speaks without TLS now. While
-	// TLS.Unverified is set, everybody can be a member. It is empty otherwise.
-	Unsafe string
-	// Refused counts the connections to this member's address for peers that it has not let in since the start: of
-	// servers without a certificate of the cluster, for example.
-	Refused uint64
-
-	// Disk, Lag and Stopped say what is wrong with this member, as the last event of that kind does: see EventDisk,
-	// EventLag and EventStopped. They are empty while nothing is.
-	Disk, Lag, Stopped string
-	Proposals          Proposals
-}
-
-// Proposals counts the proposals that were made on a member since its start, and have ended.
-type Proposals struct {
-	Applied uint64
-	Refused uint64 // with ErrNotCommitted: they have had no effect
-	Unknown uint64 // with ErrUnknownOutcome
-}
-
-// PeerStatus is what a leader knows of another member.
-type PeerStatus struct {
-	ID         NodeID
-	MatchIndex Index // the last entry that is known to be in the member's log, on its disk
-	NextIndex  Index // the next entry to send
-	Probing    bool  // the leader is looking for the place up to which the logs agree
-	Active     bool  // the leader has heard from the member within an election timeout
-	Snapshot   bool  // the member is being sent a snapshot: the leader's log does not go back to what it lacks
-}
+// Network is how members reach each other: see Config.Network. A net.ListenConfig and a net.Dialer together are one, so
+// that their fields can be set:
+//
+//	config.Network = &struct {
+//		net.ListenConfig
+//		net.Dialer
+//	}{}
+type Network = transport.Network

@@ -281,3 +281,16 @@ func (h *Host) stray(from NodeID, of raft.GroupID) {
 	}
 	r.group.Fail(err)
 }
+
+// Abort is Close without any handing over, as Node.Abort is, for all groups at once.
+func (h *Host) Abort() error {
+	h.mu.Lock()
+	h.closed = true
+	h.mu.Unlock()
+	err := h.hosts.Abort()
+	for _, r := range h.replicas() {
+		r.leave.do(func() {})
+		r.end(ErrClosed)
+	}
+	return err
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/codec"
 )
 
 // machine gives the host's entries to the user's StateMachine, as typed commands.
@@ -168,7 +169,7 @@ func (m *machine[C, R]) keepAnswers() {
 
 func (m *machine[C, R]) keepAnswer(a *host.Answer, result R) {
 	var b []byte
-	switch err := catchPanic(func() (err error) { b, err = m.results.Append(nil, result); return err }); {
+	switch err := codec.CatchPanic(func() (err error) { b, err = m.results.Append(nil, result); return err }); {
 	case len(b) == 0 && isNil(result):
 		// Without a stored result a retry returns the zero R. No bytes would decode to an empty one.
 	case err != nil:
@@ -230,4 +231,27 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 		m.answers = append(m.answers, answer[R]{of: e.Answer, waiter: entry.waiter})
 	}
 	return entry, nil
+}
+
+// askBytes is how much of a snapshot is written between two questions to Config.MaySnapshot.
+const askBytes = 1 << 20
+
+// askingWriter fails as soon as the snapshot that it writes may not go on.
+type askingWriter struct {
+	w              io.Writer
+	may            func(written int64) error
+	written, asked int64
+	err            error // of may; all further writes fail with it
+}
+
+func (w *askingWriter) Write(b []byte) (int, error) {
+	if w.err == nil && w.written-w.asked >= askBytes {
+		w.err, w.asked = w.may(w.written), w.written
+	}
+	if w.err != nil {
+		return 0, w.err
+	}
+	n, err := w.w.Write(b)
+	w.written += int64(n)
+	return n, err
 }

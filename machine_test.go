@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"iter"
@@ -64,16 +65,6 @@ func TestAnswersAreGivenAway(t *testing.T) {
 		if err := m.Apply(batch); err != nil || len(m.answers) != 0 {
 			t.Errorf("%v, %d answers are left", err, len(m.answers))
 		}
-	}
-}
-
-// TestRoomIsGivenOnce: a command does not change when the next one is encoded.
-func TestRoomIsGivenOnce(t *testing.T) {
-	a := &arena{}
-	first := a.cut(append(a.room(8), "first"...))
-	a.cut(append(a.room(8), "second"...))
-	if got := string(first[8:]); got != "first" {
-		t.Errorf("the first command is now %q", got)
 	}
 }
 
@@ -147,6 +138,76 @@ func TestCoded(t *testing.T) {
 	for _, user := range []StateMachine[int, string]{&wrong{}, &mistaken{}} {
 		if _, err := newMachine(user); err == nil {
 			t.Errorf("%T is taken", user)
+		}
+	}
+}
+
+// large is a state machine with a state of 3 MiB.
+type large struct{ StateMachine[int, string] }
+
+func (large) Snapshot() (func(io.Writer) error, error) {
+	return func(w io.Writer) error {
+		for range 3 << 10 {
+			if _, err := w.Write(make([]byte, 1<<10)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil
+}
+
+// heedless ignores the errors of its writer.
+type heedless struct{ large }
+
+func (h heedless) Snapshot() (func(io.Writer) error, error) {
+	write, err := h.large.Snapshot()
+	return func(w io.Writer) error { write(w); return nil }, err
+}
+
+// TestMaySnapshotIgnored: a truncated snapshot fails even if the state machine reports no error.
+func TestMaySnapshotIgnored(t *testing.T) {
+	m := &machine[int, string]{user: heedless{}, mayWrite: func(written int64) error {
+		if written > 0 {
+			return io.ErrShortWrite
+		}
+		return nil
+	}}
+	write, err := m.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := write(io.Discard); err != io.ErrShortWrite {
+		t.Errorf("the snapshot ends with %v", err)
+	}
+}
+
+// TestMaySnapshot: the question comes before the snapshot and after each MiB, and a no ends it.
+func TestMaySnapshot(t *testing.T) {
+	no := errors.New("no")
+	for refused, want := range []int{-1, 1 << 20, 2 << 20, 3 << 20} {
+		asked := 0
+		m := &machine[int, string]{user: large{}, mayWrite: func(written int64) error {
+			if written != int64(asked)<<20 {
+				t.Errorf("question %d comes after %d bytes", asked, written)
+			}
+			if asked++; asked > refused {
+				return no
+			}
+			return nil
+		}}
+		var written bytes.Buffer
+		write, err := m.Snapshot()
+		if want < 0 {
+			if err != no {
+				t.Errorf("refused at once: %v", err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := write(&written); written.Len() != want || (err == no) != (want < 3<<20) {
+			t.Errorf("refused after %d questions: %d bytes, %v", refused, written.Len(), err)
 		}
 	}
 }

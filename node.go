@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/arena"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/recording"
 )
 
 // Node is one member of a group, as its program uses it. It is safe for concurrent use.
@@ -146,6 +149,12 @@ func (r *replica) end(err error) {
 	})
 }
 
+// Result is the outcome of a command that was applied.
+type Result[R any] struct {
+	Value R     // what the state machine gave to Entry.Reply
+	Index Index // the command's place in the log
+}
+
 // Propose replicates the command, and returns its result once this member has applied it. It works on every
 // member. An error wraps either ErrNotCommitted (the command has no effect, now or ever: propose it again) or
 // ErrUnknownOutcome (it may have one, or may yet: read the state first).
@@ -173,9 +182,9 @@ var noHeader [host.SessionHeaderBytes]byte
 
 // encode returns the encoded command after as many zero bytes as room says.
 func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
-	a := arenas.Get().(*arena)
-	defer arenas.Put(a)
-	data, err := n.machine.codec.Append(a.room(room), command)
+	a := arena.Get()
+	defer arena.Put(a)
+	data, err := n.machine.codec.Append(a.Reserve(room), command)
 	if err != nil {
 		return nil, fmt.Errorf("%w: encode the command: %w", ErrNotCommitted, err)
 	}
@@ -183,7 +192,7 @@ func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
 		return nil, fmt.Errorf("%w: encode the command: its encoding must be appended to what is there",
 			ErrNotCommitted)
 	}
-	return a.cut(data), nil
+	return a.Commit(data), nil
 }
 
 // propose hands in a proposal and waits for its outcome.
@@ -216,27 +225,6 @@ func (n *Node[C, R]) Transfer(ctx context.Context, to NodeID) error {
 	case <-ctx.Done():
 		return fmt.Errorf("balsa: the transfer of the lead goes on: %w", ctx.Err())
 	}
-}
-
-// Status returns the member's view of the cluster.
-func (n *Node[C, R]) Status() Status {
-	s := n.group.Status()
-	log := n.host.LogStats()
-	status := Status{
-		ID: s.ID, Cluster: n.cluster(), Leader: s.Leader, Term: s.Term, Role: s.Role.String(),
-		CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, DurableIndex: s.DurableIndex,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
-		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
-		Members:        n.located(membersOf(s.Configuration.Configuration)),
-		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: s.ChangeWaits,
-		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.transport.Refused(),
-		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
-	}
-	for _, p := range s.Peers {
-		status.Peers = append(status.Peers, PeerStatus(p))
-	}
-	return status
 }
 
 // Done returns a channel that is closed when the node has stopped after a failure, or when Close begins. After a
@@ -317,4 +305,30 @@ func (o *patientOnce) skip() {
 	done := make(chan struct{})
 	close(done)
 	o.done.CompareAndSwap(nil, &done)
+}
+
+// Abort is Close for a program that cannot wait, or for a test that kills a member. The member hands over to no other
+// one, so that these must notice that it is gone. Calls that wait end at once, those of Propose mostly with
+// ErrUnknownOutcome. What was acknowledged is durable all the same. Like Close, it interrupts a restore, a replay and a
+// snapshot, and waits for the state machine to return.
+func (n *Node[C, R]) Abort() error {
+	n.leave.skip()
+	n.end(ErrClosed)
+	return n.release()
+}
+
+// Address returns where this member accepts connections of the others, host:port. If Config.Listen, or this member's
+// address in Config.Members, has the port 0, the port is one that was free.
+func (n *Node[C, R]) Address() string { return n.transport.Addr() }
+
+// Record writes to w what this member's Raft is given and what it decides, from now until ctx ends, w fails or the
+// member stops. It returns which of these it was. "balsa replay" takes the same decisions again: see
+// docs/internals/recording.md.
+//
+// The member never waits for w. If w is too slow, the recording misses steps, and says so. recording.Keep bounds a
+// file.
+func (n *Node[C, R]) Record(ctx context.Context, w io.Writer, o recording.Options) error {
+	t := recording.NewTape(o)
+	n.group.Record(t)
+	return t.Copy(ctx, w)
 }

@@ -85,33 +85,3 @@ func NewEntry[C, R any](i Index, t Term, command C, reply func(R)) Entry[C, R] {
 	}
 	return e
 }
-
-// Codec turns commands into bytes and back. Balsa has these:
-//
-//   - For []byte and string, the bytes themselves.
-//   - For types that have AppendBinary (or MarshalBinary) and UnmarshalBinary, on the type or on its pointer, that
-//     binary form.
-//   - For all others JSON.
-//
-// They lose no data silently. Open on an empty directory rejects a type that always loses a field, and Propose rejects
-// a command that would be decoded as another value, such as an int in a field of type any. The error names the field.
-// If a session's result would be decoded as another value, a retry fails with ErrAnswerLost. These do not count:
-//
-//   - fields that are tagged json:"-";
-//   - the location and the monotonic reading of a time.Time;
-//   - whether an empty slice or map is nil, and whether a json.Number is "" or "0";
-//   - what a type's own marshaler and unmarshaler do with its unexported fields, or with a byte slice such as a
-//     json.RawMessage or a net.IP, if the decoded value is encoded as the original was.
-//
-// Binary methods that a type declares are trusted as a Codec is, unless it also embeds a type that has some.
-//
-// A state machine can bring others: see Coded.
-//
-// Decode must be able to read whatever Append has written: a command in the log that Decode refuses stops every
-// member.
-type Codec[C any] interface {
-	// Append appends the bytes of c to b. The bytes that are in b already stay as they are.
-	Append(b []byte, c C) ([]byte, error)
-	// Decode returns the command that b encodes. The command may keep b, but not change it.
-	Decode(b []byte) (C, error)
-}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -17,7 +19,7 @@ import (
 // Applier owns the state machines.
 type Applier struct {
 	host *Host
-	crew *crew[applyWork]
+	pool *queue.Pool[applyWork]
 
 	// ending: callers are being told their outcomes, and then the applier will wake the shard. It is false again
 	// before that. Of several groups the one counts that has set it last.
@@ -25,8 +27,9 @@ type Applier struct {
 	yield  func() // lets the callers that were told go first; nil in a simulator
 }
 
-// applyWork is entries to execute, or a snapshot to continue from, or the index of a damaged snapshot to replace, or
-// that of the first entry of which a snapshot can be offered to others, or a snapshot for a machine without a state.
+// applyWork is one item in a group's apply queue. The field that is set says which: entries to apply, a snapshot to
+// restore, the index of a corrupt snapshot to replace, the lowest index of an outgoing snapshot, a snapshot for a state
+// machine that has lost its state, or a request for a snapshot.
 type applyWork struct {
 	group   *Group
 	entries []raft.Entry
@@ -35,10 +38,11 @@ type applyWork struct {
 	damaged raft.Index
 	offer   raft.Index
 	refill  *snapshot.Meta
+	compact bool    // see Group.CompactSoon
 	taking  *Taking // a caller asks for a snapshot
 	share   int64   // the log is to be no longer than this: see wal_shared.go
 
-	farewell bool // see group_leave.go
+	barrier bool // see group_leave.go
 }
 
 // appliersMax bounds the machines that work at the same time, or that block. Others wait for one of them to be done.
@@ -46,24 +50,26 @@ const appliersMax = 1 << 10
 
 func newApplier(h *Host) *Applier {
 	a := &Applier{host: h}
-	a.crew = newCrew(a.do, appliersMax)
+	a.pool = queue.NewPool(a.do, appliersMax)
 	return a
 }
 
-func (a *Applier) put(work applyWork) { a.crew.put(&work.group.toApply, work) }
+func (a *Applier) put(work applyWork) { a.pool.Put(&work.group.toApply, work) }
 
 // Step executes everything that waits. It reports whether there is more to do.
-func (a *Applier) Step() (more bool) { return a.crew.step() }
+func (a *Applier) Step() (more bool) { return a.pool.Step() }
 
 func (a *Applier) do(work *applyWork) {
 	switch {
-	case work.farewell:
-		a.farewell(work.group)
+	case work.barrier:
+		a.barrier(work.group)
 	case work.group.broken || work.group.Err() != nil:
 	case work.restore != nil:
 		a.restore(work.group, *work.restore)
 	case work.damaged > 0:
-		a.replace(work.group, work.damaged)
+		a.snapshotNow(work.group, work.damaged)
+	case work.compact:
+		a.snapshotNow(work.group, 1)
 	case work.share > 0:
 		a.squeeze(work.group, work.share)
 	case work.offer > 0:
@@ -98,7 +104,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 			return
 		}
 		g.endApplied(fmt.Errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
-		a.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+		a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
 	if a.host.config.Tracer != nil {
@@ -112,11 +118,11 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	g.noteFeatureLevel()
 	a.ending.Store(true)
 	// If other groups wait, callers of one are no reason to pause: there is no end to pauses with a thousand groups.
-	if ended := g.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.crew.idle()) {
+	if ended := g.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.pool.Idle()) {
 		a.letGo(ended)
 	}
 	a.ending.Store(false)
-	a.host.shard.inbox.put(input{kind: inputApplied, group: g, applied: last.Index}, 0, 0)
+	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: last.Index}, 0, 0)
 	a.again(g, again)
 	g.compaction.count(es)
 	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
@@ -147,7 +153,7 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, offer bool) error {
 		}
 		return err
 	}
-	write = g.sessions.pin().before(write)
+	write = withSessions(g.sessions.Pin(), write)
 	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
 	work := snapshotWork{group: g, meta: meta, write: write, offer: offer}
 	if offer {
@@ -181,11 +187,11 @@ func (g *Group) termTaken() raft.Term {
 	return g.appliedTerm
 }
 
-// replace takes a new snapshot, because the one at damaged cannot be used. If nothing was executed since, the new
-// snapshot is of the same entry. That must be possible: perhaps nothing can be committed before the member that
-// lacks the snapshot has it.
-func (a *Applier) replace(g *Group, damaged raft.Index) {
-	if !g.canPin() || g.taken < damaged {
+// snapshotNow takes a snapshot at once, if the entry at least was applied. If nothing was applied since the last
+// snapshot, the new one is of the same entry. A corrupt snapshot must be replaceable in that way: perhaps nothing can
+// be committed before the member that lacks it has it.
+func (a *Applier) snapshotNow(g *Group, least raft.Index) {
+	if !g.canPin() || g.taken < least {
 		return
 	}
 	if i, t := g.taken, g.termTaken(); g.sole == nil || !a.pinSmall(g, i, t) {
@@ -209,7 +215,7 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 	g.tellConfiguration(s.Index)
 	again := g.skipped(s.Term)
 	g.compaction.restart()
-	a.host.shard.inbox.put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
+	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
 	a.again(g, again)
 }
 
@@ -217,13 +223,13 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 func (a *Applier) fail(g *Group, err error) {
 	// At once: what already waits here would be executed on that part, and callers would believe the results.
 	g.broken = true
-	a.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+	a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
 
 // again has the shard propose once more what has certainly had no effect.
 func (a *Applier) again(g *Group, ps []*Proposal) {
 	for _, p := range ps {
-		a.host.shard.inbox.put(input{kind: inputProposal, group: g, proposal: p}, 0, 0)
+		a.host.shard.inbox.Put(input{kind: inputProposal, group: g, proposal: p}, 0, 0)
 	}
 }
 
@@ -232,7 +238,7 @@ func (g *Group) tellConfiguration(i raft.Index) {
 	c, err := raft.DecodeConfiguration(g.machineAt)
 	must.Be1(err == nil, "the configuration at %d was read before", i)
 	at := &raft.ConfigurationAt{Index: i, Configuration: c}
-	g.host.shard.inbox.put(input{kind: inputConfigured, group: g, configuration: at}, 0, 0)
+	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g, configuration: at}, 0, 0)
 }
 
 // restore feeds the machine from a snapshot, unless the machine has kept a state that includes it.
@@ -285,7 +291,7 @@ func (g *Group) prepare(es []raft.Entry) (again []*Proposal, err error) {
 		}
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
-		case isSessionEntry(e.Data):
+		case session.IsEntry(e.Data):
 			if err = g.prepareSession(e); err != nil {
 				return again, err
 			}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"
@@ -62,26 +63,26 @@ func (b *Backup) head() []byte {
 
 // decode takes the fields of a header off b.
 func (b *Backup) decode(fields []byte) error {
-	d := sessionsReader{b: fields}
+	d := uvarint.Reader{Rest: fields}
 	const most = 1<<64 - 1
-	b.Cluster, b.Member = d.number(most), raft.NodeID(d.number(most))
-	b.Group, b.Index, b.Term = raft.GroupID(d.number(most)), raft.Index(d.number(most)), raft.Term(d.number(most))
-	at := d.number(most) // zigzag, as binary.AppendVarint has it
+	b.Cluster, b.Member = d.Number(most), raft.NodeID(d.Number(most))
+	b.Group, b.Index, b.Term = raft.GroupID(d.Number(most)), raft.Index(d.Number(most)), raft.Term(d.Number(most))
+	at := d.Number(most) // zigzag, as binary.AppendVarint has it
 	b.Time = time.Unix(0, int64(at>>1)^-int64(at&1)).UTC()
-	n := d.count(1)
-	b.Machine, d.b = string(d.b[:n]), d.b[n:]
-	n = d.count(1)
-	members := d.b[:n]
-	if d.err == nil && len(d.b) > n {
-		d.fail("%d bytes follow its end", len(d.b)-n)
+	n := d.Count(1)
+	b.Machine, d.Rest = string(d.Rest[:n]), d.Rest[n:]
+	n = d.Count(1)
+	members := d.Rest[:n]
+	if d.Err == nil && len(d.Rest) > n {
+		d.Fail("%d bytes follow its end", len(d.Rest)-n)
 	}
-	if d.err == nil && (b.Index == 0 || b.Term == 0) {
-		d.fail("index %d, term %d", b.Index, b.Term)
+	if d.Err == nil && (b.Index == 0 || b.Term == 0) {
+		d.Fail("index %d, term %d", b.Index, b.Term)
 	}
-	if d.err == nil {
-		b.Members, d.err = raft.DecodeConfiguration(members)
+	if d.Err == nil {
+		b.Members, d.Err = raft.DecodeConfiguration(members)
 	}
-	return d.err
+	return d.Err
 }
 
 // Write writes a backup with the state and the sessions that Taking.Read returns. It sets b.Bytes.
@@ -293,3 +294,5 @@ func (t *Taking) Backup(machine string, at time.Time) (Backup, error) {
 		Time: at, Machine: machine, Members: members,
 	}, err
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)

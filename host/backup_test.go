@@ -16,6 +16,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -184,7 +185,7 @@ func TestBadBackups(t *testing.T) {
 		if !errors.Is(err, ErrBadBackup) {
 			t.Fatalf("%s %d of %d: %v", what, at, len(good), err)
 		}
-		head := len(good) - len(good[bytes.Index(good, []byte(sessionsMagic)):]) - 4
+		head := len(good) - len(good[bytes.Index(good, []byte(session.Magic)):]) - 4
 		if _, failed := Open(fresh.config()); at >= head && failed == nil {
 			t.Fatalf("%s %d of %d: a member starts with the folder", what, at, len(good))
 		} else if names, _ := fresh.fs.List("data"); at < head && failed == nil && len(names) == 0 {
@@ -258,10 +259,10 @@ func TestGoldenBackup(t *testing.T) {
 		Cluster: 0x1122334455667788, Member: 2, Group: 1, Index: 300, Term: 4, Time: time.Unix(1_700_000_000, 5).UTC(),
 		Machine: "main.harbour", Members: raft.NewConfiguration(1, 2, 3),
 	}
-	sessions := newSessions()
-	sessions.register(7, SessionLimits{}.withDefaults())
+	sessions := session.NewTable()
+	sessions.Register(7, session.Limits{}.WithDefaults())
 	var out bytes.Buffer
-	if err := b.Write(&out, strings.NewReader(string(sessions.pin().encode())+`{"north":4}`)); err != nil {
+	if err := b.Write(&out, strings.NewReader(string(sessions.Pin().Encode())+`{"north":4}`)); err != nil {
 		t.Fatal(err)
 	}
 	const name = "testdata/backup.golden"

@@ -10,6 +10,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -77,11 +79,11 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := checkEmpty(fsys, dir); err != nil {
 		return Identity{}, err
 	}
-	o := owner{
-		Identity: Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64()},
-		former:   []uint64{b.ClusterID}, beginning: true,
+	o := datadir.Manifest{
+		Identity: datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64()},
+		Former:   []uint64{b.ClusterID}, Restoring: true,
 	}
-	if err := o.write(fsys, dir); err != nil {
+	if err := o.Write(fsys, dir); err != nil {
 		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
 	}
 	if err := removeSnapshots(fsys, path.Join(dir, "snapshots")); err != nil {
@@ -91,20 +93,20 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err != nil {
 		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
 	}
-	if err := writeFounders(fsys, dir, b.Members); err != nil {
+	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
 		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
 	}
-	o.ClusterID, o.beginning = b.newID(sum, o.Incarnation), false
-	if err := o.write(fsys, dir); err != nil {
+	o.ClusterID, o.Restoring = b.newID(sum, o.Incarnation), false
+	if err := o.Write(fsys, dir); err != nil {
 		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
 	}
-	return o.Identity, nil
+	return Identity(o.Identity), nil
 }
 
 // checkEmpty returns an error if there is anything in the folder that Begin has not made.
 func checkEmpty(fsys vfs.FS, dir string) error {
-	switch o, err := readOwner(fsys, dir); {
-	case errors.Is(err, errBeginning):
+	switch o, err := datadir.ReadManifest(fsys, dir); {
+	case errors.Is(err, datadir.ErrPartialRestore):
 		return nil
 	case err == nil:
 		return fmt.Errorf("balsa: %s is the data folder of member %x of cluster %x, and stays as it is: %w",
@@ -117,7 +119,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return fmt.Errorf("balsa: look into %s: %w", dir, err)
 	}
 	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
-	mayBe := []string{"lock", identityName + ".new", "lost+found"}
+	mayBe := []string{"lock", datadir.IdentityName + ".new", "lost+found"}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
 		return fmt.Errorf("balsa: %s has %q in it, and no data folder is made there: %w", dir, names[i], ErrFolderInUse)
 	}
@@ -158,8 +160,8 @@ func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
 	state := sha256.New()
 	write := func(w io.Writer) error { return b.State(io.MultiWriter(w, state)) }
 	if !b.WithSessions {
-		sessions := newSessions()
-		write = sessions.pin().before(write)
+		sessions := session.NewTable()
+		write = withSessions(sessions.Pin(), write)
 	}
 	if err := write(w); err != nil {
 		return nil, err
@@ -178,7 +180,7 @@ func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
 func (b *Beginning) check(r io.Reader) error {
 	table, err := ReadSessionTable(r)
 	if err == nil {
-		_, err = decodeSessions(table)
+		_, err = session.Decode(table)
 	}
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -34,7 +35,7 @@ var ErrNothingToSave = errors.New("there is nothing in it")
 // It does so once for all starts in a row that ask for it, because a flag may stay where it was set: if the last
 // start has asked, too, nothing is changed and done is false. See ForgetNewCluster.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
-	if _, err := readOwner(fsys, dir); err != nil { // locking would make a file
+	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // locking would make a file
 		return false, err
 	}
 	lock, err := lockFolder(fsys, dir)
@@ -42,12 +43,12 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, err
 	}
 	defer lock.Close()
-	o, err := readOwner(fsys, dir)
+	o, err := datadir.ReadManifest(fsys, dir)
 	if err != nil {
 		return false, err
 	}
-	if o.asked {
-		return o.unfinished, finishNewCluster(fsys, dir, &o)
+	if o.Forced {
+		return o.Unfinished, finishNewCluster(fsys, dir, &o)
 	}
 	// What is damaged must show now: later there would be no way back to the old cluster.
 	f, err := readFolder(fsys, dir, o)
@@ -57,15 +58,15 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if !f.hasEntries() {
 		return false, fmt.Errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
 	}
-	if len(o.former) == formerMax {
-		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit", dir, formerMax)
+	if len(o.Former) == datadir.FormerMax {
+		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit", dir, datadir.FormerMax)
 	}
 	if err := check(f); err != nil {
 		return false, err
 	}
-	o.former, o.ClusterID = o.clusters(), clusterID
-	o.unfinished, o.asked = true, true
-	if err := o.write(fsys, dir); err != nil {
+	o.Former, o.ClusterID = o.Clusters(), clusterID
+	o.Unfinished, o.Forced = true, true
+	if err := o.Write(fsys, dir); err != nil {
 		return false, fmt.Errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
 	return true, finishNewCluster(fsys, dir, &o)
@@ -73,7 +74,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 
 // ForgetNewCluster notes that this start does not ask for a new cluster. So the next start that asks gets one.
 func ForgetNewCluster(fsys vfs.FS, dir string) error {
-	if o, err := readOwner(fsys, dir); err != nil || !o.asked {
+	if o, err := datadir.ReadManifest(fsys, dir); err != nil || !o.Forced {
 		return err
 	}
 	lock, err := lockFolder(fsys, dir)
@@ -81,12 +82,12 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error {
 		return err
 	}
 	defer lock.Close()
-	o, err := readOwner(fsys, dir)
-	if err != nil || !o.asked {
+	o, err := datadir.ReadManifest(fsys, dir)
+	if err != nil || !o.Forced {
 		return err
 	}
-	o.asked = false
-	return o.write(fsys, dir)
+	o.Forced = false
+	return o.Write(fsys, dir)
 }
 
 func (f Folder) hasEntries() bool {
@@ -102,8 +103,8 @@ func (f Folder) hasEntries() bool {
 const finishSegmentBytes = 64 << 10
 
 // finishNewCluster does what is left to do for a folder that is to become a new cluster. The folder is locked.
-func finishNewCluster(fsys vfs.FS, dir string, o *owner) error {
-	if !o.unfinished {
+func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
+	if !o.Unfinished {
 		return nil
 	}
 	// The process that replaced the identity may have been killed before that was durable. If the entry became
@@ -125,15 +126,15 @@ func finishNewCluster(fsys vfs.FS, dir string, o *owner) error {
 		// A host that still waits for its first entry or snapshot of a group is no survivor of it: it would serve an
 		// empty state. The group of all hosts has no state, and without it no host could be added.
 		if _, member := g.Configuration.Member(o.Member); member || g.Log.Last > 0 || g.ID == math.MaxUint64 {
-			batch = append(batch, g.alone(o.Identity))
+			batch = append(batch, g.alone(Identity(o.Identity)))
 		}
 	}
 	if err := errors.Join(log.Append(batch), log.Close()); err != nil {
 		return err
 	}
 	done := *o
-	done.unfinished = false
-	if err := done.write(fsys, dir); err != nil {
+	done.Unfinished = false
+	if err := done.Write(fsys, dir); err != nil {
 		return err
 	}
 	*o = done

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -200,8 +201,8 @@ func TestNewClusterRefuses(t *testing.T) {
 		{"its checksum is wrong", func(m *member) { m.fs.Flip("data/identity", 20, 1) }},
 		{"log corrupt", func(m *member) { m.fs.Flip("data/wal/wal-0000000000000001", 4096+50, 1) }},
 		{"which is the limit", func(m *member) {
-			o := owner{Identity: m.owner().Identity, former: make([]uint64, formerMax)}
-			if err := o.write(m.fs, "data"); err != nil {
+			o := datadir.Manifest{Identity: m.owner().Identity, Former: make([]uint64, datadir.FormerMax)}
+			if err := o.Write(m.fs, "data"); err != nil {
 				t.Fatal(err)
 			}
 		}},
@@ -292,8 +293,8 @@ func TestNewClusterFailsAnywhere(t *testing.T) {
 	}
 }
 
-func (m *member) owner() owner {
-	o, err := readOwner(m.fs, "data")
+func (m *member) owner() datadir.Manifest {
+	o, err := datadir.ReadManifest(m.fs, "data")
 	if err != nil {
 		m.c.t.Fatal(err)
 	}
@@ -329,7 +330,7 @@ func TestNewClusterCrashesAnywhere(t *testing.T) {
 		for seed := range uint64(3) {
 			m.checkAfterPowerFailure(what, seed)
 		}
-		if !m.owner().unfinished {
+		if !m.owner().Unfinished {
 			continue // the next start is as any other
 		}
 		for i, next := range []func(){open, force} {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -16,7 +17,7 @@ import (
 
 // aloneFile marks a folder that has begun a cluster alone, until that has another voter. It has a member's id, u64:
 // zero, or the member of another cluster with the same number that has called.
-var aloneFile = smallFile{name: "alone", noun: "an alone", magic: "BALSAAL1", bodyBytes: 8}
+var aloneFile = datadir.File{Name: "alone", Noun: "an alone", Magic: "BALSAAL1", BodyBytes: 8}
 
 // BeganAlone reports whether this folder has begun a cluster as its only voter, and NotAlone was not called since. It
 // is called before the first Join, with the founders. After BegunTwice it fails.
@@ -24,7 +25,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 	if len(h.former) > 0 {
 		return false, nil // it was restored, or has become a new cluster: no other one has its number
 	}
-	body, err := aloneFile.read(h.config.FS, h.config.Dir)
+	body, err := aloneFile.Read(h.config.FS, h.config.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if voters := founders.Voters(); len(voters) != 1 || voters[0] != h.config.ID || len(h.Stored()) > 0 {
@@ -42,7 +43,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 
 // NotAlone notes that the cluster has got another voter.
 func (h *Host) NotAlone() error {
-	if err := h.config.FS.Remove(path.Join(h.config.Dir, aloneFile.name)); err != nil {
+	if err := h.config.FS.Remove(path.Join(h.config.Dir, aloneFile.Name)); err != nil {
 		return err
 	}
 	return h.config.FS.SyncDir(h.config.Dir)
@@ -59,7 +60,7 @@ func (h *Host) BegunTwice(witness raft.NodeID) {
 }
 
 func (h *Host) writeAlone(witness raft.NodeID) error {
-	return aloneFile.write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
+	return aloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
 }
 
 func (h *Host) errBegunTwice(witness raft.NodeID) error {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -206,7 +207,7 @@ func (m *member) expectRefused(what string) {
 		h.Close()
 		m.c.t.Fatalf("%s: the member starts", what)
 	}
-	if !errors.Is(err, errBeginning) {
+	if !errors.Is(err, datadir.ErrPartialRestore) {
 		m.c.t.Fatalf("%s: %v", what, err)
 	}
 }
@@ -218,7 +219,7 @@ func (m *member) checkBegun(what string, finished bool) {
 	disk := m.fs
 	defer func() { m.fs = disk }()
 	m.fs = disk.KillClone()
-	switch _, err := readOwner(m.fs, "data"); {
+	switch _, err := datadir.ReadManifest(m.fs, "data"); {
 	case err == nil:
 		m.start()
 		m.awaitLead()
@@ -229,7 +230,7 @@ func (m *member) checkBegun(what string, finished bool) {
 		return
 	case finished:
 		m.c.t.Fatalf("%s: Begin was done, and the folder is not: %v", what, err)
-	case errors.Is(err, errBeginning):
+	case errors.Is(err, datadir.ErrPartialRestore):
 		m.expectRefused(what)
 	}
 	m.begin()

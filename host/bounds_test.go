@@ -88,18 +88,18 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 		for range 2 * inboxBytesMax / test.bytes {
 			m.receive(2, test.message)
 		}
-		if n := len(m.host.shard.inbox.items); n == 0 || n*test.bytes > inboxBytesMax+test.bytes {
+		if n := len(queued(m.host.shard.inbox)); n == 0 || n*test.bytes > inboxBytesMax+test.bytes {
 			t.Errorf("%s: %d of %d bytes wait", test.name, n, test.bytes)
 		}
 		// What is not from peers comes in all the same.
 		p := m.propose("a")
-		n := len(m.host.shard.inbox.items)
-		expect(t, test.name+": the proposal", m.host.shard.inbox.items[n-1].proposal, p)
+		n := len(queued(m.host.shard.inbox))
+		expect(t, test.name+": the proposal", queued(m.host.shard.inbox)[n-1].proposal, p)
 		m.group.Abandon(p)
-		m.host.shard.inbox.take(nil)
+		m.host.shard.inbox.Take(nil)
 	}
 	m.host.Receive(2, []wire.Packet{{Group: testGroup + 1, Message: raft.ReadIndex{Term: 1}}})
-	expect(t, "messages for a group that is not here", len(m.host.shard.inbox.items), 0)
+	expect(t, "messages for a group that is not here", len(queued(m.host.shard.inbox)), 0)
 }
 
 // TestChunksThatWaitAreBounded: even empty chunks do not fill the memory of a member whose disk is stuck.
@@ -115,14 +115,14 @@ func TestChunksThatWaitAreBounded(t *testing.T) {
 			m.receive(2, chunk)
 			m.receive(2, raft.InstallSnapshotReply{Term: 1})
 		}
-		if n := len(m.host.receiver.inbox.items); n == 0 || n*bytes > receiveBytesMax+bytes {
+		if n := len(queued(m.host.receiver.inbox)); n == 0 || n*bytes > receiveBytesMax+bytes {
 			t.Errorf("%d chunks of %d bytes wait", n, bytes)
 		}
-		if n := len(m.host.sender.inbox.items); n == 0 || n*200 > receiveBytesMax {
+		if n := len(queued(m.host.sender.inbox)); n == 0 || n*200 > receiveBytesMax {
 			t.Errorf("%d answers wait", n)
 		}
-		m.host.receiver.inbox.take(nil)
-		m.host.sender.inbox.take(nil)
+		m.host.receiver.inbox.Take(nil)
+		m.host.sender.inbox.Take(nil)
 	}
 }
 
@@ -230,7 +230,8 @@ func TestABatchOnDiskIsBounded(t *testing.T) {
 	expect(t, "entries in each batch", fmt.Sprint(watcher.batches), "[2 1 1 2]")
 	expect(t, "executed", len(m.machine.commands), len(sizes))
 	expect(t, "durable", m.group.Status().DurableIndex, raft.Index(len(sizes)+1))
-	expect(t, "bytes that wait", m.host.writer.inbox.bytes, 0)
+	_, waiting, _ := m.host.writer.inbox.Peek()
+	expect(t, "bytes that wait", waiting, 0)
 }
 
 // batchWatcher counts the entries of each batch.
@@ -244,46 +245,6 @@ func (w *batchWatcher) Saving(batch []wal.Save) {
 		n += len(batch[i].Entries)
 	}
 	w.batches = append(w.batches, n)
-}
-
-// TestInbox: a part is woken once for everything that comes while it is busy.
-func TestInbox(t *testing.T) {
-	q := newInbox[int]()
-	size := func(n *int) int { return *n }
-	wakes := func() int {
-		n := len(q.wake)
-		for range n {
-			<-q.wake
-		}
-		return n
-	}
-	expect(t, "empty", q.empty(), true)
-	for n := 1; n <= 4; n++ {
-		expect(t, "taken in", q.put(n, n, 0), true)
-	}
-	expect(t, "wakes", wakes(), 1)
-	expect(t, "over the limit", q.put(5, 5, 10), false)
-	expect(t, "below the limit", q.put(5, 5, 11), true)
-	expect(t, "wakes", wakes(), 0)
-	expect(t, "up to 6 bytes", fmt.Sprint(q.takeUpTo(6, size, nil)), "[1 2 3]")
-	expect(t, "bytes", q.bytes, 9)
-	expect(t, "at least one", fmt.Sprint(q.takeUpTo(1, size, make([]int, 1, 9))), "[4]")
-	expect(t, "the rest", fmt.Sprint(q.takeUpTo(5, size, nil)), "[5]")
-	expect(t, "empty", q.empty(), true)
-	expect(t, "bytes", q.bytes, 0)
-	q.put(6, 0, 1)
-	expect(t, "wakes", wakes(), 1)
-	expect(t, "all", fmt.Sprint(q.take(nil)), "[6]")
-	for range spareMax + 1 {
-		q.put(7, 0, 0)
-	}
-	burst := q.take(nil)
-	q.take(burst)
-	expect(t, "room kept after a burst", cap(q.items), 0)
-	q.take(make([]int, 3, spareMax))
-	expect(t, "room kept", cap(q.items), spareMax)
-	q.close()
-	expect(t, "closed", q.put(7, 0, 0), false)
 }
 
 // TestGroupsShareABatch: what several groups save together becomes durable at once, and each of them hears of it.

@@ -125,7 +125,7 @@ func TestDoAndDoRead(t *testing.T) {
 
 	_, err = m.group.DoRead(waiting{context.Background(), func() {}, true}, Linearizable)
 	expect(t, "a read whose caller leaves is told why", errors.Is(err, context.Canceled), true)
-	left := m.host.shard.inbox.items[0].read
+	left := queued(m.host.shard.inbox)[0].read
 	expect(t, "it is where the next one will wait", m.host.pools.read() == left, false)
 	i, err = m.group.DoRead(stays, Linearizable)
 	expect(t, "a read whose caller stays", describe(i, err), "applied at 3")

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -37,7 +38,7 @@ func (d GroupData) LastTerm() raft.Term { return d.Log.LastTerm() }
 // process uses the folder, and fs.ErrNotExist if dir is no data folder. If something is damaged or missing, it is
 // the error that a start would have.
 func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
-	err = withFolder(fsys, dir, func(o owner) error {
+	err = withFolder(fsys, dir, func(o datadir.Manifest) error {
 		f, err = readFolder(fsys, dir, o)
 		return err
 	})
@@ -45,8 +46,8 @@ func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
 }
 
 // withFolder locks the data folder dir, if it is one, and calls do.
-func withFolder(fsys vfs.FS, dir string, do func(owner) error) error {
-	if _, err := readOwner(fsys, dir); err != nil { // before the lock, which would make a file in dir
+func withFolder(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
+	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before the lock, which would make a file in dir
 		return err
 	}
 	lock, err := lockFolder(fsys, dir)
@@ -54,7 +55,7 @@ func withFolder(fsys vfs.FS, dir string, do func(owner) error) error {
 		return err
 	}
 	defer lock.Close()
-	o, err := readOwner(fsys, dir)
+	o, err := datadir.ReadManifest(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -81,12 +82,12 @@ type stored struct {
 	snapshots *snapshot.Store
 }
 
-func openStored(fsys vfs.FS, dir string, o owner, recovering func(done, total int64)) (stored, error) {
+func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(done, total int64)) (stored, error) {
 	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{ID: o.Incarnation, Recovering: recovering})
 	if err != nil {
 		return stored{}, err
 	}
-	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.former}
+	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.Former}
 	snapshots, err := snapshot.Look(fsys, path.Join(dir, "snapshots"), options)
 	if err != nil {
 		return stored{}, errors.Join(err, log.Close())
@@ -95,8 +96,8 @@ func openStored(fsys vfs.FS, dir string, o owner, recovering func(done, total in
 }
 
 // readFolder reads a data folder, which is locked.
-func readFolder(fsys vfs.FS, dir string, o owner) (Folder, error) {
-	f := Folder{Identity: o.Identity, Former: o.former}
+func readFolder(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
+	f := Folder{Identity: Identity(o.Identity), Former: o.Former}
 	c, err := openStored(fsys, dir, o, nil)
 	if err != nil {
 		return f, err
@@ -144,7 +145,7 @@ func (c stored) addHostsGroup(f *Folder) error {
 	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
 		return nil
 	}
-	content, err := foundersFile.readContent(c.fsys, c.dir)
+	content, err := datadir.FoundersFile.ReadContent(c.fsys, c.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -152,10 +153,10 @@ func (c stored) addHostsGroup(f *Folder) error {
 		f.Groups = append(f.Groups, GroupData{ID: hosts, Log: raft.LogState{First: 1}})
 	}
 	if d := &f.Groups[len(f.Groups)-1]; err == nil && len(d.Configuration.Members) == 0 {
-		d.Configuration.Configuration, err = decodeFounders(content)
+		d.Configuration.Configuration, err = datadir.DecodeFounders(content)
 	}
 	if err != nil {
-		return foundersFile.wrong(c.dir, err)
+		return datadir.FoundersFile.WrapError(c.dir, err)
 	}
 	return nil
 }
@@ -189,4 +190,32 @@ func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapsho
 		d.Configuration = d.Log.Configurations[n-1]
 	}
 	return d, nil
+}
+
+// Identity names the cluster and the member that a data directory belongs to. It is written when the directory is
+// created, and changes only with ForceNewCluster.
+type Identity struct {
+	ClusterID uint64
+	Member    raft.NodeID
+	// Incarnation is a random number, drawn when the directory is created. It distinguishes a directory that was wiped
+	// from the old one with the same member ID.
+	Incarnation uint64
+}
+
+// ReadIdentity returns the identity of the data directory dir. The error wraps fs.ErrNotExist if dir has none yet.
+func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
+	m, err := datadir.ReadManifest(fsys, dir)
+	return Identity(m.Identity), err
+}
+
+// ReadFormer returns the clusters that the data directory dir belonged to before its current one, oldest first.
+func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
+	m, err := datadir.ReadManifest(fsys, dir)
+	return m.Former, err
+}
+
+// Founders returns the cluster's initial configuration: the given one or, if that is empty, the one that the data
+// directory has stored, which may be empty too. The directory stores the first one that is given.
+func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
+	return datadir.Founders(h.config.FS, h.config.Dir, given)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -20,8 +22,8 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 			tell(Progress{phase, done, total})
 		}
 	}
-	err = withFolder(fsys, dir, func(o owner) error {
-		f = Folder{Identity: o.Identity, Former: o.former}
+	err = withFolder(fsys, dir, func(o datadir.Manifest) error {
+		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
 		c, err := openStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })
 		if err != nil {
 			return err
@@ -32,7 +34,7 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 		}
 		for _, g := range f.Groups {
 			if g.ID == id {
-				l := loading{stored: c, group: g, machine: machine, sessions: newSessions(), tell: progress}
+				l := loading{stored: c, group: g, machine: machine, sessions: session.NewTable(), tell: progress}
 				return l.run()
 			}
 		}
@@ -46,7 +48,7 @@ type loading struct {
 	stored
 	group    GroupData
 	machine  Machine
-	sessions sessions
+	sessions session.Table
 	tell     func(phase Phase, done, total int64)
 	kept     raft.Index // up to here the machine has executed the log before
 	batch    []Entry    // scratch
@@ -82,10 +84,10 @@ func (l *loading) restore() error {
 	state := &counted{Reader: r, tell: l.tell, total: r.Size()}
 	table, err := ReadSessionTable(state)
 	if err == nil {
-		l.sessions, err = decodeSessions(table)
+		l.sessions, err = session.Decode(table)
 	}
 	if err == nil {
-		err = knows(l.machine, l.sessions.version, l.group.Snapshot.Index)
+		err = knows(l.machine, l.sessions.Version(), l.group.Snapshot.Index)
 	}
 	switch {
 	case err != nil:
@@ -130,16 +132,16 @@ func (l *loading) execute(es []raft.Entry) error {
 		e := &es[i]
 		switch {
 		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
-		case isSessionEntry(e.Data):
-			s, what, answer, err := l.sessions.entry(e)
+		case session.IsEntry(e.Data):
+			s, what, answer, err := l.sessions.Process(e)
 			if err == nil {
-				err = knows(l.machine, l.sessions.version, e.Index)
+				err = knows(l.machine, l.sessions.Version(), e.Index)
 			}
 			if err != nil {
 				return err
 			}
-			if s.kind == kindSessionCommand && what == verdictExecute {
-				l.batch = append(l.batch, Entry{Index: e.Index, Term: e.Term, Command: s.command, Answer: answer})
+			if s.Kind == session.KindCommand && what == session.Apply {
+				l.batch = append(l.batch, Entry{Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(answer)})
 			}
 		default:
 			command := e.Data[HeaderBytes:len(e.Data):len(e.Data)]
@@ -153,7 +155,7 @@ func (l *loading) execute(es []raft.Entry) error {
 	}
 	for i := range l.batch {
 		if a := l.batch[i].Answer; a != nil {
-			l.sessions.answered(a)
+			l.sessions.Store((*session.Response)(a))
 		}
 	}
 	return nil

@@ -76,7 +76,7 @@ func TestFailStop(t *testing.T) {
 
 		{"an old entry cannot be read", func(t *testing.T, c *cluster, m *member) {
 			m.fs.SetHook(failing(memfs.OpReadAt))
-			m.host.reader.inbox.put(loadWork{group: m.group, load: raft.Load{For: 2, From: 1, To: 1}}, 0, 0)
+			m.host.reader.inbox.Put(loadWork{group: m.group, load: raft.Load{For: 2, From: 1, To: 1}}, 0, 0)
 			m.step(PartReader)
 		}, "readat", true, "not committed, failed", ""},
 
@@ -87,7 +87,7 @@ func TestFailStop(t *testing.T) {
 					m.fs.Flip("data/wal/"+name, offset, 1)
 				}
 			}
-			m.host.reader.inbox.put(loadWork{group: m.group, load: raft.Load{For: 2, From: 1, To: 1}}, 0, 0)
+			m.host.reader.inbox.Put(loadWork{group: m.group, load: raft.Load{For: 2, From: 1, To: 1}}, 0, 0)
 			m.step(PartReader)
 		}, "checksum", true, "not committed, failed", ""},
 
@@ -205,7 +205,7 @@ func TestAStoppedGroupExecutesNothing(t *testing.T) {
 func TestEntriesThatAreGoneAreNoFailure(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
-	m.host.reader.inbox.put(loadWork{group: m.group, load: raft.Load{For: 2, From: 9, To: 9}}, 0, 0)
+	m.host.reader.inbox.Put(loadWork{group: m.group, load: raft.Load{For: 2, From: 9, To: 9}}, 0, 0)
 	m.work()
 	if err := errors.Join(m.host.Err(), m.group.Err()); err != nil {
 		t.Error(err)

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -37,8 +39,8 @@ type Group struct {
 
 	shardSide
 	applierSide
-	toApply     line[applyWork]
-	toSnapshot  line[snapshotWork]
+	toApply     queue.FIFO[applyWork]
+	toSnapshot  queue.FIFO[snapshotWork]
 	incoming    incoming      // owned by the receiver
 	unwritten   error         // owned by the snapshotter: why the last snapshot of this member's own was not written
 	repairAgain time.Duration // owned by the sender: from then on it tries again to replace a damaged snapshot
@@ -96,7 +98,7 @@ type applierSide struct {
 	machineAt   []byte  // the configuration that is in force at taken, encoded
 	broken      bool    // the machine has failed, and is given nothing more
 	entries     []Entry // scratch
-	sessions    sessions
+	sessions    session.Table
 	settled     []settled // scratch: proposals that need no execution
 	compaction  compaction
 	unexecuted  []applyWork // what waits until the machine has a state again
@@ -250,7 +252,7 @@ func (g *Group) stop(err error) {
 // Fail stops the group on this host, as a failure of its machine would: its calls end with an error that wraps
 // ErrFailed and err. It does not wait. Leave must still follow.
 func (g *Group) Fail(err error) {
-	g.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+	g.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
 
 // fail stops the group because of err. Called by the shard.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -59,7 +60,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	g := &Group{
 		id: id, host: h, machine: machine, origin: origin, halted: make(chan struct{}),
 		shardSide:   shardSide{readers: readers{asked: map[raft.ReadID]asked{}}},
-		applierSide: applierSide{sessions: newSessions(), compaction: compaction{options: h.config.Compaction}},
+		applierSide: applierSide{sessions: session.NewTable(), compaction: compaction{options: h.config.Compaction}},
 		guarded:     guarded{waiting: map[uint64]*Proposal{}},
 	}
 	config.Incarnation = h.identity.Incarnation
@@ -78,7 +79,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		return nil, err
 	}
 	state.Former = former.Former
-	g.cameBack = !former.isNothing()
+	g.cameBack = !former.isEmpty()
 	if err := g.raft.Init(config, state); err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		g.applied = state.Applied
 		g.executed.Store(uint64(max(state.Applied, g.kept)))
 	}
-	if !former.isNothing() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
+	if !former.isEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
 		h.outgrown(id)
 	}
 	inForce := g.raft.Configuration()

@@ -9,8 +9,8 @@ import (
 // was never acknowledged. But the process goes on, and the group may be joined again. So it has left only when no part
 // has anything left to do for it. Otherwise a late save could come into the log after the next Join has read that.
 //
-// To find that out, a farewell goes from part to part, through the queue of each. The order is such that no part gets
-// work for the group after the farewell:
+// To find that out, a drain barrier passes from part to part, through the queue of each. The order is such that no part gets
+// work for the group after the barrier:
 //
 //	shard, receiver, applier, snapshotter, sender, writer
 //
@@ -42,7 +42,7 @@ func (g *Group) Leave() *Leaving {
 	if err := h.Err(); err != nil { // its parts do not work any more
 		h.directory.endLeaving(err)
 	}
-	if !h.shard.inbox.put(input{kind: inputLeave, group: g}, 0, 0) {
+	if !h.shard.inbox.Put(input{kind: inputLeave, group: g}, 0, 0) {
 		h.directory.endLeaving(ErrClosed)
 	}
 	return l
@@ -62,29 +62,29 @@ func (s *Shard) leave(g *Group) {
 	s.stopped(g)
 	s.groups = slices.DeleteFunc(s.groups, func(o *Group) bool { return o == g })
 	s.host.followMembers(g, nil)
-	s.host.receiver.inbox.put(receiveWork{group: g, farewell: true}, 0, 0)
+	s.host.receiver.inbox.Put(receiveWork{group: g, barrier: true}, 0, 0)
 }
 
-// farewell lets go of what the receiver has of a group.
-func (r *Receiver) farewell(g *Group) {
+// barrier lets go of what the receiver has of a group.
+func (r *Receiver) barrier(g *Group) {
 	g.incoming.drop()
-	r.host.applier.put(applyWork{group: g, farewell: true})
+	r.host.applier.put(applyWork{group: g, barrier: true})
 }
 
-// farewell is called when the machine executes nothing any more.
-func (a *Applier) farewell(g *Group) {
+// barrier is called when the machine executes nothing any more.
+func (a *Applier) barrier(g *Group) {
 	g.unexecuted = nil
 	// Not put: all workers may be busy with the snapshots of other groups, for as long as those take.
-	a.host.snapshotter.crew.finish(&g.toSnapshot, snapshotWork{group: g, farewell: true})
+	a.host.snapshotter.pool.Finish(&g.toSnapshot, snapshotWork{group: g, barrier: true})
 }
 
-// farewell is called when the machine writes no snapshot any more.
-func (s *Snapshotter) farewell(g *Group) {
-	s.host.sender.inbox.put(sendWork{group: g, farewell: true}, 0, 0)
+// barrier is called when the machine writes no snapshot any more.
+func (s *Snapshotter) barrier(g *Group) {
+	s.host.sender.inbox.Put(sendWork{group: g, barrier: true}, 0, 0)
 }
 
-// farewell lets go of what the sender has of a group.
-func (s *Sender) farewell(g *Group) {
+// barrier lets go of what the sender has of a group.
+func (s *Sender) barrier(g *Group) {
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool {
 		if st.group == g {
 			st.file.Close()
@@ -95,7 +95,7 @@ func (s *Sender) farewell(g *Group) {
 	if o := s.offerOf(g); o != nil {
 		s.withdraw(o)
 	}
-	s.host.writer.inbox.put(saveWork{group: g, farewell: true}, 0, 0)
+	s.host.writer.inbox.Put(saveWork{group: g, barrier: true}, 0, 0)
 }
 
 // leave hides a group from those who look for one. Its id stays taken until it has left.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -216,11 +217,11 @@ func TestDamagedRemains(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := m.trySit(5); !errors.Is(err, errChecksum) || !strings.Contains(err.Error(), name) {
+		if _, err := m.trySit(5); !errors.Is(err, datadir.ErrChecksum) || !strings.Contains(err.Error(), name) {
 			t.Errorf("it joins a group, and what it has promised there is damaged: %v", err)
 		}
 	}
-	if err := m.host.Remove(5); !errors.Is(err, errChecksum) {
+	if err := m.host.Remove(5); !errors.Is(err, datadir.ErrChecksum) {
 		t.Errorf("it removes the group, and would forget what is damaged: %v", err)
 	}
 }
@@ -283,9 +284,9 @@ type roam struct {
 	rand         *rand.Rand
 	seats        [3]*seat // nil: the member has not joined the group
 	leaving      [3]*Leaving
-	slow         [3]Part // of each member, one part that seldom comes to its work
-	gone         int     // the member that has removed the group, or may have, and lacks its log; from 1; zero: none
-	had          remains // of that member
+	slow         [3]Part   // of each member, one part that seldom comes to its work
+	gone         int       // the member that has removed the group, or may have, and lacks its log; from 1; zero: none
+	had          tombstone // of that member
 	proposals    []*Proposal
 	owners       []*Group
 	acknowledged map[string]bool
@@ -408,7 +409,7 @@ func (r *roam) remove(i int) {
 	if r.seats[i] != nil || r.leaving[i] == nil || !isClosed(r.leaving[i].Done()) {
 		return
 	}
-	had, err := r.c.members[i].host.remainsOf(roamGroup)
+	had, err := r.c.members[i].host.tombstoneOf(roamGroup)
 	if err != nil {
 		r.c.t.Error(err)
 	}

@@ -84,10 +84,10 @@ func TestJoinsShareOneRecheck(t *testing.T) {
 	m.now += testTick
 	m.step(PartShard)
 	expect(t, "with the tick", s.asked, 4)
-	expect(t, "members that cores are told of", len(m.host.shard.inbox.items), 2*len(m.host.Groups()))
+	expect(t, "members that cores are told of", len(queued(m.host.shard.inbox)), 2*len(m.host.Groups()))
 	m.work()
 	s.Recheck()
-	expect(t, "when they know them", len(m.host.shard.inbox.items), 0)
+	expect(t, "when they know them", len(queued(m.host.shard.inbox)), 0)
 
 	// Another folder of a member is an objection, and cannot wait.
 	m.host.Admit(2, 99)
@@ -134,7 +134,7 @@ func TestFoldersAreLearnedFromTheFirstGroup(t *testing.T) {
 		s.asked = 0
 		m.sit(id)
 		m.step(PartShard)
-		told = len(m.host.shard.inbox.items)
+		told = len(queued(m.host.shard.inbox))
 		m.now += testTick
 		m.step(PartShard)
 		return told, s.asked

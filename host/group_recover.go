@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -20,7 +21,7 @@ import (
 // up to a durable snapshot. If it does, a snapshot was lost, and this member must not go on.
 //
 // If the group was removed from this host before, former is what remains of its member then.
-func (g *Group) recover(former remains) (raft.LogState, error) {
+func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
 	state := logState(g.host.log.Group(g.id))
@@ -210,16 +211,6 @@ func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error
 	return reset, err
 }
 
-// adviseOn adds what to do next to an error about a corrupt file.
-func adviseOn(err error) error {
-	if errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, wal.ErrCorrupt) || errors.Is(err, errChecksum) ||
-		errors.Is(err, errFormat) {
-		return fmt.Errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
-			err)
-	}
-	return err
-}
-
 // resetTo returns the state of an empty log that begins after the snapshot and takes the place of s.
 func resetTo(s raft.LogState, m snapshot.Meta) raft.LogState {
 	if s.HardState.CurrentTerm < m.Term {
@@ -228,4 +219,12 @@ func resetTo(s raft.LogState, m snapshot.Meta) raft.LogState {
 		s.HardState = raft.HardState{CurrentTerm: m.Term}
 	}
 	return raft.LogState{HardState: s.HardState, First: m.Index + 1, Last: m.Index, BaseTerm: m.Term}
+}
+
+// adviseOn adds the next step to an error about a corrupt WAL or snapshot.
+func adviseOn(err error) error {
+	if errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, wal.ErrCorrupt) {
+		return datadir.AdviseOnCorrupt(err)
+	}
+	return err
 }

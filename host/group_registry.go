@@ -57,7 +57,7 @@ func (d *directory) enter(g *Group, s *Shard) {
 	defer d.mu.Unlock()
 	if d.running {
 		// Before anybody can find the group: so the shard hears of the group before it gets anything else for it.
-		s.inbox.put(input{kind: inputJoined, group: g}, 0, 0)
+		s.inbox.Put(input{kind: inputJoined, group: g}, 0, 0)
 	} else {
 		s.groups = append(s.groups, g)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // A group that is removed from a host loses its log there. The host keeps what its member has promised to the others,
-// in a file of the folder removed: see remains. The file is durable before anything of the group is deleted. So a crash
+// in a file of the folder removed: see tombstone. The file is durable before anything of the group is deleted. So a crash
 // leaves either all of the group, or the file, and then the next start deletes the rest.
 //
 // When the group is joined again, the file gets another name. From then on the data folder's log and snapshots of the
@@ -44,8 +44,8 @@ func (h *Host) Remove(id raft.GroupID) error {
 	}
 	defer h.directory.giveUp(id)
 	if rejoined, removed := h.directory.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
-		r, err := h.remainsOf(id)
-		if err == nil && !r.isNothing() {
+		r, err := h.tombstoneOf(id)
+		if err == nil && !r.isEmpty() {
 			err = h.markRemoved(id, &r)
 		}
 		if err != nil {
@@ -56,7 +56,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 }
 
 // markRemoved notes durably that a group is removed, and what remains of its member.
-func (h *Host) markRemoved(id raft.GroupID, r *remains) error {
+func (h *Host) markRemoved(id raft.GroupID, r *tombstone) error {
 	if err := h.config.FS.MkdirAll(h.removedDir()); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (h *Host) checkLog(err error) {
 
 // comeBack prepares the data folder for a group that is about to be joined, and returns what remains of its former
 // member: nothing, if the group was not removed from this host.
-func (h *Host) comeBack(id raft.GroupID) (r remains, err error) {
+func (h *Host) comeBack(id raft.GroupID) (r tombstone, err error) {
 	rejoined, removed := h.directory.wasRemoved(id)
 	if !removed {
 		return r, nil
@@ -114,7 +114,7 @@ func (h *Host) comeBack(id raft.GroupID) (r remains, err error) {
 	if err := fsys.SyncDir(dir); err != nil {
 		return r, fmt.Errorf("balsa: join group %d again: %w", uint64(id), err)
 	}
-	if r, err = readRemains(fsys, dir, rejoinedName(id)); err == nil {
+	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
 		h.logger.Info("this host joins a group that it had removed; until the member has as much again, it cannot lead",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}
@@ -175,7 +175,7 @@ func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 		return nil, nil, fmt.Errorf("balsa: read which groups were removed: %w", err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see writeFile
+		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see datadir.File
 			continue
 		}
 		of := &removed

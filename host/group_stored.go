@@ -49,13 +49,13 @@ func storedGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 // Config.KeepFounders); and the note that Remove has deleted entries of it.
 func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
 	kept, _, err := keptFounders(h.log, id)
-	var r remains
+	var r tombstone
 	if rejoined, was := h.directory.wasRemoved(id); was && err == nil {
 		name := removedName(id)
 		if rejoined {
 			name = rejoinedName(id)
 		}
-		r, err = readRemains(h.config.FS, h.removedDir(), name)
+		r, err = readTombstone(h.config.FS, h.removedDir(), name)
 	}
 	h.checkLog(err)
 	return h.hasEntries(id), len(kept.Members) > 0, r.LastIndex > 0, err

@@ -4,37 +4,38 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// remains is what stays of a member whose group was removed from this host: its promises to the other members. If the
-// group is joined again, the new member keeps them (raft/former.go).
-type remains struct {
+// tombstone is what a host keeps of a removed group: the term, vote and last entry that its member has promised to the
+// others. If the group is joined again, the new member honours them (raft/former.go).
+type tombstone struct {
 	raft.HardState
 	raft.Former
 }
 
-// remainsFile describes the file with the remains of a group: current term, vote, index and term of the last entry, all
-// u64, and the last configuration, encoded as in an entry of the log, or nothing.
-func remainsFile(name string) *smallFile {
-	return &smallFile{
-		name: name, noun: "a removed group's", magic: "BALSARM1", bodyBytes: remainsBytes + 64<<10, varies: true,
+// tombstoneFile describes a group's tombstone on disk: current term, vote, index and term of the last entry, all u64,
+// and then the last configuration, encoded as in a log entry, or nothing.
+func tombstoneFile(name string) *datadir.File {
+	return &datadir.File{
+		Name: name, Noun: "a removed group's", Magic: "BALSARM1", BodyBytes: tombstoneBytes + 64<<10, Varies: true,
 	}
 }
 
-const remainsBytes = 4 * 8
+const tombstoneBytes = 4 * 8
 
-func (r *remains) isNothing() bool { return r.HardState == raft.HardState{} && r.LastIndex == 0 }
+func (r *tombstone) isEmpty() bool { return r.HardState == raft.HardState{} && r.LastIndex == 0 }
 
-// reach takes in that the member's log ended with an entry, or that it had a snapshot that does.
-func (r *remains) reach(last raft.Index, term raft.Term) {
+// advance records that the member's log or snapshot ended with the given entry.
+func (r *tombstone) advance(last raft.Index, term raft.Term) {
 	if term > r.LastTerm || term == r.LastTerm && last > r.LastIndex {
 		r.LastIndex, r.LastTerm = last, term
 	}
 }
 
-func (r *remains) body() []byte {
+func (r *tombstone) body() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(r.CurrentTerm))
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.VotedFor))
 	b = binary.LittleEndian.AppendUint64(b, uint64(r.LastIndex))
@@ -45,34 +46,34 @@ func (r *remains) body() []byte {
 	return b
 }
 
-func (r *remains) write(fsys vfs.FS, dir, name string) error {
-	return remainsFile(name).write(fsys, dir, r.body())
+func (r *tombstone) write(fsys vfs.FS, dir, name string) error {
+	return tombstoneFile(name).Write(fsys, dir, r.body())
 }
 
-func readRemains(fsys vfs.FS, dir, name string) (r remains, err error) {
-	b, err := remainsFile(name).read(fsys, dir)
+func readTombstone(fsys vfs.FS, dir, name string) (r tombstone, err error) {
+	b, err := tombstoneFile(name).Read(fsys, dir)
 	if err != nil {
 		return r, err
 	}
-	if len(b) < remainsBytes {
-		return r, remainsFile(name).wrong(dir, errors.New("it is cut short"))
+	if len(b) < tombstoneBytes {
+		return r, tombstoneFile(name).WrapError(dir, errors.New("it is cut short"))
 	}
 	r.CurrentTerm = raft.Term(binary.LittleEndian.Uint64(b))
 	r.VotedFor = raft.NodeID(binary.LittleEndian.Uint64(b[8:]))
 	r.LastIndex = raft.Index(binary.LittleEndian.Uint64(b[16:]))
 	r.LastTerm = raft.Term(binary.LittleEndian.Uint64(b[24:]))
-	if b = b[remainsBytes:]; len(b) > 0 {
+	if b = b[tombstoneBytes:]; len(b) > 0 {
 		if r.Members, err = raft.DecodeConfiguration(b); err != nil {
-			return r, remainsFile(name).wrong(dir, err)
+			return r, tombstoneFile(name).WrapError(dir, err)
 		}
 	}
 	return r, nil
 }
 
-// remainsOf returns what is to stay of the member that the data folder has of a group. The group is not joined.
-func (h *Host) remainsOf(id raft.GroupID) (r remains, err error) {
+// tombstoneOf computes the tombstone of a group from the data directory. The group is not joined.
+func (h *Host) tombstoneOf(id raft.GroupID) (r tombstone, err error) {
 	if rejoined, _ := h.directory.wasRemoved(id); rejoined {
-		if r, err = readRemains(h.config.FS, h.removedDir(), rejoinedName(id)); err != nil {
+		if r, err = readTombstone(h.config.FS, h.removedDir(), rejoinedName(id)); err != nil {
 			return r, err
 		}
 	}
@@ -80,10 +81,10 @@ func (h *Host) remainsOf(id raft.GroupID) (r remains, err error) {
 	if log.HardState != (raft.HardState{}) { // else the member has changed nothing since it came back
 		r.HardState = log.HardState
 	}
-	var now remains
-	now.reach(log.Last, log.LastTerm())
-	now.reach(h.snapshots.End(id)) // it may be newer than the log, and was acknowledged all the same
-	r.reach(now.LastIndex, now.LastTerm)
+	var now tombstone
+	now.advance(log.Last, log.LastTerm())
+	now.advance(h.snapshots.End(id)) // it may be newer than the log, and was acknowledged all the same
+	r.advance(now.LastIndex, now.LastTerm)
 	if r.CurrentTerm < r.LastTerm { // see resetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
 	}

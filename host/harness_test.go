@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -505,4 +506,10 @@ func (c *cluster) expectExecuted(want ...string) {
 			c.t.Errorf("n%d has executed %q, want %q", m.id, m.machine.commands, want)
 		}
 	}
+}
+
+// queued returns the items in an inbox.
+func queued[T any](q *queue.Inbox[T]) []T {
+	items, _, _ := q.Peek()
+	return items
 }

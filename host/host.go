@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -169,16 +171,16 @@ func Open(config Config) (_ *Host, err error) {
 		}
 	}()
 	want := Identity{ClusterID: config.ClusterID, Member: config.ID, Incarnation: config.Rand.Uint64()}
-	identity, err := openIdentity(fsys, dir, want)
+	identity, err := datadir.Open(fsys, dir, datadir.Identity(want))
 	if err != nil {
 		return nil, err
 	}
 	// This also syncs the data folder, and with it the name of the identity file. A process that made that file
 	// may have been killed before it did so. The log will be durable, and is of no use without the identity.
-	if config.Epoch, err = nextEpoch(fsys, dir, config.Epoch); err != nil {
+	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
 		return nil, err
 	}
-	promised, err := longestPromise(fsys, dir, config.Promise)
+	promised, err := datadir.LongestPromise(fsys, dir, config.Promise)
 	if err != nil {
 		return nil, err
 	}
@@ -192,13 +194,13 @@ func Open(config Config) (_ *Host, err error) {
 	if err := removeSnapshots(fsys, path.Join(dir, copiesName)); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	snapshotOptions := snapshot.Options{ClusterID: identity.ClusterID, Former: identity.former}
+	snapshotOptions := snapshot.Options{ClusterID: identity.ClusterID, Former: identity.Former}
 	snapshots, err := snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshotOptions)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
 	h := &Host{
-		config: config, promised: promised, logger: config.Logger, identity: identity.Identity, former: identity.former,
+		config: config, promised: promised, logger: config.Logger, identity: Identity(identity.Identity), former: identity.Former,
 		lock: lock, log: log, snapshots: snapshots,
 	}
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
@@ -239,14 +241,14 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 func (h *Host) makeParts() {
 	h.directory = newDirectory()
 	h.joins.turn = make(chan struct{}, 1)
-	h.shard = &Shard{host: h, inbox: newInbox[input](), tick: h.config.Tick}
-	h.writer = &Writer{host: h, inbox: newInbox[saveWork](), bytesMax: writeBytesMax}
+	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
+	h.writer = &Writer{host: h, inbox: queue.NewInbox[saveWork](), bytesMax: writeBytesMax}
 	h.applier = newApplier(h)
-	h.reader = &Reader{host: h, inbox: newInbox[loadWork]()}
-	h.preparer = &Preparer{host: h, inbox: newInbox[struct{}]()}
+	h.reader = &Reader{host: h, inbox: queue.NewInbox[loadWork]()}
+	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[struct{}]()}
 	h.snapshotter = newSnapshotter(h)
-	h.sender = &Sender{host: h, inbox: newInbox[sendWork]()}
-	h.receiver = &Receiver{host: h, inbox: newInbox[receiveWork]()}
+	h.sender = &Sender{host: h, inbox: queue.NewInbox[sendWork]()}
+	h.receiver = &Receiver{host: h, inbox: queue.NewInbox[receiveWork]()}
 }
 
 // Connect gives the host its way to the other members. It is called once, before Start or the first Step.
@@ -277,7 +279,7 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 	for i := range batch {
 		if b, ok := batch[i].Message.(raft.Beat); ok {
 			if h.config.Sleep > 0 {
-				h.shard.inbox.put(input{kind: inputBeat, from: from, message: b}, messageBytes(b), inboxBytesMax)
+				h.shard.inbox.Put(input{kind: inputBeat, from: from, message: b}, messageBytes(b), inboxBytesMax)
 			}
 			continue
 		}
@@ -291,7 +293,7 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 		idle = h.receive(g, from, batch[i].Message) || idle
 	}
 	if idle {
-		h.shard.lend()
+		h.shard.stepInline()
 	}
 }
 
@@ -306,12 +308,12 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	switch m := m.(type) {
 	case raft.InstallSnapshot:
 		// The core gets the message from the receiver, once the snapshot is whole.
-		h.receiver.inbox.put(receiveWork{group: g, from: from, chunk: m}, messageBytes(m), receiveBytesMax)
+		h.receiver.inbox.Put(receiveWork{group: g, from: from, chunk: m}, messageBytes(m), receiveBytesMax)
 	case raft.InstallSnapshotReply:
-		h.sender.inbox.put(sendWork{group: g, peer: from, reply: &m}, messageBytes(m), receiveBytesMax)
+		h.sender.inbox.Put(sendWork{group: g, peer: from, reply: &m}, messageBytes(m), receiveBytesMax)
 	default:
 		in := input{kind: inputMessage, group: g, from: from, message: m}
-		idle, _ = h.shard.inbox.add(in, messageBytes(m), inboxBytesMax)
+		idle, _ = h.shard.inbox.Add(in, messageBytes(m), inboxBytesMax)
 	}
 	return idle
 }
@@ -343,7 +345,7 @@ func messageBytes(m raft.Message) int {
 
 // Unreachable takes in that the connection to a peer broke, or could not be made.
 func (h *Host) Unreachable(peer raft.NodeID) {
-	h.shard.inbox.put(input{kind: inputUnreachable, from: peer}, 0, 0)
+	h.shard.inbox.Put(input{kind: inputUnreachable, from: peer}, 0, 0)
 }
 
 // observe tells the Logger and the Observer of an event.
@@ -383,7 +385,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 	h.mu.Unlock()
 	if first {
 		h.logger.Error(message, "error", err)
-		h.shard.inbox.put(input{kind: inputFailed, err: err}, 0, 0)
+		h.shard.inbox.Put(input{kind: inputFailed, err: err}, 0, 0)
 		h.directory.endLeaving(h.Err())
 	}
 	return first

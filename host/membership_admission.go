@@ -43,7 +43,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 				"Remove it, and add a new member under an id of its own", uint64(peer))
 		}
 		if m.Incarnation == 0 && g.introductions.isNew(c, peer, incarnation) {
-			h.shard.inbox.put(input{kind: inputIntroduced, group: g, from: peer, incarnation: incarnation}, 0, 0)
+			h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: peer, incarnation: incarnation}, 0, 0)
 		}
 	}
 	return nil
@@ -58,7 +58,7 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	}
 	err := fmt.Errorf("%w: member %x says: %s", ErrReplaced, uint64(peer), reason)
 	for _, g := range h.directory.all() {
-		h.shard.inbox.put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
+		h.shard.inbox.Put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
 	}
 }
 

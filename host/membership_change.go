@@ -51,7 +51,7 @@ func newMembersChange(c raft.Change) *MembersChange {
 
 // AbandonChange ends the wait for a change. If the change has begun, it goes on.
 func (g *Group) AbandonChange(c *MembersChange) {
-	g.host.shard.inbox.put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
+	g.host.shard.inbox.Put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
 }
 
 // Begun is closed when the first configuration of the change is committed. Servers that are to become voters are

@@ -79,7 +79,7 @@ func (g *Group) learnFolder(c *raft.ConfigurationAt, member raft.NodeID) (learne
 		return false
 	}
 	if g.introductions.isNew(c, member, m.Incarnation) {
-		h.shard.inbox.put(input{kind: inputIntroduced, group: g, from: member, incarnation: m.Incarnation}, 0, 0)
+		h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: member, incarnation: m.Incarnation}, 0, 0)
 	}
 	return true
 }

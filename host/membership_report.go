@@ -52,7 +52,7 @@ func (g *Group) reportMachine() {
 
 func (g *Group) askVersion(peer raft.NodeID) {
 	respond := func(version uint32) {
-		g.host.shard.inbox.put(input{kind: inputVersion, group: g, from: peer, version: version}, 0, 0)
+		g.host.shard.inbox.Put(input{kind: inputVersion, group: g, from: peer, version: version}, 0, 0)
 	}
 	if asker, ok := g.machine.(versionAsker); ok {
 		asker.AskVersion(peer, respond)

@@ -132,34 +132,6 @@ func TestOpenAfterEveryCrash(t *testing.T) {
 	}
 }
 
-// TestEpochs: whatever the clock says, and whenever a start ends, no start has the epoch of an earlier start or of
-// that start's requests.
-func TestEpochs(t *testing.T) {
-	fs := memfs.New()
-	if err := fs.MkdirAll("data"); err != nil {
-		t.Fatal(err)
-	}
-	last := uint64(0)
-	for _, clock := range []uint64{5, 1 << 60, 1 << 60, 0, 1, 1<<60 + 10*epochStep, 7} {
-		for n := 1; ; n++ {
-			fault := &memfs.Fault{N: n, Err: memfs.ErrCrashed, Final: true}
-			crashed := fs.KillClone()
-			crashed.SetHook(fault.Hook)
-			epoch, err := nextEpoch(crashed, "data", clock)
-			if err == nil && epoch < last+epochStep && last > 0 {
-				t.Fatalf("epoch %d follows %d", epoch, last)
-			}
-			fs = crashed.CrashClone(memfs.CrashConfig{Probability: float64(n % 2)})
-			if err == nil {
-				last = epoch
-			}
-			if !fault.Fired() {
-				break
-			}
-		}
-	}
-}
-
 func TestJoinRefuses(t *testing.T) {
 	c := newCluster(t, 1)
 	h, err := Open(c.member(1).config())
@@ -194,18 +166,4 @@ func TestCloseTwice(t *testing.T) {
 			lock.Close()
 		}
 	}
-}
-
-func FuzzSmallFiles(f *testing.F) {
-	f.Add(identityFile.encode(Identity{ClusterID: 1, Member: 2, Incarnation: 3}.body()))
-	f.Add([]byte(identityFile.magic))
-	f.Add(epochFile.encode(u64(4)))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if epoch, err := epochFile.decode(b); err == nil && string(epochFile.encode(epoch)) != string(b) {
-			t.Errorf("%x is read as epoch %x", b, epoch)
-		}
-		if id, err := decodeIdentity(b); err == nil && string(identityFile.encode(id.body())) != string(b) {
-			t.Errorf("%x is read as %v", b, id)
-		}
-	})
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -64,7 +65,7 @@ func (p *Proposal) size() int { return len(p.Data) + proposalOverhead }
 func (g *Group) Propose(p *Proposal) error {
 	mark, header := 0, HeaderBytes
 	if p.session != nil {
-		mark, header = sessionMark, SessionHeaderBytes
+		mark, header = session.MarkBytes, SessionHeaderBytes
 	}
 	if n := len(p.Data) - header; n > g.host.config.CommandBytesMax {
 		g.countRefused()
@@ -79,14 +80,14 @@ func (g *Group) Propose(p *Proposal) error {
 	binary.LittleEndian.PutUint64(p.Data[mark:], g.origin)
 	binary.LittleEndian.PutUint64(p.Data[mark+8:], p.id)
 	inbox := g.host.shard.inbox
-	inbox.ride(input{group: g, kind: inputProposal, proposal: p})
+	inbox.EnqueueNoWake(input{group: g, kind: inputProposal, proposal: p})
 	switch {
 	case g.host.writer.busy.Load(): // the command would wait for the disk anyway, and the writer will wake the shard
 	case g.host.applier.ending.Load(): // the applier will wake the shard
-	case alone && inbox.claim():
-		g.host.shard.lend()
+	case alone && inbox.ClaimWake():
+		g.host.shard.stepInline()
 	case !alone: // the shard's own goroutine looks a little later, and finds other commands with this one
-		inbox.rouse()
+		inbox.WakeIfIdle()
 	}
 	return nil
 }

@@ -3,18 +3,19 @@ package host
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// lookout watches the hosts of other members for the groups that sleep. Two hosts send each other a raft.Beat with
+// failureDetector watches the hosts of other members for the groups that sleep. Two hosts send each other a raft.Beat with
 // each interval of heartbeats, as long as one of them has a group that sleeps, or is about to, and that the other one
 // has, too. The shard owns it.
 //
 // A group wakes if a host falls silent on which it depends, or if its leader's host has restarted or has stopped a
 // group. Thousands of groups can depend on one host. They wake one after the other over an election timeout: had they
 // been awake, their elections would have been as far apart. A group that gets a call meanwhile wakes at once.
-type lookout struct {
+type failureDetector struct {
 	began      bool // the first tick has passed
 	neighbours []*neighbour
 	stops      uint64 // how many groups have stopped here whose followers may be quiescent
@@ -42,7 +43,7 @@ type neighbour struct {
 }
 
 // neighbour returns what is known of a host.
-func (l *lookout) neighbour(id raft.NodeID) *neighbour {
+func (l *failureDetector) neighbour(id raft.NodeID) *neighbour {
 	for _, n := range l.neighbours {
 		if n.id == id {
 			return n
@@ -54,7 +55,7 @@ func (l *lookout) neighbour(id raft.NodeID) *neighbour {
 }
 
 // countSleeper counts a group that begins to rest, or no longer does, for all its members.
-func (l *lookout) countSleeper(g *Group, by int) {
+func (l *failureDetector) countSleeper(g *Group, by int) {
 	for _, m := range g.raft.Configuration().Members {
 		if m.ID != g.host.config.ID {
 			l.neighbour(m.ID).sleepers += by
@@ -67,7 +68,7 @@ func (s *Shard) watch() {
 	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a host that has failed says nothing
 		return
 	}
-	l, first := &s.lookout, &s.groups[0].raft
+	l, first := &s.failureDetector, &s.groups[0].raft
 	timeout := uint64(first.ElectionTicks())
 	changed, silent := false, false
 	for _, n := range l.neighbours {
@@ -112,13 +113,13 @@ func (s *Shard) isNext(g *Group) bool {
 func (s *Shard) lookAfter(g *Group) {
 	if g.nap.rests && !g.nap.due && s.mustWake(g) {
 		g.nap.due = true
-		s.lookout.due = append(s.lookout.due, g)
+		s.failureDetector.due = append(s.failureDetector.due, g)
 	}
 }
 
 // wakeDue wakes a portion of the groups that are to wake, if they still are.
 func (s *Shard) wakeDue() {
-	l := &s.lookout
+	l := &s.failureDetector
 	n := min(max(1, l.portion), len(l.due))
 	for _, g := range l.due[:n] {
 		g.nap.due = false
@@ -132,10 +133,10 @@ func (s *Shard) wakeDue() {
 // beat sends a beat to each host that needs it, or that is needed here.
 func (s *Shard) beat(timeout uint64) {
 	epoch := s.host.config.Epoch
-	for _, n := range s.lookout.neighbours {
+	for _, n := range s.failureDetector.neighbours {
 		needed := n.sleepers > 0 || s.since(n.asked) < timeout
 		if needed || s.since(n.wants) < timeout {
-			b := raft.Beat{Boot: epoch + s.lookout.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
+			b := raft.Beat{Boot: epoch + s.failureDetector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
 		}
 	}
@@ -147,9 +148,9 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	if !slices.ContainsFunc(s.groups, func(g *Group) bool { _, ok := g.raft.Configuration().Member(from); return ok }) {
 		return
 	}
-	n := s.lookout.neighbour(from)
+	n := s.failureDetector.neighbour(from)
 	switch {
-	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= epochStep/2: // starts are epochStep apart
+	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= datadir.EpochStep/2: // starts are epochStep apart
 		n.boot, n.began, n.at = b.Boot, s.ticks, 0
 	case b.Boot > n.boot:
 		n.boot, n.stopped = b.Boot, s.ticks
@@ -169,7 +170,7 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 
 // broke takes in that the connection to a host broke, or could not be made. The next beat proves that it is back.
 func (s *Shard) broke(id raft.NodeID) {
-	for _, n := range s.lookout.neighbours {
+	for _, n := range s.failureDetector.neighbours {
 		if n.id == id {
 			n.heard, n.echo = 0, 0
 		}

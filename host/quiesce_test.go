@@ -302,7 +302,7 @@ func closed(c <-chan struct{}) bool {
 func TestStoppedGroupWakesOthers(t *testing.T) {
 	for name, stop := range map[string]func(*crowdHost, *Group){
 		"fails": func(h *crowdHost, g *Group) {
-			h.host.shard.inbox.put(input{kind: inputFailed, group: g, err: errors.New("broken")}, 0, 0)
+			h.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: errors.New("broken")}, 0, 0)
 		},
 		"leaves": func(_ *crowdHost, g *Group) { g.Leave() },
 		"steps down and leaves": func(h *crowdHost, g *Group) {

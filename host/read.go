@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -107,12 +108,12 @@ func (g *Group) beginWaiting(r *Read) error {
 		return fmt.Errorf("%w: %d reads wait", ErrOverloaded, readsMax)
 	}
 	inbox := g.host.shard.inbox
-	ok := inbox.ride(input{group: g, kind: inputRead, read: r})
+	ok := inbox.EnqueueNoWake(input{group: g, kind: inputRead, read: r})
 	// A linearizable read needs a round of messages. While enough rounds are under way, the end of one of them
 	// wakes the shard, which then asks for all reads that have come meanwhile. Reads of other levels may need no
 	// round.
 	if r.level.kind != linearizable || g.rounds.Load() < roundsBusy {
-		inbox.rouse()
+		inbox.WakeIfIdle()
 	}
 	if !ok {
 		g.readsWaiting.Add(-1)
@@ -302,7 +303,7 @@ func (g *Group) endReady() {
 			g.caughtUp()
 		}
 		g.endReads(r.reads, g.applied, nil)
-		if cap(r.reads) <= spareMax && cap(r.reads) > cap(s.spare) {
+		if cap(r.reads) <= queue.SpareMax && cap(r.reads) > cap(s.spare) {
 			clear(r.reads)
 			s.spare = r.reads[:0]
 		}

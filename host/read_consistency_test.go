@@ -3,14 +3,11 @@ package host
 import (
 	"fmt"
 	"maps"
-	"path"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // newLeasing returns three members, of which n1 leads and holds a lease. A promise lasts 200 ms. That is 20 ticks,
@@ -288,38 +285,11 @@ func TestPromiseOutlivesConfiguration(t *testing.T) {
 	}
 }
 
-// TestPromiseFile: a file that cannot be read keeps the member from starting, since it could break its word.
-func TestPromiseFile(t *testing.T) {
-	fs := memfs.New()
-	if err := fs.MkdirAll("data"); err != nil {
-		t.Fatal(err)
-	}
-	for _, step := range []struct{ promise, want time.Duration }{{0, 0}, {5, 5}, {3, 5}, {0, 5}, {7, 7}} {
-		got, err := longestPromise(fs, "data", step.promise)
-		if err != nil || got != step.want {
-			t.Errorf("with %d: %d, %v, want %d", step.promise, got, err, step.want)
-		}
-	}
-	five := string(promiseFile.encode(u64(5)))
-	for _, damaged := range []string{
-		"", "BALSAPR1", five + "x", strings.Replace(five, "\x05", "\x06", 1), strings.Replace(five, "PR1", "PR2", 1),
-		string(promiseFile.encode(u64(1<<64 - 1))),
-	} {
-		if err := writeFile(fs, "data", promiseFile.name, []byte(damaged)); err != nil {
-			t.Fatal(err)
-		}
-		d, err := longestPromise(fs, "data", 5)
-		if err == nil || !strings.Contains(err.Error(), path.Join("data", promiseFile.name)) {
-			t.Errorf("%x: %v, %v", damaged, d, err)
-		}
-	}
-}
-
-// TestWatch: if the wall clock gets ahead of the monotonic clock, the machine has slept. If the wall clock is set
+// TestSuspendDetector: if the wall clock gets ahead of the monotonic clock, the machine has slept. If the wall clock is set
 // back, or slowly set right, it has not.
-func TestWatch(t *testing.T) {
+func TestSuspendDetector(t *testing.T) {
 	const ms = time.Millisecond
-	w := watch{}
+	w := suspendDetector{}
 	for _, look := range []struct {
 		monotonic, wall time.Duration
 		want            bool
@@ -328,7 +298,7 @@ func TestWatch(t *testing.T) {
 		{2001 * ms, 5002 * ms, true}, {2002 * ms, 5003 * ms, false},
 		{2003 * ms, 4 * ms, false}, {2004 * ms, 7 * ms, true},
 	} {
-		if got := w.slept(look.monotonic, look.wall); got != look.want {
+		if got := w.suspended(look.monotonic, look.wall); got != look.want {
 			t.Errorf("at %v, %v by the wall clock: slept %v, want %v", look.monotonic, look.wall, got, look.want)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/host/internal/queue"
 )
 
 // shells are the goroutines that run the parts of a host. They hold no state and decide nothing: everything is in
@@ -25,14 +27,14 @@ func (h *Host) Start() {
 		h.clock = func() time.Duration { return time.Since(start) }
 	}
 	h.shells.stopped.Go(func() { h.shard.run(start) })
-	h.shells.stopped.Go(func() { h.loop(h.writer.inbox.wake, h.writer.Step) })
-	runCrew(h, h.applier.crew)
-	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.wake, h.reader.Step) })
+	h.shells.stopped.Go(func() { h.loop(h.writer.inbox.Woken(), h.writer.Step) })
+	runPool(h, h.applier.pool)
+	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
 	h.shells.stopped.Go(h.preparer.run)
 	h.snapshotter.rest = func(g *Group) func() error { return (&rest{group: g, since: time.Now()}).take }
-	runCrew(h, h.snapshotter.crew)
+	runPool(h, h.snapshotter.pool)
 	h.shells.stopped.Go(h.sender.run)
-	h.shells.stopped.Go(func() { h.loop(h.receiver.inbox.wake, h.receiver.Step) })
+	h.shells.stopped.Go(func() { h.loop(h.receiver.inbox.Woken(), h.receiver.Step) })
 }
 
 // letGo yields to callers that have been told their outcomes.
@@ -61,44 +63,15 @@ func (h *Host) loop(wake <-chan struct{}, step func() bool) {
 	}
 }
 
-// runCrew lets goroutines do a crew's work.
-func runCrew[W any](h *Host, c *crew[W]) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.hire = func() { h.shells.stopped.Go(func() { c.run(h) }) }
-	c.members++
-	c.hire() // it also does what has come in before
-}
-
-func (c *crew[W]) run(h *Host) {
-	c.arrive()
-	for !h.stopping() {
-		if c.work() {
-			continue
-		}
-		wait, end := c.rest()
-		if end {
-			return
-		}
-		if wait {
-			select {
-			case <-c.wake:
-				c.arrive()
-			case <-h.shells.stop:
-			}
-		}
-	}
-}
-
 func (s *Shard) run(start time.Time) {
-	w := watch{}
+	w := suspendDetector{}
 	clock := func() time.Duration {
 		t := time.Now()
 		now, wall := t.Sub(start), t.Round(0).Sub(start) // without its monotonic part a time is the wall clock's
-		s.slept = w.slept(now, wall) || s.slept
+		s.slept = w.suspended(now, wall) || s.slept
 		return now
 	}
-	s.lendTo(clock)
+	s.allowInline(clock)
 	ticker := time.NewTicker(s.tick)
 	defer ticker.Stop()
 	for !s.host.stopping() {
@@ -110,34 +83,34 @@ func (s *Shard) run(start time.Time) {
 		}
 		select {
 		case <-s.host.shells.stop:
-		case <-s.inbox.wake:
+		case <-s.inbox.Woken():
 		case <-ticker.C:
 		}
 	}
-	s.lendTo(nil)       // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever
+	s.allowInline(nil)  // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever
 	s.host.stopGroups() // else Close would wait for their restores, batches and snapshots
 }
 
-// lendTo lets other goroutines step the shard, by the given clock. If clock is nil, none may.
-func (s *Shard) lendTo(clock func() time.Duration) {
+// allowInline lets other goroutines step the shard, by the given clock. If clock is nil, none may.
+func (s *Shard) allowInline(clock func() time.Duration) {
 	s.stepping.Lock()
 	defer s.stepping.Unlock()
 	s.clock = clock
 }
 
-// lend steps the shard in the caller's goroutine, unless another one is stepping it. The caller has put something
+// stepInline steps the shard in the caller's goroutine, unless another one is stepping it. The caller has put something
 // into the shard's inbox. When there is little to do this is faster than to wake the shard's own goroutine: a
 // command of a single caller takes several such steps, one after the other.
-func (s *Shard) lend() {
+func (s *Shard) stepInline() {
 	if !s.stepping.TryLock() {
-		s.inbox.poke()
+		s.inbox.Wake()
 		return
 	}
 	defer s.crash() // a panic leaves the shard locked: nobody steps it again
 	more := s.clock == nil || s.Step(s.clock)
 	s.stepping.Unlock()
 	if more {
-		s.inbox.poke()
+		s.inbox.Wake()
 	}
 }
 
@@ -185,7 +158,7 @@ func (p *Preparer) run() {
 		select {
 		case <-p.host.shells.stop:
 			return
-		case <-p.inbox.wake:
+		case <-p.inbox.Woken():
 			p.Step()
 		case <-ticker.C:
 			p.Rest()
@@ -209,7 +182,7 @@ func (s *Sender) run() {
 		case <-s.host.shells.stop:
 			s.close()
 			return
-		case <-s.inbox.wake:
+		case <-s.inbox.Woken():
 		case <-tick:
 		}
 		s.Step(time.Since(start))
@@ -249,4 +222,9 @@ func (r *rest) take() error {
 	case <-r.group.halted:
 		return ErrClosed
 	}
+}
+
+// runPool starts the first worker of a pool. Close waits for all its workers.
+func runPool[W any](h *Host, p *queue.Pool[W]) {
+	p.Start(func() { h.shells.stopped.Go(func() { p.Run(h.shells.stop) }) })
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -17,16 +18,16 @@ import (
 // where it broke.
 type Sender struct {
 	host    *Host
-	inbox   *inbox[sendWork]
+	inbox   *queue.Inbox[sendWork]
 	batch   []sendWork // scratch
 	streams []*stream
 	loads   []loadWork // that wait: at most one for each member and group
 	offers  []*offer   // at most one for each group
 
-	chunks  allowance
+	chunks  tokenBucket
 	served  uint64 // chunks so far
-	entries allowance
-	growth  growth // of the log
+	entries tokenBucket
+	growth  growthRate // of the log
 }
 
 // sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a
@@ -38,7 +39,7 @@ type sendWork struct {
 	load  *raft.Load
 	offer *snapshot.Meta
 
-	farewell bool // see group_leave.go
+	barrier bool // see group_leave.go
 }
 
 // stream is a snapshot on its way to a member.
@@ -73,12 +74,12 @@ const (
 
 // Step sends what may be sent by now. It reports whether there is more to do at once.
 func (s *Sender) Step(now time.Duration) (more bool) {
-	s.batch = s.inbox.take(s.batch)
+	s.batch = s.inbox.Take(s.batch)
 	for i := range s.batch {
 		work := &s.batch[i]
 		switch {
-		case work.farewell:
-			s.farewell(work.group)
+		case work.barrier:
+			s.barrier(work.group)
 		case work.load != nil:
 			s.loads = append(s.loads, loadWork{group: work.group, load: *work.load})
 		case work.offer != nil:
@@ -101,19 +102,19 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	s.loadEntries(grown, now)
 	options := &s.host.config.Compaction
 	rate := cmp.Or(options.BytesPerSecond, max(snapshotBytesPerSecond, snapshotLead*grown))
-	s.chunks.raise(rate, streamWindow*int64(options.ChunkBytes), now)
+	s.chunks.refill(rate, streamWindow*int64(options.ChunkBytes), now)
 	// The stream that was served the longest ago comes first. In any other order a member that does not answer
-	// could take the whole allowance, chunk by chunk, as it comes.
+	// could take the whole token bucket, chunk by chunk, as it comes.
 	slices.SortStableFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.served, b.served) })
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.move(st, now) })
 	s.dropOffers(now)
-	return !s.inbox.empty()
+	return !s.inbox.Empty()
 }
 
 // loadEntries reads entries, as many as may be sent by now. The log has grown by so many bytes a second.
 func (s *Sender) loadEntries(grown int64, now time.Duration) {
 	rate := max(s.host.config.Compaction.EntryBytesPerSecond, growthLead*grown)
-	s.entries.raise(rate, 0, now)
+	s.entries.refill(rate, 0, now)
 	n := 0
 	for n < len(s.loads) && s.entries.bytes > 0 {
 		// What was read counts, not MaxBytes: a member that has nearly caught up asks for a few entries, again and
@@ -144,7 +145,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	term := raft.Term(g.term.Load())
 	leader := g.leaderFor(peer, term)
 	if leader == 0 || !g.hears(peer) { // the core asks for members that are down, too, and again with a later heartbeat
-		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
+		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
 	file, err := s.newest(g, least)
@@ -153,12 +154,12 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		file, err = s.offered(g, peer, least, now)
 	}
 	if errors.Is(err, errNoOffer) {
-		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
+		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
 	if errors.Is(err, errFormer) {
 		s.host.applier.put(applyWork{group: g, damaged: g.Executed()})
-		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
+		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
 	if err != nil {
@@ -170,7 +171,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 				s.host.applier.put(applyWork{group: g, damaged: g.Executed()})
 			}
 		}
-		s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
+		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
 	s.streams = append(s.streams, &stream{
@@ -260,7 +261,7 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 	if g.leaderFor(st.peer, st.term) != st.leader || stopped || st.there >= st.size() || now-st.moved > streamTimeout {
 		return s.end(st, now)
 	}
-	// Chunks are sent again once in a while, and not whenever the allowance has room: a member that does not
+	// Chunks are sent again once in a while, and not whenever the token bucket has room: a member that does not
 	// answer would leave nothing to the others.
 	if now-max(st.moved, st.retried) > streamRetry && st.sent > st.there {
 		if st.retried = now; g.hears(st.peer) {
@@ -319,7 +320,7 @@ func (s *Sender) end(st *stream, now time.Duration) bool {
 		}
 		meter.Took(part, st.peer, now-st.began)
 	}
-	s.host.shard.inbox.put(input{kind: inputSnapshotSent, group: st.group, from: st.peer}, 0, 0)
+	s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: st.group, from: st.peer}, 0, 0)
 	return false
 }
 

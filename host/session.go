@@ -1,274 +1,221 @@
 package host
 
 import (
-	"slices"
+	"errors"
+	"fmt"
+	"io"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A session has each of its commands executed exactly once, although they may be proposed again, and on any member
-// (thesis §6.3). An entry of the log registers the session, and the index of that entry is its id. The client
-// numbers its commands, and says with each the lowest number whose answer it still wants.
-//
-// The table of sessions is a state machine of the host's own, beside each group's machine. For every entry it
-// decides whether the machine executes it. It also keeps the answers that are still wanted. It is in every
-// snapshot, before the machine's state.
-//
-// What the table decides must be the same on all members. So it depends on the headers of the entries so far, and
-// on nothing else. It depends on no clock, and on no limit of one member's own: the limits come with each
-// registration. Nor does it depend on answers, because a member that has not executed a command itself may have
-// lost its answer: see Durable.
-
-// SessionLimits bound the table. They are in the log, so that all members have the same. Those of the last
+// SessionLimits bound the session table. They are in the log, so that all members have the same. Those of the last
 // registration are in force.
 type SessionLimits struct {
-	// SessionsMax is the largest number of sessions; 65,536 by default. For another one, the session that was used
-	// the longest ago is forgotten.
+	// SessionsMax is the maximum number of sessions; 65,536 by default. Beyond it the least recently used session is
+	// evicted.
 	SessionsMax uint32
-	// OpenMax is how far a command's number can be above the lowest number whose answer its session still wants;
-	// 1,024 by default. Commands beyond that are refused. To limit the number of answers instead would not do:
-	// later commands could use it up, and keep the command with that lowest number out for ever.
+	// OpenMax is how far a command's serial can be above the lowest one whose response is still wanted; 1,024 by
+	// default. Commands beyond that are rejected. A limit on the number of responses would not do: later commands could
+	// exhaust it, and starve the command with the lowest serial.
 	OpenMax uint32
-	// AnswersMax is how many executed commands of all sessions are remembered; 262,144 by default, and at least
-	// OpenMax. For another one, the session that was used the longest ago is forgotten.
+	// AnswersMax is how many applied commands of all sessions are remembered; 262,144 by default, and at least OpenMax.
+	// Beyond it the least recently used session is evicted.
 	AnswersMax uint32
-	// AnswerBytesMax is how many bytes of answers are kept; 64 MiB by default. Beyond that the oldest ones are
-	// lost, and so is any answer that is larger than an eighth of that. Then it is only remembered that the
-	// command was executed.
+	// AnswerBytesMax is how many bytes of responses are stored; 64 MiB by default. Beyond it the oldest ones are lost,
+	// and so is any that exceeds an eighth of it. The table then only remembers that the command was applied.
 	AnswerBytesMax uint64
 }
 
 // SessionOpenMax is the default of SessionLimits.OpenMax.
-const SessionOpenMax = 1 << 10
+const SessionOpenMax = session.OpenMax
 
-func (l SessionLimits) withDefaults() SessionLimits {
-	if l.SessionsMax == 0 {
-		l.SessionsMax = 1 << 16
-	}
-	if l.OpenMax == 0 {
-		l.OpenMax = SessionOpenMax
-	}
-	if l.AnswersMax == 0 {
-		l.AnswersMax = 1 << 18
-	}
-	l.AnswersMax = max(l.AnswersMax, l.OpenMax)
-	if l.AnswerBytesMax == 0 {
-		l.AnswerBytesMax = 64 << 20
-	}
-	return l
-}
-
-// SessionCommand names a command of a session.
+// SessionCommand identifies a command of a session.
 type SessionCommand struct {
 	Session raft.Index // the index of its registration
 	Serial  uint64     // of the command, from 1
-	// Wanted is the lowest number whose answer is still wanted; at most Serial. Commands with lower numbers will
-	// not be proposed again.
+	// Wanted is the lowest serial whose response is still wanted; at most Serial. Commands with lower serials will not
+	// be proposed again.
 	Wanted uint64
 }
 
-// sessions is the table. Owned by the applier.
-//
-// Invariant: the list from oldest to newest has every session of byID once, in the order of the last entries that
-// named them.
-type sessions struct {
-	limits         SessionLimits
-	byID           map[raft.Index]*session
-	oldest, newest *session
-	answers        int       // of all sessions
-	bytes          uint64    // of them
-	order          []*Answer // those with bytes, in the order of execution; some may be gone from the table
-	version        uint32    // the newest of commands: see statemachine_version.go; zero is 1
+// SessionHeaderBytes is how many bytes the Data of a session's command reserves at its front for the host.
+const SessionHeaderBytes = session.CommandHeaderBytes
+
+// Answer is the stored response to a session's command. The state machine sets it when it applies the command.
+type Answer session.Response
+
+// Keep sets the response. The session table owns the bytes from then on.
+func (a *Answer) Keep(b []byte) { (*session.Response)(a).Keep(b) }
+
+// Lose records that there is a response, and that it cannot be stored.
+func (a *Answer) Lose() { (*session.Response)(a).Lose() }
+
+// RegisterSession makes p the registration of a session. The session's ID is the index at which p is applied.
+func (p *Proposal) RegisterSession(l SessionLimits) {
+	p.Data, p.session = session.EncodeRegister(session.Limits(l)), &sessionProposal{}
 }
 
-type session struct {
-	id      raft.Index
-	wanted  uint64
-	answers []*Answer // by ascending serial, from wanted on
-
-	older, newer *session
+// EndSession makes p the end of a session.
+func (p *Proposal) EndSession(id raft.Index) {
+	p.Data, p.session = session.EncodeEnd(id), &sessionProposal{}
 }
 
-// Answer is what is known of a command that was executed. The machine that executes it sets it.
-type Answer struct {
-	serial uint64
-	index  raft.Index // of the entry that was executed
-	state  answerState
-	bytes  []byte
-	gone   bool // from the table
+// InSession makes p a command of a session. Data is SessionHeaderBytes of reserved space and then the command.
+func (p *Proposal) InSession(c SessionCommand) {
+	session.PutTag(p.Data, session.Tag(c))
+	p.session = &sessionProposal{command: c}
 }
 
-type answerState uint8
+// sessionProposal is the part of a Proposal that only session entries need.
+type sessionProposal struct {
+	command SessionCommand // zero for a registration or an end
 
-const (
-	answerNone answerState = iota // the machine gave none
-	answerKept
-	answerLost // it was too large, or is not known on this member
-)
-
-// Keep sets the answer. The bytes are the table's from then on.
-func (a *Answer) Keep(b []byte) { a.state, a.bytes = answerKept, b }
-
-// Lose says that there is an answer, and that it cannot be kept.
-func (a *Answer) Lose() { a.state, a.bytes = answerLost, nil }
-
-func newSessions() sessions { return sessions{byID: map[raft.Index]*session{}} }
-
-// register begins a session with the entry at i.
-func (t *sessions) register(i raft.Index, l SessionLimits) {
-	t.limits = l
-	for len(t.byID) > 0 && (uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.answers) > uint64(l.AnswersMax)) {
-		t.forget(t.oldest)
-	}
-	t.add(&session{id: i})
+	// The response, if the command was applied before this proposal. Guarded by Group.mu.
+	answer   []byte
+	kept     bool // there is one
+	answered bool // the command is a duplicate
 }
 
-func (t *sessions) add(s *session) {
-	t.byID[s.id] = s
-	t.link(s)
-}
+func (s *sessionProposal) isCommand() bool { return s != nil && s.command.Session != 0 }
 
-func (t *sessions) link(s *session) {
-	s.older = t.newest
-	if s.older == nil {
-		t.oldest = s
-	} else {
-		s.older.newer = s
-	}
-	t.newest = s
-}
+// ReadSessionTable reads the session table from the front of a snapshot, and returns its bytes. Members that have
+// applied the same entries have the same bytes, except for responses that were lost.
+func ReadSessionTable(r io.Reader) ([]byte, error) { return session.Read(r) }
 
-func (t *sessions) unlink(s *session) {
-	if s.older == nil {
-		t.oldest = s.newer
-	} else {
-		s.older.newer = s.newer
-	}
-	if s.newer == nil {
-		t.newest = s.older
-	} else {
-		s.newer.older = s.older
-	}
-	s.older, s.newer = nil, nil
-}
+// SameSessions reports whether two tables, as ReadSessionTable returns them, are equal except for responses that one of
+// them has lost.
+func SameSessions(a, b []byte) bool { return session.Equal(a, b) }
 
-// end forgets a session, if it is there.
-func (t *sessions) end(id raft.Index) {
-	if s := t.byID[id]; s != nil {
-		t.forget(s)
-	}
-}
-
-// forget removes a session. From then on its commands are refused, because nobody knows any more which of them were
-// executed (§6.3).
-func (t *sessions) forget(s *session) {
-	t.drop(s, len(s.answers))
-	t.unlink(s)
-	delete(t.byID, s.id)
-}
-
-// drop removes the first n answers of a session.
-func (t *sessions) drop(s *session, n int) {
-	for _, a := range s.answers[:n] {
-		t.bytes -= uint64(len(a.bytes))
-		a.gone = true
-	}
-	t.answers -= n
-	s.answers = slices.Delete(s.answers, 0, n)
-}
-
-// verdict is what is to be done with a command.
-type verdict uint8
-
-const (
-	verdictExecute   verdict = iota // for the first time
-	verdictAnswered                 // it was executed
-	verdictExpired                  // nothing is known of its session
-	verdictForgotten                // it may have been executed; its client does not want to know any more
-	verdictFull                     // its number is too far ahead
-)
-
-// take decides what to do with the command at i. It also returns the command's answer. If the command is to be
-// executed, the machine has yet to set it.
-func (t *sessions) take(i raft.Index, c SessionCommand) (verdict, *Answer) {
-	s := t.byID[c.Session]
-	if s == nil {
-		return verdictExpired, nil
-	}
-	t.unlink(s)
-	t.link(s)
-	if c.Wanted > s.wanted {
-		s.wanted = c.Wanted
-		n, _ := s.find(c.Wanted)
-		t.drop(s, n)
-	}
-	if c.Serial < s.wanted {
-		return verdictForgotten, nil
-	}
-	n, found := s.find(c.Serial)
-	if found {
-		return verdictAnswered, s.answers[n]
-	}
-	if c.Serial-s.wanted >= uint64(t.limits.OpenMax) {
-		return verdictFull, nil
-	}
-	a := &Answer{serial: c.Serial, index: i}
-	s.answers = slices.Insert(s.answers, n, a)
-	for t.answers++; uint64(t.answers) > uint64(t.limits.AnswersMax) && t.oldest != s; {
-		t.forget(t.oldest)
-	}
-	return verdictExecute, a
-}
-
-func (s *session) find(serial uint64) (int, bool) {
-	return slices.BinarySearchFunc(s.answers, serial, func(a *Answer, serial uint64) int {
-		switch {
-		case a.serial < serial:
-			return -1
-		case a.serial > serial:
-			return 1
+// withSessions returns a function that writes the session table, and then calls write.
+func withSessions(table session.Pinned, write func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		if _, err := w.Write(table.Encode()); err != nil {
+			// write must be called exactly once, or it would never release the state that it has pinned.
+			return errors.Join(err, write(failingWriter{err}))
 		}
-		return 0
-	})
+		return write(w)
+	}
 }
 
-// look says what the table knows of a command, and changes nothing.
-func (t *sessions) look(c SessionCommand) (verdict, *Answer) {
-	s := t.byID[c.Session]
+// settled is a proposal whose entry is not passed to the state machine, with its outcome.
+type settled struct {
+	proposal *Proposal
+	index    raft.Index
+	answer   *session.Response
+	err      error
+}
+
+// prepareSession lets the session table decide on an entry. Called by the applier with mu held.
+func (g *Group) prepareSession(e *raft.Entry) error {
+	s, what, a, err := g.sessions.Process(e)
+	if err != nil {
+		return err
+	}
+	p := g.proposalOf(e.Data[session.MarkBytes:])
+	if s.Kind == session.KindVersion {
+		if err := g.takeVersion(e.Index); err != nil {
+			return err
+		}
+	}
 	switch {
-	case s == nil:
-		return verdictExpired, nil
-	case c.Serial < s.wanted:
-		return verdictForgotten, nil
+	case s.Kind != session.KindCommand:
+		g.settle(p, e.Index, nil, nil)
+	case what == session.Apply:
+		g.entries = append(g.entries, Entry{Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a)})
+	case what == session.Duplicate: // perhaps in this batch, so the answer is looked at after it
+		g.settle(p, a.Index(), a, nil)
+	default:
+		g.settle(p, 0, nil, rejection(what))
 	}
-	if n, found := s.find(c.Serial); found {
-		return verdictAnswered, s.answers[n]
-	}
-	return verdictExecute, nil
+	g.sessionsKnown.Store(int64(g.sessions.Len()))
+	return nil
 }
 
-// answered keeps what the machine has answered.
-func (t *sessions) answered(a *Answer) {
-	if a.gone || a.state != answerKept {
-		return // there is nothing to keep: only a proposal that waits here may still want it
+// rejection returns the error for a command that the table did not let through.
+func rejection(v session.Verdict) error {
+	switch v {
+	case session.Expired:
+		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
+	case session.WindowFull:
+		return fmt.Errorf("%w: %w: the answer of a command too far back is still wanted",
+			ErrNotCommitted, ErrOverloaded)
 	}
-	if uint64(len(a.bytes)) > t.limits.AnswerBytesMax/8 {
-		a.Lose()
-		return
+	return fmt.Errorf("%w: the session has said that the answer is not wanted", ErrUnknownOutcome)
+}
+
+func (g *Group) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
+	if p != nil {
+		g.settled = append(g.settled, settled{proposal: p, index: i, answer: a, err: err})
 	}
-	t.bytes += uint64(len(a.bytes))
-	t.order = append(t.order, a)
-	for t.bytes > t.limits.AnswerBytesMax {
-		must.Be1(len(t.order) > 0, "answers of %d bytes are in order", t.bytes)
-		if oldest := t.order[0]; !oldest.gone {
-			t.bytes -= uint64(len(oldest.bytes))
-			oldest.Lose()
+}
+
+// sessionAnswered stores the state machine's response to a session's command.
+func (g *Group) sessionAnswered(e *Entry) {
+	if e.Index <= g.kept {
+		e.Answer.Lose() // the machine has executed it before a restart
+	}
+	g.sessions.Store((*session.Response)(e.Answer))
+}
+
+// endSettled completes the proposals in g.settled. If the state machine has failed with err, they all fail with it: the
+// table's decisions may depend on commands that were not applied.
+func (g *Group) endSettled(err error) {
+	for _, s := range g.settled {
+		if err != nil {
+			s = settled{proposal: s.proposal, err: err}
 		}
-		t.order[0] = nil
-		t.order = t.order[1:]
+		g.endAnswered(s.proposal, s.index, s.answer, s.err)
 	}
-	if len(t.order) > 2*t.answers+64 {
-		t.order = slices.DeleteFunc(t.order, func(a *Answer) bool { return a.gone })
+	clear(g.settled)
+	g.settled = g.settled[:0]
+}
+
+// endAnswered completes the proposal of a duplicate command with the stored response.
+func (g *Group) endAnswered(p *Proposal, i raft.Index, a *session.Response, err error) {
+	if a != nil && a.Lost() {
+		err = ErrAnswerLost
 	}
+	if a != nil && !p.finished {
+		s := p.session
+		s.answer, s.kept = a.Stored() // the table may drop it at any time
+		s.answered = true
+	}
+	g.finish(p, i, err)
+}
+
+// lookUp completes the proposal of a session's command from the table. It reports false if the command was not applied.
+// Called with mu held.
+func (g *Group) lookUp(p *Proposal) bool {
+	switch what, a := g.sessions.Lookup(session.Tag(p.session.command)); what {
+	case session.Apply:
+		return false
+	case session.Duplicate:
+		g.endAnswered(p, a.Index(), a, nil)
+	case session.Expired: // it may have been executed while the session lived
+		g.finish(p, 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
+	default:
+		g.finish(p, 0, rejection(what))
+	}
+	return true
+}
+
+// restoreSessions reads the session table from the front of the snapshot at i.
+func (g *Group) restoreSessions(r io.Reader, i raft.Index) error {
+	b, err := ReadSessionTable(r)
+	if err != nil {
+		return err
+	}
+	if g.sessions, err = session.Decode(b); err != nil {
+		return err
+	}
+	g.sessionsKnown.Store(int64(g.sessions.Len()))
+	return g.takeVersion(i)
+}
+
+// Answer returns the stored response to a session's command that was applied before this proposal. Call it after Done,
+// and only if there was no error. kept is false if the state machine gave no response. answered is false if this
+// proposal itself was applied: then Apply had the response.
+func (p *Proposal) Answer() (answer []byte, kept, answered bool) {
+	return p.session.answer, p.session.kept, p.session.answered
 }

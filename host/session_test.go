@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -184,7 +184,7 @@ func TestSessions(t *testing.T) {
 			expect(t, "the newest", c.member(2).say(of(id, 20, 1), "a"), "applied at 23: a was number 20")
 			expect(t, "a long one", c.member(2).say(of(id, 21, 1), "a-long-one"), "executed at 24, answer lost")
 			for _, m := range c.members {
-				if n := m.group.sessions.bytes; n > 160 {
+				if n := m.group.sessions.Bytes(); n > 160 {
 					t.Errorf("n%d keeps %d bytes", m.id, n)
 				}
 			}
@@ -251,9 +251,9 @@ func TestSessions(t *testing.T) {
 // sameTables checks that all members have the same sessions (K8).
 func (c *cluster) sameTables() {
 	c.t.Helper()
-	want := c.members[0].group.sessions.pin().encode()
+	want := c.members[0].group.sessions.Pin().Encode()
 	for _, m := range c.members[1:] {
-		if got := m.group.sessions.pin().encode(); !bytes.Equal(got, want) {
+		if got := m.group.sessions.Pin().Encode(); !bytes.Equal(got, want) {
 			c.t.Errorf("n%d has the sessions %x, n1 has %x", m.id, got, want)
 		}
 	}
@@ -369,17 +369,17 @@ func TestSessionsOfADurableMachine(t *testing.T) {
 func TestUnknownSessionEntries(t *testing.T) {
 	for _, data := range [][]byte{
 		make([]byte, HeaderBytes),
-		make([]byte, sessionHead-1),
-		append(make([]byte, sessionHead-1), 99),
-		append(make([]byte, sessionHead-1), byte(kindRegister), 1),
-		append(make([]byte, sessionHead-1), byte(kindSessionCommand), 1, 2, 3),
-		append(make([]byte, sessionHead-1), byte(kindEnd)),
+		make([]byte, session.HeadBytes-1),
+		append(make([]byte, session.HeadBytes-1), 99),
+		append(make([]byte, session.HeadBytes-1), byte(session.KindRegister), 1),
+		append(make([]byte, session.HeadBytes-1), byte(session.KindCommand), 1, 2, 3),
+		append(make([]byte, session.HeadBytes-1), byte(session.KindEnd)),
 	} {
 		c := newCluster(t, 1).startAll()
 		m := c.elect(1)
 		p := &Proposal{Data: slices.Clone(data), session: &sessionProposal{}}
-		if len(data) < sessionHead {
-			p.Data = append(p.Data, make([]byte, sessionHead-len(data))...)
+		if len(data) < session.HeadBytes {
+			p.Data = append(p.Data, make([]byte, session.HeadBytes-len(data))...)
 		}
 		if err := m.group.Propose(p); err != nil {
 			t.Fatal(err)
@@ -392,140 +392,6 @@ func TestUnknownSessionEntries(t *testing.T) {
 	}
 }
 
-// TestSessionTable compares the table with a plain one, in random runs, and checks that it can be read back from
-// its bytes at any moment.
-func TestSessionTable(t *testing.T) {
-	for seed := range uint64(200) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		limits := SessionLimits{
-			SessionsMax: 1 + r.Uint32N(4), OpenMax: 1 + r.Uint32N(4),
-			AnswersMax: 4 + r.Uint32N(8), AnswerBytesMax: uint64(r.IntN(500)),
-		}
-		table, plain := newSessions(), plainTable{limits: limits}
-		for i := raft.Index(1); i <= 200; i++ {
-			if r.IntN(10) == 0 || len(plain.sessions) == 0 {
-				table.register(i, limits)
-				plain.register(i)
-				continue
-			}
-			c := of(raft.Index(1+r.IntN(int(i))), uint64(r.IntN(12)), uint64(r.IntN(3)))
-			if r.IntN(10) > 0 {
-				s := plain.sessions[r.IntN(len(plain.sessions))]
-				c.Session, c.Wanted = s.id, s.wanted+uint64(r.IntN(10)/8)
-				c.Serial = c.Wanted + uint64(r.IntN(5))
-			}
-			want := plain.take(i, c)
-			got, a := table.take(i, c)
-			if got != want || got == verdictAnswered && a.index != plain.at(c) {
-				t.Fatalf("seed %d: entry %d, %+v: %v, want %v", seed, i, c, got, want)
-			}
-			if got == verdictExecute {
-				if r.IntN(4) > 0 {
-					a.Keep(bytes.Repeat([]byte{1}, r.IntN(60)))
-				}
-				table.answered(a)
-			}
-			table.check(t)
-			if r.IntN(20) == 0 {
-				b := table.pin().encode()
-				section, err := ReadSessionTable(bytes.NewReader(b))
-				if err != nil {
-					t.Fatal(err)
-				}
-				if table, err = decodeSessions(section); err != nil {
-					t.Fatal(err)
-				}
-				if again := table.pin().encode(); !bytes.Equal(again, b) {
-					t.Fatalf("seed %d: %x is read back as %x", seed, b, again)
-				}
-			}
-		}
-	}
-}
-
-// check compares the table's sums with what is in it.
-func (t *sessions) check(test *testing.T) {
-	test.Helper()
-	n, answers, size := 0, 0, uint64(0)
-	for s := t.oldest; s != nil; s = s.newer {
-		if t.byID[s.id] != s || s.newer == nil && t.newest != s {
-			test.Fatalf("session %d is not where it should be", s.id)
-		}
-		n++
-		answers += len(s.answers)
-		for _, a := range s.answers {
-			size += uint64(len(a.bytes))
-		}
-	}
-	if n != len(t.byID) || answers != t.answers || size != t.bytes || size > t.limits.AnswerBytesMax {
-		test.Fatalf("%d sessions, %d answers, %d bytes; counted are %d, %d and %d",
-			n, answers, size, len(t.byID), t.answers, t.bytes)
-	}
-}
-
-// plainTable does by searching what sessions does by keeping count.
-type plainTable struct {
-	limits   SessionLimits
-	sessions []*plainSession // the one that was used the longest ago comes first
-}
-
-type plainSession struct {
-	id       raft.Index
-	wanted   uint64
-	executed map[uint64]raft.Index
-}
-
-func (p *plainTable) find(id raft.Index) int {
-	return slices.IndexFunc(p.sessions, func(s *plainSession) bool { return s.id == id })
-}
-
-func (p *plainTable) at(c SessionCommand) raft.Index {
-	return p.sessions[p.find(c.Session)].executed[c.Serial]
-}
-
-func (p *plainTable) answers() (n int) {
-	for _, s := range p.sessions {
-		n += len(s.executed)
-	}
-	return n
-}
-
-func (p *plainTable) register(i raft.Index) {
-	p.sessions = append(p.sessions, &plainSession{id: i, executed: map[uint64]raft.Index{}})
-	for len(p.sessions) > int(p.limits.SessionsMax) {
-		p.sessions = p.sessions[1:]
-	}
-}
-
-func (p *plainTable) take(i raft.Index, c SessionCommand) verdict {
-	n := p.find(c.Session)
-	if n < 0 {
-		return verdictExpired
-	}
-	s := p.sessions[n]
-	p.sessions = append(slices.Delete(p.sessions, n, n+1), s)
-	s.wanted = max(s.wanted, c.Wanted)
-	for serial := range s.executed {
-		if serial < s.wanted {
-			delete(s.executed, serial)
-		}
-	}
-	_, known := s.executed[c.Serial]
-	switch {
-	case c.Serial < s.wanted:
-		return verdictForgotten
-	case known:
-		return verdictAnswered
-	case c.Serial >= s.wanted+uint64(p.limits.OpenMax):
-		return verdictFull
-	}
-	s.executed[c.Serial] = i
-	for p.answers() > int(p.limits.AnswersMax) && p.sessions[0] != s {
-		p.sessions = p.sessions[1:]
-	}
-	return verdictExecute
-}
-
 // TestGoldenSessions pins the bytes of entries and of the table.
 func TestGoldenSessions(t *testing.T) {
 	limits := SessionLimits{SessionsMax: 300, OpenMax: 4, AnswersMax: 5, AnswerBytesMax: 600}
@@ -535,20 +401,20 @@ func TestGoldenSessions(t *testing.T) {
 	command.InSession(of(300, 7, 5))
 	end.EndSession(300)
 	for _, p := range []*Proposal{&register, &command, &end} {
-		binary.LittleEndian.PutUint64(p.Data[sessionMark:], 0x1122334455667788)
-		binary.LittleEndian.PutUint64(p.Data[sessionMark+8:], 9)
+		binary.LittleEndian.PutUint64(p.Data[session.MarkBytes:], 0x1122334455667788)
+		binary.LittleEndian.PutUint64(p.Data[session.MarkBytes+8:], 9)
 	}
-	table := newSessions()
-	table.register(2, limits)
-	table.register(300, limits)
+	table := session.NewTable()
+	table.Register(2, session.Limits(limits))
+	table.Register(300, session.Limits(limits))
 	for i, c := range []SessionCommand{of(300, 5, 5), of(300, 7, 5), of(300, 8, 5)} {
-		_, a := table.take(raft.Index(301+i), c)
+		_, a := table.Admit(raft.Index(301+i), session.Tag(c))
 		if i == 1 {
 			a.Keep([]byte("answer"))
 		} else if i == 2 {
 			a.Lose()
 		}
-		table.answered(a)
+		table.Store(a)
 	}
 	for _, c := range []struct {
 		name string
@@ -560,72 +426,11 @@ func TestGoldenSessions(t *testing.T) {
 		{"command", command.Data, "0000000000000000" + "8877665544332211" + "0900000000000000" + "02" +
 			"2c01000000000000" + "0700000000000000" + "0500000000000000" + "736574"},
 		{"end", end.Data, "000000000000000088776655443322110900000000000000032c01000000000000"},
-		{"table", table.pin().encode(), "424c5373" + "01" + "2100000000000000" +
+		{"table", table.Pin().Encode(), "424c5373" + "01" + "2100000000000000" +
 			"ac020405d80402020000ac02050300ad020002ae020106616e7377657201af0202"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
-		}
-	}
-}
-
-// FuzzDecodeSessions: no bytes make it panic, or take more memory than they could fill. What it can read is what
-// would be written.
-func FuzzDecodeSessions(f *testing.F) {
-	limits := SessionLimits{}.withDefaults()
-	table := newSessions()
-	f.Add(table.pin().encode()[sessionsHead:])
-	table.register(2, limits)
-	table.register(300, limits)
-	for i := range raft.Index(3) {
-		_, a := table.take(301+i, of(300, uint64(5+i), 5))
-		a.Keep([]byte("answer"))
-		table.answered(a)
-	}
-	f.Add(table.pin().encode()[sessionsHead:])
-	f.Add([]byte("000\x800\x0200\x00\xac00\x030\xad0\x01\x0600000"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		table, err := decodeSessions(b)
-		if err != nil {
-			return
-		}
-		if again := table.pin().encode()[sessionsHead:]; !bytes.Equal(again, b) {
-			t.Errorf("%x is read as %x", b, again)
-		}
-	})
-}
-
-// TestSameSessions: tables are compared but for answers that were lost.
-func TestSameSessions(t *testing.T) {
-	table := func(wanted uint64, answers ...func(*Answer)) []byte {
-		s := newSessions()
-		s.register(1, SessionLimits{}.withDefaults())
-		for i, answer := range answers {
-			_, a := s.take(raft.Index(2+i), of(1, wanted+uint64(i), wanted))
-			answer(a)
-			s.answered(a)
-		}
-		return s.pin().encode()[sessionsHead:]
-	}
-	keep := func(b string) func(*Answer) { return func(a *Answer) { a.Keep([]byte(b)) } }
-	none, lost := func(*Answer) {}, (*Answer).Lose
-	for name, c := range map[string]struct {
-		other []byte
-		want  bool
-	}{
-		"itself":         {table(1, keep("a"), keep("b")), true},
-		"one is lost":    {table(1, lost, keep("b")), true},
-		"both are lost":  {table(1, lost, lost), true},
-		"another answer": {table(1, keep("a"), keep("c")), false},
-		"lost, another":  {table(1, lost, keep("c")), false},
-		"no answer":      {table(1, none, keep("b")), false},
-		"fewer":          {table(1, keep("a")), false},
-		"other numbers":  {table(2, keep("a"), keep("b")), false},
-		"no sessions":    {new(sessions).pin().encode()[sessionsHead:], false},
-		"rot":            {[]byte{1}, false},
-	} {
-		if got := SameSessions(table(1, keep("a"), keep("b")), c.other); got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 }
@@ -643,60 +448,13 @@ func TestSessionsOfAFailedMachine(t *testing.T) {
 	m.c.expectExecuted()
 }
 
-// TestAnswersThatAreGoneAreForgotten: clients that give up each answer with their next command leave nothing
-// behind.
-func TestAnswersThatAreGoneAreForgotten(t *testing.T) {
-	table := newSessions()
-	table.register(1, SessionLimits{}.withDefaults())
-	for i := range uint64(1000) {
-		_, a := table.take(raft.Index(2+i), of(1, 1+i, 1+i))
-		a.Keep([]byte("a"))
-		table.answered(a)
-	}
-	if n := len(table.order); n > 100 {
-		t.Errorf("one answer is wanted, and %d are kept", n)
-	}
-}
-
-// TestBadSessionTables: a table that no correct member has written, or that only a newer one can read, is refused
-// with a reason. A member that began with a part of it would execute commands again that the others do not.
-func TestBadSessionTables(t *testing.T) {
-	good := []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 1, 5, 0} // a session 3 with two answers
-	for _, test := range []struct {
-		name    string
-		numbers []uint64
-		want    string
-	}{
-		{"good", good, ""},
-		{"more sessions than there can be", []uint64{1, 4, 5, 600, 2, 3, 1, 0, 4, 1, 0},
-			"2 sessions, and there can be 1"},
-		{"a session 0", []uint64{9, 4, 5, 600, 1, 0, 1, 0}, "a session 0 cannot be"},
-		{"a session twice", []uint64{9, 4, 5, 600, 2, 3, 1, 0, 3, 1, 0}, "a session 3 cannot be, or is there twice"},
-		{"an answer of no entry", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 0, 0}, "answer 1 at entry 0"},
-		{"an answer twice", []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 0, 5, 0}, "answer 1 at entry 5 follows 1"},
-		{"an answer of a newer version", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 4, 9}, "has state 9"},
-		{"an answer without its state", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 300}, "answer 1 ends before its state"},
-		{"with a version of commands", append(slices.Clone(good), 300), ""},
-		{"more than a table", append(slices.Clone(good), 0), "1 bytes follow its end"},
-		{"more than a version", append(slices.Clone(good), 2, 2), "1 bytes follow its end"},
-	} {
-		var b []byte
-		for _, n := range test.numbers {
-			b = binary.AppendUvarint(b, n)
-		}
-		_, err := decodeSessions(b)
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: %v, want %q", test.name, err, test.want)
-		}
-	}
-
-	table := newSessions()
-	section := table.pin().encode()
-	// A member that is restored from such a snapshot must not take the machine's state and leave the table.
+// TestRestoreRejectsBadSessionTable: a member must not restore the state machine from a snapshot whose session table
+// it cannot read.
+func TestRestoreRejectsBadSessionTable(t *testing.T) {
 	m := newCluster(t, 1).startAll().member(1)
 	meta := snapshot.Meta{Group: testGroup, Index: 5, Term: 1, Configuration: m.group.machineAt}
 	work := snapshotWork{group: m.group, write: func(w io.Writer) error {
-		_, err := w.Write(append([]byte(sessionsMagic), make([]byte, sessionsHead)...))
+		_, err := w.Write(append([]byte(session.Magic), make([]byte, session.TableHeadBytes)...))
 		return err
 	}}
 	if _, err := m.host.snapshotter.store(m.host.snapshots, meta, &work); err != nil {
@@ -705,23 +463,5 @@ func TestBadSessionTables(t *testing.T) {
 	err := m.group.restore(meta)
 	if err == nil || !strings.Contains(err.Error(), "format 0") || m.machine.commands != nil {
 		t.Errorf("a snapshot with a table that cannot be read: %v; the machine has %q", err, m.machine.commands)
-	}
-
-	for _, test := range []struct {
-		name   string
-		change func(b []byte) []byte
-		want   string
-	}{
-		{"good", func(b []byte) []byte { return b }, ""},
-		{"cut in its head", func(b []byte) []byte { return b[:sessionsHead-1] }, "EOF"},
-		{"cut behind its head", func(b []byte) []byte { return b[:sessionsHead+1] }, "after 1 of 5 bytes"},
-		{"something else", func(b []byte) []byte { b[0]++; return b }, "not there"},
-		{"of a newer version", func(b []byte) []byte { b[len(sessionsMagic)] = 3; return b }, "format 3"},
-		{"of no possible length", func(b []byte) []byte { b[sessionsHead-1] = 0xff; return b }, "bytes"},
-	} {
-		_, err := ReadSessionTable(bytes.NewReader(test.change(slices.Clone(section))))
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: %v, want %q", test.name, err, test.want)
-		}
 	}
 }

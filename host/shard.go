@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/wire"
@@ -63,14 +64,14 @@ type input struct {
 // Shard owns the cores of its groups: only Step touches them.
 type Shard struct {
 	host   *Host
-	inbox  *inbox[input]
+	inbox  *queue.Inbox[input]
 	groups []*Group // in the order in which it has heard of them
 
-	stepping sync.Mutex           // held by the goroutine that steps the shard: its own, or another one (see lend)
+	stepping sync.Mutex           // held by the goroutine that steps the shard: its own, or another one (see stepInline)
 	clock    func() time.Duration // for steps in other goroutines; nil if there must be none
 
-	awake   []*Group // those that are ticked: see awakeGroups
-	lookout lookout
+	awake           []*Group // those that are ticked: see awakeGroups
+	failureDetector failureDetector
 
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
@@ -88,7 +89,7 @@ type Shard struct {
 // Step gives the cores all that has come in, and the time, and carries out their effects. It reports whether there
 // is more to do. clock returns the time since some fixed moment, and never goes back.
 func (s *Shard) Step(clock func() time.Duration) (more bool) {
-	s.batch = s.inbox.take(s.batch)
+	s.batch = s.inbox.Take(s.batch)
 	if s.host.config.Tracer != nil && len(s.batch) > 0 {
 		s.host.hop(0, trace.Taken, 0, 0)
 	}
@@ -116,7 +117,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	}
 	clear(s.active)
 	s.active = s.active[:0]
-	return !s.inbox.empty()
+	return !s.inbox.Empty()
 }
 
 // passTime gives the cores a tick, if it is time for one. Step gives them messages first. So after a pause of the
@@ -382,16 +383,16 @@ func (s *Shard) carryOut(g *Group) {
 		s.host.applier.put(applyWork{group: g, restore: e.Restore})
 	}
 	for _, peer := range e.Send {
-		s.host.sender.inbox.put(sendWork{group: g, peer: peer}, 0, 0)
+		s.host.sender.inbox.Put(sendWork{group: g, peer: peer}, 0, 0)
 	}
 	if len(e.Apply) > 0 {
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
 	}
 	for _, l := range e.Load {
 		if l.For == 0 {
-			s.host.reader.inbox.put(loadWork{group: g, load: l}, 0, 0)
+			s.host.reader.inbox.Put(loadWork{group: g, load: l}, 0, 0)
 		} else {
-			s.host.sender.inbox.put(sendWork{group: g, load: &l}, 0, 0)
+			s.host.sender.inbox.Put(sendWork{group: g, load: &l}, 0, 0)
 		}
 	}
 	for _, r := range e.Reads {
@@ -412,11 +413,11 @@ func (s *Shard) carryOut(g *Group) {
 
 // close ends all calls that wait. Proposals have ended before.
 func (s *Shard) close(err error) {
-	s.inbox.close()
+	s.inbox.Close()
 	for _, g := range s.groups {
 		g.endCalls(err)
 	}
-	s.batch = s.inbox.take(s.batch)
+	s.batch = s.inbox.Take(s.batch)
 	for i := range s.batch {
 		s.batch[i].refuse(err)
 	}

@@ -8,22 +8,24 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/balsa-raft/balsa/host/internal/queue"
 )
 
-// TestLend: a goroutine that brings the only thing that there is to do does it itself. Otherwise the shard's
+// TestStepInline: a goroutine that brings the only thing that there is to do does it itself. Otherwise the shard's
 // goroutine is woken.
-func TestLend(t *testing.T) {
+func TestStepInline(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
 	s := m.host.shard
-	stepped := func() bool { return !m.host.writer.inbox.empty() }
+	stepped := func() bool { return !m.host.writer.inbox.Empty() }
 	woken := func() bool {
 		defer m.work()
-		return len(s.inbox.wake) > 0
+		return len(s.inbox.Woken()) > 0
 	}
 	propose := func(what string, stepsAtOnce bool) {
 		t.Helper()
-		for len(s.inbox.wake) > 0 {
-			<-s.inbox.wake
+		for len(s.inbox.Woken()) > 0 {
+			<-s.inbox.Woken()
 		}
 		m.propose(what)
 		expect(t, what+": stepped", stepped(), stepsAtOnce)
@@ -32,7 +34,7 @@ func TestLend(t *testing.T) {
 	}
 
 	propose("before the goroutines run", false)
-	s.lendTo(func() time.Duration { return m.now })
+	s.allowInline(func() time.Duration { return m.now })
 	propose("alone", true)
 	s.stepping.Lock()
 	propose("while another steps", false)
@@ -44,7 +46,7 @@ func TestLend(t *testing.T) {
 	m.work()
 	m.stalled[PartApplier] = false
 	propose("not alone", false)
-	s.lendTo(nil)
+	s.allowInline(nil)
 	propose("when the goroutines have ended", false)
 }
 
@@ -54,13 +56,16 @@ func TestYield(t *testing.T) { synctest.Test(t, testYield) }
 
 func testYield(t *testing.T) {
 	m := newCluster(t, 1).startAll().elect(1)
-	inbox := m.host.shard.inbox
+	notified := func() bool {
+		_, _, is := m.host.shard.inbox.Peek()
+		return is
+	}
 	var late *Proposal
 	yields := 0
 	m.host.applier.yield = func() {
 		yields++
 		late = m.propose("late")
-		expect(t, "the shard is woken by what comes meanwhile", inbox.poked, false)
+		expect(t, "the shard is woken by what comes meanwhile", notified(), false)
 	}
 	for i := range 2 * yieldEvery {
 		m.propose(fmt.Sprint(i))
@@ -71,7 +76,7 @@ func testYield(t *testing.T) {
 	m.step(PartShard)
 	m.step(PartApplier)
 	expect(t, "yields", yields, 2)
-	expect(t, "the shard is woken in the end", inbox.poked, true)
+	expect(t, "the shard is woken in the end", notified(), true)
 	m.host.applier.yield = nil
 	m.work()
 	expect(t, "what came meanwhile", m.outcome(late), fmt.Sprintf("applied at %d", m.group.Status().LastIndex))
@@ -89,11 +94,11 @@ func testYield(t *testing.T) {
 func TestCrash(t *testing.T) {
 	const mark = "BALSA_TEST_CRASH"
 	if os.Getenv(mark) != "" {
-		s := &Shard{host: &Host{}, inbox: newInbox[input]()}
-		s.lendTo(func() time.Duration { panic("the step is broken") })
+		s := &Shard{host: &Host{}, inbox: queue.NewInbox[input]()}
+		s.allowInline(func() time.Duration { panic("the step is broken") })
 		func() {
 			defer func() { recover() }()
-			s.lend()
+			s.stepInline()
 		}()
 		return
 	}

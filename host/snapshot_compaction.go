@@ -143,3 +143,12 @@ func (c *compaction) done(size int64) {
 	}
 	c.busy.Store(false)
 }
+
+// CompactSoon requests a snapshot of the current state and then a log compaction, however short the log is. It does not
+// wait. It does nothing if such a snapshot exists, or one is being written.
+func (g *Group) CompactSoon() {
+	if newest, ok, _ := g.host.snapshots.Latest(g.id); ok && newest.Index >= g.Executed() {
+		return
+	}
+	g.host.applier.put(applyWork{group: g, compact: true})
+}

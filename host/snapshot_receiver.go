@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -14,7 +15,7 @@ import (
 // durable.
 type Receiver struct {
 	host  *Host
-	inbox *inbox[receiveWork]
+	inbox *queue.Inbox[receiveWork]
 	batch []receiveWork // scratch
 }
 
@@ -23,7 +24,7 @@ type receiveWork struct {
 	from  raft.NodeID
 	chunk raft.InstallSnapshot
 
-	farewell bool // see group_leave.go
+	barrier bool // see group_leave.go
 }
 
 // receiveBytesMax bounds the chunks that wait here. Chunks over it are dropped, and are sent again.
@@ -38,15 +39,15 @@ type incoming struct {
 
 // Step writes what has come in. It reports whether there is more to do.
 func (r *Receiver) Step() (more bool) {
-	r.batch = r.inbox.take(r.batch)
+	r.batch = r.inbox.Take(r.batch)
 	for i := range r.batch {
-		if work := &r.batch[i]; work.farewell {
-			r.farewell(work.group)
+		if work := &r.batch[i]; work.barrier {
+			r.barrier(work.group)
 		} else {
 			r.take(work)
 		}
 	}
-	return !r.inbox.empty()
+	return !r.inbox.Empty()
 }
 
 func (r *Receiver) take(work *receiveWork) {
@@ -83,7 +84,7 @@ func (r *Receiver) take(work *receiveWork) {
 		}
 		final := *c
 		final.Data = nil
-		r.host.shard.inbox.put(input{kind: inputMessage, group: g, from: work.from, message: final}, 0, 0)
+		r.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: work.from, message: final}, 0, 0)
 	}
 }
 

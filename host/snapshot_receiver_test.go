@@ -150,7 +150,7 @@ func TestSnapshotThatIsThereAlready(t *testing.T) {
 	if len(leader.host.sender.streams) != 1 {
 		t.Fatal("it is not being sent a snapshot")
 	}
-	m.host.receiver.inbox.take(nil)
+	m.host.receiver.inbox.Take(nil)
 	m.receive(1, leader.sentCopy())
 	m.step(PartReceiver)
 	c.network = nil

@@ -103,7 +103,7 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	g.kept = m.Index
 	g.executed.Store(uint64(m.Index))
 	g.refilled()
-	a.host.shard.inbox.put(input{kind: inputRefilled, group: g, applied: g.taken}, 0, 0)
+	a.host.shard.inbox.Put(input{kind: inputRefilled, group: g, applied: g.taken}, 0, 0)
 	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the machine
 	held := g.unexecuted
 	g.unexecuted = nil

@@ -179,7 +179,7 @@ func (a *Applier) pinCopy(g *Group, t *Taking, m snapshot.Meta) {
 		return
 	}
 	g.compaction.busy.Store(true)
-	work := snapshotWork{group: g, meta: m, write: g.sessions.pin().before(write), taking: t}
+	work := snapshotWork{group: g, meta: m, write: withSessions(g.sessions.Pin(), write), taking: t}
 	a.host.snapshotter.put(work)
 }
 

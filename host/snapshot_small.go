@@ -147,7 +147,7 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	a.host.snapshotter.put(snapshotWork{
 		group:   g,
 		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Small: true},
-		write:   g.sessions.pin().before(g.place.write),
+		write:   withSessions(g.sessions.Pin(), g.place.write),
 		compact: g.compaction.begin(),
 		spare:   keep,
 	})

@@ -406,7 +406,7 @@ func TestSnapshotResumes(t *testing.T) {
 }
 
 // TestWhoAnswersGetsItsShare: two members are being sent a snapshot at a low rate, and one of them does not
-// answer. The other one is sent every second chunk, however the allowance grows.
+// answer. The other one is sent every second chunk, however the token bucket grows.
 func TestWhoAnswersGetsItsShare(t *testing.T) {
 	for _, answers := range []raft.NodeID{3, 4} { // the one that was served first, and the other one
 		whoAnswersGetsItsShare(t, answers)
@@ -593,7 +593,7 @@ func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
 	m.step(PartSnapshotter) // what is left to do of the start
 	m.host.applier.put(applyWork{group: m.group, damaged: m.group.taken})
 	m.step(PartApplier)
-	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.work), 0)
+	expect(t, "snapshots that are to be written", m.group.toSnapshot.Len(), 0)
 }
 
 // full is a machine that cannot take a snapshot.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -13,7 +14,7 @@ import (
 // Snapshotter writes snapshots of the states that the applier has pinned.
 type Snapshotter struct {
 	host *Host
-	crew *crew[snapshotWork]
+	pool *queue.Pool[snapshotWork]
 	// rest returns what is called between two pieces of a snapshot. That fails once the group has stopped. If rest is
 	// nil, there are no rests.
 	rest func(*Group) func() error
@@ -27,11 +28,11 @@ const snapshottersMax = 16
 
 func newSnapshotter(h *Host) *Snapshotter {
 	s := &Snapshotter{host: h}
-	s.crew = newCrew(s.do, snapshottersMax)
+	s.pool = queue.NewPool(s.do, snapshottersMax)
 	return s
 }
 
-func (s *Snapshotter) put(work snapshotWork) { s.crew.put(&work.group.toSnapshot, work) }
+func (s *Snapshotter) put(work snapshotWork) { s.pool.Put(&work.group.toSnapshot, work) }
 
 type snapshotWork struct {
 	group   *Group
@@ -42,15 +43,15 @@ type snapshotWork struct {
 	offer   bool                  // it is for other members
 	taking  *Taking               // a caller waits for it: see snapshot_request.go
 
-	farewell bool // see group_leave.go
+	barrier bool // see group_leave.go
 }
 
 // Step writes what waits. It reports whether there is more to do.
-func (s *Snapshotter) Step() (more bool) { return s.crew.step() }
+func (s *Snapshotter) Step() (more bool) { return s.pool.Step() }
 
 func (s *Snapshotter) do(work *snapshotWork) {
-	if work.farewell {
-		s.farewell(work.group)
+	if work.barrier {
+		s.barrier(work.group)
 		return
 	}
 	if err := work.group.Err(); err != nil {
@@ -75,7 +76,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	if err := g.sync(); err != nil {
 		g.unwritten = err
 		s.giveUp(work, err)
-		s.host.shard.inbox.put(input{kind: inputFailed, group: g, err: err}, 0, 0)
+		s.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
 	if work.write == nil {
@@ -106,7 +107,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	s.host.logger.Debug("a snapshot was written", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
-	s.host.shard.inbox.put(in, 0, 0)
+	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
 }
 
@@ -126,7 +127,7 @@ func (s *Snapshotter) writeOffer(work *snapshotWork) {
 		s.host.logger.Warn("a snapshot for members that need one could not be written; it will be tried again",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 	default:
-		s.host.sender.inbox.put(sendWork{group: g, offer: &m}, 0, 0)
+		s.host.sender.inbox.Put(sendWork{group: g, offer: &m}, 0, 0)
 	}
 }
 
@@ -147,7 +148,7 @@ func (s *Snapshotter) giveUp(work *snapshotWork, err error) {
 
 // close gives up what waits.
 func (s *Snapshotter) close() {
-	for l, work := s.crew.take(); l != nil; l, work = s.crew.take() {
+	for l, work := s.pool.Take(); l != nil; l, work = s.pool.Take() {
 		for i := range work {
 			s.giveUp(&work[i], ErrClosed)
 		}

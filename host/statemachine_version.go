@@ -1,9 +1,9 @@
 package host
 
 import (
-	"encoding/binary"
 	"fmt"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -23,9 +23,7 @@ type Versioned interface {
 // SetCommandVersion makes p the entry after which commands of a version may follow. The caller must have made sure that
 // every member knows that version.
 func (p *Proposal) SetCommandVersion(v uint32) {
-	b := make([]byte, sessionHead, sessionHead+versionBytes)
-	b[sessionHead-1] = byte(kindVersion)
-	p.Data, p.session = binary.LittleEndian.AppendUint32(b, v), &sessionProposal{}
+	p.Data, p.session = session.EncodeVersion(v), &sessionProposal{}
 }
 
 // CommandVersion returns the newest version of commands that there can be in the log, as far as this member has
@@ -34,10 +32,10 @@ func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load())
 
 // takeVersion takes in that the table has changed. It fails if there can be commands that the machine does not know.
 func (g *Group) takeVersion(i raft.Index) error {
-	if err := knows(g.machine, g.sessions.version, i); err != nil {
+	if err := knows(g.machine, g.sessions.Version(), i); err != nil {
 		return err
 	}
-	g.commandVersion.Store(g.sessions.version)
+	g.commandVersion.Store(g.sessions.Version())
 	return nil
 }
 

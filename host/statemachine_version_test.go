@@ -37,7 +37,7 @@ func TestUnknownVersion(t *testing.T) {
 	}
 	expect(t, "what the new program has executed", strings.Join(m.machine.commands, " "), "old new")
 
-	table := m.group.sessions.pin().encode()
+	table := m.group.sessions.Pin().Encode()
 	old.group.machine = old.machine
 	if err := old.group.restoreSessions(strings.NewReader(string(table)), 9); err == nil {
 		t.Error("the old program begins with a snapshot of the new one")

@@ -63,21 +63,21 @@ func (h *Host) Slept() { h.shard.slept = true }
 func (h *Host) Idle(p Part) bool {
 	switch p {
 	case PartShard:
-		return h.shard.inbox.empty()
+		return h.shard.inbox.Empty()
 	case PartWriter:
-		return h.writer.inbox.empty() && !h.writer.saved
+		return h.writer.inbox.Empty() && !h.writer.saved
 	case PartApplier:
-		return h.applier.crew.idle()
+		return h.applier.pool.Idle()
 	case PartReader:
-		return h.reader.inbox.empty()
+		return h.reader.inbox.Empty()
 	case PartSnapshotter:
-		return h.snapshotter.crew.idle()
+		return h.snapshotter.pool.Idle()
 	case PartSender:
-		return h.sender.inbox.empty()
+		return h.sender.inbox.Empty()
 	case PartReceiver:
-		return h.receiver.inbox.empty()
+		return h.receiver.inbox.Empty()
 	}
-	return p == PartRest || len(h.preparer.inbox.wake) == 0
+	return p == PartRest || len(h.preparer.inbox.Woken()) == 0
 }
 
 // Sending reports whether snapshots or old entries are on their way to members. PartSender then has to be stepped

@@ -51,7 +51,7 @@ func (e *ending) ended() bool {
 
 // wait hands a waiter to the shard.
 func (g *Group) wait(w waiter) {
-	if !g.host.shard.inbox.put(input{kind: inputWaiter, group: g, waiter: w}, 0, 0) {
+	if !g.host.shard.inbox.Put(input{kind: inputWaiter, group: g, waiter: w}, 0, 0) {
 		w.end(ErrClosed)
 	}
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -10,21 +11,21 @@ import (
 // is needed, and notes that the last batch is durable.
 type Preparer struct {
 	host    *Host
-	inbox   *inbox[struct{}] // only its wake is used
-	appends uint64           // when Rest was last called
-	failing bool             // the last try failed, and that was reported
+	inbox   *queue.Inbox[struct{}] // only its wake is used
+	appends uint64                 // when Rest was last called
+	failing bool                   // the last try failed, and that was reported
 
 	// See wal_shared.go.
 	relieveAt int64
 	rests     uint64 // calls of Rest since the last append
 }
 
-func (p *Preparer) poke() { p.inbox.poke() }
+func (p *Preparer) poke() { p.inbox.Wake() }
 
 // Step prepares what the log will need next.
 func (p *Preparer) Step() {
 	select {
-	case <-p.inbox.wake: // if Step is called without reading it; a poke from here on wakes the part again
+	case <-p.inbox.Woken(): // if Step is called without reading it; a poke from here on wakes the part again
 	default:
 	}
 	if p.host.Err() != nil {

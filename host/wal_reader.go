@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -10,7 +11,7 @@ import (
 // Reader reads old entries back from the log for this member's state machine.
 type Reader struct {
 	host  *Host
-	inbox *inbox[loadWork]
+	inbox *queue.Inbox[loadWork]
 	batch []loadWork // scratch
 }
 
@@ -21,11 +22,11 @@ type loadWork struct {
 
 // Step reads everything that is asked for. It reports whether there is more to do.
 func (r *Reader) Step() (more bool) {
-	r.batch = r.inbox.take(r.batch)
+	r.batch = r.inbox.Take(r.batch)
 	for _, w := range r.batch {
 		r.host.load(w)
 	}
-	return !r.inbox.empty()
+	return !r.inbox.Empty()
 }
 
 // load reads entries back for the core, and returns how many bytes they have.
@@ -43,6 +44,6 @@ func (h *Host) load(w loadWork) (bytes int64) {
 	for i := range es {
 		bytes += int64(es[i].Size())
 	}
-	h.shard.inbox.put(input{kind: inputLoaded, group: w.group, load: w.load, entries: es}, 0, 0)
+	h.shard.inbox.Put(input{kind: inputLoaded, group: w.group, load: w.load, entries: es}, 0, 0)
 	return bytes
 }

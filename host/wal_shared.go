@@ -95,7 +95,7 @@ func (n gain) request(share int64) {
 	g := n.group
 	if n.upTo > 0 {
 		in := input{kind: inputSnapshotted, group: g, compact: n.upTo, spare: spare{upTo: share}}
-		g.host.shard.inbox.put(in, 0, 0)
+		g.host.shard.inbox.Put(in, 0, 0)
 	}
 	if n.snapshot {
 		g.compaction.squeezing.Store(true)
@@ -167,6 +167,6 @@ func (a *Applier) squeeze(g *Group, share int64) {
 	defer g.compaction.squeezing.Store(false)
 	if g.taken > 0 && g.canPin() {
 		g.compaction.squeeze(g.taken, share)
-		a.replace(g, 1)
+		a.snapshotNow(g, 1)
 	}
 }

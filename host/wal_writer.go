@@ -3,6 +3,7 @@ package host
 import (
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/wal"
@@ -11,7 +12,7 @@ import (
 // Writer owns the log.
 type Writer struct {
 	host     *Host
-	inbox    *inbox[saveWork]
+	inbox    *queue.Inbox[saveWork]
 	bytesMax int           // of a batch, unless a single save is larger
 	appended atomic.Uint64 // bytes that were ever put
 	busy     atomic.Bool   // a batch is being made durable; cleared before the shard is told
@@ -27,7 +28,7 @@ type saveWork struct {
 	save  wal.Save
 	bytes int
 
-	farewell bool // see group_leave.go; there is nothing to save
+	barrier bool // see group_leave.go; there is nothing to save
 }
 
 // writeBytesMax bounds a batch. While the disk is stuck more than that may pile up, and a batch that does not fit
@@ -40,7 +41,7 @@ func (w *Writer) put(g *Group, s *raft.Save) {
 		work.bytes += int(s.Entries[i].Size())
 	}
 	w.appended.Add(uint64(work.bytes))
-	w.inbox.put(work, work.bytes, 0)
+	w.inbox.Put(work, work.bytes, 0)
 }
 
 func walSave(g raft.GroupID, s *raft.Save) wal.Save {
@@ -55,9 +56,9 @@ func walSave(g raft.GroupID, s *raft.Save) wal.Save {
 func (w *Writer) Step() (more bool) {
 	if w.saved {
 		w.report()
-		return !w.inbox.empty()
+		return !w.inbox.Empty()
 	}
-	w.batch = w.inbox.takeUpTo(w.bytesMax, func(work *saveWork) int { return work.bytes }, w.batch)
+	w.batch = w.inbox.TakeUpTo(w.bytesMax, func(work *saveWork) int { return work.bytes }, w.batch)
 	if len(w.batch) == 0 || w.host.Err() != nil {
 		return false
 	}
@@ -74,7 +75,7 @@ func (w *Writer) Step() (more bool) {
 func (w *Writer) save() error {
 	w.saves = w.saves[:0]
 	for i := range w.batch {
-		if !w.batch[i].farewell {
+		if !w.batch[i].barrier {
 			w.saves = append(w.saves, w.batch[i].save)
 		}
 	}
@@ -105,22 +106,22 @@ func (w *Writer) report() {
 	w.busy.Store(false)
 	idle := false
 	for i := range w.batch {
-		if w.batch[i].farewell {
+		if w.batch[i].barrier {
 			w.host.directory.left(w.batch[i].group)
 			continue
 		}
 		// A group's later save covers its earlier ones.
 		if work := &w.batch[i]; i+1 == len(w.batch) || w.batch[i+1].group != work.group {
-			first, _ := w.host.shard.inbox.add(input{kind: inputPersisted, group: work.group, seq: work.seq}, 0, 0)
+			first, _ := w.host.shard.inbox.Add(input{kind: inputPersisted, group: work.group, seq: work.seq}, 0, 0)
 			idle = idle || first
 		}
 	}
 	switch {
 	case !idle:
-	case w.inbox.empty():
-		w.host.shard.lend()
+	case w.inbox.Empty():
+		w.host.shard.stepInline()
 	default: // the next batch comes first: the disk would be idle while this goroutine steps the shard
-		w.host.shard.inbox.poke()
+		w.host.shard.inbox.Wake()
 	}
 	w.host.preparer.poke()
 }

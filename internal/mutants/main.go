@@ -6,7 +6,7 @@
 //	go run ./internal/mutants -seeds 2000            # random seeds of the simulator, for raft, host, wal and snapshot
 //	go run ./internal/mutants -seeds 2000 -blind     # the same, with only what clients see
 //	go run ./internal/mutants -seeds 2000 -only lease,raft/read.go
-//	go run ./internal/mutants -seeds 300 -workload groups -only host/sleep,host/snapshot_refill.go,host/rem
+//	go run ./internal/mutants -seeds 300 -workload groups -only host/quiesce,host/snapshot_refill.go,host/group_
 //
 // It keeps the results in mutants.out, a Markdown page that is not committed.
 package main

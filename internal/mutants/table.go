@@ -30,7 +30,16 @@ var rooms = []room{
 }
 
 func (m *mutant) room() room {
-	return rooms[slices.IndexFunc(rooms, func(r room) bool { return r.dir == path.Dir(m.file) })]
+	has := func(r room) bool {
+		return r.dir == path.Dir(m.file) || slices.Contains(alsoIn[r.dir], path.Dir(m.file))
+	}
+	return rooms[slices.IndexFunc(rooms, has)]
+}
+
+// alsoIn lists further packages whose mutants and tests count as those of a room, by its dir.
+var alsoIn = map[string][]string{
+	".":    {"internal/arena", "internal/codec", "test/api"},
+	"host": {"host/internal/datadir", "host/internal/queue", "host/internal/session"},
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
@@ -620,24 +629,24 @@ func (c Configuration) ids`,
 
 	// host
 
-	{"session-answered-twice", "host/session.go",
+	{"session-answered-twice", "host/internal/session/table.go",
 		`n, found := s.find(c.Serial)
 	if found {`, `n, found := s.find(c.Serial)
-	if found && s.answers[n].state == answerKept {`,
+	if found && s.responses[n].state == answerKept {`,
 		"a command whose answer was lost is executed again"},
-	{"session-forgets-too-little", "host/session.go",
+	{"session-forgets-too-little", "host/internal/session/table.go",
 		`if c.Serial < s.wanted {
-		return verdictForgotten, nil
+		return Released, nil
 	}`, `if c.Serial+1 < s.wanted {
-		return verdictForgotten, nil
+		return Released, nil
 	}`,
 		"a late copy of a command whose answer is not wanted any more is executed again"},
-	{"session-answers-not-in-snapshots", "host/session_snapshot.go",
-		`for _, a := range s.answers {
-			answers = append(answers, *a)`, `for _, a := range s.answers[min(1, len(s.answers)):] {
-			answers = append(answers, *a)`,
+	{"session-answers-not-in-snapshots", "host/internal/session/snapshot.go",
+		`for _, a := range s.responses {
+			responses = append(responses, *a)`, `for _, a := range s.responses[min(1, len(s.responses)):] {
+			responses = append(responses, *a)`,
 		"who was restored from a snapshot executes a command twice"},
-	{"session-that-expired-says-no", "host/session_apply.go",
+	{"session-that-expired-says-no", "host/session.go",
 		`fmt.Errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired)`,
 		`fmt.Errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)`,
 		"a client is told that its command was not executed, and it was"},
@@ -685,7 +694,7 @@ func (c Configuration) ids`,
 			g.caughtUp()`, `		if r.index > 0 {
 			g.caughtUp()`,
 		"after a start one read of an old entry makes all others believe that the member has caught up"},
-	{"promise-of-before-forgotten", "host/promise.go",
+	{"promise-of-before-forgotten", "host/internal/datadir/promise.go",
 		`	if promise <= longest {
 		return longest, nil`, `	if promise <= longest {
 		return promise, nil`,
@@ -779,11 +788,11 @@ func (c Configuration) ids`,
 		`	g.tellConfiguration(s.Index)
 	again := g.skipped`, `	again := g.skipped`,
 		"who waits for a change of the members waits for ever, though it is made"},
-	{"session-wants-not-in-snapshots", "host/session_snapshot.go",
+	{"session-wants-not-in-snapshots", "host/internal/session/snapshot.go",
 		`pinnedSession{id: s.id, wanted: s.wanted,`, `pinnedSession{id: s.id, wanted: s.wanted / 2,`,
 		"who was restored from a snapshot executes a late copy that the others refuse"},
-	{"session-limits-not-in-snapshots", "host/session_snapshot.go",
-		`p := pinnedSessions{limits: t.limits,`, `p := pinnedSessions{limits: newSessions().limits,`,
+	{"session-limits-not-in-snapshots", "host/internal/session/snapshot.go",
+		`p := Pinned{limits: t.limits,`, `p := Pinned{limits: NewTable().limits,`,
 		"who was restored from a snapshot forgets other sessions than the others do"},
 	{"start-keeps-what-a-snapshot-contradicts", "host/group_recover.go",
 		`return m.Index <= s.Last && term == m.Term`, `return m.Index <= s.Last && term > 0`,
@@ -820,16 +829,16 @@ func (c Configuration) ids`,
 		return nil
 	}
 `, ``, "a caller is given the result of another member's command"},
-	{"session-in-use-is-forgotten", "host/session.go",
+	{"session-in-use-is-forgotten", "host/internal/session/table.go",
 		`	t.unlink(s)
 	t.link(s)
 	if c.Wanted`, `	if c.Wanted`, "a session expires that is in use"},
-	{"sessions-restored-in-another-order", "host/session_snapshot.go",
+	{"sessions-restored-in-another-order", "host/internal/session/snapshot.go",
 		`for s := t.oldest; s != nil; s = s.newer {
 		first`, `for s := t.newest; s != nil; s = s.older {
 		first`, "sessions expire on one member that live on another"},
-	{"wanted-not-in-snapshots", "host/session_snapshot.go",
-		`pinnedSession{id: s.id, wanted: s.wanted, answers`, `pinnedSession{id: s.id, answers`,
+	{"wanted-not-in-snapshots", "host/internal/session/snapshot.go",
+		`pinnedSession{id: s.id, wanted: s.wanted, responses`, `pinnedSession{id: s.id, responses`,
 		"who was restored executes what others refuse"},
 	{"restored-to-before-what-it-kept", "host/applier.go",
 		`err == nil && m.Index > g.kept && !r.Meta().Small {`, `err == nil && !r.Meta().Small {`,
@@ -840,8 +849,8 @@ func (c Configuration) ids`,
 	same = true`, `		return true, nil
 	}
 	same = true`, "a machine lacks commands that the log has no more"},
-	{"epoch-that-was-given-before", "host/epoch.go",
-		`epoch = max(epoch, last+epochStep)`, `epoch = max(epoch, last)`,
+	{"epoch-that-was-given-before", "host/internal/datadir/epoch.go",
+		`epoch = max(epoch, last+EpochStep)`, `epoch = max(epoch, last)`,
 		"after the clock was set back a member's numbers come again"},
 	{"aborted-read-asked-under-a-lease", "host/read.go",
 		`			s.held = append(s.held, a.reads...)
@@ -864,8 +873,8 @@ func (c Configuration) ids`,
 	g.readsWaiting.Add(-int64(len(reads)))`, `	}
 	g.readsWaiting.Add(-int64(len(reads) / 2))`,
 		"after some time a member takes no read any more"},
-	{"queue-that-is-never-empty", "host/inbox.go",
-		`q.items, q.bytes, q.poked = spare[:0], 0, false`, `q.items, q.poked = spare[:0], false`,
+	{"queue-that-is-never-empty", "host/internal/queue/inbox.go",
+		`q.items, q.bytes, q.notified = spare[:0], 0, false`, `q.items, q.notified = spare[:0], false`,
 		"after some time a member hears nobody any more"},
 	{"snapshots-are-kept", "host/snapshot_writer.go",
 		`if err := h.snapshots.Prune(g.id, before); err != nil {`,

@@ -137,18 +137,18 @@ var ofBalsa = []mutant{
 
 	// commands
 
-	{"command-grows-into-the-next", "arena.go",
+	{"command-grows-into-the-next", "internal/arena/arena.go",
 		`return b[:len(b):len(b)]`, `return b`,
 		"a command is written over by the one after it"},
-	{"room-that-is-given-twice", "arena.go",
+	{"room-that-is-given-twice", "internal/arena/arena.go",
 		`	a.free = a.free[len(b):]
 `, ``,
 		"a command is written over by the one after it"},
-	{"room-with-something-in-it", "arena.go",
+	{"room-with-something-in-it", "internal/arena/arena.go",
 		`	clear(b)
 `, ``,
 		"a codec that has failed once makes the next command fail"},
-	{"command-that-nobody-can-read", "codec.go",
+	{"command-that-nobody-can-read", "internal/codec/codec.go",
 		`	if codec.lossless {`, `	if codec.lossless || len(b) == 0 {`,
 		"one command stops every member, again at each start"},
 	{"command-that-is-not-appended", "node.go",

@@ -83,7 +83,11 @@ func (r Release) Build(t testing.TB, pkg string) string {
 // BuildToday builds a program from today's source, and returns its path.
 func BuildToday(t testing.TB, pkg string) string {
 	t.Helper()
-	return build(t, ".", pkg)
+	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output() // pkg is relative to it, not to the test
+	if err != nil {
+		t.Fatalf("find the module's directory: %v", err)
+	}
+	return build(t, string(bytes.TrimSpace(module)), pkg)
 }
 
 func build(t testing.TB, dir, pkg string, flags ...string) string {

@@ -101,7 +101,7 @@ func bugTests(t *testing.T, src *source) map[string]bool {
 			continue
 		}
 		pkg := path.Base(f.dir)
-		if f.dir == root {
+		if f.dir == root || f.dir == "test/api" {
 			pkg = "balsa"
 		}
 		for _, d := range testsOf(f) {

@@ -31,8 +31,9 @@ var (
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
-		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "listen.go:bind",
-		"transport/ask.go:Ask", "members.go:FindPlace", "moves.go:FindMember", "tls.go:FindPlace", "tls.go:FindMember",
+		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "process_listen.go:bind",
+		"transport/ask.go:Ask", "members.go:FindPlace", "rediscovery.go:FindMember", "tls.go:FindPlace",
+		"tls.go:FindMember",
 	}
 )
 

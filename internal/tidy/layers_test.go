@@ -59,12 +59,18 @@ var layers = []layer{
 	{path: "transport/memnet", only: []string{}},
 	{path: "wal"},
 	{path: "snapshot"},
+	{path: "host/internal/queue", only: []string{"internal/must"}},
+	{path: "host/internal/uvarint", only: []string{}},
+	{path: "host/internal/session", only: []string{"internal/must", "raft", "host/internal/uvarint"}},
+	{path: "host/internal/datadir", only: []string{"vfs", "raft"}},
 	{path: "host"},
-	{path: "certs", only: []string{}}, // for embedders, too
-	{path: "internal/long"},           // for tests
+	{path: "certs", only: []string{}},                  // for embedders, too
+	{path: "internal/long"},                            // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
 	{path: "transport", only: []string{"internal/endpoint", "internal/must", "raft", "wire"},
 		tests: []string{"certs"}}, // satisfies host's interface unseen
+	{path: "internal/arena", only: []string{}},
+	{path: "internal/codec", only: []string{}},
 	{path: root},
 	{path: "internal/released/member", only: []string{root}},                          // built with each release
 	{path: "balsatest", only: []string{"vfs", "vfs/memfs", "transport/memnet", root}}, // for embedders' own tests

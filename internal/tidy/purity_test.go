@@ -21,7 +21,9 @@ import (
 )
 
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run.
-var pure = []string{"raft", "host"}
+var pure = []string{
+	"raft", "host", "host/internal/datadir", "host/internal/queue", "host/internal/session", "host/internal/uvarint",
+}
 
 // bannedImports are trees of the standard library that a pure package may not know. raft is a function with a memory;
 // host reaches files through vfs and peers through its transport, or the simulator could not stand in for them.
@@ -48,7 +50,7 @@ func TestPurity(t *testing.T) {
 
 func TestPurityPlanted(t *testing.T) {
 	src := loadPlanted(t, "purity")
-	for _, dir := range pure {
+	for dir := range bannedImports {
 		expectPlanted(t, &source{root: dir, files: filesOf(src, dir)}, checkPurity(t, src, dir))
 	}
 }
@@ -92,9 +94,10 @@ func checkPurity(t *testing.T, src *source, dir string) (found []finding) {
 }
 
 func checkImports(src *source, f *file) (found []finding) {
+	top, _, _ := strings.Cut(f.dir, "/") // host's rules hold for the packages below it
 	for _, spec := range f.ast.Imports {
 		p := importPath(spec)
-		if slices.ContainsFunc(bannedImports[f.dir], func(tree string) bool { return isOrIsBelow(p, tree) }) {
+		if slices.ContainsFunc(bannedImports[top], func(tree string) bool { return isOrIsBelow(p, tree) }) {
 			found = append(found, src.at(spec.Pos(),
 				"%s may not import %s: it would no longer depend on its inputs alone", f.dir, p))
 		}

@@ -18,6 +18,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
+// patience is how long a test waits for something that takes milliseconds on a machine that is not busy.
+// It is in this file because internal/released/add compiles the released*_test.go files without the others.
+const patience = 30 * time.Second
+
 // booking is a command of an embedder's program, and its answer the new balance.
 type booking struct {
 	Account string

@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// patience is how long a test waits for something that takes milliseconds on a machine that is not busy.
-const patience = 30 * time.Second
-
 // nap is how long a watch sleeps. If a nap lasts longer than awake, the machine has stood still.
 const nap, awake = 2 * time.Millisecond, 10 * time.Millisecond
 

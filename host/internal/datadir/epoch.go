@@ -1,0 +1,31 @@
+package datadir
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// epochFile has the epoch of the last start: u64.
+var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8}
+
+// EpochStep exceeds the number of requests that a member makes between two starts. It numbers them from its epoch on.
+const EpochStep = 1 << 40
+
+// NextEpoch stores and returns an epoch above the epochs and request numbers of all earlier starts: clock, or more if
+// the clock was set back. With a lower one, leaders would drop this member's forwarded proposals as duplicates until
+// the clock has caught up.
+func NextEpoch(fsys vfs.FS, dir string, clock uint64) (uint64, error) {
+	epoch := clock
+	body, err := epochFile.Read(fsys, dir)
+	switch {
+	case err == nil:
+		last := binary.LittleEndian.Uint64(body)
+		epoch = max(epoch, last+EpochStep)
+	case !errors.Is(err, fs.ErrNotExist):
+		return 0, err
+	}
+	return epoch, epochFile.Write(fsys, dir, binary.LittleEndian.AppendUint64(nil, epoch))
+}

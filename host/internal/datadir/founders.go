@@ -1,0 +1,48 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has it before the first
+// leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
+var FoundersFile = File{Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true}
+
+// Founders returns given or, if that is empty, the stored configuration, which may be empty too. It stores the first
+// one that is given.
+func Founders(fsys vfs.FS, dir string, given raft.Configuration) (raft.Configuration, error) {
+	content, err := FoundersFile.ReadContent(fsys, dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && len(given.Members) == 0:
+		return given, nil
+	case errors.Is(err, fs.ErrNotExist):
+		return given, WriteFounders(fsys, dir, given)
+	case err != nil:
+		return given, err
+	case len(given.Members) > 0:
+		return given, nil // its addresses are newer
+	}
+	kept, err := DecodeFounders(content)
+	if err != nil {
+		return given, FoundersFile.WrapError(dir, err)
+	}
+	return kept, nil
+}
+
+// WriteFounders replaces FoundersFile in dir.
+func WriteFounders(fsys vfs.FS, dir string, c raft.Configuration) error {
+	return FoundersFile.Write(fsys, dir, raft.AppendConfiguration(nil, c))
+}
+
+// DecodeFounders decodes the content of FoundersFile.
+func DecodeFounders(content []byte) (c raft.Configuration, err error) {
+	body, err := FoundersFile.decode(content)
+	if err != nil {
+		return c, err
+	}
+	return raft.DecodeConfiguration(body)
+}

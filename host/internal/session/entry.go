@@ -1,0 +1,121 @@
+package session
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Session entries have origin zero, which no member uses. Their header continues from there:
+//
+//	0 u64 | origin u64 | id u64 | kind u8 | fields of the kind | command
+//
+//	kind 1  registration   SessionsMax u32, OpenMax u32, AnswersMax u32, AnswerBytesMax u64
+//	kind 2  command        session u64, serial u64, wanted u64; then the command
+//	kind 3  end            session u64
+//	kind 4  version        version u32; it concerns all commands, and not sessions
+//
+// So other commands pay nothing for sessions.
+
+const (
+	MarkBytes    = 8                   // bytes before origin and id
+	HeadBytes    = MarkBytes + 2*8 + 1 // up to the fields
+	limitsBytes  = 3*4 + 8             // kind 1
+	tagBytes     = 3 * 8               // kind 2
+	endBytes     = 8                   // kind 3
+	versionBytes = 4                   // kind 4
+)
+
+// Kind is the type of a session entry.
+type Kind byte
+
+const (
+	KindRegister Kind = iota + 1
+	KindCommand
+	KindEnd
+	KindVersion
+)
+
+// Entry is a decoded session entry.
+type Entry struct {
+	Kind    Kind
+	Limits  Limits
+	Tag     Tag // of kindEnd the Session alone
+	Command []byte
+	Version uint32
+}
+
+// IsEntry reports whether data is that of a session entry.
+func IsEntry(data []byte) bool { return binary.LittleEndian.Uint64(data) == 0 }
+
+func decodeEntry(e *raft.Entry) (s Entry, err error) {
+	if len(e.Data) < HeadBytes {
+		return s, fmt.Errorf("entry %d has a header of %d bytes", e.Index, len(e.Data))
+	}
+	s.Kind = Kind(e.Data[HeadBytes-1])
+	f := e.Data[HeadBytes:len(e.Data):len(e.Data)]
+	switch {
+	case s.Kind == KindRegister && len(f) == limitsBytes:
+		s.Limits = Limits{
+			SessionsMax:    binary.LittleEndian.Uint32(f),
+			OpenMax:        binary.LittleEndian.Uint32(f[4:]),
+			AnswersMax:     binary.LittleEndian.Uint32(f[8:]),
+			AnswerBytesMax: binary.LittleEndian.Uint64(f[12:]),
+		}
+	case s.Kind == KindCommand && len(f) >= tagBytes:
+		s.Tag = Tag{
+			Session: raft.Index(binary.LittleEndian.Uint64(f)),
+			Serial:  binary.LittleEndian.Uint64(f[8:]),
+			Wanted:  binary.LittleEndian.Uint64(f[16:]),
+		}
+		s.Command = f[tagBytes:]
+	case s.Kind == KindEnd && len(f) == endBytes:
+		s.Tag.Session = raft.Index(binary.LittleEndian.Uint64(f))
+	case s.Kind == KindVersion && len(f) == versionBytes:
+		s.Version = binary.LittleEndian.Uint32(f)
+	default:
+		// A newer version may know it. A member that skipped it would differ from those that can read it.
+		return s, fmt.Errorf("entry %d is of kind %d of a session's, with %d bytes, which this version does not know",
+			e.Index, s.Kind, len(f))
+	}
+	return s, nil
+}
+
+// CommandHeaderBytes is the size of the header before a session's command.
+const CommandHeaderBytes = HeadBytes + tagBytes
+
+// newEntry returns the data of an entry up to its fields. The proposer fills in origin and id.
+func newEntry(k Kind, fieldBytes int) []byte {
+	b := make([]byte, HeadBytes, HeadBytes+fieldBytes)
+	b[HeadBytes-1] = byte(k)
+	return b
+}
+
+// EncodeRegister returns the data of an entry that registers a session.
+func EncodeRegister(l Limits) []byte {
+	l = l.WithDefaults()
+	b := binary.LittleEndian.AppendUint32(newEntry(KindRegister, limitsBytes), l.SessionsMax)
+	b = binary.LittleEndian.AppendUint32(b, l.OpenMax)
+	b = binary.LittleEndian.AppendUint32(b, l.AnswersMax)
+	return binary.LittleEndian.AppendUint64(b, l.AnswerBytesMax)
+}
+
+// EncodeEnd returns the data of an entry that ends a session.
+func EncodeEnd(id raft.Index) []byte {
+	return binary.LittleEndian.AppendUint64(newEntry(KindEnd, endBytes), uint64(id))
+}
+
+// EncodeVersion returns the data of an entry that announces a command version.
+func EncodeVersion(v uint32) []byte {
+	return binary.LittleEndian.AppendUint32(newEntry(KindVersion, versionBytes), v)
+}
+
+// PutTag writes the header of a session's command into the first CommandHeaderBytes of data.
+func PutTag(data []byte, c Tag) {
+	data[HeadBytes-1] = byte(KindCommand)
+	f := data[HeadBytes:]
+	binary.LittleEndian.PutUint64(f, uint64(c.Session))
+	binary.LittleEndian.PutUint64(f[8:], c.Serial)
+	binary.LittleEndian.PutUint64(f[16:], c.Wanted)
+}

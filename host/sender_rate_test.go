@@ -1,0 +1,136 @@
+package host
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+func TestTokenBucket(t *testing.T) {
+	a := tokenBucket{}
+	for _, step := range []struct {
+		now   time.Duration
+		spent int64
+		want  int64
+	}{
+		{50 * time.Millisecond, 0, 50},
+		{60 * time.Millisecond, 0, 60},
+		{80 * time.Millisecond, 500, -420}, // a piece is never cut
+		{280 * time.Millisecond, 0, -320},  // an idle time saves up a tenth of a second
+		{380 * time.Millisecond, 0, -220},
+		{480 * time.Millisecond, 0, -120},
+		{580 * time.Millisecond, 0, -20},
+		{680 * time.Millisecond, 0, 80},
+		{time.Hour, 0, 100},
+		{2 * time.Hour, 0, 100},
+	} {
+		a.refill(1000, 0, step.now)
+		a.bytes -= step.spent
+		expect(t, step.now.String(), a.bytes, step.want)
+	}
+	a.refill(1000, 150, 3*time.Hour)
+	expect(t, "where the least is more", a.bytes, 150)
+}
+
+func TestGrowth(t *testing.T) {
+	g := growthRate{}
+	for _, step := range []struct {
+		now   time.Duration
+		total uint64
+		want  int64
+	}{
+		{time.Hour, 1 << 40, 0}, // nobody has looked before
+		{time.Hour + 100*time.Millisecond, 1<<40 + 500, 0},
+		{time.Hour + 200*time.Millisecond, 1<<40 + 1000, 5000},
+		{time.Hour + 300*time.Millisecond, 1<<40 + 1000, 5000},
+		{time.Hour + 400*time.Millisecond, 1<<40 + 1000, 0},
+		{2 * time.Hour, 1 << 50, 0},
+	} {
+		expect(t, step.now.String(), g.rate(step.total, step.now), step.want)
+	}
+}
+
+// TestOldEntriesAreReadAtABoundedRate: a member that lags is brought back at a rate that clients do not notice,
+// and faster where the log itself grows faster.
+func TestOldEntriesAreReadAtABoundedRate(t *testing.T) {
+	c := newCluster(t, 1)
+	c.compaction = CompactionOptions{EntryBytesPerSecond: 20_000}
+	c.startAll()
+	m := c.elect(1)
+	m.propose(strings.Repeat("x", 1000-HeaderBytes-32)) // entry 2, of 1000 bytes with what it occupies besides
+	c.settle()
+	load := raft.Load{For: 2, From: 2, To: 2, MaxBytes: 1 << 20}
+	now := time.Minute
+	second := func(grows uint64) (bytes int) {
+		for range 50 {
+			if now += 20 * time.Millisecond; !m.host.Sending() {
+				m.host.sender.inbox.Put(sendWork{group: m.group, load: &load}, 0, 0)
+			}
+			m.host.writer.appended.Add(grows / 50)
+			waits := m.host.Step(PartSender, now) || len(m.host.sender.loads) > 0
+			expect(t, "it has to be stepped again", m.host.Sending(), waits)
+			for _, in := range m.host.shard.inbox.Take(nil) {
+				expect(t, "entries", len(in.entries), 1)
+				bytes += int(in.entries[0].Size())
+			}
+		}
+		return bytes
+	}
+	second(0)
+	expect(t, "bytes in a second", second(0), 20_000)
+	second(20_000)
+	expect(t, "where the log grows by as many", second(20_000), 40_000)
+	second(0)
+	expect(t, "where it has stopped to", second(0), 20_000)
+}
+
+// needingSnapshot returns a leader with a state of so many MiB, and a member that has just started and needs all of it.
+func needingSnapshot(t *testing.T, mib int, rate int64) (leader, away *member) {
+	c := keepingAlone(t, 3)
+	c.compaction.ChunkBytes, c.compaction.BytesPerSecond = 0, rate
+	leader, away = c.startAll().elect(1), c.member(3)
+	away.kill()
+	c.fill(leader, 0, 100)
+	leader.machine.commands[0] = strings.Repeat("x", mib<<20)
+	away.start()
+	return leader, away
+}
+
+// TestSnapshotsOutrunTheLog: a snapshot is sent faster where the log grows fast, unless the rate was set. Otherwise the
+// log after it would be forgotten before it has arrived, again and again.
+func TestSnapshotsOutrunTheLog(t *testing.T) {
+	ticks := func(rate int64, grows uint64) (n int) {
+		leader, away := needingSnapshot(t, 12, rate)
+		for ; away.first() == 1 && n < 1000; n++ {
+			leader.host.writer.appended.Add(grows / uint64(time.Second/testTick))
+			leader.c.pass(1)
+		}
+		return n
+	}
+	calm, busy, bound := ticks(0, 0), ticks(0, 16<<20), ticks(16<<20, 16<<20)
+	if busy > calm*2/3 || bound != calm {
+		t.Errorf("it takes %d ticks; %d while the log grows, and %d with a rate that was set", calm, busy, bound)
+	}
+}
+
+// TestOffersOutrunTheLog: the writer of a snapshot for others rests only while it is well ahead of the log.
+func TestOffersOutrunTheLog(t *testing.T) {
+	rests := func(growsInEach uint64) (n int) {
+		leader, away := needingSnapshot(t, 4, 0)
+		leader.host.snapshotter.rest = func(*Group) func() error {
+			return func() error {
+				n++
+				leader.host.writer.appended.Add(growsInEach)
+				return nil
+			}
+		}
+		leader.c.pass(100)
+		away.expectRestores(1)
+		return n
+	}
+	if calm, busy := rests(0), rests(pieceBytes); calm < 15 || busy > 3 {
+		t.Errorf("%d rests, and %d if the log grows by a piece in each", calm, busy)
+	}
+}
