@@ -11,14 +11,14 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// alone is what a process knows of having begun its cluster alone. It may have begun it a second time then, after the
-// loss of its disk. So until there is another voter, it asks each peer first how that knows it (docs/adr/0020).
-type alone struct {
+// soloBootstrap detects a duplicate bootstrap: a single founder that lost its disk and started a new cluster with the
+// same ID. Until there is another voter, it asks each peer for its view of this member first (docs/adr/0020).
+type soloBootstrap struct {
 	still   atomic.Bool
-	changed chan struct{} // 1: the members of some group have changed
+	changed chan struct{} // capacity 1: the members of some group have changed
 }
 
-func (a *alone) notice(n host.Notice) {
+func (a *soloBootstrap) notice(n host.Notice) {
 	if n.Kind == host.NoticeMembers {
 		select {
 		case a.changed <- struct{}{}:
@@ -27,7 +27,7 @@ func (a *alone) notice(n host.Notice) {
 	}
 }
 
-// awaitVoter ends the questions once the cluster has another voter. From then on no other cluster can stop this member.
+// awaitVoter ends the checks once the cluster has another voter. From then on no other cluster can stop this member.
 func (p *process) awaitVoter() {
 	isOther := func(m raft.Member) bool { return m.ID != p.config.ID && m.Suffrage == raft.Voter }
 	for !slices.ContainsFunc(p.members.Configuration().Members, isOther) {
@@ -39,13 +39,13 @@ func (p *process) awaitVoter() {
 	}
 	p.alone.still.Store(false)
 	if err := p.host.NotAlone(); err != nil {
-		p.config.Logger.Warn("a file that is of no use any more cannot be removed", "error", err)
+		p.config.Logger.Warn("failed to remove the obsolete bootstrap marker file", "error", err)
 	}
 }
 
-// vet is transport.Config.Vet. It refuses peers whose cluster has this one's number and another beginning. If such a
-// peer calls, it takes this server for one of its members, and this server stops. If it is called, the address may just
-// be a wrong one.
+// vet is transport.Config.Vet. It rejects peers whose cluster has the same ID but another bootstrap. If such a peer has
+// dialled, it takes this server for one of its members, and this server stops. If it was dialled, the address may just
+// be wrong.
 func (p *process) vet(m transport.Meeting) error {
 	if !p.alone.still.Load() {
 		return nil
@@ -60,12 +60,12 @@ func (p *process) vet(m transport.Meeting) error {
 	case m.Called && p.alone.still.Load():
 		p.host.BegunTwice(m.Peer)
 	}
-	return fmt.Errorf("%w: the logs of members %x and %x are not from the same beginning",
+	return fmt.Errorf("%w: the logs of members %x and %x are from different bootstraps",
 		ErrBegunTwice, uint64(p.config.ID), uint64(m.Peer))
 }
 
 // isForeign reports whether the peer has a configuration that this member cannot have written. This member has been the
-// only leader so far, and is in all that it has written, with this data folder.
+// only leader so far, and all its configurations list it with this data directory.
 func (p *process) isForeign(m transport.Meeting) (bool, error) {
 	self, own := p.host.Identity(), p.members.Configuration()
 	who, err := m.Ask("")
@@ -74,9 +74,9 @@ func (p *process) isForeign(m transport.Meeting) (bool, error) {
 		return false, err
 	case who.ClusterID != self.ClusterID || who.Member != 0 && who.Member != m.Peer:
 		if m.Called {
-			return false, errors.New("another server answers at the address that it gives")
+			return false, errors.New("another server responds at its advertised address")
 		}
-		return false, nil // that server refuses the hello, and says why
+		return false, nil // that server rejects the handshake, and gives the reason
 	case who.At == 0:
 		return false, nil // it is new
 	}
@@ -94,7 +94,7 @@ func (p *process) isForeign(m transport.Meeting) (bool, error) {
 	case known.Incarnation != 0:
 		return known.Incarnation != self.Incarnation, nil
 	}
-	// The peer's cluster has added this member again. Or it is this cluster, before the folder was written down.
+	// Either the peer's cluster has added this member again, or it is this cluster before it recorded the incarnation.
 	_, member := own.Member(m.Peer)
 	return !member || known.At > own.Index, nil
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/codec"
 )
 
-// Codec turns commands into bytes and back. Balsa has these:
+// Codec encodes and decodes commands and results. The defaults are:
 //
 //   - For []byte and string, the bytes themselves.
 //   - For types that have AppendBinary (or MarshalBinary) and UnmarshalBinary, on the type or on its pointer, that
 //     binary form.
-//   - For all others JSON.
+//   - For all others, JSON.
 //
 // They lose no data silently. Open on an empty directory rejects a type that always loses a field, and Propose rejects
 // a command that would be decoded as another value, such as an int in a field of type any. The error names the field.
-// If a session's result would be decoded as another value, a retry fails with ErrAnswerLost. These do not count:
+// If a session's result would be decoded as another value, a retry fails with ErrAnswerLost. These differences are
+// ignored:
 //
 //   - fields that are tagged json:"-";
 //   - the location and the monotonic reading of a time.Time;
@@ -27,32 +28,32 @@ import (
 //   - what a type's own marshaler and unmarshaler do with its unexported fields, or with a byte slice such as a
 //     json.RawMessage or a net.IP, if the decoded value is encoded as the original was.
 //
-// Binary methods that a type declares are trusted as a Codec is, unless it also embeds a type that has some.
+// Binary methods that a type declares are trusted like a Codec, unless it also embeds a type that has some.
 //
-// A state machine can bring others: see Coded.
+// A state machine can provide its own codecs: see Coded.
 //
-// Decode must be able to read whatever Append has written: a command in the log that Decode refuses stops every
-// member.
+// Decode must accept whatever Append has written: a command in the log that Decode rejects stops every member.
 type Codec[C any] interface {
-	// Append appends the bytes of c to b. The bytes that are in b already stay as they are.
+	// Append appends the encoding of c to b. It must not modify the bytes that b already has.
 	Append(b []byte, c C) ([]byte, error)
-	// Decode returns the command that b encodes. The command may keep b, but not change it.
+	// Decode returns the value that b encodes. The value may alias b, but must not modify it.
 	Decode(b []byte) (C, error)
 }
 
+// CodecFor returns the default codec for type C: raw bytes, the type's own binary form, or JSON. See Codec.
 func CodecFor[C any]() Codec[C] { return codec.For[C]() }
 
-// Coded is implemented by a state machine that brings its own encodings. Open recognises it by its method. Instead of
-// the encoding of the results, or of the commands, the method can return nil: then Balsa chooses it (CodecFor).
+// Coded is implemented by a state machine with custom codecs. Open detects it by its method. A nil codec, for commands
+// or for results, selects the default (CodecFor).
 //
-// The log keeps commands for long, and members of an older program read what newer ones write. So Decode reads all that
-// the program has ever written, and Append writes a command as the first program that knew it did. For what older
-// programs cannot read, see Versioned.
+// The log keeps commands for a long time, and during an upgrade old binaries read what new ones write. So Decode must
+// read everything that the application has ever written, and Append must encode a command as the first version that had
+// it did. For commands that old binaries cannot read, see Versioned.
 type Coded[C, R any] interface {
 	Codecs() (commands Codec[C], results Codec[R])
 }
 
-// CodecsFor returns the encodings of a machine: those that it brings (Coded), or else those of CodecFor.
+// CodecsFor returns the codecs of a state machine: its own (Coded), or else those of CodecFor.
 func CodecsFor[C, R any](m StateMachine[C, R]) (commands Codec[C], results Codec[R]) {
 	if own, ok := m.(Coded[C, R]); ok {
 		commands, results = own.Codecs()
@@ -66,8 +67,8 @@ func CodecsFor[C, R any](m StateMachine[C, R]) (commands Codec[C], results Codec
 	return commands, results
 }
 
-// checkTypes returns an error if commands would lose something on their way through the log. A member that has data
-// already only logs a warning: its log must stay readable. So does one that joins such members.
+// checkTypes returns an error if encoding would lose part of every command. A member that has data already only logs a
+// warning, because its log must stay readable. So does one that joins such members.
 func (m *machine[C, R]) checkTypes(c Config) error {
 	_, err := host.ReadIdentity(c.FS, c.Dir)
 	return m.checkLoss(c.Logger, c.Join == 0 && errors.Is(err, fs.ErrNotExist))
@@ -76,7 +77,7 @@ func (m *machine[C, R]) checkTypes(c Config) error {
 // checkLoss is checkTypes for a member that is new if strict says so.
 func (m *machine[C, R]) checkLoss(l *slog.Logger, strict bool) error {
 	m.strict, m.logger = strict, l
-	// What JSON cannot have at all is no silent loss: see ErrAnswerLost.
+	// A result that JSON cannot encode at all is not lost silently: see ErrAnswerLost.
 	m.resultsLose = codec.TypeLoss[R](m.results, true)
 	return m.lose(l, "commands", codec.TypeLoss[C](m.codec, false))
 }

@@ -18,140 +18,129 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// NodeID names a member. It must not change, and no other server may ever use it in the same cluster. Zero names
-// none.
+// NodeID identifies a member. It must not change, and no other server may ever use it in the same cluster. Zero means
+// no member.
 //
-// Errors, events and logs show member IDs and cluster numbers in hexadecimal, as etcd does: ID 10 is "member a". Print
-// an ID with NodeID.Hex or %x to match them. fmt.Sprint gives the decimal number, as for any integer.
+// Errors, events and logs show member and cluster IDs in hexadecimal, as etcd does: ID 10 is "member a". Print an ID
+// with NodeID.Hex or %x to match them. fmt.Sprint prints it in decimal, like any integer.
 type NodeID = raft.NodeID
 
-// Index numbers the entries of the log from 1.
+// Index is the position of an entry in the Raft log, from 1.
 type Index = raft.Index
 
-// Term numbers the elections: at most one leader is elected in a term.
+// Term is a Raft election term. Each term has at most one leader.
 type Term = raft.Term
 
-// Config says who this member is, where it keeps its data and who its peers are. Dir and ID are required, and
-// either Members or Join. For all other fields the zero value is a good default. OpenHost takes a Config, too: then
-// the members are hosts.
+// Config sets a member's identity, data directory and peers. Dir and ID are required, and either Members or Join. All
+// other fields have useful defaults. OpenHost takes a Config too: its members are then hosts.
 type Config struct {
-	// Dir is the member's data folder. Open creates it if it does not exist. Only one process at a time can use
-	// it.
+	// Dir is the member's data directory. Open creates it if necessary, and locks it against other processes.
 	//
-	// A member that has lost its folder has forgotten what it acknowledged, and a majority that includes it can
-	// forget it, too. So it must not start again under its ID with an empty folder, or with an older copy. An
-	// empty folder is recognised and refused (ErrReplaced). A copy is not recognised. If a virtual machine is
-	// cloned, for example, two processes have copies of one folder. To all other members they are the same member,
-	// and yet each of them votes and acknowledges for itself. No Raft can bear that.
+	// A member that has lost its directory has forgotten what it acknowledged, so a quorum that includes it can lose
+	// committed data. It must not restart under its ID with an empty directory or an older copy. An empty directory is
+	// detected and rejected (ErrReplaced). A copy is not: if a virtual machine is cloned, for example, two processes
+	// vote and acknowledge independently as one member. No Raft implementation is safe against that.
 	//
-	// A member that was removed (ErrRemoved) can be added again under its ID, with an empty folder, once its old
-	// process has ended and its connections are gone. From then on the first folder that the others see is the
-	// member's, and any other is refused.
+	// A removed member (ErrRemoved) can be added again under its ID, with an empty directory, once its old process has
+	// exited and its connections are closed. The first directory that the others see after that becomes the member's,
+	// and any other is rejected.
 	Dir string
 	// ID is this member's ID: one of those in Members or, with Join, the one under which it was added.
 	ID NodeID
-	// ClusterID separates clusters whose first members have the same IDs: messages of another cluster are refused.
-	// All members that are started with Members must have the same ClusterID. Zero is as good as any other.
+	// ClusterID separates clusters whose initial members have the same IDs: messages from another cluster are rejected.
+	// All members that start with Members need the same ClusterID. Zero is a valid value.
 	ClusterID uint64
-	// Members are the members with which the cluster first starts, the same on every member. The list says which
-	// cluster this is: a data folder that was made with other IDs is refused, and so are peers that were started
-	// with other IDs. So it stays the same even when members come and go (Node.ChangeMembers): from the first
-	// leader on, the log says who the members are. A server that began alone takes Join instead once there are others:
-	// see ErrBegunTwice.
+	// Members are the cluster's initial members, the same on each of them. Their IDs identify the cluster: a data
+	// directory or a peer that was started with other IDs is rejected. So the list stays the same after membership
+	// changes (Node.ChangeMembers); once there is a leader, the log has the current members. A server that bootstrapped
+	// alone uses Join instead once there are others: see ErrBegunTwice.
 	//
-	// An address can have the port 0: then its member listens at any port that is free, and Node.Address says which.
-	// Members that are started one after the other find each other if each is given the ports of those before it. The
-	// cluster then lists all members where they are.
+	// With port 0 in its address, a member listens on a free port, which Node.Address returns. Members that start one
+	// after the other find each other if each is given the ports of the earlier ones. The cluster then records their
+	// actual addresses.
 	Members []Member
-	// Join is for a member that joins a cluster that exists already. It is set instead of Members, to the
-	// Status.Cluster of any member of that cluster. If this member has a data folder already, FolderOwner returns
-	// the same number. The member can be started before or after it is added with Node.ChangeMembers: until then
-	// it waits. With Join, Listen is required.
+	// Join makes this member join an existing cluster. Set it instead of Members, to the Status.Cluster of any member.
+	// For an existing data directory, FolderOwner returns the same number. The member can start before it is added with
+	// Node.ChangeMembers, and waits until then. Join requires Listen.
 	Join uint64
-	// Listen is the address, host:port, at which this member accepts connections of its peers. By default it is
-	// this member's Address in Members. ListenAlso are further ones. Unless Network is set, any address of a member
-	// can be a Unix socket, unix://PATH.
+	// Listen is the address, host:port, on which this member accepts peer connections. The default is its Address in
+	// Members. ListenAlso are additional addresses. Unless Network is set, any member address can be a Unix socket,
+	// unix://PATH.
 	Listen     string
 	ListenAlso []string
-	// Advertise is the address at which peers are told to reach this member. By default it is this member's
-	// Address in Members, or else Listen, if that names a host. It can be another one at each start: the other
-	// members learn it, and the cluster's list of members follows.
+	// Advertise is the address at which peers reach this member. The default is its Address in Members, or else Listen
+	// if that names a host. It may change between starts: the peers learn it, and the member list is updated.
 	Advertise string
-	// Addresses are addresses of members that are tried first, whatever the cluster knows. By default there are
-	// none. They are not needed even if one or all members have moved: if the address that the cluster knows does
-	// not lead to a member, the one in Members is tried.
+	// Addresses override the addresses in the member list: they are tried first. They are rarely needed, even if all
+	// members have moved: if a member is not at its listed address, the one in Members is tried.
 	Addresses map[NodeID]string
-	// Seek, if it is set, returns addresses at which other members may be found. It need not know which member is
-	// at which address. So members that do not know each other's addresses find each other. Seek is called again
-	// and again while a member cannot be reached; ctx bounds each call.
+	// Seek, if set, is peer discovery: it returns addresses at which other members may be, without having to know which
+	// member is where. It is called repeatedly while a member is unreachable. ctx bounds each call.
 	Seek func(ctx context.Context) []string
 
-	// Network is how members listen and dial. By default it is TCP. All members must have the same one. Package
-	// balsatest has tests run whole clusters without a socket; see Network for other uses.
+	// Network is how members listen and dial, the same on all of them. The default is TCP. Package balsatest uses it to
+	// run clusters in memory; see the type Network for other uses.
 	Network Network
-	// TLS secures all that members say to each other. Without it, anybody who can reach their addresses can read it,
-	// and harm the cluster. All members have TLS, or none; see TLS.OrClear for the change from one to the other.
+	// TLS secures all peer traffic. Without it, anyone who can reach the peer addresses can read all data and corrupt
+	// the cluster. Either all members use TLS or none does; see TLS.OrClear for the migration.
 	TLS *TLS
 
-	// HeartbeatInterval is how often a leader sends a message when it has nothing else to send. Zero is 100 ms;
-	// the least is 1 ms.
+	// HeartbeatInterval is the time between a leader's heartbeats. The default is 100 ms, the minimum 1 ms.
 	HeartbeatInterval time.Duration
-	// ElectionTimeout is how long a member waits for a leader before it stands for election: between once and
-	// twice this time. Zero is 1 s, or ten heartbeats if that is longer. The least is three heartbeats, the most
-	// an hour.
+	// ElectionTimeout is how long a member waits for a leader before it starts an election: a random time between one
+	// and two times this value. The default is 1 s, or ten heartbeats if that is longer. The minimum is three
+	// heartbeats, the maximum an hour.
 	ElectionTimeout time.Duration
 
-	// ClockDrift turns on leases, for reads at the level Lease. Zero, the default, means no leases.
+	// ClockDrift enables leader leases, for reads at the level Lease. Zero, the default, disables them.
 	//
-	// It is the most by which the clocks of two members differ in speed: 0.05 says that while one clock measures
-	// 100 s, no other measures more than 105 s. It is between 0.001 and 1. Clocks that the operating system
-	// disciplines differ by less than 0.001. Any more is a reserve for machines that are paused without their
-	// clocks showing it.
+	// It bounds the difference in rate between the clocks of two members: 0.05 means that while one clock measures 100
+	// s, no other measures more than 105 s. Valid values are 0.001 to 1. Clocks that the operating system disciplines
+	// differ by less than 0.001. Anything above that is a margin for hosts that are paused without their clocks showing
+	// it.
 	//
-	// If the clocks differ by more, reads at the level Lease, and nothing else, may miss what was applied before,
-	// for one ElectionTimeout. This can happen when a virtual machine is moved, and its clock jumps by more than
-	// ClockDrift of an ElectionTimeout.
+	// If the bound is exceeded, Lease reads may be stale for up to one ElectionTimeout. Nothing else is affected. This
+	// can happen when a virtual machine is migrated, and its clock jumps by more than ClockDrift times ElectionTimeout.
 	//
-	// With leases, members promise the leader not to vote for another one, for one ElectionTimeout at a time. So a
-	// leader that has died is replaced only after that time, even if its process was seen to end. And a member
-	// that has started again does not vote before that time is over. Members without ClockDrift, or with a shorter
-	// ElectionTimeout, make no promise that counts. If they are a majority, Lease is Linearizable.
+	// Leases slow down failover. Members promise the leader not to vote for another one for an ElectionTimeout, so a
+	// dead leader is replaced only after that time, even if its process was seen to exit. A restarted member does not
+	// vote for as long. Promises of members without ClockDrift, or with a shorter ElectionTimeout, do not count. If
+	// those are a majority, Lease falls back to Linearizable.
 	ClockDrift float64
 
-	// CommandBytesMax bounds one encoded command. Propose refuses a larger one with ErrTooLarge. Zero is 8 MiB;
-	// the most is 48 MiB.
+	// CommandBytesMax limits the size of an encoded command. Propose rejects a larger one with ErrTooLarge. The default
+	// is 8 MiB, the maximum 48 MiB.
 	CommandBytesMax int
-	// PendingBytesMax bounds the commands that wait on this member for their outcome and, on a leader, those that
-	// are not committed yet. Propose refuses more with ErrOverloaded. Zero is 64 MiB; the most is 512 MiB. The groups
-	// of a Host share it.
+	// PendingBytesMax is the backpressure limit: the bytes of commands that wait for their outcome on this member and,
+	// on a leader, those that are uncommitted. Propose rejects more with ErrOverloaded. The default is 64 MiB, the
+	// maximum 512 MiB. The groups of a Host share it.
 	PendingBytesMax int
 
-	// SnapshotLogBytes is how much log must come after a snapshot before the state machine writes the next one,
-	// which takes the place of that log. If the last snapshot was larger than this, it is that snapshot's size
-	// instead. Zero is 64 MiB. The WAL of a Host takes about 16 times as much on disk, for all groups together;
-	// docs/embedding-groups.md lists the exceptions.
+	// SnapshotLogBytes is how much the log grows before the next snapshot is taken and the log is compacted. If the
+	// last snapshot was larger, its size is used instead. The default is 64 MiB. The WAL of a Host takes about 16 times
+	// as much on disk, for all groups together; docs/embed/multi-raft.md lists the exceptions.
 	SnapshotLogBytes int64
-	// LogTailBytes is how much of the log before a snapshot is kept, for members that were away only briefly. Zero
-	// is 16 MiB.
+	// LogTailBytes is how much log is kept before a snapshot, so that a member that was briefly down can catch up
+	// without one. The default is 16 MiB.
 	LogTailBytes int64
 
-	// Tracer, if it is set, is told of each step that a write takes through this member: see package trace.
-	// Without it, tracing costs nothing.
+	// Tracer, if set, receives each step of a write through this member: see package trace. Without it, tracing costs
+	// nothing.
 	Tracer trace.Tracer
-	// Meter, if it is set, is told what a write waits for: how long this member's disk, the other members and the
-	// state machine take. See trace.Meter. Without it, this costs nothing.
+	// Meter, if set, receives the latencies that make up a write: of this member's disk, its peers and its state
+	// machine. See trace.Meter. Without it, nothing is measured.
 	Meter trace.Meter
-	// Logger receives what operators should know. By default it is slog.Default.
+	// Logger receives messages for operators. The default is slog.Default.
 	Logger *slog.Logger
-	// Progress, if it is set, is told often how far a start is. The start waits for it, and calls it from one
-	// goroutine at a time. Logger is told now and then, whether Progress is set or not.
+	// Progress, if set, receives frequent progress reports during recovery at startup. It is called synchronously, from
+	// one goroutine at a time. Logger gets occasional reports either way.
 	Progress func(Progress)
-	// MaySnapshot, if it is set, is asked before a snapshot of the state machine is taken, and again after each MiB of
-	// it, with how many bytes were written so far. After an error the snapshot is given up, the log is kept, and a
-	// snapshot is tried again later. So a snapshot need not take the last room on a disk: a log that finds none stops
-	// the member. Snapshots that other members send are not asked about.
+	// MaySnapshot, if set, is called before a local snapshot is taken, and after each MiB of it, with the bytes written
+	// so far. An error aborts the snapshot: the log is kept, and the snapshot is retried later. Use it to keep
+	// snapshots from filling the disk, because a WAL without free space stops the member. It is not called for
+	// snapshots that are received from other members.
 	MaySnapshot func(written int64) error
-	// FS is the file system that has Dir. By default it is the operating system's.
+	// FS is the file system that contains Dir. The default is the operating system's.
 	FS vfs.FS
 
 	manyGroups bool // set by OpenHost
@@ -191,14 +180,14 @@ func (c Config) withDefaults() Config {
 func (c Config) validate() error {
 	switch {
 	case c.Dir == "":
-		return errors.New("balsa: Config.Dir is empty: name a folder for this member's data")
+		return errors.New("balsa: Config.Dir is empty: set it to this member's data directory")
 	case c.ID == 0:
-		return errors.New("balsa: Config.ID is zero: give this member an id, one of Config.Members'")
+		return errors.New("balsa: Config.ID is zero: set it to this member's ID in Config.Members")
 	case c.Join != 0 && len(c.Members) > 0:
-		return errors.New("balsa: Config.Members and Config.Join exclude each other: " +
-			"a member that joins is told by the others who they are")
+		return errors.New("balsa: Config.Members and Config.Join exclude each other: set Members to bootstrap a " +
+			"cluster, or Join to join one")
 	case c.Join != 0 && c.Listen == "":
-		return errors.New("balsa: Config.Listen is empty: a member that joins needs to be told where")
+		return errors.New("balsa: Config.Listen is empty: Config.Join requires a listen address")
 	case c.Join == 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
 		return fmt.Errorf("balsa: Config.Members does not have this member, id %x", c.ID)
 	case c.HeartbeatInterval < time.Millisecond:
@@ -224,11 +213,11 @@ func (c Config) validate() error {
 		return err
 	}
 	if err := transport.CheckAdvertise(c.Advertise); c.Advertise != "" && err != nil {
-		return fmt.Errorf("balsa: nobody could reach this member: set Config.Advertise, "+
-			"or its address in Config.Members: %w", err)
+		return fmt.Errorf("balsa: this member's address is not reachable by peers: set Config.Advertise, or its "+
+			"address in Config.Members: %w", err)
 	}
 	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }) {
-		return errors.New("balsa: Config.Members are all learners: nobody would vote")
+		return errors.New("balsa: Config.Members are all learners: at least one must be a voter")
 	}
 	return nil
 }
@@ -284,12 +273,12 @@ func (c Config) configuration() raft.Configuration {
 	return first
 }
 
-// Cluster returns the number that names the cluster, as Status.Cluster does. If FolderOwner returns the same
-// number for a data folder, that folder was made with this configuration.
+// Cluster returns the cluster's ID, as in Status.Cluster. If FolderOwner returns the same ID for a data directory, that
+// directory was created with this configuration.
 //
-// The number marks data folders and connections. It is made of ClusterID and the IDs of Members, so that members
-// with different lists never talk. Otherwise a member of three that was started as the only one would be a
-// majority by itself, and acknowledge what the others do not have.
+// Data directories and connections carry this ID. It is a hash of ClusterID and the IDs of Members, so members with
+// different lists reject each other. Otherwise one of three members that was started alone would be a quorum by itself,
+// and acknowledge writes that the others do not have.
 func (c Config) Cluster() uint64 {
 	if c.Join != 0 {
 		return c.Join
@@ -353,8 +342,8 @@ func (c Config) transport(h *host.Host) transport.Config {
 	return t
 }
 
-// Network is how members reach each other: see Config.Network. A net.ListenConfig and a net.Dialer together are one, so
-// that their fields can be set:
+// Network is how members reach each other: see Config.Network. A net.ListenConfig and a net.Dialer together implement
+// it, which gives access to their options:
 //
 //	config.Network = &struct {
 //		net.ListenConfig

@@ -19,35 +19,34 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// ErrLocked is wrapped by the errors of calls that need a data folder which a running process uses. Stop that
+// ErrLocked is wrapped by the errors of calls that need a data directory which a running process has locked. Stop that
 // process first.
 var ErrLocked = vfs.ErrLocked
 
-// Folder is what a data folder holds. It is for an operator who has lost a majority of the members, and has to
-// choose the survivor that goes on: see ForceNewCluster.
+// Folder describes the contents of a data directory. After a loss of quorum, an operator uses it to choose the
+// surviving member for ForceNewCluster.
 type Folder struct {
 	Dir     string
-	Cluster uint64 // the one that the folder belongs to, as in Status.Cluster
-	// Former are the clusters that the folder belonged to before, oldest first. Each ForceNewCluster adds one.
+	Cluster uint64 // the cluster that owns the directory, as in Status.Cluster
+	// Former are the clusters that the directory belonged to before, oldest first. Each ForceNewCluster adds one.
 	Former []uint64
 	Member NodeID
-	// Members are those of the log's last configuration, whether a majority had agreed on it or not. Learner and
-	// Promoting are as in Status.
+	// Members is the last configuration in the log, committed or not. Learner and Promoting are as in Status.
 	Members []Member
 
-	// LastTerm and LastIndex are those of the last entry. Of several survivors, the one with the highest LastTerm
-	// has the most; of those with the same LastTerm, the one with the highest LastIndex.
+	// LastTerm and LastIndex are those of the last entry. The most up-to-date survivor has the highest LastTerm and,
+	// among those, the highest LastIndex.
 	LastTerm  Term
 	LastIndex Index
-	// SnapshotTerm and SnapshotIndex are those of the newest snapshot, or zero. A majority had agreed on all that
-	// is in a snapshot. Which of the entries after it were agreed on, the folder does not say.
+	// SnapshotTerm and SnapshotIndex are those of the newest snapshot, or zero. Everything in a snapshot is committed.
+	// The directory does not record which of the later entries are.
 	SnapshotTerm  Term
 	SnapshotIndex Index
-	// StateElsewhere says that the newest snapshot is a small one. The state up to SnapshotIndex is then not in this
-	// folder, but only in the files of the state machine: see SoleKeeper.
+	// StateElsewhere means that the newest snapshot has only metadata. The state up to SnapshotIndex is not in this
+	// directory, but in the state machine's own files: see SoleKeeper.
 	StateElsewhere bool
 
-	// Written is when the log was last written; zero if Config.FS is not the operating system's.
+	// Written is when the WAL was last modified; zero if Config.FS is set.
 	Written time.Time
 
 	// Groups is nil unless this is the data directory of a Host. Then it has each group of Host.Groups, with Cluster
@@ -55,9 +54,8 @@ type Folder struct {
 	Groups map[GroupID]Folder
 }
 
-// ReadFolder returns what the data folder config.Dir holds. It changes nothing. It fails with an error that wraps
-// ErrLocked while a process uses the folder, or fs.ErrNotExist if it is no data folder. Of config it reads Dir and
-// FS.
+// ReadFolder inspects the data directory config.Dir, without modifying it. The error wraps ErrLocked while a process
+// uses the directory, and fs.ErrNotExist if it is not a data directory. It reads only Dir and FS of config.
 func ReadFolder(config Config) (Folder, error) {
 	data, err := host.ReadFolder(config.withDefaults().FS, config.Dir)
 	if err != nil {
@@ -66,15 +64,15 @@ func ReadFolder(config Config) (Folder, error) {
 	return config.folder(data)
 }
 
-// noFolder adds to err what it means if dir has no identity.
+// noFolder explains an error that means that dir has no identity file.
 func noFolder(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("balsa: %s is not the data folder of a member: %w", dir, err)
+		return fmt.Errorf("balsa: %s is not the data directory of a member: %w", dir, err)
 	}
 	return err
 }
 
-// folder returns what operators need to know of a data folder. The defaults of c must not be set yet.
+// folder converts the host's description of a data directory. The defaults of c must not be set yet.
 func (c Config) folder(data host.Folder) (Folder, error) {
 	f := Folder{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	if c.FS == nil {
@@ -143,23 +141,23 @@ func lastWritten(dir string) (newest time.Time) {
 	return newest
 }
 
-// String says, for people, what the folder holds, and what becomes of it if its member goes on alone.
+// String returns a human-readable description of the directory, and of the effect of ForceNewCluster on it.
 func (f Folder) String() string { return strings.Join(f.lines(), "\n") }
 
 func (f Folder) lines() []string {
 	if f.Groups != nil {
 		return f.hostLines()
 	}
-	lines := []string{fmt.Sprintf("%s is the data folder of member %x of cluster %x.",
+	lines := []string{fmt.Sprintf("%s is the data directory of member %x of cluster %x.",
 		f.Dir, uint64(f.Member), f.Cluster)}
 	if f.LastIndex == 0 {
-		return append(lines, "There is nothing in it: its member has never heard a leader.")
+		return append(lines, "There is nothing in it: its member has never heard from a leader.")
 	}
 	last := fmt.Sprintf("Its last entry has term %d and index %d.", f.LastTerm, f.LastIndex)
 	if !f.Written.IsZero() {
 		last += fmt.Sprintf(" Its log was last written at %s.", f.Written.UTC().Format(time.DateTime+" MST"))
 	}
-	lines = append(lines, last, f.agreed())
+	lines = append(lines, last, f.committed())
 	var others []string
 	for _, m := range f.Members {
 		if m.ID != f.Member {
@@ -171,10 +169,10 @@ func (f Folder) lines() []string {
 	}
 	return append(lines,
 		"The other members are "+strings.Join(others, ", ")+".",
-		"If a majority of the members is lost for good, one that has survived can go on alone: take the one whose "+
-			"last entry has the highest term, and of those with the same term the one with the highest index.",
-		"It keeps all its entries. What others had acknowledged after its last entry is lost. The other members are "+
-			"dropped: their servers have to join again, with empty data folders.")
+		"If the quorum is permanently lost, force a new cluster from one survivor: choose the one whose last entry "+
+			"has the highest term and, among those, the highest index.",
+		"It keeps all its entries. Writes that others acknowledged after its last entry are lost. The other members "+
+			"are removed: their servers have to join again, with empty data directories.")
 }
 
 // hostLines is lines for the directory of a Host.
@@ -188,9 +186,9 @@ func (f Folder) hostLines() []string {
 	for _, id := range slices.Sorted(maps.Keys(f.Groups)) {
 		lines = append(lines, fmt.Sprintf("Group %d: %s", id, f.Groups[id].summary()))
 	}
-	return append(lines, "Compare surviving hosts group by group: the one whose last entry has the highest term has "+
-		"the most, and of those with the same term the one with the highest index. A host that goes on alone keeps "+
-		"its own entries. What only the other hosts have is lost.")
+	return append(lines, "Compare surviving hosts group by group: the most up-to-date one has the highest last term "+
+		"and, among those, the highest index. A host that is forced to be a new cluster keeps its own entries. What "+
+		"only the other hosts have is lost.")
 }
 
 // summary describes one group in a line.
@@ -212,53 +210,50 @@ func (f Folder) summary() string {
 	return s + "; members " + cmp.Or(strings.Join(members, ", "), "unknown") + "."
 }
 
-// agreed says how much of the log a majority is known to have agreed on.
-func (f Folder) agreed() string {
-	const unknown = "Which of the %d entries %s were agreed on cannot be told from this folder."
+// committed describes how much of the log is known to be committed.
+func (f Folder) committed() string {
+	const unknown = "The directory does not record which of the %d entries %s are committed."
 	after := f.LastIndex - f.SnapshotIndex
 	if f.StateElsewhere {
-		return fmt.Sprintf("A majority had agreed on the entries up to index %d, term %d. "+
-			"Their state is not in the snapshots: the state machine keeps it in files of its own, and the member "+
-			"needs them. "+unknown, f.SnapshotIndex, f.SnapshotTerm, after, "after these")
+		return fmt.Sprintf("The entries up to index %d, term %d are committed. Their state is not in the snapshots: "+
+			"the state machine keeps it in files of its own, and the member needs "+
+			"them. "+unknown, f.SnapshotIndex, f.SnapshotTerm, after, "after these")
 	}
 	switch {
 	case f.SnapshotIndex == 0:
 		return "There is no snapshot. " + fmt.Sprintf(unknown, after, "in the log")
 	case after == 0:
-		return fmt.Sprintf("A majority had agreed on all entries: they are in the snapshot at index %d, term %d.",
+		return fmt.Sprintf("All entries are committed: they are in the snapshot at index %d, term %d.",
 			f.SnapshotIndex, f.SnapshotTerm)
 	}
-	return fmt.Sprintf("A majority had agreed on the entries up to index %d, term %d: "+
-		"they are in the newest snapshot. "+unknown, f.SnapshotIndex, f.SnapshotTerm, after, "after it")
+	return fmt.Sprintf("The entries up to index %d, term %d are committed: they are in the newest "+
+		"snapshot. "+unknown, f.SnapshotIndex, f.SnapshotTerm, after, "after it")
 }
 
-// FormerClusters returns the clusters that the data folder dir belonged to before, oldest first. There are none
-// unless ForceNewCluster has made the folder a new cluster.
+// FormerClusters returns the clusters that the data directory dir belonged to before, oldest first: see Folder.Former.
 func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.OS(), dir) }
 
-// ForceNewCluster is the way back if a majority of the members has lost its disks for good. It makes the data
-// folder of a survivor a new cluster, with that survivor as its only member. Others then join it with Config.Join.
+// ForceNewCluster is disaster recovery after a permanent loss of quorum. It turns a survivor's data directory into a
+// new cluster with that survivor as its only member. Others then join it with Config.Join.
 //
-// Call it before each Open. asked says whether the operator wants a new cluster, by a flag perhaps. Such a flag
-// may stay in a unit file while the cluster grows again, so it acts only once: if the previous call was asked too,
-// nothing changes, and the log says so. A call that is not asked ends this, and the next one that is asked acts
-// again.
+// Call it before each Open, with asked set if the operator requests a new cluster, for example by a flag. Such a flag
+// may stay in a unit file while the cluster grows again, so it acts only once: if the previous call was asked too, it
+// only logs a warning. A call that is not asked re-arms it.
 //
-// All that the folder holds stays, also entries of unknown outcome. What other members had acknowledged after its
-// last entry is lost. So compare the survivors first, with ReadFolder. ForceNewCluster logs the same before it
-// changes anything.
+// All entries in the directory are kept, including uncommitted ones. Writes that other members acknowledged after its
+// last entry are lost, so compare the survivors with ReadFolder first. ForceNewCluster logs the same description before
+// it changes anything.
 //
 // On the data directory of a Host it does this for the list of hosts and for every group, and fails if any of them
 // still has a quorum. Stop all other hosts first.
 //
-// The new cluster has another ID (Status.Cluster). So members of the old cluster that come back cannot disturb the
-// new one: they are refused, and told why. Open takes the folder with the same Config as before.
+// The new cluster has a new ID (Status.Cluster), so members of the old one that come back are rejected, with the
+// reason. Open takes the directory with the same Config as before.
 //
-// The call fails if this member and those that answer it are a majority of the old cluster's voters: then nothing
-// is lost.
+// The call fails if this member and the reachable ones are a quorum of the old cluster, which then needs no recovery.
 //
-// Of config it reads Dir, FS, Logger, Network, TLS and, unless it is zero, ID. done says whether the folder has become
-// a new cluster.
+// It reads only Dir, FS, Logger, Network, TLS and, unless it is zero, ID of config. done reports whether the directory
+// has become a new cluster.
 func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool, err error) {
 	dir := config.Dir
 	defaults := config.withDefaults()
@@ -297,16 +292,17 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 	case err != nil:
 		return false, err
 	case done:
-		log.Warn("this member goes on alone, as a new cluster", "cluster-id", fmt.Sprintf("%x", id.ClusterID))
+		log.Warn("forced a new cluster with this member as its only member",
+			"cluster-id", fmt.Sprintf("%x", id.ClusterID))
 	default:
-		log.Warn("a new cluster is asked for, as at the last start: it was made then, and nothing is changed now; " +
-			"stop asking for it, and after a start without that it can be done again")
+		log.Warn("ignored the request to force a new cluster, because the last start made it too; remove the option: " +
+			"it works again after one start without it")
 	}
 	return done, nil
 }
 
-// checkLost returns an error if a majority of the voters runs and has not lost its data. These voters can elect a
-// leader, and if this member went on alone, it would be a second half of the cluster.
+// checkLost returns an error if a quorum of the voters is running with its data. These voters can elect a leader, so
+// forcing a new cluster would cause a split brain.
 func (f Folder) checkLost(ctx context.Context, config Config) error {
 	var others []Member
 	for _, m := range f.Members {
@@ -357,7 +353,7 @@ func (f Folder) checkQuorum(running map[NodeID]bool, of string) error {
 		return nil
 	}
 	slices.Sort(heard)
-	return fmt.Errorf("balsa: %s does not become a new cluster: members %s answer, and with this one they are a "+
-		"majority%s, so that nothing is lost: start this member as ever, or stop them first",
+	return fmt.Errorf("balsa: cannot force a new cluster in %s: members %s respond, and with this one they are a "+
+		"quorum%s: start this member normally, or stop them first",
 		f.Dir, strings.Join(heard, ", "), of)
 }

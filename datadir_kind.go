@@ -10,7 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A data directory belongs either to Open or to OpenHost. Its groups say which. Until it has any, an empty file does.
+// A data directory belongs either to Open or to OpenHost. Its groups show which. Until it has any, an empty marker file
+// does.
 const (
 	singleKind = "single"
 	hostKind   = "host"

@@ -7,17 +7,17 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// ErrNoConversation is wrapped by the error of Node.Dial if the other member runs Balsa 0.1.0,
-// which does not know conversations. Upgrade that member first.
+// ErrNoConversation reports a peer without peer streams. It is wrapped by the error of Node.Dial if the other member
+// runs Balsa 0.1.0. Upgrade that member first.
 var ErrNoConversation = transport.ErrNoConversation
 
-// Dial opens a conversation with another member: a connection on which the two programs speak a protocol of their
-// own, such as gRPC. The other program accepts it from its Listener. The connection goes to the port for peers and
-// is admitted like Balsa's own connections, so members need no further address.
+// Dial opens a peer stream: a connection to another member for the application's own protocol, such as gRPC. The other
+// side accepts it from its Listener. It uses the peer port and is authenticated like Balsa's own connections, so
+// members need no further address.
 //
-// ctx bounds only the opening. The conversation ends when one side closes it or its Node, when the other member's
-// process has restarted, and when the other member is removed from the cluster. If the other machine vanishes
-// without a word, Balsa does not end the conversation: the program's protocol must notice that, or use deadlines.
+// ctx bounds only the dial. The stream ends when either side closes it or its Node, when the other process has
+// restarted, or when the other member is removed from the cluster. Balsa does not end it if the other host disappears
+// silently: use deadlines or keepalives for that.
 //
 // On a Host, the connection goes to the Listener of the same group. If the other host has never called Listener for
 // that group, or either host runs 0.2.0, any of its listeners accepts it. The connection belongs to the hosts, and
@@ -33,12 +33,12 @@ func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 	return conn, err
 }
 
-// Listener returns the listener for conversations that other members open with Dial. Each call returns the same
-// listener until that is closed. If a program never calls it, members that dial are told that this program takes
-// no conversations. Accept fails, with an error that wraps net.ErrClosed, once the listener or the node is closed.
+// Listener returns the listener for peer streams that other members open with Dial. Each call returns the same listener
+// until it is closed. If the application never calls it, Dial to this member fails. Accept fails with an error that
+// wraps net.ErrClosed once the listener or the node is closed.
 //
-// Another member can have 64 open conversations that it has begun with this one. From all members together, 64 can
-// wait for one listener. Beyond these limits Dial fails.
+// Each peer can have 64 streams open to this member, and a listener's backlog is 64 streams from all peers together.
+// Beyond these limits Dial fails.
 //
 // Each group of a Host has its own listener, and closing it does not affect the others.
 func (n *Node[C, R]) Listener() net.Listener {

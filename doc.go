@@ -1,16 +1,18 @@
-// Package balsa replicates a program's state machine over several servers with the Raft consensus algorithm.
+// Package balsa replicates an application's state machine across servers with the Raft consensus algorithm. Its API is
+// stable: code that compiles with one release compiles with the later ones.
 //
-// Each server runs the same program, which implements [StateMachine] and opens a [Node]. Each node is a member of
-// the cluster, and a program can use any of them, whichever member leads:
+// Each server runs the same application, which implements [StateMachine] and opens a [Node]. Each node is a member of
+// the cluster, and serves both calls whether or not it is the leader:
 //
-//   - [Node.Propose] replicates a command. It returns the command's result once a majority of the members has the
-//     command on disk and this member has applied it.
-//   - [Node.Read] waits until this member's state machine is fresh enough. Then the program reads its own data.
+//   - [Node.Propose] replicates a command. It returns the command's result once a quorum has the command on disk and
+//     this member has applied it.
+//   - [Node.Read] waits until this member's state machine is as fresh as the caller requires. The application then
+//     reads its own data.
 //
-// # A first program
+// # Getting started
 //
-// This cluster has a single member, so the program runs as it is. For three servers, Members names all three, and
-// is the same on each of them. docs/embedding.md in the repository has such a program.
+// This cluster has a single member, so the program runs as it is. For three servers, Members lists all three, and is
+// the same on each of them. docs/start/library.md in the repository has such a program.
 //
 //	package main
 //
@@ -62,72 +64,71 @@
 //		fmt.Println(sum.Value) // prints 42, the next time 84
 //	}
 //
-// # How a command ends
+// # Errors and retries
 //
-// Propose returns one of three things:
+// Propose has three outcomes:
 //
-//   - A [Result]: the command is on the disks of a majority, and stays.
-//   - An error that wraps [ErrNotCommitted]: the command has no effect, now or later. It is safe to propose it again.
+//   - A [Result]: the command is committed, and durable on a quorum.
+//   - An error that wraps [ErrNotCommitted]: the command has no effect, now or later. It is safe to retry.
 //   - An error that wraps [ErrUnknownOutcome]: the command may have taken effect, or may still do so. Read the state
-//     before you propose it again. This error comes if the context or the node ended first, or if this member lagged so
-//     far that a snapshot took it past the command.
+//     before you retry. This happens if the context ends or the node stops first, or if this member lags so far that it
+//     installs a snapshot which may contain the command.
 //
-// To have many commands under way without a goroutine for each, and to keep their order, use a [Pipeline].
+// If a leader change has certainly lost a command, the node retries it by itself.
 //
-// If a change of leader has certainly lost a command, the node itself proposes it again.
+// A [Pipeline] keeps many commands in flight, in order, without a goroutine for each.
 //
-// Some callers must know how a command ended even if the context ended, or if their own process died. They use a
-// [Session]: its commands can be proposed again on any member, also by another process, and are executed once.
+// A [Session] makes retries idempotent: its commands can be proposed again on any member, even by another process, and
+// are applied exactly once. Use one if the caller must learn the outcome after a timeout or its own crash.
 //
 // # State machines
 //
-// Every member executes the same commands in the same order, each once, so all members reach the same state. This
-// is true only if the state machine depends on nothing else: not on a clock, on randomness or on the order of a
-// map. Package balsatest tests whether a machine keeps to this and to the rest of the contract. Package sim runs
-// whole clusters of it under faults.
+// Every member applies the same commands in the same order, so all members reach the same state. That requires a
+// deterministic state machine: it must not depend on a clock, on randomness or on map iteration order. Package
+// balsatest checks a state machine against this contract, and package sim runs clusters of it under faults.
 //
-// A machine that keeps its state in memory is restored from the newest snapshot at each start, and then executes
-// the commands that came after it. A machine that keeps its state on disk implements [Durable] too.
+// An in-memory state machine is restored from the newest snapshot at each start, and then replays the log after it. One
+// that keeps its state on disk also implements [Durable].
 //
-// If the commands of a program change, the machine implements [Versioned]: members of the old and the new program then
-// work together while they are upgraded.
+// When an application's commands change, its state machine implements [Versioned], so that old and new binaries work
+// together during a rolling upgrade.
 //
-// # Reads
+// # Read consistency
 //
-// A [Linearizable] read sees every command whose Propose returned, on any member, before the read began. Other
-// levels, such as [Monotonic] and [Local], cost less and may see an older state.
+// A [Linearizable] read sees every command whose Propose returned, on any member, before the read started. Other
+// levels, such as [Monotonic] and [Local], have lower latency and may return stale data.
 //
-// # Members
+// # Membership changes
 //
-// [Node.ChangeMembers] adds, removes and replaces members while the cluster works. A new server is started with
+// [Node.ChangeMembers] adds, removes and replaces members while the cluster serves requests. A new server starts with
 // Config.Join.
 //
-// A member that has lost its data folder has forgotten what it acknowledged. It must not start again with an empty
-// folder or with an older copy. An empty folder is recognised, and the member stops with [ErrReplaced]. A copy is
-// not recognised; see [Config].
+// A member that has lost its data directory has forgotten what it acknowledged. It must not restart with an empty
+// directory or an older copy. An empty directory is detected, and the member stops with [ErrReplaced]. A copy is not
+// detected: see [Config].
 //
-// If a majority of the members has lost its disks for good, [ForceNewCluster] lets a survivor go on.
+// # Backup and disaster recovery
 //
-// [Node.Backup] writes a backup while the cluster goes on, and [Restore] begins a new cluster with it.
+// [Node.Backup] writes a backup of a running cluster, and [Restore] bootstraps a new cluster from it. After a permanent
+// loss of quorum, [ForceNewCluster] turns a surviving member into a new cluster.
 //
-// # Many groups
+// # Multi-Raft
 //
-// [OpenHost] starts a process for thousands of state machines, which share one log and one connection to each peer.
-// [Join] makes it a member of a group, and returns that group's Node.
+// [OpenHost] starts a process for thousands of Raft groups, which share one WAL and one connection to each peer. [Join]
+// makes the host a member of a group, and returns that group's Node.
 //
-// # When a member stops
+// # Failures
 //
-// After a failed write to its log, or an error of its state machine, a member stops by itself. Then [Node.Done] is
-// closed, and [Node.Err] says why.
+// A member stops after a failed write to its WAL, or an error from its state machine. [Node.Done] is then closed, and
+// [Node.Err] returns the cause.
 //
-// # What happens
+// # Monitoring
 //
-// [Node.Events] tells of changes: who leads, who the members are, and what is wrong with this one. [Node.Metrics] has
-// the numbers behind that, for any system that watches programs.
+// [Node.Events] reports changes of leader, membership and health. [Node.Metrics] exports counters and gauges to any
+// monitoring system.
 //
 // # Security
 //
-// With Config.TLS the members encrypt all that they say to each other, and speak only with servers that have a
-// certificate of the cluster. Without it, anybody who can reach their addresses can read everything, and harm the
-// cluster.
+// With Config.TLS the members use mutual TLS: they encrypt their traffic, and accept only peers with a certificate from
+// the cluster's CA. Without it, anyone who can reach the peer addresses can read all data and corrupt the cluster.
 package balsa

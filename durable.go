@@ -6,71 +6,66 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// Durable is implemented by a StateMachine that keeps its state on its own disk. Open recognises it by its
-// methods. At a start such a machine is not restored: it goes on from the state on disk, with the commands that
-// came after it.
+// Durable is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At startup
+// such a state machine is not restored from a snapshot: it resumes from its own state, with the commands after it.
 //
-// The state on disk has a place in the log: Index and Term of the last entry that is part of the state. The
-// machine must keep to these rules:
+// That state has an applied index: the Index and Term of the last entry that it reflects. The rules are:
 //
-//   - State and place change together, in one transaction or batch of the disk's. What Apply has done need not be
-//     durable when it returns: a crash may take back the newest entries, and they are applied again. But if the
-//     state of one entry stood beside the place of another, commands would be executed twice or left out. So turn
-//     off a database's own syncs only if it then loses no more than its newest transactions. bbolt's file can break.
-//   - The place is part of the state, and so of snapshots: after a Restore it is the place at which the snapshot
-//     was taken.
-//   - A Restore that is interrupted leaves the old state, or the new one, or anything at all with place zero. In
-//     the last case it is restored again.
-//   - The machine's files are the machine's alone, in a folder of its own. Copy them, put them back or remove them
-//     only together with Config.Dir. Open refuses a state that is ahead of the log, or of another history. A state
-//     that is older than the newest snapshot, or empty, is restored from that snapshot.
+//   - State and applied index change atomically, in one transaction or batch. Apply need not fsync: a crash may roll
+//     back the newest entries, which are then applied again. But a state with the wrong applied index would repeat or
+//     skip commands. So disable a database's own fsync only if a crash then loses no more than its newest transactions.
+//     bbolt's file can become corrupt.
+//   - The applied index is part of the state, and so of snapshots: after Restore it is the index of the snapshot.
+//   - An interrupted Restore leaves the old state, the new state, or anything with applied index zero. In the last case
+//     Restore is called again.
+//   - The state machine's files are in a directory of their own. Copy, restore or delete them only together with
+//     Config.Dir. Open rejects a state that is ahead of the log, or from another history. A state that is empty, or
+//     older than the newest snapshot, is restored from that snapshot.
 //
-// Apply is given only entries after the place, with rising indexes. It should refuse all others: if another type
-// wraps the machine and hides the methods of Durable, Balsa does not recognise it, and the machine would execute
-// again what it has kept.
+// Apply receives only entries after the applied index, in ascending order. It should reject all others: if a wrapper
+// hides the methods of Durable, Balsa does not detect them, and replays entries that the state already has.
 //
-// Snapshots are taken of a Durable machine as of any other. Members that lag far behind need them, and only the
-// log before a snapshot is ever forgotten.
+// A Durable state machine still takes snapshots. Members that lag far behind need them, and the log is compacted only
+// up to a snapshot.
 type Durable interface {
-	// Applied returns the place of the state on disk; zeros for a machine that has no state yet. Open calls it
+	// Applied returns the applied index and term of the state on disk, or zeros if there is no state yet. Open calls it
 	// before all other methods.
 	Applied() (Index, Term, error)
-	// Sync makes durable what Apply and Restore had done when Sync was called. Balsa calls it after a Restore, and
-	// before it compacts the log. It does so from a goroutine of its own, so Apply, Restore and Snapshot go on
-	// meanwhile. After an error this member stops: nothing is known of a disk after a failed sync. Node.Close does
-	// not call Sync: what was not synced is applied again at the next start.
+	// Sync makes durable what Apply and Restore had done when it was called. Balsa calls it after a Restore, and before
+	// it compacts the log. It runs on its own goroutine, concurrently with Apply, Restore and Snapshot. An error stops
+	// this member, because the state of a disk is unknown after a failed fsync. Node.Close does not call Sync: what was
+	// not synced is replayed at the next start.
 	Sync() error
 }
 
-// RestorerAt is implemented by a Durable machine whose snapshots do not have their place in the log. Balsa calls
-// RestoreAt instead of Restore, and says the place, which is part of the new state.
+// RestorerAt is implemented by a Durable state machine whose snapshots do not contain the applied index. Balsa calls
+// RestoreAt instead of Restore, with the index and term that the new state must record.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }
 
-// SoleKeeper is implemented by a Durable machine whose own disk may be the only place of its state on this member.
-// Open recognises it by its methods.
+// SoleKeeper is a Durable state machine that needs no full snapshots for log compaction: its own files are the only
+// copy of the state on this member. Open detects it by its methods.
 //
-// Other machines have their whole state written a second time, into a snapshot, before the log is compacted. For a
-// large state that takes long, and as much disk again. While KeepsAlone says yes, the log is compacted as soon as
-// the machine is synced, and that costs a Sync and a small file. A whole snapshot is taken only when another member
-// needs one, and is removed when that member has it.
+// Other state machines write their whole state to a snapshot before the log is compacted, which for a large state is
+// slow and doubles the disk usage. While KeepsAlone reports yes, a compaction costs only a Sync and a small file. A
+// full snapshot is taken only when another member needs one, and is deleted once that member has it.
 //
-// What such a machine gives up is the second copy:
+// The price is the second copy:
 //
-//   - If its files are lost, or it finds less than it had synced, this member has no copy. It applies nothing until
-//     another member has sent it a whole snapshot, and Status.Lag says so. A cluster of one member has only its backups
-//     then, and Open fails with ErrStateLost.
-//   - Its place must be exact: that of the last entry that Apply was given, also if the command changed nothing.
-//   - A data folder is not enough any more to read the state or to back it up: that takes the machine's files, too.
-//   - Releases of Balsa that do not know SoleKeeper cannot open the data folder any more.
+//   - If the state machine's files are lost, or hold less than it had synced, this member applies nothing until another
+//     member has sent it a full snapshot. Status.Lag reports that. A single-member cluster then has only its backups,
+//     and Open fails with ErrStateLost.
+//   - The applied index must be exact: that of the last entry passed to Apply, even if its command changed nothing.
+//   - Reading the state offline, or copying it, takes the state machine's files as well as the data directory.
+//   - Releases of Balsa without SoleKeeper can no longer open the data directory.
 type SoleKeeper interface {
 	Durable
-	// KeepsAlone reports whether the log may be compacted without whole snapshots from now on. Balsa asks each time,
-	// from the goroutine that calls Apply, so the answer may change while the member runs.
+	// KeepsAlone reports whether the log may be compacted without a full snapshot. Balsa calls it before each
+	// compaction, from the goroutine that calls Apply, so the result may change at run time.
 	//
-	// stateBytes is about how large a whole snapshot would be. While the log is smaller than that, the leader keeps
-	// what a member that lags still lacks, because to send the log costs less than to send a snapshot.
+	// stateBytes estimates the size of a full snapshot. While the log is smaller than that, the leader retains the
+	// entries that a lagging member needs, because they are cheaper to send than a snapshot.
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 

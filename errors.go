@@ -5,77 +5,77 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// ChangeError is wrapped by the error of Node.ChangeMembers if the change was refused. Nothing has changed.
+// ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.
 type ChangeError = raft.ChangeError
 
-// ChangeReason says why a change of the members was refused.
+// ChangeReason is why a membership change was rejected.
 type ChangeReason = raft.ChangeReason
 
 // The reasons of a ChangeError.
 const (
-	// ChangeInvalid: there can be no such members. ChangeError.Detail says why.
+	// ChangeInvalid means that the requested configuration is invalid. ChangeError.Detail says why.
 	ChangeInvalid = raft.ChangeInvalid
-	// ChangeStale: the members have changed since Change.Base. Look at them again, and decide again.
+	// ChangeStale means that the members have changed since Change.Base. Read them again before you retry.
 	ChangeStale = raft.ChangeStale
-	// ChangeUnreachable: the leader does not hear a majority of the voters that there would be. Start their
-	// servers, or use Change.Force.
+	// ChangeUnreachable means that the leader cannot reach a quorum of the new voters. Start their servers, or use
+	// Change.Force.
 	ChangeUnreachable = raft.ChangeUnreachable
-	// ChangeNotReady: a member that is to become a voter has not caught up. Try again later, or without
-	// Change.Ready.
+	// ChangeNotReady means that a member to be promoted has not caught up. Retry later, or without Change.Ready.
 	ChangeNotReady = raft.ChangeNotReady
 )
 
 var (
-	// ErrNotCommitted is wrapped by errors of Propose if the command has certainly had no effect, and never will
-	// have one. It is safe to propose it again.
+	// ErrNotCommitted is wrapped by errors of Propose if the command has had no effect, and never will. It is safe to
+	// retry.
 	ErrNotCommitted = host.ErrNotCommitted
-	// ErrUnknownOutcome is wrapped by errors of Propose if the command may have taken effect, or may still do so.
-	// Read the state before you propose the command again, or use a Session. There are two causes. Either the
-	// context ended, or the node closed, while the command may have been in the log. Or this member lagged so far
-	// that a snapshot brought it forward, and a snapshot does not tell which commands are part of it.
+	// ErrUnknownOutcome is wrapped by errors of Propose if the command may have taken effect, or may still do so. Read
+	// the state before you retry, or use a Session. There are two causes: the context ended or the node closed while
+	// the command may have been in the log, or this member caught up from a snapshot, which does not record the
+	// commands that it contains.
 	ErrUnknownOutcome = host.ErrUnknownOutcome
-	// ErrNoLeader is wrapped by errors of calls that ended while this member knew of no leader. Try again, or see
-	// whether a majority of the members runs and can be reached.
+	// ErrNoLeader is wrapped by errors of calls that ended while this member knew no leader. Retry, and check that a
+	// quorum of the members is running and reachable.
 	ErrNoLeader = host.ErrNoLeader
-	// ErrOverloaded is wrapped by errors of calls that a limit of this member has refused, such as
-	// Config.PendingBytesMax. Errors of Propose wrap ErrNotCommitted, too. Try again later.
+	// ErrOverloaded is backpressure: it is wrapped by errors of calls that exceed a limit such as
+	// Config.PendingBytesMax. Errors of Propose also wrap ErrNotCommitted. Retry later.
 	ErrOverloaded = host.ErrOverloaded
-	// ErrTooLarge is wrapped, beside ErrNotCommitted, if a command exceeds Config.CommandBytesMax. Make it
-	// smaller, or raise that limit.
+	// ErrTooLarge is wrapped, with ErrNotCommitted, if a command exceeds Config.CommandBytesMax. Split the command, or
+	// raise the limit.
 	ErrTooLarge = host.ErrTooLarge
-	// ErrSessionExpired is wrapped, beside ErrNotCommitted or ErrUnknownOutcome, by errors of commands whose
-	// session is not known any more: it was ended, or more than 65,536 others were used since. If commands of it
-	// have no outcome yet, nobody can find out any more which of them took effect. Begin a new session.
+	// ErrSessionExpired is wrapped, with ErrNotCommitted or ErrUnknownOutcome, by errors of commands whose session was
+	// ended, or evicted by 65,536 more recently used ones. The outcome of its open commands can no longer be
+	// determined. Start a new session.
 	ErrSessionExpired = host.ErrSessionExpired
-	// ErrAnswerLost says that a command of a session has taken effect, once, but that this member does not know
-	// its answer: there were more than 64 MiB of newer answers, the state machine is Durable and was restarted since,
-	// or the result does not survive encoding (see Codec). Do not propose the command again; read the state.
+	// ErrAnswerLost reports a lost result: the session's command was applied exactly once, but this member no longer
+	// has its result. There were more than 64 MiB of newer results, the state machine is Durable and has restarted
+	// since, or the result does not survive encoding (see Codec). Do not retry; read the state.
 	ErrAnswerLost = host.ErrAnswerLost
-	// ErrStateLost is wrapped by the error of Open if a SoleKeeper lacks what it had synced, and there is no other
-	// member that could send it. Bring back its files, or begin a new cluster with a backup. While a member
-	// waits for another one to send the state, the error of EventLag wraps it.
+	// ErrStateLost is wrapped by the error of Open if a SoleKeeper has lost state that it had synced, and there is no
+	// other member to send it. Put the state machine's files back, or restore a backup into a new cluster. While a
+	// member waits for another one to send the state, the error of EventLag wraps it.
 	ErrStateLost = host.ErrStateLost
-	// ErrStateElsewhere is wrapped by the error of LoadFolder if the state is not in the folder, but in the files of
-	// the state machine.
+	// ErrStateElsewhere is wrapped by the error of LoadFolder if the state is not in the data directory, but in the
+	// state machine's own files.
 	ErrStateElsewhere = host.ErrStateElsewhere
-	// ErrClosed is wrapped by the errors of all calls once Close has begun.
+	// ErrClosed is wrapped by the errors of all calls once Close has started.
 	ErrClosed = host.ErrClosed
-	// ErrFailed is wrapped by the errors of all calls once the node has stopped by itself: its disk failed, its
-	// log is damaged, its state machine returned an error, or an invariant of Raft was found broken. Node.Err says
-	// which. Close the node, and mend the cause before you open it again.
+	// ErrFailed is wrapped by the errors of all calls once the node has stopped by itself: its disk failed, its WAL is
+	// corrupt, its state machine returned an error, or a Raft invariant was violated. Node.Err returns the cause. Close
+	// the node, and fix the cause before you reopen it.
 	ErrFailed = host.ErrFailed
-	// ErrRemoved is wrapped, beside ErrFailed, once this member was removed from the cluster (Node.ChangeMembers).
-	// Its data folder is of no use any more. Config.Dir says how the server can become a member again.
+	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster (Node.ChangeMembers). Its
+	// data directory is obsolete. Config.Dir explains how the server can become a member again.
 	ErrRemoved = host.ErrRemoved
-	// ErrSuperseded is wrapped by the error of ChangeMembers if another change took the place of this one before
-	// it was complete. Look at the members again, and decide again.
+	// ErrSuperseded is wrapped by the error of ChangeMembers if another change replaced this one before it completed.
+	// Read the members again before you retry.
 	ErrSuperseded = host.ErrSuperseded
-	// ErrReplaced is wrapped, beside ErrFailed, if this member has started with an empty data folder, and the
-	// cluster knows its ID with another folder. It has lost what it acknowledged. Remove the member, and add a new
-	// one under a new ID.
+	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member started with an empty
+	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: remove it,
+	// and add a new member with a new ID.
 	ErrReplaced = host.ErrReplaced
-	// ErrBegunTwice is wrapped, beside ErrFailed, if this server has begun a cluster alone, with an empty data folder,
-	// and a member of the cluster that existed already has reached it. Open refuses the folder from then on. What was
-	// acknowledged here is not in that cluster. Put the folder aside, replace the member, and start with Config.Join.
+	// ErrBegunTwice reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this server bootstrapped a
+	// single-member cluster in an empty data directory, and was then contacted by a member of the existing cluster with
+	// the same ID. Open rejects the directory from then on. Writes that were acknowledged here are not in the existing
+	// cluster. Move the directory aside, replace the member, and start it with Config.Join.
 	ErrBegunTwice = host.ErrBegunTwice
 )

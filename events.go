@@ -11,69 +11,70 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// EventKind says what an Event is about. Later releases may have further kinds: ignore those that you do not know.
+// EventKind is the type of an Event. Later releases may add kinds: ignore those that you do not know.
 type EventKind uint8
 
 const (
-	// EventNow: no change, but the state now. It is the first event of each loop. It comes again if the loop was so
-	// slow that Event.Missed events were left out.
+	// EventNow reports the current state, not a change. It is the first event of each loop, and comes again if the loop
+	// was so slow that Event.Missed events were dropped.
 	EventNow EventKind = iota
-	// EventLeader: Event.Leader leads in Event.Term, as far as this member knows. Zero: it knows of no leader.
+	// EventLeader reports that Event.Leader is the leader in Event.Term, as far as this member knows. Zero means no
+	// leader.
 	EventLeader = EventKind(host.NoticeLeader)
-	// EventMembers: Status.Members has changed, by the entry at Event.Index. This is in force from the moment when it
-	// is in the log. A single change of the members can take several such steps.
+	// EventMembers reports that the entry at Event.Index has changed Status.Members. A configuration is in force as
+	// soon as it is in the log. One membership change can take several such steps.
 	EventMembers = EventKind(host.NoticeMembers)
-	// EventDisk: this member's disk is full, or it is stuck: Event.Err says so. The member goes on as long as it can.
-	// Err is nil once the disk is well again. If it was full, that shows when the member next writes.
+	// EventDisk reports in Event.Err that this member's disk is full or stalled. The member keeps running as long as it
+	// can. Err is nil once the disk has recovered, which for a full disk shows at the next write.
 	EventDisk = EventKind(host.NoticeDisk)
-	// EventLag: this member executes commands more than an ElectionTimeout after their commit. Event.Err is nil once it
-	// has caught up. A member without a leader does not know whether it lags. If its state machine has lost its state,
-	// Event.Err wraps ErrStateLost.
+	// EventLag reports that this member applies commands more than an ElectionTimeout after their commit. Event.Err is
+	// nil once it has caught up. A member without a leader cannot know whether it lags. If its state machine has lost
+	// its state, Event.Err wraps ErrStateLost.
 	EventLag = EventKind(host.NoticeLag)
-	// EventSnapshotTaken: this member has written a snapshot of its state machine, as of Event.Index. If Event.Err is
-	// set, it could not: the log is kept, and grows until a later snapshot succeeds.
+	// EventSnapshotTaken reports that this member has written a snapshot at Event.Index. If Event.Err is set, the
+	// snapshot failed, and the log grows until a later one succeeds.
 	EventSnapshotTaken = EventKind(host.NoticeSnapshotTaken)
-	// EventSnapshotReceived: this member lacked entries that the leader had no more, and continues from the leader's
-	// snapshot as of Event.Index.
+	// EventSnapshotReceived reports that this member has installed the leader's snapshot at Event.Index, because the
+	// entries that it needed were compacted.
 	EventSnapshotReceived = EventKind(host.NoticeSnapshotReceived)
-	// EventStopped: this member has stopped. Event.Err is what Node.Err returns: it wraps ErrClosed, or ErrFailed and
-	// mostly another one, such as ErrRemoved. It is the last event of a Node.
+	// EventStopped reports that this member has stopped, and is a Node's last event. Event.Err is what Node.Err
+	// returns: it wraps ErrClosed, or ErrFailed and usually a cause such as ErrRemoved.
 	EventStopped = EventSnapshotReceived + 1
 )
 
-// Event is a change that a member has noticed: see Node.Events.
+// Event is a change that a member has observed: see Node.Events.
 type Event struct {
 	Kind   EventKind
 	At     time.Time    // by this member's wall clock
-	Group  raft.GroupID // the group that it is about; Open starts member with group 1
+	Group  raft.GroupID // the event's group; 1 for a member that Open has started
 	Term   Term         // of this member at that moment
-	Leader NodeID       // at that moment, as far as this member knew; zero: it knew of none
-	Index  Index        // the entry that the event is about; zero if it is about none
-	Err    error        // what is wrong; nil if nothing is, or nothing is any more
-	Missed int          // how many events were left out before this one: see EventNow
+	Leader NodeID       // at that moment, as far as this member knew; zero if none
+	Index  Index        // the entry that the event refers to; zero if none
+	Err    error        // the problem; nil if there is none, or it is resolved
+	Missed int          // how many events were dropped before this one: see EventNow
 }
 
-// String describes the event for people.
+// String returns a human-readable description.
 func (e Event) String() string {
 	var b strings.Builder
 	switch e.Kind {
 	case EventNow:
 		fmt.Fprintf(&b, "term %d, %s", e.Term, e.leader())
 		if e.Missed > 0 {
-			fmt.Fprintf(&b, ", after %d events that were left out", e.Missed)
+			fmt.Fprintf(&b, ", after %d dropped events", e.Missed)
 		}
 	case EventLeader:
 		fmt.Fprintf(&b, "%s in term %d", e.leader(), e.Term)
 	case EventMembers:
-		fmt.Fprintf(&b, "the members have changed by entry %d", e.Index)
+		fmt.Fprintf(&b, "membership changed at entry %d", e.Index)
 	case EventDisk:
-		b.WriteString("the disk is well again")
+		b.WriteString("the disk has recovered")
 	case EventLag:
 		b.WriteString("caught up")
 	case EventSnapshotTaken:
 		fmt.Fprintf(&b, "snapshot of entry %d", e.Index)
 	case EventSnapshotReceived:
-		fmt.Fprintf(&b, "continues from the leader's snapshot of entry %d", e.Index)
+		fmt.Fprintf(&b, "installed the leader's snapshot of entry %d", e.Index)
 	default:
 		fmt.Fprintf(&b, "event %d", e.Kind)
 	}
@@ -93,26 +94,25 @@ func (e Event) leader() string {
 	return "member " + e.Leader.Hex() + " leads"
 }
 
-// Events tells what happens to this member, from now on. The first event is EventNow, which comes at once. Each event
-// comes with a Status:
+// Events returns this member's events from now on, each with a Status. The first is an immediate EventNow:
 //
 //	for event, status := range node.Events(ctx) {
 //		log.Println(event, status.Leader == status.ID)
 //	}
 //
-// The loop ends when ctx does, or after EventStopped. There can be any number of loops, and each gets all events.
+// The loop ends with ctx, or after EventStopped. There can be any number of loops, and each receives all events.
 //
-// What is promised:
+// Guarantees:
 //
-//   - Events come in the order in which they happened. The Status is at least as new as its event, and may already say
-//     what the next events will: it is the truth from which to go on, and Node.Status never falls behind it.
-//   - Between the first Status and the events after it nothing is left out.
-//   - A loop that is slow, or stands still, holds up nobody. The member keeps 256 events for it. If there are more,
-//     they are left out, and instead comes an EventNow that says how many. EventStopped is never left out.
-//   - A state that lasts only for a moment, such as a leader that steps down at once, may have no event.
+//   - Events arrive in order. The Status is at least as new as its event, and may already reflect later ones. Act on
+//     the Status; Node.Status is never older than it.
+//   - No change is missed between the first Status and the events after it.
+//   - A slow or blocked loop does not block the member, which buffers 256 events for it. On overflow they are dropped,
+//     and an EventNow reports how many. EventStopped is never dropped.
+//   - A transient state, such as a leader that steps down at once, may have no event.
 //
-// Events come from another goroutine than answers do. So ChangeMembers or Transfer may return before the loop has the
-// events of what they did, or after it.
+// Events are asynchronous to calls: ChangeMembers or Transfer may return before or after the loop receives their
+// events.
 func (n *Node[C, R]) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return n.feed.events(ctx, n.source)
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// feed passes on what happens in the groups of a host to all who want to know. It never waits for them.
+// feed fans out the events of a host's groups to subscribers. It never blocks on them.
 type feed struct {
 	mu      sync.Mutex
 	sources map[raft.GroupID]*source // those that have not stopped
 	ofAll   []*subscriber            // to the events of every source
 }
 
-// source is a group of a host whose events are told. Its fields after the first group are guarded by feed.mu.
+// source is a group whose events are published. Its fields after the first block are guarded by feed.mu.
 type source struct {
 	feed   *feed
 	group  raft.GroupID
@@ -30,7 +30,7 @@ type source struct {
 
 func newFeed() *feed { return &feed{sources: map[raft.GroupID]*source{}} }
 
-// join adds a source. What happened to it before is in its status.
+// join adds a source. Its earlier history is reflected in its status.
 func (f *feed) join(s *source) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -42,27 +42,27 @@ func (f *feed) join(s *source) {
 	}
 }
 
-// notice passes on what the host has noticed.
+// notice publishes a notice of the host.
 func (f *feed) notice(group raft.GroupID, n host.Notice) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s := f.sources[group]; s != nil {
-		f.tell(s, Event{Kind: EventKind(n.Kind), Term: n.Term, Leader: n.Leader, Index: n.Index, Err: n.Err})
+		f.publish(s, Event{Kind: EventKind(n.Kind), Term: n.Term, Leader: n.Leader, Index: n.Index, Err: n.Err})
 	}
 }
 
-// stop passes on the last event of a source.
+// stop publishes the last event of a source.
 func (f *feed) stop(s *source, why error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.sources[s.group] == s {
 		delete(f.sources, s.group)
 	}
-	s.stopped = f.tell(s, Event{Kind: EventStopped, Err: why})
+	s.stopped = f.publish(s, Event{Kind: EventStopped, Err: why})
 }
 
-// tell passes on an event, and returns it as it was told. It is called with mu held.
-func (f *feed) tell(s *source, e Event) *Event {
+// publish sends an event to the subscribers, and returns it as sent. It is called with mu held.
+func (f *feed) publish(s *source, e Event) *Event {
 	e.At, e.Group = time.Now(), idOf(s.group)
 	for _, to := range s.subscribers {
 		to.put(s, e)
@@ -108,7 +108,7 @@ func (f *feed) subscribers(s *source) *[]*subscriber {
 }
 
 func (f *feed) subscribe(s *source) *subscriber {
-	to := &subscriber{wake: make(chan struct{}, 1), instead: map[*source]*leftOut{}}
+	to := &subscriber{wake: make(chan struct{}, 1), instead: map[*source]*overflow{}}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s != nil {
@@ -130,38 +130,38 @@ func (f *feed) unsubscribe(s *source, to *subscriber) {
 	*all = slices.DeleteFunc(*all, func(o *subscriber) bool { return o == to })
 }
 
-// eventsMax bounds the events that wait for a subscriber. Beside them there is at most one leftOut for each source.
+// eventsMax bounds a subscriber's queue. In addition there is at most one overflow for each source.
 const eventsMax = 256
 
-// subscriber is a loop over events. If it is too slow, the events that wait are left out, and each source that had some
-// gets an EventNow instead: its status says what they would have. So a loop catches up, whatever happens meanwhile.
+// subscriber is a loop over events. If its queue overflows, the queued events are dropped, and each of their sources
+// gets an EventNow, whose status reflects them. So a loop always catches up.
 type subscriber struct {
 	wake chan struct{} // has an element if something has come since the last look
 
 	mu      sync.Mutex
-	queue   []told
-	instead map[*source]*leftOut // Invariant: its keys are those in order, and none has events in queue
-	order   []*source            // in which they get their EventNow, before all that is in queue
-	last    *told                // comes before all
+	queue   []sourcedEvent
+	instead map[*source]*overflow // Invariant: its keys are those in order, and none has events in queue
+	order   []*source             // in which they get their EventNow, before all that is in queue
+	last    *sourcedEvent         // comes before all
 }
 
-// told is an event with its source.
-type told struct {
+// sourcedEvent is an event with its source.
+type sourcedEvent struct {
 	Event
 	source *source
 }
 
-// leftOut is what one EventNow replaces.
-type leftOut struct {
+// overflow is the dropped events that one EventNow replaces.
+type overflow struct {
 	events int
 	last   *Event // if the source has stopped: it comes after the EventNow
 }
 
-// begin has the subscriber told how a source is.
+// begin queues the first EventNow of a source.
 func (s *subscriber) begin(of *source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leaveOut(of, of.stopped, 0)
+	s.drop(of, of.stopped, 0)
 	s.poke()
 }
 
@@ -171,23 +171,23 @@ func (s *subscriber) put(of *source, e Event) {
 	defer s.mu.Unlock()
 	if len(s.queue) == eventsMax {
 		for i := range s.queue {
-			s.leaveOut(s.queue[i].source, &s.queue[i].Event, 1)
+			s.drop(s.queue[i].source, &s.queue[i].Event, 1)
 		}
 		s.queue = nil
 	}
 	if s.instead[of] != nil {
-		s.leaveOut(of, &e, 1)
+		s.drop(of, &e, 1)
 	} else {
-		s.queue = append(s.queue, told{e, of})
+		s.queue = append(s.queue, sourcedEvent{e, of})
 	}
 	s.poke()
 }
 
-// leaveOut leaves out so many events of a source. The last one of all is e, if there is one.
-func (s *subscriber) leaveOut(of *source, e *Event, events int) {
+// drop counts dropped events of a source. e, unless it is nil, is the last of them.
+func (s *subscriber) drop(of *source, e *Event, events int) {
 	out := s.instead[of]
 	if out == nil {
-		out = &leftOut{}
+		out = &overflow{}
 		s.instead[of] = out
 		s.order = append(s.order, of)
 	}
@@ -206,7 +206,7 @@ func (s *subscriber) poke() {
 }
 
 // take returns the next event, if there is one.
-func (s *subscriber) take() (next told, ok bool) {
+func (s *subscriber) take() (next sourcedEvent, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -217,15 +217,15 @@ func (s *subscriber) take() (next told, ok bool) {
 		out := s.instead[of]
 		delete(s.instead, of)
 		s.order = s.order[1:]
-		next = told{Event{Kind: EventNow, At: time.Now(), Group: idOf(of.group), Missed: out.events}, of}
+		next = sourcedEvent{Event{Kind: EventNow, At: time.Now(), Group: idOf(of.group), Missed: out.events}, of}
 		if out.last != nil {
 			next.At = out.last.At
-			s.last = &told{*out.last, of}
+			s.last = &sourcedEvent{*out.last, of}
 		}
 	case len(s.queue) > 0:
 		next, s.queue = s.queue[0], s.queue[1:]
 	default:
-		return told{}, false
+		return sourcedEvent{}, false
 	}
 	return next, true
 }

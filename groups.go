@@ -11,33 +11,32 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// GroupID names a group of a Host. It is from 1 to GroupIDMax, and never used again for another group.
+// GroupID identifies a Raft group of a Host. It ranges from 1 to GroupIDMax, and must never be reused.
 type GroupID = raft.GroupID
 
-// GroupIDMax is the largest GroupID. There is room for IDs that are made of names by a hash.
+// GroupIDMax is the largest GroupID. The range is large enough for IDs that are hashes of names.
 const GroupIDMax GroupID = 1<<groupIDBits - 1
 
 const groupIDBits = 48
 
-// GroupConfig says which group a host takes part in. ID is required, and either Members or Join, unless the host's data
-// folder has the group already.
+// GroupConfig selects the group that a host joins. ID is required, and either Members or Join unless the host's data
+// directory has the group already.
 type GroupConfig struct {
 	ID GroupID
-	// Members are the members with which the group begins, the same on each of them: IDs of hosts, with Learner and
-	// Priority. The list is part of what names the group, so it stays the same even when members come and go
-	// (Node.ChangeMembers). Groups of other members under the same ID have nothing to do with each other.
+	// Members are the group's initial members, the same on each of them: host IDs, with Learner and Priority. Their IDs
+	// are part of the group's identity, so the list stays the same after membership changes (Node.ChangeMembers).
+	// Groups with the same ID and other initial members are unrelated.
 	//
-	// Addresses are not read, because the hosts know each other's. So the list of all hosts will do if all of them are
-	// to be members. If no member has a Priority, SpreadLeaders sets them.
+	// Addresses are ignored, because the hosts know each other's. So the list of all hosts can be passed as it is. If
+	// no member has a Priority, SpreadLeaders sets them.
 	Members []Member
-	// Join is for a host that was added to a group that exists already, or is to be added to it. It is set instead of
-	// Members, to the Status.Cluster of any member of that group. That is also what Cluster returns for the GroupConfig
-	// with which the group began.
+	// Join is for a host that was, or will be, added to an existing group. Set it instead of Members, to the
+	// Status.Cluster of any member of the group. Cluster returns the same number for the group's initial GroupConfig.
 	Join uint64
 }
 
-// Cluster returns the number that names the group, as Status.Cluster does for the group's Nodes. It is made of ID and
-// the IDs of Members, so that members with different lists never talk: see Config.Cluster.
+// Cluster returns the group's cluster ID, as in Status.Cluster of its Nodes. It is derived from ID and the IDs of
+// Members, so members with different lists ignore each other: see Config.Cluster.
 func (c GroupConfig) Cluster() uint64 {
 	if c.Join != 0 {
 		return c.Join
@@ -64,25 +63,25 @@ func (c GroupConfig) validate() error {
 	case c.ID == 0 || c.ID > GroupIDMax:
 		return fmt.Errorf("balsa: GroupConfig.ID %d is not within 1..%d", c.ID, GroupIDMax)
 	case c.Join != 0 && len(c.Members) > 0:
-		return errors.New("balsa: GroupConfig.Members and GroupConfig.Join exclude each other: " +
-			"a member that joins is told by the others who they are")
+		return errors.New("balsa: GroupConfig.Members and GroupConfig.Join exclude each other: set Members to " +
+			"bootstrap a group, or Join to join one")
 	case c.Join != 0 && idOf(raft.GroupID(c.Join)) != c.ID:
 		return fmt.Errorf("balsa: GroupConfig.Join %x is not the Status.Cluster of a group with the ID %d",
 			c.Join, c.ID)
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }):
-		return errors.New("balsa: GroupConfig.Members are all learners: nobody would vote")
+		return errors.New("balsa: GroupConfig.Members are all learners: at least one must be a voter")
 	}
 	return validateMembers("GroupConfig.Members", c.Members, true)
 }
 
-// Join makes this host a member of a group, with a state machine of its own, while the other groups go on. It restores
-// the machine from what the data folder has of the group, and returns as soon as this member is running, which may be
-// before there is a leader. If ctx ends or the host is closed before that, Join interrupts the restore and fails; it
-// can be called again. After Join has returned, the member runs until its Node or the host is closed, also if ctx ends.
+// Join makes this host a member of a group, with its own state machine, while the other groups keep running. It
+// restores the state machine from the data directory, and returns as soon as this member is running, which may be
+// before there is a leader. If ctx ends or the host is closed earlier, Join interrupts the restore and fails; it can be
+// retried. Once Join has returned, the member runs until its Node or the host is closed, regardless of ctx.
 //
-// A Join that has returned is durable: Host.Groups has the group after a restart or a power cut. The first Join of a
-// group costs one fsync for that, which concurrent calls share. A closed Node's data stays, and Join goes on with it.
-// To delete it, see Host.Remove. While a group has no entry here, a Join with another GroupConfig corrects the last.
+// A successful Join is durable: Host.Groups lists the group after a restart or a power failure. The first Join of a
+// group costs one fsync, which concurrent calls share. A closed Node's data is kept for the next Join; Host.Remove
+// deletes it. While a group has no entries here, a Join with another GroupConfig corrects the previous one.
 //
 // Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed.
 func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
@@ -170,10 +169,10 @@ func preferring(id GroupID, members []Member) []Member {
 	return SpreadLeaders(id, members)
 }
 
-// SpreadLeaders returns the members with priorities that follow from the group's ID and their own. Of many groups with
-// the same members, each member leads as many as the others; and if one is down, the others share what it has led.
-// Node.ChangeMembers takes the result when members have come or gone. A member that is Promoting counts as a voter,
-// and one that is Leaving does not.
+// SpreadLeaders balances leadership: it returns the members with priorities that are derived from the group's ID and
+// their own. Over many groups with the same members, each member leads about as many, and the groups of a failed member
+// are spread over the others. Pass the result to Node.ChangeMembers when the members change. A member that is Promoting
+// counts as a voter, and one that is Leaving does not.
 func SpreadLeaders(id GroupID, members []Member) []Member {
 	members = slices.Clone(members)
 	drawn := func(m Member) uint64 {

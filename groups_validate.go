@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// What Join checks of a GroupConfig against the host's data directory and the other hosts.
+// Join validates a GroupConfig against the host's data directory and the other hosts.
 
 // claim reserves the ID of a group that is not joined, until release. Otherwise one call could delete a group as empty
 // while another one joins it.
@@ -40,7 +40,8 @@ func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistak
 	has := h.stored(config.ID)
 	if config.Join == 0 && len(config.Members) == 0 {
 		if has == 0 {
-			return 0, 0, fmt.Errorf("balsa: this host has nothing of group %d yet: set Members, or Join", config.ID)
+			return 0, 0, fmt.Errorf("balsa: this host has no data of group %d: set GroupConfig.Members or "+
+				"GroupConfig.Join", config.ID)
 		}
 		return has, 0, nil
 	}
@@ -121,7 +122,7 @@ func (h *Host) missingHosts(founders raft.Configuration) (missing []uint64) {
 	return missing
 }
 
-// The versions in an answer to anyEntries. Hosts of 0.2.0 do not know the question, and name no member.
+// The versions in a response to anyEntries. Hosts of 0.2.0 do not know the query, and name no member.
 const (
 	hasNoEntries Index = 1 + iota
 	hasEntries
@@ -153,7 +154,7 @@ func (h *Host) isGone(ctx context.Context, number raft.GroupID) bool {
 	return all
 }
 
-// answerEntries answers the question anyEntries.
+// answerEntries serves the query anyEntries.
 func (p *process) answerEntries(group string) (member NodeID, incarnation uint64, version Index) {
 	number, _ := strconv.ParseUint(group, 16, 64)
 	version = hasEntries

@@ -14,18 +14,18 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Host is a process that takes part in many groups. Each group has members, a state machine and sessions of its own:
-// see Join. All groups of a host share one data folder with one log, one address, one connection to each other host,
-// and the limits of the host's Config. A Host is safe for concurrent use.
+// Host is a multi-Raft process: a member of many groups, each with its own members, state machine and sessions (see
+// Join). The groups share one data directory and WAL, one address, one connection to each other host, and the limits of
+// the host's Config. A Host is safe for concurrent use.
 type Host struct {
-	// hosts is this host's place among all hosts. They are a group, too: its members are the hosts with their
-	// addresses. So a host can move, or another one can come, without a change in any other group.
+	// hosts is this host's member of the group of all hosts, whose configuration has their addresses. So a host can
+	// move or be added without a change in any other group.
 	hosts *Node[nothing, nothing]
 
 	mu     sync.Mutex
 	closed bool
 	joined map[raft.GroupID]*replica // by the group's number
-	// numbers are those of the groups that are joined, or of which the data folder has something.
+	// numbers are those of the groups that are joined, or have data in the directory.
 	numbers map[GroupID]raft.GroupID
 	claimed map[GroupID]bool // by a call of Join or Restore: see claim
 }
@@ -33,20 +33,20 @@ type Host struct {
 // hostsGroup is the number of the group of all hosts. No other group can have it: see GroupConfig.Cluster.
 const hostsGroup raft.GroupID = 1<<64 - 1
 
-// OpenHost starts this process as one of several hosts. config is the same as for Open, with the hosts as its members:
-// config.ID is this host's, and config.Members are the hosts that there are at first. Further ones come with
-// Host.ChangeHosts, and start with config.Join.
+// OpenHost starts a multi-Raft host. config is the same as for Open, with hosts as the members: config.ID is this
+// host's ID, and config.Members are the initial hosts. Further hosts are added with Host.ChangeHosts, and start with
+// config.Join.
 //
 //	host, err := balsa.OpenHost(ctx, balsa.Config{Dir: "data", ID: 1, Members: hosts})
 //	...
 //	node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: 42, Members: hosts}, machine)
 //
-// What config says is true for all groups: of time, TLS and leases, of who measures, and of snapshots. The groups share
-// PendingBytesMax: each can have as much as it leaves for the others. The log has a line for what happens to a single
-// group only if the group fails, or if the Logger takes debug messages.
+// The settings for timeouts, TLS, leases, instrumentation and snapshots apply to all groups. The groups share
+// PendingBytesMax: each can use as much as it leaves free for the others. Events of a single group are logged at debug
+// level, except for failures.
 //
 // OpenHost returns as soon as the host is running, which may be before any other host is. The host runs until Close,
-// also if ctx ends. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
+// regardless of ctx. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
 	hosts, err := open(ctx, config, hostsGroup, nothing{})
@@ -67,28 +67,28 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	return h, nil
 }
 
-// HostStatus is one host's own view at one moment.
+// HostStatus is a host's local view at one moment.
 type HostStatus struct {
 	ID      NodeID
 	Cluster uint64 // for Config.Join
-	// Hosts are all hosts, as this one knows them.
+	// Hosts is this host's view of the host list.
 	Hosts []Member
-	// HostsVersion names this list, for Change.Base. HostsPending says what a change of it waits for; empty: there is
-	// none.
+	// HostsVersion identifies this list, for Change.Base. HostsPending describes what a change of it waits for, and is
+	// empty if none is in progress.
 	HostsVersion uint64
 	HostsPending string
 
-	Groups     int    // that have a Node here
-	Leads      int    // of these, groups that are led from here
+	Groups     int    // groups that have a Node here
+	Leads      int    // groups that this host leads
 	Pending    int    // proposals of all groups that wait here for their outcome
-	LogBytes   int64  // what the log of all groups occupies on disk
-	LogWritten uint64 // bytes that were written to it since the start
+	LogBytes   int64  // the size of the shared WAL on disk
+	LogWritten uint64 // bytes written to it since the start
 
 	Unsafe  string // as in Status
 	Refused uint64
 }
 
-// Status returns the host's view of all hosts, and what its groups do together. Node.Status is about one group.
+// Status returns the host list, and totals over this host's groups. Node.Status describes one group.
 func (h *Host) Status() HostStatus {
 	of := h.hosts.Status()
 	s := HostStatus{
@@ -107,33 +107,32 @@ func (h *Host) Status() HostStatus {
 	return s
 }
 
-// ChangeHosts makes the hosts what c wants, as Node.ChangeMembers does with the members of a group: it adds hosts,
-// gives them other addresses, and removes those that are not in the list. Add a host here before a group gets it as a
-// member. Take it out of all groups before you remove it here: the others forget where it is.
+// ChangeHosts changes the host list as Node.ChangeMembers changes a group's members: it adds hosts, changes their
+// addresses, and removes those that are not in c. Add a host here before you add it to a group. Remove it from all
+// groups before you remove it here, because the others then forget its address.
 //
-// The voters among the hosts agree on this list, and on nothing else. Of many hosts, let a few vote, and make the
-// others learners: that says nothing about what they are in other groups.
+// The voters among the hosts vote only on this list. With many hosts, keep a few voters and make the rest learners:
+// that does not affect their roles in other groups.
 func (h *Host) ChangeHosts(ctx context.Context, c Change) error { return h.hosts.ChangeMembers(ctx, c) }
 
-// Connections returns this host's connections to all others, by ascending ID. All groups share them.
+// Connections returns the connections to all other hosts, by ascending ID. All groups share them.
 func (h *Host) Connections() []Connection { return h.hosts.Connections() }
 
-// Events tells what happens to all groups that have a Node here, as Node.Events does for one: Event.Group says which
-// one it is. It begins with an EventNow for each of them, and each that is joined later begins with one, too. It ends
-// with ctx.
+// Events is Node.Events for all groups that have a Node here; Event.Group identifies the group. Each group's events
+// start with an EventNow, also for a group that is joined later. The loop ends with ctx.
 func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return h.hosts.feed.events(ctx, nil)
 }
 
-// Done returns a channel that is closed when the host has stopped after a failure, or when Close begins. If only one
-// group fails, its Node is done, and the host goes on.
+// Done returns a channel that is closed when the host stops after a failure, or when Close starts. The failure of a
+// single group stops only that group's Node.
 func (h *Host) Done() <-chan struct{} { return h.hosts.Done() }
 
-// Err says why the host stopped, as Node.Err does. It is nil while the host runs.
+// Err returns why the host stopped, as Node.Err does. It is nil while the host runs.
 func (h *Host) Err() error { return h.hosts.Err() }
 
-// Close closes the Nodes of all groups, and then the host. What was acknowledged is durable. A second Close waits for
-// the first, and returns the same.
+// Close closes the Nodes of all groups, and then the host. Acknowledged commands are durable. A second Close waits for
+// the first, and returns the same error.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	h.closed = true
@@ -146,7 +145,7 @@ func (h *Host) Close() error {
 	return h.hosts.Close()
 }
 
-// replicas returns this host's part in all groups that have a Node here.
+// replicas returns the replicas of all groups that have a Node here.
 func (h *Host) replicas() []*replica {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -158,12 +157,12 @@ func (h *Host) replicas() []*replica {
 	return all
 }
 
-// nothing is the state machine of the group of all hosts, and its commands: what the hosts agree on is who they are.
+// nothing is the state machine and the command type of the group of all hosts, which replicates only its configuration.
 type nothing struct{}
 
 func (nothing) Apply(batch iter.Seq[Entry[nothing, nothing]]) error {
 	for range batch {
-		return errors.New("nobody gives commands to the group of all hosts")
+		return errors.New("the group of all hosts takes no commands")
 	}
 	return nil
 }
@@ -174,8 +173,8 @@ func (nothing) Snapshot() (func(io.Writer) error, error) {
 
 func (nothing) Restore(io.Reader) error { return nil }
 
-// Groups returns the IDs of the groups that this host has joined or restored, and has not removed. After a restart a
-// program joins them again, and needs no more than the ID for that:
+// Groups returns the IDs of the groups that this host has joined or restored, and not removed. After a restart the
+// application rejoins them by ID alone:
 //
 //	for _, id := range host.Groups() {
 //		node, err := balsa.Join(ctx, host, balsa.GroupConfig{ID: id}, newMachine(id))
@@ -187,20 +186,20 @@ func (h *Host) Groups() []GroupID {
 	return slices.Sorted(maps.Keys(h.numbers))
 }
 
-// ErrNoGroup is wrapped by the error of Host.Remove if the host has nothing of such a group.
+// ErrNoGroup is wrapped by the error of Host.Remove if the host has no such group.
 var ErrNoGroup = errors.New("balsa: this host has no such group")
 
-// Remove deletes what this host has of a group: its log and its snapshots. Before that it closes the group's Node, if
-// there is one. What the state machine keeps itself is the program's to delete.
+// Remove closes the group's Node, if there is one, and deletes the group's log and snapshots from this host. The
+// application deletes the state machine's own files.
 //
-// Take this host out of the group's members first (Node.ChangeMembers), unless the whole group is to end. Otherwise the
-// group has one copy less of everything.
+// Remove this host from the group's members first (Node.ChangeMembers), unless the whole group is being deleted.
+// Otherwise the group loses a replica.
 //
-// The group can come back: Join makes this host a member again, with an empty state machine, as it does with any other
-// host. The member is sent all that it lacks. But if the group was removed from all its hosts, or from so many that
-// nobody can be sure to have the newest state, it is gone, and its ID with it: Join fails, or finds no leader.
+// Join can make this host a member again, with an empty state machine, and the leader then sends it the state. But if
+// the group was removed from all its hosts, or from so many that none is certain to have the newest state, the group
+// and its ID are lost: Join fails, or finds no leader.
 //
-// A small file stays for each removed group, with the term and the vote of its member.
+// A small tombstone file remains for each removed group, with its member's term and vote.
 func (h *Host) Remove(id GroupID) error {
 	h.mu.Lock()
 	number, known := h.numbers[id]
@@ -232,10 +231,10 @@ func (h *Host) delete(number raft.GroupID) error {
 	return nil
 }
 
-// has reports whether this host has anything of a group.
+// has reports whether this host has data of a group.
 func (h *Host) has(number raft.GroupID) bool { return h.stored(idOf(number)) == number }
 
-// enter makes the replica one of this host's.
+// enter registers the replica with this host.
 func (h *Host) enter(r *replica) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -262,9 +261,9 @@ func (h *Host) leave(r *replica) error {
 	return nil // the host was closed meanwhile
 }
 
-// stray takes in that another host speaks of a group that is not joined here. If this host has a group of the same ID
-// that began with other members, the two would wait for each other in vain. A group that has nothing yet is stopped, so
-// that its program hears of the mistake.
+// stray handles a message for a group that is not joined here. If this host has a group with the same ID and other
+// initial members, the two would wait for each other forever. A group without entries is stopped, so that the
+// application sees the mistake.
 func (h *Host) stray(from NodeID, of raft.GroupID) {
 	h.mu.Lock()
 	number := h.numbers[idOf(of)]
@@ -282,7 +281,7 @@ func (h *Host) stray(from NodeID, of raft.GroupID) {
 	r.group.Fail(err)
 }
 
-// Abort is Close without any handing over, as Node.Abort is, for all groups at once.
+// Abort is Close without leadership transfers: Node.Abort for all groups at once.
 func (h *Host) Abort() error {
 	h.mu.Lock()
 	h.closed = true

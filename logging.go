@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// groupLog is what a host logs to. It names groups by their IDs. What is worth a line with one group, such as an
-// election, would be thousands of lines with many: these messages are for debugging.
+// groupLog is the log handler of a Host. It replaces internal group numbers with IDs, and demotes per-group Info
+// messages to Debug: an election is worth a line with one group, but not with thousands.
 type groupLog struct{ slog.Handler }
 
 // Handle implements slog.Handler.
@@ -44,31 +44,31 @@ func (l groupLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (l groupLog) WithGroup(name string) slog.Handler { return groupLog{l.Handler.WithGroup(name)} }
 
-// Progress says how far a start is: see Config.Progress. Its String is for people.
+// Progress is a progress report of the recovery at startup: see Config.Progress. Its String is human-readable.
 type Progress = host.Progress
 
-// startLogInterval is how often the log says how far a start is.
+// startLogInterval is the time between progress messages.
 const startLogInterval = 3 * time.Second
 
-// startLog tells Config.Logger how far a start is, while it takes long, and at its end how long each phase took. A
-// snapshot that the leader sends later is treated in the same way.
+// startLog logs the progress of a slow recovery, and at its end the duration of each phase. It does the same for a
+// snapshot that the leader sends later.
 type startLog struct {
 	config Config
 	now    func() time.Time
 
-	began time.Time // the phase under way
-	said  time.Time // how far it is
+	began time.Time // when the current phase started
+	said  time.Time // when progress was last logged
 	took  [host.Phases]time.Duration
 	total [host.Phases]int64
-	over  bool // the start is
+	over  bool // the recovery is complete
 }
 
 func newStartLog(c Config, now func() time.Time) *startLog {
 	return &startLog{config: c, now: now, began: now(), said: now()}
 }
 
-// tell takes in how far the start is. The host calls it, from one goroutine at a time.
-func (l *startLog) tell(p Progress) {
+// report handles a progress report. The host calls it from one goroutine at a time.
+func (l *startLog) report(p Progress) {
 	if l.config.Progress != nil {
 		l.config.Progress(p)
 	}
@@ -93,13 +93,13 @@ func (l *startLog) tell(p Progress) {
 func (l *startLog) end(p Progress) {
 	switch {
 	case l.over && l.took[p.Phase] >= startLogInterval:
-		l.config.Logger.Info("restored the snapshot that the leader sent", "took", text(l.took[p.Phase]))
+		l.config.Logger.Info("restored snapshot from leader", "took", text(l.took[p.Phase]))
 	case !l.over && p.Phase == host.ExecutingLog:
 		l.over = true
 		if l.total[host.ReadingLog] == 0 {
-			return // the folder is new
+			return // the data directory is new
 		}
-		l.config.Logger.Info("this member is where it was before it stopped",
+		l.config.Logger.Info("recovered state from the data directory",
 			"log-mib", l.total[host.ReadingLog]>>20, "reading-took",
 			text(l.took[host.ReadingLog]+l.took[host.ReadingEntries]),
 			"snapshot-mib", l.total[host.RestoringSnapshot]>>20, "restoring-took", text(l.took[host.RestoringSnapshot]),
@@ -107,5 +107,5 @@ func (l *startLog) end(p Progress) {
 	}
 }
 
-// text is a duration for people: logs in JSON have nanoseconds otherwise.
+// text formats a duration, which JSON logs would show in nanoseconds.
 func text(d time.Duration) string { return d.Round(time.Millisecond).String() }

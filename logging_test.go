@@ -55,7 +55,7 @@ func TestStartLog(t *testing.T) {
 	}{
 		{"new", []step{at(0, host.ExecutingLog, 0, 0)}, nil},
 		{"short", []step{at(1, host.ReadingLog, 32*mib, 32*mib), at(2, host.ExecutingLog, 0, 0)}, []string{
-			`this member is where it was before it stopped log-mib=32 reading-took=1s snapshot-mib=0 ` +
+			`recovered state from the data directory log-mib=32 reading-took=1s snapshot-mib=0 ` +
 				`restoring-took=0s entries=0 executing-took=0s`,
 		}},
 		{"long", []step{
@@ -71,17 +71,17 @@ func TestStartLog(t *testing.T) {
 		}, []string{
 			`reading the log: 50% of 64 MiB`,
 			`restoring the snapshot: 0% of 100 MiB`,
-			`executing the log: 0% of 200 entries`,
-			`this member is where it was before it stopped log-mib=64 reading-took=8s snapshot-mib=100 ` +
+			`replaying the log: 0% of 200 entries`,
+			`recovered state from the data directory log-mib=64 reading-took=8s snapshot-mib=100 ` +
 				`restoring-took=7s entries=200 executing-took=2s`,
 			`restoring the snapshot: 70% of 100 MiB`,
-			`restored the snapshot that the leader sent took=5s`,
+			`restored snapshot from leader took=5s`,
 		}},
 	} {
 		var log bytes.Buffer
 		now := time.Unix(0, 0)
 		config := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
-		tell := newStartLog(config, func() time.Time { return now }).tell
+		tell := newStartLog(config, func() time.Time { return now }).report
 		for _, s := range test.steps {
 			now = time.Unix(int64(s.seconds), 0)
 			tell(s.p)

@@ -49,11 +49,12 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	_, hasVersion := t.MethodByName("CommandVersion")
 	_, hasVersionOf := t.MethodByName("VersionOf")
 	if hasVersion && hasVersionOf && m.versioned == nil {
-		return nil, fmt.Errorf("balsa: %v is no Versioned[%v]: its methods have other types", t, reflect.TypeFor[C]())
+		return nil, fmt.Errorf("balsa: %v does not implement Versioned[%v]: its methods have other types",
+			t, reflect.TypeFor[C]())
 	}
 	codecs, hasCodecs := t.MethodByName("Codecs")
 	if _, ok := user.(Coded[C, R]); hasCodecs && !ok && codecs.Type.NumOut() == 2 {
-		return nil, fmt.Errorf("balsa: %v is no Coded[%v, %v]: its method Codecs has another type",
+		return nil, fmt.Errorf("balsa: %v does not implement Coded[%v, %v]: its method Codecs has another type",
 			t, reflect.TypeFor[C](), reflect.TypeFor[R]())
 	}
 	return m, nil
@@ -138,7 +139,7 @@ func (m *machine[C, R]) apply(batch []host.Entry) error {
 				return
 			}
 			if !yield(e) {
-				bad = fmt.Errorf("the state machine left its batch before entry %d", batch[i].Index)
+				bad = fmt.Errorf("the state machine stopped iterating over its batch before entry %d", batch[i].Index)
 				return
 			}
 		}
@@ -218,7 +219,7 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 	c, err := m.codec.Decode(e.Command)
 	if err != nil {
 		// Skipping it would make this member differ from those that can read it.
-		return Entry[C, R]{}, fmt.Errorf("entry %d is not a command that this program can read: %w", e.Index, err)
+		return Entry[C, R]{}, fmt.Errorf("this binary cannot decode the command in entry %d: %w", e.Index, err)
 	}
 	entry := Entry[C, R]{Index: e.Index, Term: e.Term, Command: c}
 	if e.Proposal != nil {
@@ -233,10 +234,10 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 	return entry, nil
 }
 
-// askBytes is how much of a snapshot is written between two questions to Config.MaySnapshot.
+// askBytes is how much of a snapshot is written between two calls of Config.MaySnapshot.
 const askBytes = 1 << 20
 
-// askingWriter fails as soon as the snapshot that it writes may not go on.
+// askingWriter fails as soon as Config.MaySnapshot rejects the snapshot.
 type askingWriter struct {
 	w              io.Writer
 	may            func(written int64) error

@@ -13,73 +13,72 @@ import (
 )
 
 // Member is a server of the cluster. Callers set the first four fields; Status sets all of them. An entry of
-// Status.Members that is passed to Node.ChangeMembers unedited changes nothing, also while a change is in progress.
+// Status.Members that is passed to Node.ChangeMembers unedited changes nothing, even while a change is in progress.
 type Member struct {
 	ID NodeID
-	// Address is where the other members reach this one, host:port. It can change (Node.ChangeMembers).
+	// Address is the member's peer address, host:port. Node.ChangeMembers can change it.
 	Address string
-	// Learner: the member receives everything, but has no vote and counts for no majority. All others are voters,
-	// or become voters once they have caught up.
+	// Learner marks a non-voting member: it replicates the log, but does not count towards a quorum. All others are
+	// voters, or become voters once they have caught up.
 	Learner bool
-	// Priority: a leader hands over to a healthy voter whose priority is higher than its own. Zero is the default,
-	// and the lowest.
+	// Priority is the leader preference: a leader transfers leadership to a healthy voter with a higher priority. Zero
+	// is the default, and the lowest.
 	Priority uint8
 
 	// Status sets the rest. Open and Join do not read it.
 
-	// Promoting: the member is still a learner, and becomes a voter as soon as it has caught up. In Change.Members it
-	// takes precedence over Learner: clear it to cancel the promotion.
+	// Promoting marks a learner that becomes a voter as soon as it has caught up. In Change.Members it takes precedence
+	// over Learner: clear it to cancel the promotion.
 	Promoting bool
-	// Leaving: the change in progress removes the member, or makes it a learner. In Change.Members it lets that
-	// proceed, and never adds a member: clear it to keep the member as Learner says.
+	// Leaving marks a member that the change in progress removes or demotes. In Change.Members it lets that proceed,
+	// and never adds a member: clear it to keep the member as Learner says.
 	Leaving bool
-	// Incarnation is that of the member's data folder; zero until the leader has heard from the member.
+	// Incarnation identifies the member's data directory. It is zero until the leader has heard from the member.
 	Incarnation uint64
 }
 
-// Change says who the members shall be, for Node.ChangeMembers. Only Members is required.
+// Change is the desired membership, for Node.ChangeMembers. Only Members is required.
 type Change struct {
-	// Members are all members that there shall be: a member that is not in the list is removed. If Address
-	// is empty, the member keeps the one that it has. Incarnation is not read.
+	// Members is the complete new member list: a member that is not in it is removed. An empty Address keeps the
+	// current one. Incarnation is ignored.
 	Members []Member
-	// Base is the Status.MembersVersion that this change was decided on. If somebody else has changed the members
-	// since, the change is refused with ChangeStale. Zero is the version when the call begins.
+	// Base is the Status.MembersVersion on which this change is based. If the members have changed since, the change is
+	// rejected with ChangeStale. Zero means the version at the start of the call.
 	Base uint64
-	// Force makes the change even if the leader does not hear a majority of the new voters. The cluster then
-	// stands still until there is such a majority.
+	// Force makes the change even if the leader cannot reach a quorum of the new voters. The cluster is then
+	// unavailable until it can.
 	Force bool
-	// Apart lets each member become what it is to be as soon as it can. Without it, the change is made in one
-	// step, once all new voters have caught up. Then a member is removed only when the one that takes its place is
-	// ready, but a single server that never starts holds up the whole change.
+	// Apart changes each member independently, as soon as it is ready. By default the change is atomic, once all new
+	// voters have caught up. That removes a member only when its replacement is ready, but one server that never starts
+	// blocks the whole change.
 	Apart bool
-	// Ready refuses the change, with ChangeNotReady, unless all members that it makes voters are learners that
-	// have caught up.
+	// Ready rejects the change with ChangeNotReady unless all new voters are learners that have caught up.
 	Ready bool
-	// Begin makes ChangeMembers return as soon as the change is sure to go on by itself. By then the new servers
-	// are members. Those that are to become voters catch up as learners, for as long as it takes.
+	// Begin makes ChangeMembers return as soon as the change is certain to continue in the background. The new servers
+	// are members by then. Future voters catch up as learners, for as long as that takes.
 	Begin bool
 }
 
-// ChangeMembers makes the members what c wants. In one step (thesis ch. 4, joint consensus) it can add, remove,
-// promote and demote any number of members, and give them other addresses. It works on every member. New voters
-// first catch up as learners, until their state machines have applied all that came before the change. The last member
-// that has the state is not removed. A new server is started with Config.Join. A leader that is removed hands over
-// first; a removed member stops with ErrRemoved.
+// ChangeMembers changes the membership to c.Members. With joint consensus (thesis ch. 4) one call can add, remove,
+// promote, demote and re-address any number of members. It works on every member. A new server is started with
+// Config.Join. New voters first catch up as learners, until they have applied everything before the change. The last
+// member that has the state is not removed. A removed leader transfers leadership first, and a removed member stops
+// with ErrRemoved.
 //
-// It returns nil once the whole change is made. If it fails, see what the error wraps:
+// It returns nil once the change is complete. An error may wrap:
 //
-//   - A ChangeError: the change was refused, and nothing has changed.
-//   - ErrUnknownOutcome: the change may have been made, or may yet be.
-//   - ErrSuperseded: a later change took the place of this one while it waited for new members.
+//   - A ChangeError: the change was rejected, and nothing has changed.
+//   - ErrUnknownOutcome: the change may have been made, or may still be.
+//   - ErrSuperseded: a later change replaced this one while it waited for new members.
 //
-// If ctx ends first, a change that has begun goes on.
+// If ctx ends first, a change that has started continues.
 //
-// If c asks for the members that there are, or that the change in progress leads to, no new change starts and
-// Status.MembersVersion stays the same. The call waits for the change in progress, if there is one. To set Force or
-// Apart for that change replaces it, but its caller keeps waiting for the same members.
+// The call is idempotent. If c asks for the current members, or for the target of the change in progress, no new change
+// starts, Status.MembersVersion stays the same, and the call waits for the change in progress, if any. Adding Force or
+// Apart replaces that change, but its caller keeps waiting for the same members.
 func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	if len(c.Members) == 0 {
-		return errors.New("balsa: Change.Members is empty: it is all members that there shall be")
+		return errors.New("balsa: Change.Members is empty: list all members that the cluster should have")
 	}
 	if n.in != nil {
 		c.Members = withoutAddresses(c.Members)
@@ -102,7 +101,7 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	unsure := c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now))
 	if unsure && !n.group.Status().LacksState { // without state no read ends, and c may be the way to get it back
 		if _, err := n.Read(ctx, Linearizable); err != nil {
-			return fmt.Errorf("balsa: the members are not changed: this member cannot learn who they are: %w", err)
+			return fmt.Errorf("balsa: the members are not changed: failed to read the current membership: %w", err)
 		}
 		now = n.group.Configuration().Configuration
 		want = n.resolve(c, now)
@@ -207,7 +206,7 @@ func validateMembers(what string, members []Member, keep bool) error {
 	for _, m := range members {
 		switch {
 		case m.ID == 0 || ids[m.ID]:
-			return fmt.Errorf("balsa: %s: member %x at %q has no id or address, or shares one with another",
+			return fmt.Errorf("balsa: %s: member %x at %q needs an ID and an address that no other member has",
 				what, m.ID, m.Address)
 		case len(m.Address) > raft.AddressBytesMax:
 			return fmt.Errorf("balsa: %s: the address of member %x has %d bytes, the limit is %d",
@@ -215,11 +214,11 @@ func validateMembers(what string, members []Member, keep bool) error {
 		case m.Address == "" && keep:
 		case !keep && transport.AnyPort(m.Address): // it is not known yet where the member will be
 		case m.Address == "" || addresses[m.Address]:
-			return fmt.Errorf("balsa: %s: member %x at %q has no id or address, or shares one with another",
+			return fmt.Errorf("balsa: %s: member %x at %q needs an ID and an address that no other member has",
 				what, m.ID, m.Address)
 		case keep:
 			if err := transport.CheckAdvertise(m.Address); err != nil {
-				return fmt.Errorf("balsa: %s: nobody could reach member %x: %w", what, m.ID, err)
+				return fmt.Errorf("balsa: %s: the address of member %x is not reachable by peers: %w", what, m.ID, err)
 			}
 		}
 		ids[m.ID], addresses[m.Address] = true, true
@@ -240,32 +239,32 @@ func membersOf(c raft.Configuration) (members []Member) {
 	return members
 }
 
-// FolderOwner returns the cluster and the member that the data folder dir belongs to, for Config.Join and
-// Config.ID. If there is no such folder, the error wraps fs.ErrNotExist.
+// FolderOwner returns the cluster and the member that own the data directory dir, for Config.Join and Config.ID. If dir
+// is not a data directory, the error wraps fs.ErrNotExist.
 func FolderOwner(dir string) (cluster uint64, member NodeID, err error) {
 	id, err := host.ReadIdentity(vfs.OS(), dir)
 	return id.ClusterID, id.Member, err
 }
 
-// Place is where an address belongs, as one member knows it.
+// Place is the result of a member lookup, according to the member that was asked: see FindPlace.
 type Place struct {
 	Cluster uint64 // for Config.Join
-	Member  NodeID // whose address it is; zero: no member's
-	// Incarnation is that of the member's data folder; zero if the member has not shown one yet. If it has, it
-	// must not start with an empty folder: see ErrReplaced.
+	Member  NodeID // the member at the address; zero if none
+	// Incarnation identifies the member's data directory, or is zero if the member has not connected yet. If it has, it
+	// must not start with an empty directory: see ErrReplaced.
 	Incarnation uint64
-	// Version is that of the members that this answer is based on. If two members disagree, the one with the
-	// larger Version is right.
+	// Version is the version of the configuration behind this result. If two members disagree, the larger Version is
+	// right.
 	Version Index
 }
 
-// FindPlace asks the member at peer which cluster it belongs to, and which member of that cluster is reached at
-// address. If address is empty, the answer is about the member at peer itself. Both are addresses for other
-// members, host:port, and not for clients.
+// FindPlace looks up a member by address. It asks the member at peer for its cluster, and for the member that is listed
+// at address. An empty address means the member at peer itself. Both are peer addresses, host:port, not client
+// addresses.
 //
-// So a server that was added under its address, and knows no more than the addresses of other members, finds its
-// Config.Join and Config.ID. FindPlace waits for two seconds at most.
-// It dials plain TCP: if the members use Config.Network or Config.TLS, call Config.FindPlace.
+// A server that was added by its address, and knows only the addresses of its peers, finds its Config.Join and
+// Config.ID this way. FindPlace times out after two seconds. It dials plain TCP: if the members use Config.Network or
+// Config.TLS, call Config.FindPlace.
 func FindPlace(ctx context.Context, peer, address string) (Place, error) {
 	return Config{}.FindPlace(ctx, peer, address)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Status.Members describes the present, and Change.Members the goal. This file translates the one to the other, so
-// that a list that was read during a change can be written back.
+// Status.Members describes the present, and Change.Members the target. This file translates one into the other, so that
+// a list that was read during a change can be written back.
 
 // membersVersion is Status.MembersVersion.
 func membersVersion(c raft.Configuration) uint64 { return cmp.Or(c.Change, host.FirstBase) }

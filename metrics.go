@@ -4,11 +4,10 @@ import (
 	"github.com/balsa-raft/balsa/trace"
 )
 
-// Metrics tells all that an operator of this member may want to watch, as it is now: to is called once for each value.
-// Metrics waits for nothing, and can be called as often as somebody asks. How long things take is not among it:
-// Config.Meter is told that as it happens.
+// Metrics reports this member's current gauges and counters, with one call of to for each value. It does not block, so
+// it can run on every scrape. Latencies are not included: Config.Meter receives them as they occur.
 //
-// Package balsaprom, a module of its own, has all of it for Prometheus.
+// Package balsaprom, a separate module, exports both to Prometheus.
 func (n *Node[C, R]) Metrics(to trace.Sink) {
 	s := measured{n.Status(), n.Connections()}
 	for _, m := range metrics {
@@ -16,7 +15,7 @@ func (n *Node[C, R]) Metrics(to trace.Sink) {
 	}
 }
 
-// Metrics returns what Node.Metrics tells of, for systems that must know it beforehand.
+// Metrics describes the metrics that Node.Metrics reports, for systems that register them in advance.
 func Metrics() []trace.Metric {
 	all := make([]trace.Metric, len(metrics))
 	for i := range metrics {
@@ -70,27 +69,27 @@ func (m metric) shared() metric  { m.Shared = true; return m }
 // metrics are in the order in which an operator asks. Each counts what is wrong or how much there is, so that the sum
 // over many groups says the same of all of them. Where a server (server/metrics.go) has the same, it has the same name.
 var metrics = []metric{
-	gauge("balsa_groups", "Replicated state machines that this member has: 1 for each node.",
+	gauge("balsa_groups", "Raft groups on this member: 1 for each node.",
 		func(*measured) float64 { return 1 }),
-	gauge("balsa_groups_leaderless", "Those of which this member knows no leader.",
+	gauge("balsa_groups_leaderless", "Groups for which this member knows no leader.",
 		func(s *measured) float64 { return truth(s.Leader == 0) }),
-	gauge("balsa_groups_leading", "Those that this member leads.",
+	gauge("balsa_groups_leading", "Groups that this member leads.",
 		func(s *measured) float64 { return truth(s.Leader == s.ID) }),
-	gauge("balsa_groups_lagging", "Those whose commands this member executes more than an election timeout late.",
+	gauge("balsa_groups_lagging", "Groups whose commands this member applies more than an election timeout late.",
 		func(s *measured) float64 { return truth(s.Lag != "") }),
-	gauge("balsa_groups_stopped", "Those that have stopped on this member, after a failure or because it was removed.",
+	gauge("balsa_groups_stopped", "Groups that have stopped on this member, after a failure or its removal.",
 		func(s *measured) float64 { return truth(s.Stopped != "" && s.Stopped != ErrClosed.Error()) }),
-	gauge("balsa_disk_trouble", "1 if this member's disk is full or stuck, 0 otherwise.",
+	gauge("balsa_disk_trouble", "1 if this member's disk is full or stalled, 0 otherwise.",
 		func(s *measured) float64 { return truth(s.Disk != "") }).shared(),
-	gauge("balsa_leader_changes_total", "Changes of the leader that this member has seen.",
+	gauge("balsa_leader_changes_total", "Leader changes that this member has seen.",
 		func(s *measured) float64 { return float64(s.LeaderChanges) }).counter(),
 
-	gauge("balsa_commit_index", "The last entry of the log that this member knows to be committed.",
+	gauge("balsa_commit_index", "The last log index that this member knows to be committed.",
 		func(s *measured) float64 { return float64(s.CommitIndex) }),
-	gauge("balsa_applied_index", "The last entry of the log that this member has executed.",
+	gauge("balsa_applied_index", "The last log index that this member has applied.",
 		func(s *measured) float64 { return float64(s.AppliedIndex) }),
 	{trace.Metric{Name: "balsa_proposals_total", Counter: true, Label: "outcome",
-		Help: "Proposals that were made on this member: applied, refused without an effect, or of unknown outcome."},
+		Help: "Proposals on this member by outcome: applied, refused (no effect) or unknown."},
 		func(s *measured, emit func(string, float64)) {
 			emit("applied", float64(s.Proposals.Applied))
 			emit("refused", float64(s.Proposals.Refused))
@@ -101,40 +100,40 @@ var metrics = []metric{
 	gauge("balsa_sessions", "Sessions in the replicated state.",
 		func(s *measured) float64 { return float64(s.Sessions) }),
 
-	gauge("balsa_log_bytes", "The bytes of the log on disk.",
+	gauge("balsa_log_bytes", "Size of the WAL on disk.",
 		func(s *measured) float64 { return float64(s.LogBytes) }).shared(),
-	gauge("balsa_log_written_bytes_total", "The bytes that were written to the log.",
+	gauge("balsa_log_written_bytes_total", "Bytes written to the WAL.",
 		func(s *measured) float64 { return float64(s.LogWritten) }).shared().counter(),
-	gauge("balsa_snapshot_bytes", "The bytes of the last snapshot since the start.",
+	gauge("balsa_snapshot_bytes", "Size of the last snapshot since the start.",
 		func(s *measured) float64 { return float64(s.SnapshotBytes) }),
 
 	peer("balsa_peer_entries_behind",
-		"How many entries of this leader's log another member does not have on disk yet.",
+		"Entries in this leader's log that are not yet durable on the peer.",
 		func(s *measured, p *PeerStatus) float64 {
 			return float64(max(s.LastIndex, p.MatchIndex) - p.MatchIndex)
 		}),
-	peer("balsa_peer_snapshots_sending", "Snapshots that this leader is sending to another member.",
+	peer("balsa_peer_snapshots_sending", "Snapshots that this leader is sending to the peer.",
 		func(_ *measured, p *PeerStatus) float64 { return truth(p.Snapshot) }),
-	connection("balsa_peer_connected", "1 if this member is connected to another one, 0 otherwise.",
+	connection("balsa_peer_connected", "1 if this member is connected to the peer, 0 otherwise.",
 		func(c *Connection) float64 { return truth(c.Connected) }),
-	connection("balsa_peer_disconnects_total", "Connections to another member that had worked and were lost.",
+	connection("balsa_peer_disconnects_total", "Established connections to the peer that were lost.",
 		func(c *Connection) float64 { return float64(c.Lost) }).counter(),
-	connection("balsa_peer_waiting_bytes", "The bytes that wait to be written to the connection to another member.",
+	connection("balsa_peer_waiting_bytes", "Bytes in the send queue for the peer.",
 		func(c *Connection) float64 { return float64(c.Waiting) }),
-	connection("balsa_peer_sent_bytes_total", "The bytes that were sent to another member.",
+	connection("balsa_peer_sent_bytes_total", "Bytes sent to the peer.",
 		func(c *Connection) float64 { return float64(c.SentBytes) }).counter(),
-	connection("balsa_peer_received_bytes_total", "The bytes that came from another member.",
+	connection("balsa_peer_received_bytes_total", "Bytes received from the peer.",
 		func(c *Connection) float64 { return float64(c.ReceivedBytes) }).counter(),
 	connection("balsa_peer_send_failures_total",
-		"Connections to another member that broke or could not be made, and messages that were dropped.",
+		"Failed dials, broken connections and dropped messages to the peer.",
 		func(c *Connection) float64 { return float64(c.SendFailures) }).counter(),
 	connection("balsa_peer_receive_failures_total",
-		"Connections that ended because what came from another member was damaged or made no sense.",
+		"Connections closed because the peer sent corrupt or malformed data.",
 		func(c *Connection) float64 { return float64(c.ReceiveFailures) }).counter(),
 	gauge("balsa_peer_refused_total",
-		"The connections to the address for peers that were not let in: of servers without a certificate, for example.",
+		"Incoming peer connections that were rejected, for example for lack of a valid certificate.",
 		func(s *measured) float64 { return float64(s.Refused) }).shared().counter(),
-	gauge("balsa_peer_unsafe", "1 if members may speak without TLS though this one has TLS, 0 otherwise.",
+	gauge("balsa_peer_unsafe", "1 if peer traffic may be insecure although this member has TLS, 0 otherwise.",
 		func(s *measured) float64 { return truth(s.Unsafe != "") }).shared(),
 }
 

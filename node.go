@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/recording"
 )
 
-// Node is one member of a group, as its program uses it. It is safe for concurrent use.
+// Node is the application's handle on one member of a Raft group. It is safe for concurrent use.
 type Node[C, R any] struct {
 	*process
 	replica
@@ -44,16 +44,16 @@ type replica struct {
 // soleGroup is the only group of a process that Open has started.
 const soleGroup = 1
 
-// Open starts this member. It recovers the member's log from config.Dir, or starts a new one, replays it into the
-// state machine and takes part in the cluster. It returns as soon as the member is running, which may be before
-// there is a leader. If ctx ends before that, Open interrupts the recovery or the restore, and returns an error that
-// wraps that of ctx. After Open has returned, the member runs until Close, also if ctx ends.
+// Open starts this member. It recovers the WAL in config.Dir or creates one, replays it into the state machine, and
+// connects to the peers. It returns as soon as the member is running, which may be before there is a leader. If ctx
+// ends earlier, Open interrupts the recovery or restore, and returns an error that wraps that of ctx. Once Open has
+// returned, the member runs until Close, regardless of ctx.
 //
 // If Open is interrupted, or rejects the directory, the state machine or the configuration, it has changed no file in
 // config.Dir.
 //
-// The member has config.Dir and its address for itself. For many groups in one process, see OpenHost: Open rejects
-// the data directory of a host.
+// The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
+// a host's data directory.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
 	return open(ctx, config, soleGroup, user)
 }
@@ -151,15 +151,15 @@ func (r *replica) end(err error) {
 
 // Result is the outcome of a command that was applied.
 type Result[R any] struct {
-	Value R     // what the state machine gave to Entry.Reply
-	Index Index // the command's place in the log
+	Value R     // what the state machine passed to Entry.Reply
+	Index Index // the command's log index
 }
 
-// Propose replicates the command, and returns its result once this member has applied it. It works on every
-// member. An error wraps either ErrNotCommitted (the command has no effect, now or ever: propose it again) or
-// ErrUnknownOutcome (it may have one, or may yet: read the state first).
+// Propose replicates the command, and returns its result once this member has applied it. It works on every member. An
+// error wraps either ErrNotCommitted (the command has no effect, now or later: retry it) or ErrUnknownOutcome (it may
+// have one: read the state first).
 //
-// Give ctx a deadline. Without one, Propose waits for as long as there is no majority.
+// Give ctx a deadline. Without one, Propose blocks for as long as there is no quorum.
 func (n *Node[C, R]) Propose(ctx context.Context, command C) (Result[R], error) {
 	data, err := n.encode(host.HeaderBytes, command)
 	if err == nil {
@@ -189,7 +189,7 @@ func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
 		return nil, fmt.Errorf("%w: encode the command: %w", ErrNotCommitted, err)
 	}
 	if len(data) < room || !bytes.Equal(data[:room], noHeader[:room]) {
-		return nil, fmt.Errorf("%w: encode the command: its encoding must be appended to what is there",
+		return nil, fmt.Errorf("%w: encode the command: Codec.Append must append to the bytes that it is given",
 			ErrNotCommitted)
 	}
 	return a.Commit(data), nil
@@ -203,35 +203,33 @@ func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, erro
 	return n.group.Do(ctx, p)
 }
 
-// Read waits until this member's state machine is as fresh as level demands. After that the caller reads the
-// machine itself. Read returns an index up to which the machine has executed the log, at least. It works on every
-// member.
+// Read is a read barrier: it waits until this member's state machine is as fresh as level requires. The caller then
+// reads the state machine directly. Read returns an index that the state machine has applied. It works on every member.
 func (n *Node[C, R]) Read(ctx context.Context, level Level) (Index, error) {
 	return n.group.DoRead(ctx, level)
 }
 
-// Transfer hands the lead over to the member to, which must be a voter that is alive and has almost all of the
-// log. Its state machine must not have lost its state, or be restoring a snapshot. Zero lets this member choose, and
-// try another voter if the first does not take over. Call it on the leader.
+// Transfer transfers leadership to the member to, which must be a live voter with an almost complete log. Its state
+// machine must not have lost its state, or be restoring a snapshot. If to is zero, this member picks a voter, and tries
+// another if the first does not take over. Call it on the leader.
 //
-// Transfer returns nil once another member leads. If the lead cannot be handed over, or the other member does not
-// take it within an election timeout, it returns an error, and this member goes on leading. Commands that are
-// proposed meanwhile wait.
+// Transfer returns nil once another member is the leader. If the transfer is impossible, or does not complete within an
+// election timeout, it returns an error, and this member remains the leader. Proposals wait during a transfer.
 func (n *Node[C, R]) Transfer(ctx context.Context, to NodeID) error {
 	t := n.group.Transfer(to)
 	select {
 	case <-t.Done():
 		return t.Err()
 	case <-ctx.Done():
-		return fmt.Errorf("balsa: the transfer of the lead goes on: %w", ctx.Err())
+		return fmt.Errorf("balsa: the leadership transfer is still in progress: %w", ctx.Err())
 	}
 }
 
-// Done returns a channel that is closed when the node has stopped after a failure, or when Close begins. After a
-// failure, call Close too: the node still holds its folder and its address.
+// Done returns a channel that is closed when the node stops after a failure, or when Close starts. Call Close after a
+// failure too: the node still holds its data directory and its address.
 func (n *Node[C, R]) Done() <-chan struct{} { return n.done }
 
-// Err says why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs.
+// Err returns why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs.
 func (n *Node[C, R]) Err() error {
 	select {
 	case <-n.done:
@@ -241,17 +239,17 @@ func (n *Node[C, R]) Err() error {
 	}
 }
 
-// Close stops the member, and waits until everything that it started has ended. Calls that wait return, and the
-// state machine is not called any more. What was acknowledged is durable.
+// Close shuts the member down gracefully, and waits for its goroutines. Blocked calls return, and the state machine is
+// not called again. Acknowledged commands are durable.
 //
-// A leader first hands over to another member, so that the others need no election, and calls of Propose get their
-// outcome. This takes a few round trips, or at most three election timeouts if it does not succeed. A second Close
-// waits for the first, and returns the same.
+// A leader first transfers leadership, so that the others need no election timeout and pending proposals get their
+// outcome. That takes a few round trips, or up to three election timeouts if it fails. A second Close waits for the
+// first, and returns the same error.
 //
-// Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Calls of Propose that wait for
-// the state machine get half a second, and then end with ErrUnknownOutcome.
+// Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
+// state machine get half a second, and then fail with ErrUnknownOutcome.
 //
-// If the member was started by Join, its host and all other groups go on.
+// If the member was started by Join, its host and the other groups keep running.
 func (n *Node[C, R]) Close() error {
 	n.retire()
 	return n.release()
@@ -307,26 +305,25 @@ func (o *patientOnce) skip() {
 	o.done.CompareAndSwap(nil, &done)
 }
 
-// Abort is Close for a program that cannot wait, or for a test that kills a member. The member hands over to no other
-// one, so that these must notice that it is gone. Calls that wait end at once, those of Propose mostly with
-// ErrUnknownOutcome. What was acknowledged is durable all the same. Like Close, it interrupts a restore, a replay and a
-// snapshot, and waits for the state machine to return.
+// Abort is Close without a leadership transfer, for an application that cannot wait, or a test that kills a member. The
+// peers have to detect the failure. Blocked calls return at once, those of Propose usually with ErrUnknownOutcome.
+// Acknowledged commands are still durable. Like Close, it interrupts a restore, a replay and a snapshot, and waits for
+// the state machine to return. It also cuts short a Close that is in progress.
 func (n *Node[C, R]) Abort() error {
 	n.leave.skip()
 	n.end(ErrClosed)
 	return n.release()
 }
 
-// Address returns where this member accepts connections of the others, host:port. If Config.Listen, or this member's
-// address in Config.Members, has the port 0, the port is one that was free.
+// Address returns this member's peer listen address, host:port. If it was configured with port 0, the result has the
+// actual port.
 func (n *Node[C, R]) Address() string { return n.transport.Addr() }
 
-// Record writes to w what this member's Raft is given and what it decides, from now until ctx ends, w fails or the
-// member stops. It returns which of these it was. "balsa replay" takes the same decisions again: see
-// docs/internals/recording.md.
+// Record writes the inputs and outputs of this member's Raft core to w until ctx ends, w fails or the member stops, and
+// returns which of these happened. "balsa replay" replays the recording: see docs/internals/recording.md.
 //
-// The member never waits for w. If w is too slow, the recording misses steps, and says so. recording.Keep bounds a
-// file.
+// The member never blocks on w. If w is too slow, the recording drops steps, and marks the gap. recording.Keep bounds
+// the size of a file.
 func (n *Node[C, R]) Record(ctx context.Context, w io.Writer, o recording.Options) error {
 	t := recording.NewTape(o)
 	n.group.Record(t)

@@ -7,24 +7,23 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// Pipeline proposes commands one after the other, without a goroutine for each that is under way. They take effect in
-// the order of the calls of Propose, each at most once, and each only if all before it have. That is so whatever
-// happens: the leader changes, a command is refused, a caller gives up.
+// Pipeline proposes commands asynchronously and in order, without a goroutine for each one in flight. They take effect
+// in the order of the calls of Propose, each at most once, and each only if all before it have. That holds across
+// leader changes, rejections and cancellations.
 //
 //	pipeline := node.Pipeline()
 //	first := pipeline.Propose(ctx, a)
 //	second := pipeline.Propose(ctx, b) // at once
 //	result, err := first.Wait(ctx)
 //
-// What a change of the leader has lost, the node proposes again, in order. The first command whose outcome is an error
-// ends the pipeline. What is proposed after that has no effect, and ends with ErrNotCommitted. Later commands that were
-// under way already may yet have a result. If one has, all before it have taken effect, also those whose outcome is
-// unknown.
+// The node retries, in order, what a leader change has lost. The first command that fails breaks the pipeline: commands
+// that are proposed after that have no effect, and fail with ErrNotCommitted. Later commands that were already in
+// flight may still succeed. If one does, all before it have taken effect, including those with an unknown outcome.
 //
-// To go on after an error, begin another pipeline. Commands of different pipelines have no order among each other, and
-// neither have they with those of Node.Propose.
+// To continue after an error, create a new pipeline. There is no order between pipelines, or between a pipeline and
+// Node.Propose.
 //
-// Only one goroutine at a time can call Propose. A Pipeline need not be closed.
+// Propose must not be called concurrently. A Pipeline need not be closed.
 type Pipeline[C, R any] struct {
 	node  *Node[C, R]
 	order host.Order
@@ -38,12 +37,12 @@ const (
 	pipelineBytesMax = 4 << 20
 )
 
-// Pipeline begins an order of commands.
+// Pipeline returns a new, empty pipeline.
 func (n *Node[C, R]) Pipeline() *Pipeline[C, R] { return &Pipeline[C, R]{node: n} }
 
-// Propose begins to replicate a command. While 1,024 commands of the pipeline are under way, or 4 MiB of them, or while
-// this member has no room (Config.PendingBytesMax), it waits until older ones have ended. ctx bounds this wait, and
-// nothing else. A command that is refused, because ctx has ended or for any other reason, has its outcome at once.
+// Propose starts to replicate a command. It applies backpressure: while the pipeline has 1,024 commands or 4 MiB in
+// flight, or this member is at Config.PendingBytesMax, it waits for older commands to complete. ctx bounds only that
+// wait. If the command is rejected, because ctx has ended or for another reason, the returned Pending is already done.
 func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
 	group := p.node.group
 	c := &Pending[R]{group: group}
@@ -88,7 +87,7 @@ func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 	select {
 	case <-p.open[0].Done():
 	case <-ctx.Done():
-		return fmt.Errorf("%w: no room for it: %w", ErrNotCommitted, ctx.Err())
+		return fmt.Errorf("%w: the pipeline is full: %w", ErrNotCommitted, ctx.Err())
 	}
 	p.bytes -= p.open[0].size
 	p.open[0] = nil // whoever waits for it has it
@@ -96,7 +95,7 @@ func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 	return nil
 }
 
-// Pending is a command of a Pipeline, and where to wait for its outcome. It is safe for concurrent use.
+// Pending is the future of a command in a Pipeline. It is safe for concurrent use.
 type Pending[R any] struct {
 	waiter  waiter[R]
 	group   *host.Group
@@ -110,7 +109,7 @@ var alwaysDone = func() <-chan struct{} {
 	return c
 }()
 
-// Done returns a channel that is closed once the command has its outcome, which Wait then returns at once.
+// Done returns a channel that is closed once the command has an outcome. Wait then returns at once.
 func (p *Pending[R]) Done() <-chan struct{} {
 	if p.refused != nil {
 		return alwaysDone
@@ -119,8 +118,8 @@ func (p *Pending[R]) Done() <-chan struct{} {
 }
 
 // Wait returns the command's outcome, as Node.Propose does: a result, or an error that wraps ErrNotCommitted or
-// ErrUnknownOutcome. If ctx ends first, the command is given up, and that is its outcome, also for later calls. Several
-// commands can share a context, or each can have its own.
+// ErrUnknownOutcome. If ctx ends first, the command is abandoned, and later calls return that outcome too. Commands may
+// share a context.
 func (p *Pending[R]) Wait(ctx context.Context) (Result[R], error) {
 	if p.refused != nil {
 		return Result[R]{}, p.refused

@@ -33,7 +33,7 @@ type process struct {
 	// wasAt is the address that this member had when it last ran, as far as its folder tells. At its first start
 	// it is the address that it has.
 	wasAt string
-	alone alone
+	alone soloBootstrap
 
 	ctx     context.Context // ends when close begins
 	cancel  context.CancelFunc
@@ -58,7 +58,7 @@ func openFolder(ctx context.Context, config Config) (*process, error) {
 	files := cancelfs.New(ctx, config.FS)
 	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
 	forHost := config.host()
-	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).tell
+	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).report
 	p.alone.changed = make(chan struct{}, 1)
 	forHost.Notify = func(of raft.GroupID, n host.Notice) {
 		p.alone.notice(n)

@@ -6,41 +6,38 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// Level says how fresh a read must be. The zero Level is Linearizable. Levels can be compared.
+// Level is the consistency level of a read. The zero Level is Linearizable. Levels are comparable with ==.
 type Level = host.Level
 
 var (
-	// Linearizable: the read sees every command that was applied on any member before the read began. It costs a
-	// round trip between the leader and a majority, which all waiting reads share, and no disk write (thesis
-	// §6.4). It does not depend on clocks.
+	// Linearizable reads see every command that was applied on any member before the read started. They use ReadIndex
+	// (thesis §6.4): one round trip from the leader to a quorum, shared by all waiting reads, and no disk write. They
+	// do not depend on clocks.
 	Linearizable = host.Linearizable
-	// Lease: the same as Linearizable, but cheaper. A leader that is certain that no other leader can have been
-	// elected answers at once, and another member needs only the leader's answer (thesis §6.4.1). The certainty is
-	// as good as Config.ClockDrift. Without ClockDrift, Lease is Linearizable.
+	// Lease reads are linearizable reads that use the leader's lease (thesis §6.4.1). A leader with a valid lease
+	// serves them at once, and a follower needs only a round trip to the leader. They are correct as long as the clocks
+	// stay within Config.ClockDrift. Without ClockDrift, Lease is Linearizable.
 	Lease = host.Lease
-	// Local: the read sees what this member has applied. It costs nothing and never waits, and the state may be
-	// old without bound. After a start it may even be older than what this member has shown before: the member
-	// applies its log anew, and learns only from a leader how much of it is committed.
+	// Local reads see what this member has applied. They never wait, and may be arbitrarily stale. After a restart they
+	// may even go back in time: the member replays its log, and learns only from a leader how much of it is committed.
 	Local = host.Local
-	// Monotonic: as Local, but never older than anything that this member has shown or answered before, in this
-	// process or an earlier one. After a start the read waits until the member has caught up with the cluster
-	// once. That takes one Linearizable read, which all waiting reads share. From then on a Monotonic read costs
-	// nothing and needs no leader. Node.Behind says what it waits for.
+	// Monotonic reads are like Local ones, but never older than anything that this member has served before, even
+	// across restarts. After a start they wait until the member has caught up once, which takes one shared Linearizable
+	// read. From then on they cost nothing and need no leader. Node.Behind reports what they wait for.
 	Monotonic = host.Monotonic
 )
 
-// AtLeast is the level of a read that sees command i, a Result.Index, and all commands before it. So clients read
-// their own writes, whichever member they proposed them on. The read needs no leader. It waits until this member
-// has applied command i, or until ctx ends.
+// AtLeast returns the level for read-your-writes: the read sees the command at index i, a Result.Index from any member,
+// and all commands before it. It needs no leader, and waits until this member has applied i, or until ctx ends.
 func AtLeast(i Index) Level { return host.AtLeast(i) }
 
-// AtMostOld is the level of a read that sees every command that was applied on any member until age before the
-// read began, by this member's clock. It costs nothing if this member has answered a Linearizable or AtMostOld
-// read that began no longer ago than age. Otherwise it is a Linearizable read itself, and waits while there is no
-// leader that a majority hears. A leader that was deposed without knowing it cannot confirm the read.
+// AtMostOld returns the level for bounded staleness: the read sees every command that was applied on any member up to
+// age before the read started, by this member's clock. It costs nothing if this member has served a Linearizable or
+// AtMostOld read that started at most age ago. Otherwise it is a Linearizable read, and waits while no leader has a
+// quorum. A deposed leader cannot confirm it.
 func AtMostOld(age time.Duration) Level { return host.AtMostOld(age) }
 
-// Behind returns nil if Monotonic reads need not wait at this member. Otherwise the error says what they wait for: a
-// leader (ErrNoLeader), its answer, or entries that are still to be applied, and how many. Behind never waits, and
-// begins nothing: only a read makes a member ask how far the cluster is.
+// Behind returns nil if this member serves Monotonic reads without waiting. Otherwise the error says what they wait
+// for: a leader (ErrNoLeader), its response, or a number of entries to be applied. Behind does not block and sends
+// nothing: only a read makes the member ask for the commit index.
 func (n *Node[C, R]) Behind() error { return n.group.Behind() }

@@ -14,16 +14,15 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// When a member comes back at another address, as containers do at each start, the other members find it there
-// (transport/places.go). Then the member has the cluster list its new address, so that servers that start later,
-// and people who ask, are told where it is.
+// When a member restarts at another address, as containers do, the other members discover it there
+// (transport/places.go). The member then updates its address in the configuration, for servers that start later and for
+// clients.
 //
-// The member asks for this only if another member has reached it at its new address, and cannot reach it at the
-// listed one. So flags of long ago change nothing. And if somebody has changed the listed address since the member
-// started, the member leaves it alone: an administrator may be preparing its next move.
+// It does so only if a peer has reached it at the new address, and cannot reach it at the listed one. So stale flags
+// change nothing. If the listed address has changed since the member started, the member leaves it alone: an
+// administrator may be preparing its next move.
 
-// places returns the addresses of the other members that this start was given. They are places to look at if the
-// cluster's addresses do not lead to the members.
+// places returns the configured addresses of the other members. They are fallbacks for the listed ones.
 func (c Config) places() map[NodeID][]string {
 	all := map[NodeID][]string{}
 	for _, m := range c.Members {
@@ -34,8 +33,7 @@ func (c Config) places() map[NodeID][]string {
 	return all
 }
 
-// addressOf returns the address at which the cluster is to know a member when it first starts. This member may
-// have been given an address that is only good to listen on.
+// addressOf returns a member's address in the initial configuration. This member's may be a listen-only address.
 func (c Config) addressOf(m Member) string {
 	if m.ID == c.ID && transport.CheckAdvertise(m.Address) != nil {
 		return cmp.Or(c.Advertise, m.Address)
@@ -43,8 +41,7 @@ func (c Config) addressOf(m Member) string {
 	return m.Address
 }
 
-// founders returns the members that the cluster begins with, and notes which address this member had when they were
-// written down.
+// founders returns the initial configuration, and sets wasAt to this member's address in the stored one.
 func (p *process) founders(given raft.Configuration) (first raft.Configuration, err error) {
 	kept, err := p.host.Founders(raft.Configuration{})
 	if err != nil {
@@ -59,19 +56,18 @@ func (p *process) founders(given raft.Configuration) (first raft.Configuration, 
 	return first, err
 }
 
-// listPauseMin is the pause before a member looks again whether the others reach it where it says. The pause
-// doubles up to listPauseMax.
+// The backoff between a member's checks of its address doubles from listPauseMin to listPauseMax.
 const (
 	listPauseMin = 50 * time.Millisecond
 	listPauseMax = 5 * time.Second
 )
 
-// listSelf has the cluster list this member's address, if the member has moved. It ends when the address is
-// listed, or need not be.
+// listSelf updates this member's address in the configuration, if it has moved. It returns when the address is listed,
+// or need not be.
 func (n *Node[C, R]) listSelf(ctx context.Context) {
 	here := cmp.Or(n.config.Advertise, n.transport.Addr())
 	if transport.CheckAdvertise(here) != nil {
-		// It listens on all addresses, and was not told which of them leads to it.
+		// It listens on all interfaces, and has no advertised address.
 		return
 	}
 	if n.wasAt == here {
@@ -81,7 +77,7 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 	if _, err := n.Read(ctx, Linearizable); err != nil {
 		return
 	}
-	// If the listed address changes after the first look, it is newer than what this start was told.
+	// If the listed address changes after the first check, it is newer than this start's configuration.
 	listed, looked := "", false
 	for pause := listPauseMin; ; pause = min(2*pause, listPauseMax) {
 		now, version, committed := n.listedAt()
@@ -91,13 +87,13 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 		switch {
 		case !committed: // it may yet be undone
 		case now == here && now != listed:
-			n.config.Logger.Info("this member has moved, and the cluster knows", "address", here, "before", listed)
+			n.config.Logger.Info("updated this member's address in the member list", "address", here, "before", listed)
 			return
 		case now != listed || now == here || now == "" || transport.AnyPort(now) && len(n.Status().Members) == 1:
 			return
 		case n.isReached(ctx, here, listed):
 			if err := n.listAt(ctx, here, version); err != nil {
-				n.config.Logger.Debug("the cluster does not list this member where it is yet",
+				n.config.Logger.Debug("failed to update this member's address; will retry",
 					"address", here, "cause", err)
 			}
 		}
@@ -158,7 +154,7 @@ func (n *Node[C, R]) listAt(ctx context.Context, address string, version uint64)
 	defer cancel()
 	st := n.Status()
 	if st.MembersPending != "" {
-		return errors.New("balsa: another change of the members is under way, and would end")
+		return errors.New("balsa: another membership change is in progress, and would be superseded")
 	}
 	members := relisted(st.Members, n.config.ID, address, n.transport.ConnectedAt())
 	return n.ChangeMembers(ctx, Change{Members: members, Base: version})
@@ -189,8 +185,8 @@ func relisted(members []Member, id NodeID, address string, reached map[NodeID]st
 	return members
 }
 
-// Questions that do not ask who is listed at an address begin with one of these. An older member takes them for an
-// address, and finds nobody there.
+// Queries other than a lookup by address start with one of these prefixes. An older member takes them for an address,
+// and finds no member.
 const (
 	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
 	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
@@ -198,7 +194,7 @@ const (
 	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
 )
 
-// answer answers the questions of other servers: who is at an address or, if about is empty, who this member is.
+// answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.
 func (p *process) answer(about string) (member NodeID, incarnation uint64, version Index) {
 	c := p.members.Configuration()
 	find := func(id NodeID) (NodeID, uint64, Index) {
@@ -234,10 +230,9 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 	return p.host.Find(about)
 }
 
-// FindMember asks the member at peer whether its cluster has a member with the given ID. peer is an address for
-// other members, host:port. Place.Member is zero if there is none. It is zero as well if the member at peer is of
-// an older version that does not understand the question. Such a member names no member either when FindPlace asks
-// it about an empty address.
+// FindMember looks up a member by ID. It asks the member at peer, a peer address (host:port). Place.Member is zero if
+// the cluster has no such member, or if the member at peer is too old to know the query. Such an old member also
+// returns zero when FindPlace asks it about an empty address.
 func FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
 	return (*TLS)(nil).FindMember(ctx, peer, id)
 }

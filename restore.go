@@ -9,48 +9,47 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// State is what a new cluster begins with: see RestoreFolder.
+// State is the initial state of a new cluster: see RestoreFolder.
 type State struct {
-	// Write writes what StateMachine.Restore is to read. It is a function that StateMachine.Snapshot has returned,
-	// or one that copies a backup. It is required, and called exactly once.
+	// Write writes the state in the format that StateMachine.Restore reads. It is a function that StateMachine.Snapshot
+	// has returned, or one that copies such output. It is required, and called exactly once.
 	Write func(io.Writer) error
-	// Check, if it is set, reads from the folder what Write has written. If it returns an error, RestoreFolder
-	// fails, and the member cannot start with this state.
+	// Check, if set, verifies the state as it is read back from the data directory. If it returns an error,
+	// RestoreFolder fails, and the member cannot start with this state.
 	Check func(io.Reader) error
-	// Index is the index of the entry that the state belongs to; the log goes on after it. Zero is 1. It matters
-	// to machines that keep the indexes of entries, and to clients that keep sessions. For those, give the last
-	// index that was in use, Folder.LastIndex: then no index is used a second time.
+	// Index is the log index of the state; the log continues after it. Zero means 1. It matters to state machines that
+	// store indexes, and to clients with sessions. For those, set it to the last index that was in use,
+	// Folder.LastIndex, so that no index is reused.
 	Index Index
-	// Term is that entry's, Folder.LastTerm. Zero is 1. Index and Term matter to a Durable machine that is no
-	// RestorerAt: it has its place in its state, and that must not be ahead of the log.
+	// Term is the term of that entry, Folder.LastTerm. Zero means 1. Index and Term matter to a Durable state machine
+	// that is not a RestorerAt: the applied index in its state must not be ahead of the log.
 	Term Term
 }
 
-// ErrFolderInUse is wrapped by the error of RestoreFolder if there is something in the folder. Name another
-// folder, or empty this one.
+// ErrFolderInUse reports a data directory that is not empty. It is wrapped by the errors of Restore and RestoreFolder.
+// Use another directory, or empty this one.
 var ErrFolderInUse = host.ErrFolderInUse
 
-// RestoreFolder makes the data folder of a member of a new cluster that begins with a state: that of a backup, of
-// a cluster that is gone, or of another program. After that, Open starts the member with the same Config.
+// RestoreFolder creates the data directory of a member of a new cluster with an initial state: that of a backup, of a
+// lost cluster, or of another system. Open then starts the member with the same Config.
 //
 //	err := balsa.RestoreFolder(config, balsa.State{Write: func(w io.Writer) error {
 //		_, err := io.Copy(w, backup)
 //		return err
 //	}})
 //
-// There are two ways to begin a cluster of several members. Either call RestoreFolder for each of config.Members,
-// on its own server, with the same Members, ClusterID and State, byte by byte. Or call it for one member that is
-// the only one in Members, and let the others join (Config.Join).
+// There are two ways to bootstrap several members. Either call RestoreFolder on each server of config.Members, with the
+// same Members, ClusterID and byte-identical State. Or call it for a single member, and let the others join
+// (Config.Join).
 //
-// Members that were given different states are of different clusters, and so is a member that was given none: they
-// refuse each other, and say why. A member of the cluster that the state is from is refused, too. But two clusters
-// that begin with the same state and the same Members, if these are several, take each other for one cluster. Give
-// the second one another ClusterID if the first may still run.
+// Members with different initial states, or with none, belong to different clusters: they reject each other, and log
+// why. Members of the source cluster are rejected too. But two clusters with the same state and the same Members, if
+// there are several, are indistinguishable. Give the second one another ClusterID if the first may still be running.
 //
-// The folder must be new or empty. If the call fails, or its process is killed, no member can start with the
-// folder. Then call it again, or delete the folder. A Durable machine must not have a state of its own yet.
+// The directory must be new or empty. If the call fails or its process is killed, no member can start in the directory:
+// call it again, or delete the directory. A Durable state machine must not have state of its own yet.
 //
-// Of config it reads Dir, FS, ID, ClusterID and Members.
+// It reads only Dir, FS, ID, ClusterID and Members of config.
 func RestoreFolder(config Config, s State) error {
 	b, err := config.beginning(s)
 	if err != nil {
@@ -69,14 +68,14 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 	case s.Write == nil:
 		return host.Beginning{}, errors.New("balsa: State.Write is nil: nothing would be restored")
 	case c.Join != 0:
-		return host.Beginning{}, errors.New("balsa: Config.Join is set: " +
-			"who joins is sent the state, and who begins a new cluster needs Config.Members")
+		return host.Beginning{}, errors.New("balsa: Config.Join is set: a restore bootstraps a new cluster, which " +
+			"needs Config.Members; a member that joins receives the state from the leader")
 	}
 	// All members are given the same addresses, so none of them can know better where it is reached.
 	for _, m := range c.Members {
 		if err := transport.CheckAdvertise(m.Address); err != nil {
-			return host.Beginning{}, fmt.Errorf("balsa: nobody could reach member %x: set its address in "+
-				"Config.Members: %w", uint64(m.ID), err)
+			return host.Beginning{}, fmt.Errorf("balsa: the address of member %x is not reachable by peers: set it "+
+				"in Config.Members: %w", uint64(m.ID), err)
 		}
 	}
 	if err := c.withDefaults().validate(); err != nil {
@@ -93,20 +92,19 @@ type nowhere struct{ err error }
 
 func (w nowhere) Write([]byte) (int, error) { return 0, w.err }
 
-// LoadFolder brings a state machine, which must be as new, to the state that the data folder of a stopped member
-// holds: that of its newest snapshot and of all commands after it. It changes nothing in the folder. With it a
-// program looks into a member's data, or makes a backup of it:
+// LoadFolder loads the data directory of a stopped member into an empty state machine: the newest snapshot, and all
+// commands after it. It does not modify the directory. Use it to inspect a member's data, or for an offline backup:
 //
 //	folder, err := balsa.LoadFolder(config, machine)
 //	write, err := machine.Snapshot()
 //	err = write(file)
 //
-// If the member's machine is a SoleKeeper, the folder may be without the state (Folder.StateElsewhere). Then the
-// machine must have the state itself, and be given a copy of the member's files: LoadFolder executes all commands in
-// the log, and a member could not start with that. Any other machine is refused with ErrStateElsewhere.
+// If the member's state machine is a SoleKeeper, the directory may not contain the state (Folder.StateElsewhere). Then
+// pass a state machine that is opened on a copy of the member's files: LoadFolder applies every command in the log, and
+// the member could not start with the result. Any other state machine is rejected with ErrStateElsewhere.
 //
-// The last commands may have an outcome that nobody knows: see Folder. LoadFolder fails as ReadFolder does, and
-// rejects the data directory of a Host. Of config it reads Dir, FS and Progress.
+// The last commands may be uncommitted: see Folder. LoadFolder fails as ReadFolder does, and rejects the data directory
+// of a Host. It reads only Dir, FS and Progress of config.
 func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (Folder, error) {
 	m, err := newMachine(user)
 	if err != nil {

@@ -10,21 +10,20 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// Session proposes commands that are executed exactly once, whatever happens to the caller: its context ends, a
-// member dies, a reply is lost. A command without an outcome is proposed again, on this member or any other. It is
-// then executed if it was not yet, and answered if it was (thesis §6.3). A Session is safe for concurrent use.
+// Session is a client session (thesis §6.3): its commands are applied exactly once, despite timeouts, member failures
+// and lost responses. A command without an outcome can be retried on any member. It is applied if it was not yet, and
+// otherwise returns the stored result. A Session is safe for concurrent use.
 //
 //	session, err := node.NewSession(ctx)
 //	ticket, err := session.Ticket(command)
 //	result, err := ticket.Propose(ctx) // and again, until it has an outcome
 //
-// A session costs one entry in the log, and each of its commands 33 bytes more than a plain one. It is part of the
-// replicated state for as long as it is used now and then. If there are more than 65,536 sessions, the one that
-// was used the longest ago is forgotten. Then all members refuse its commands with ErrSessionExpired.
+// A session costs one log entry, and 33 extra bytes per command. It is part of the replicated state. Beyond 65,536
+// sessions the least recently used one is evicted, and all members then reject its commands with ErrSessionExpired.
 //
-// Only one process can use a session at a time. To go on with a session in another process, or after a restart,
-// give its State to Node.ResumeSession there. A client that must be able to do so writes down State and the
-// command after it has the ticket, and before it proposes.
+// Only one process at a time may use a session. To continue it in another process, or after a restart, pass its State
+// to Node.ResumeSession. For that, a client persists State and the command after it gets the ticket, and before it
+// proposes.
 type Session[C, R any] struct {
 	node *Node[C, R]
 	id   Index
@@ -36,15 +35,15 @@ type Session[C, R any] struct {
 	closed []bool
 }
 
-// SessionState is all that another process needs to go on with a session: see Node.ResumeSession.
+// SessionState is what another process needs to continue a session: see Node.ResumeSession.
 type SessionState struct {
 	ID Index // the index of the entry that registered the session
-	// Next is the serial of the next command. The commands from Wanted up to it are open: they may have no outcome
+	// Next is the serial of the next command. The commands from Wanted up to Next are open: they may have no outcome
 	// yet.
 	Wanted, Next uint64
 }
 
-// NewSession registers a session on all members. It takes as long as a Propose, and fails with the same errors.
+// NewSession registers a session on all members. It has the latency and the errors of Propose.
 func (n *Node[C, R]) NewSession(ctx context.Context) (*Session[C, R], error) {
 	if err := n.machine.checkResults(n.config.Logger); err != nil {
 		return nil, err
@@ -59,29 +58,28 @@ func (n *Node[C, R]) NewSession(ctx context.Context) (*Session[C, R], error) {
 		// After ErrSkipped nobody has the ID of the session that may have been registered. That session will be
 		// forgotten.
 		case !errors.Is(err, host.ErrSkipped):
-			return nil, fmt.Errorf("balsa: no session was registered: %w", err)
+			return nil, fmt.Errorf("balsa: failed to register the session: %w", err)
 		}
 	}
 }
 
-// ResumeSession goes on with a session that was begun in another process, or before a restart. Some of its
-// commands may still be open. Call Retry for those whose outcome matters, and Release for the others.
+// ResumeSession continues a session of another process, or from before a restart. Some of its commands may still be
+// open. Call Retry for those whose outcome matters, and Release for the others.
 func (n *Node[C, R]) ResumeSession(s SessionState) (*Session[C, R], error) {
 	if s.ID == 0 || s.Wanted == 0 || s.Next < s.Wanted || s.Next-s.Wanted > openMax {
-		return nil, fmt.Errorf("balsa: no session has the state %+v", s)
+		return nil, fmt.Errorf("balsa: invalid session state %+v", s)
 	}
 	return &Session[C, R]{node: n, id: s.ID, lowest: s.Wanted, closed: make([]bool, s.Next-s.Wanted)}, nil
 }
 
-// State returns what ResumeSession needs. It is true until the next command of the session begins or ends.
+// State returns what ResumeSession needs. It is valid until the session's next command starts or completes.
 func (s *Session[C, R]) State() SessionState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return SessionState{ID: s.id, Wanted: s.lowest, Next: s.lowest + uint64(len(s.closed))}
 }
 
-// End forgets the session on all members. Commands of it that have no outcome by then will never have one. If End
-// fails, it can be called again.
+// End deletes the session on all members. Its commands that have no outcome by then never get one. It is safe to retry.
 func (s *Session[C, R]) End(ctx context.Context) error {
 	for {
 		p := &host.Proposal{}
@@ -92,9 +90,8 @@ func (s *Session[C, R]) End(ctx context.Context) error {
 	}
 }
 
-// Propose replicates a command of the session, as Node.Propose does. If a try has no outcome, it tries again by
-// itself until ctx ends. If it fails with ErrUnknownOutcome, nobody will ever know whether the command has taken
-// effect. To be able to try again after that, use a Ticket.
+// Propose replicates a command of the session, like Node.Propose. It retries attempts with an unknown outcome until ctx
+// ends. After ErrUnknownOutcome the outcome can no longer be determined: to be able to retry then, use a Ticket.
 func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], error) {
 	t, err := s.Ticket(command)
 	if err != nil {
@@ -107,8 +104,8 @@ func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], erro
 // openMax is how far apart the serials of open commands can be. The members have the same limit.
 const openMax = host.SessionOpenMax
 
-// Ticket gives a command its place in the session. It does not propose anything yet. It fails with ErrOverloaded
-// if the oldest open command is 1,024 commands back: let that one end, or release it.
+// Ticket assigns the next serial number to a command, without proposing it. It fails with ErrOverloaded if the oldest
+// open command is 1,024 serials back: complete or release that one first.
 func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 	data, err := s.node.encode(host.SessionHeaderBytes, command)
 	if err != nil {
@@ -118,8 +115,8 @@ func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.closed) == openMax {
-		return nil, fmt.Errorf("%w: %w: command %d of the session is open, and the next would be %d: "+
-			"let it end, or release it", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
+		return nil, fmt.Errorf("%w: %w: command %d of the session is open, and the next would be %d: complete or "+
+			"release it first", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
 	}
 	s.closed = append(s.closed, false)
 	return &Ticket[C, R]{
@@ -127,8 +124,8 @@ func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 	}, nil
 }
 
-// Retry returns a ticket for an open command of a session that was resumed. command must be the very command that
-// had this serial. Any other command is not executed, and gets the answer of the first one.
+// Retry returns a ticket for an open command of a resumed session. command must be the one that had this serial: if
+// that was applied, any other is not, and gets its result.
 func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
 	data, err := s.node.encode(host.SessionHeaderBytes, command)
 	if err != nil {
@@ -143,8 +140,8 @@ func (s *Session[C, R]) Retry(serial uint64, command C) (*Ticket[C, R], error) {
 	return &Ticket[C, R]{session: s, serial: serial, version: version, data: data, uncertain: true}, nil
 }
 
-// Release says that the answer of a command is not wanted any more. If the command has not been executed by the
-// time the session's next command is applied, it never will be.
+// Release declares that the result of a command is no longer wanted. If the command has not been applied by the time
+// the session's next command is, it never will be.
 func (s *Session[C, R]) Release(serial uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +157,8 @@ func (s *Session[C, R]) Release(serial uint64) {
 	s.closed = slices.Delete(s.closed, 0, n)
 }
 
-// Ticket is a command with its place in a session. Only one goroutine can use it at a time.
+// Ticket is a command with its serial number in a session, which makes retries idempotent. It is not safe for
+// concurrent use.
 type Ticket[C, R any] struct {
 	session *Session[C, R]
 	serial  uint64
@@ -175,25 +173,24 @@ type Ticket[C, R any] struct {
 	err    error // ErrAnswerLost, or nil
 }
 
-// Serial returns the command's number in its session, for Session.Retry.
+// Serial returns the command's serial number, for Session.Retry.
 func (t *Ticket[C, R]) Serial() uint64 { return t.serial }
 
-// Release gives the command up: see Session.Release. It is not needed once the ticket has a result.
+// Release abandons the command: see Session.Release. It is not needed once the ticket has a result.
 func (t *Ticket[C, R]) Release() { t.session.Release(t.serial) }
 
-// Propose replicates the command, and returns its result. It goes on trying until ctx ends, whatever happens to
-// the leader or the network. It can be called again after any error and, after Session.Retry, on another member.
-// However often it is called, the command is executed at most once. Once it was executed, every call returns its
-// result.
+// Propose replicates the command, and returns its result. It retries across leader changes and network failures until
+// ctx ends. It can be called again after any error and, after Session.Retry, on another member. The command is applied
+// at most once, and from then on every call returns its result.
 //
-// Otherwise the error says what is known:
+// An error wraps one of:
 //
-//   - ErrNotCommitted: no try has taken effect, or ever will.
-//   - ErrUnknownOutcome: a try may have taken effect, or may yet. Call Propose again to know.
-//   - ErrAnswerLost: the command was applied, at Result.Index, but this member does not know its result. A retry
-//     also fails with it if the result does not survive encoding (see Codec): it never returns another value.
+//   - ErrNotCommitted: no attempt has taken effect, or ever will.
+//   - ErrUnknownOutcome: an attempt may have taken effect, or may still do so. Call Propose again to find out.
+//   - ErrAnswerLost: the command was applied, at Result.Index, but this member does not have its result. A retry also
+//     fails with it if the result does not survive encoding (see Codec): it never returns another value.
 //
-// If the error also wraps ErrSessionExpired, it is of no use to call Propose again.
+// If the error also wraps ErrSessionExpired, retrying is pointless.
 func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 	for !t.ended {
 		err := t.try(ctx)
@@ -208,7 +205,7 @@ func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 			return Result[R]{}, err
 		case t.uncertain:
 			return Result[R]{}, host.Outcome(ErrUnknownOutcome,
-				fmt.Errorf("an earlier try may have taken effect; the last had none: %w", err))
+				fmt.Errorf("an earlier attempt may have taken effect; the last did not: %w", err))
 		default:
 			return Result[R]{}, err
 		}
@@ -243,7 +240,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	if b, kept, answered := w.Answer(); answered && kept {
 		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
 		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
-			t.err = fmt.Errorf("%w: it cannot be read: %w", ErrAnswerLost, err)
+			t.err = fmt.Errorf("%w: it cannot be decoded: %w", ErrAnswerLost, err)
 		}
 	}
 	t.Release()

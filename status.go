@@ -2,66 +2,66 @@ package balsa
 
 import "github.com/balsa-raft/balsa/transport"
 
-// Status is one member's own view of the cluster at one moment.
+// Status is a member's local view of the cluster at one moment.
 type Status struct {
 	ID           NodeID
-	Cluster      uint64 // for Config.Join
-	Leader       NodeID // zero: this member knows of none
+	Cluster      uint64 // the cluster's ID, for Config.Join
+	Leader       NodeID // zero if this member knows no leader
 	Term         Term
 	Role         string // "leader", "follower", "candidate", "pre-candidate"
 	CommitIndex  Index  // the last entry that this member knows to be committed
-	AppliedIndex Index  // the last entry that its state machine has executed
-	FirstIndex   Index  // the first entry that its log still holds
-	LastIndex    Index
-	DurableIndex Index  // the last entry that is on its disk
-	LogBytes     int64  // what the log occupies on disk
-	LogWritten   uint64 // bytes that were written to the log since the start
-	// SnapshotBytes is the size of the last snapshot that this member has written, or was brought forward by,
-	// since it started. Zero: there was none.
+	AppliedIndex Index  // the last entry that its state machine has applied
+	FirstIndex   Index  // the first entry that is not compacted
+	LastIndex    Index  // the last entry in its log
+	DurableIndex Index  // the last entry that is fsynced to its WAL
+	LogBytes     int64  // the size of the WAL on disk
+	LogWritten   uint64 // bytes written to the WAL since the start
+	// SnapshotBytes is the size of the last snapshot that this member has written or received since it started, or
+	// zero.
 	SnapshotBytes int64
-	// Members are the members as this one knows them: those that are in force, committed or not.
+	// Members is the newest configuration in this member's log. It is in force even before it is committed.
 	Members []Member
-	// MembersVersion names this list of members, for Change.Base.
+	// MembersVersion identifies this member list, for Change.Base.
 	MembersVersion uint64
-	// MembersPending says what the change of the members that is under way waits for. It is empty if there is none.
+	// MembersPending describes what the membership change in progress waits for. It is empty if there is none.
 	MembersPending string
-	LeaderChanges  uint64       // changes of the leader that this member has seen since the start
+	LeaderChanges  uint64       // leader changes that this member has seen since the start
 	Pending        int          // proposals that wait on this member for their outcome
 	Sessions       int          // sessions in the replicated state
-	Peers          []PeerStatus // the other members, as a leader knows them; empty on all others
+	Peers          []PeerStatus // the replication progress of the other members; only on a leader
 
-	// Unsafe says what is unsafe between the members though this one has TLS. While TLS.OrClear is set, others can read
-	// and forge what they say, and Unsafe names the members to which this one speaks without TLS now. While
-	// TLS.Unverified is set, everybody can be a member. It is empty otherwise.
+	// Unsafe describes how peer traffic is insecure although this member has TLS. With TLS.OrClear, traffic can be read
+	// and forged, and Unsafe lists the peers that are connected without TLS. With TLS.Unverified, anyone can act as a
+	// member. Otherwise it is empty.
 	Unsafe string
-	// Refused counts the connections to this member's address for peers that it has not let in since the start: of
-	// servers without a certificate of the cluster, for example.
+	// Refused counts the incoming peer connections that were rejected since the start, for example for lack of a valid
+	// certificate.
 	Refused uint64
 
-	// Disk, Lag and Stopped say what is wrong with this member, as the last event of that kind does: see EventDisk,
-	// EventLag and EventStopped. They are empty while nothing is.
+	// Disk, Lag and Stopped describe this member's current problems, like the last EventDisk, EventLag and
+	// EventStopped. They are empty while it is healthy.
 	Disk, Lag, Stopped string
 	Proposals          Proposals
 }
 
-// Proposals counts the proposals that were made on a member since its start, and have ended.
+// Proposals counts a member's completed proposals since its start, by outcome.
 type Proposals struct {
 	Applied uint64
-	Refused uint64 // with ErrNotCommitted: they have had no effect
+	Refused uint64 // rejected with ErrNotCommitted: they had no effect
 	Unknown uint64 // with ErrUnknownOutcome
 }
 
-// PeerStatus is what a leader knows of another member.
+// PeerStatus is a leader's view of the replication to another member.
 type PeerStatus struct {
 	ID         NodeID
-	MatchIndex Index // the last entry that is known to be in the member's log, on its disk
+	MatchIndex Index // the last entry that is known to be durable on the member
 	NextIndex  Index // the next entry to send
-	Probing    bool  // the leader is looking for the place up to which the logs agree
+	Probing    bool  // the leader is searching for the last index at which the logs match
 	Active     bool  // the leader has heard from the member within an election timeout
-	Snapshot   bool  // the member is being sent a snapshot: the leader's log does not go back to what it lacks
+	Snapshot   bool  // the member is being sent a snapshot, because the entries that it needs are compacted
 }
 
-// Status returns the member's view of the cluster.
+// Status returns this member's view of the cluster.
 func (n *Node[C, R]) Status() Status {
 	s := n.group.Status()
 	log := n.host.LogStats()
@@ -82,31 +82,28 @@ func (n *Node[C, R]) Status() Status {
 	return status
 }
 
-// Connection tells what this member has exchanged with another member since this one started. Each member is
-// connected to every other one, whichever of them leads.
+// Connection has the state of the connection to a peer, and its counters since this member started. The members form a
+// full mesh, whichever of them is the leader.
 type Connection struct {
 	ID        NodeID
-	Connected bool   // it is connected: what is sent is written at once
-	TLS       bool   // the connection has TLS
-	Waiting   int    // bytes that are still to be written
-	Lost      uint64 // how often a connection that had worked was lost
+	Connected bool   // messages are written without delay
+	TLS       bool   // the connection uses TLS
+	Waiting   int    // bytes in the send queue
+	Lost      uint64 // how many times an established connection was lost
 
 	SentBytes, ReceivedBytes uint64
-	// SendFailures counts connections to the other member that broke or could not be made, and messages that were
-	// dropped. Dropped messages are sent again as long as they matter.
+	// SendFailures counts failed dials, broken connections and dropped messages. Raft resends what it still needs.
 	SendFailures uint64
-	// ReceiveFailures counts connections that ended because what came from the other member was damaged or made no
-	// sense.
+	// ReceiveFailures counts connections that were closed because the peer sent corrupt or malformed data.
 	ReceiveFailures uint64
 }
 
-// Connections returns this member's connections to all others, by ascending ID. Config.Meter tells how fast they
-// are.
+// Connections returns the connections to all peers, by ascending ID. Config.Meter receives their round-trip times.
 func (n *Node[C, R]) Connections() []Connection {
 	var all []Connection
 	for _, p := range n.transport.Stats().Peers {
 		if p.Guest {
-			// This server has spoken to this member, but is no member of the cluster as far as this one knows.
+			// This server has connected, but is not in this member's configuration.
 			continue
 		}
 		c := Connection{ID: p.ID, Connected: p.Connected, TLS: p.TLS, Lost: p.Lost}

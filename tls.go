@@ -10,53 +10,51 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// TLS secures all that the members of a cluster say to each other: see Config.TLS. Each member shows the others a
-// certificate, and speaks only with those that show one of the cluster's CA.
+// TLS configures mutual TLS between members: see Config.TLS. Each member presents a certificate, and accepts only peers
+// with one from the cluster's CA.
 //
-// The functions of a tls.Config (GetConfigForClient, GetCertificate, GetClientCertificate, VerifyConnection) are asked
-// about each new connection. So certificates and CAs can change while the member runs. Package certs makes such
+// The callbacks of a tls.Config (GetConfigForClient, GetCertificate, GetClientCertificate, VerifyConnection) run for
+// each new connection, so certificates and CAs can be rotated without a restart. Package certs builds such
 // configurations from files:
 //
 //	files, err := certs.Load(certs.Config{Cert: "member.crt", Key: "member.key", CA: "ca.crt"})
 //	...
 //	config.TLS = &balsa.TLS{Accept: files.Accept(), Dial: files.Dial("")}
 //
-// Connections that are open stay open when certificates change or expire.
+// Established connections stay open when certificates change or expire.
 type TLS struct {
-	// Accept is for connections that other members open to this one, and Dial for those that this member opens. Both
-	// can be the same tls.Config, with this member's certificate, and the cluster's CA as RootCAs.
+	// Accept is for incoming connections, and Dial for outgoing ones. Both can be the same tls.Config, with this
+	// member's certificate, and the cluster's CA as RootCAs.
 	//
-	// Other members must show a certificate whatever Accept.ClientAuth says. If Accept has no ClientCAs, its RootCAs
-	// count. And a member's certificate must be good for the address at which it is dialled, as in a browser, or else
-	// for Dial.ServerName, if that is set. So if members can move to other addresses, give all certificates one name in
-	// common, and set ServerName to it.
+	// Client certificates are required regardless of Accept.ClientAuth. If Accept has no ClientCAs, its RootCAs are
+	// used. A member's certificate must be valid for the address at which it is dialled, or for Dial.ServerName if that
+	// is set. So if members can change their addresses, give all certificates a common name, and set ServerName to it.
 	Accept, Dial *tls.Config
-	// OrClear also takes connections without TLS, and speaks without TLS where TLS does not work. It is for a cluster
-	// that changes from one to the other, member by member. While it is set, all that members say can be read and
-	// forged, and Status.Unsafe says so.
+	// OrClear allows plaintext: it accepts connections without TLS, and falls back to plaintext where TLS fails. It is
+	// for a rolling migration to or from TLS. While it is set, peer traffic can be read and forged, and Status.Unsafe
+	// says so.
 	//
-	// First restart each member with it, one after the other. When Status.Unsafe names no other member any more, on
-	// any of them, restart each without OrClear. The way back is the same: with OrClear, and then without TLS. A member
-	// that was down meanwhile starts with the configuration that the others have now.
+	// To enable TLS, restart the members one by one with OrClear. When no member's Status.Unsafe lists a peer, restart
+	// each without OrClear. To disable TLS, restart with OrClear, and then without TLS. A member that was down in the
+	// meantime starts with the configuration that the others have now.
 	OrClear bool
-	// Unverified says that Accept and Dial take every certificate, whoever has signed it. It changes nothing but
-	// Status.Unsafe: everybody who reaches the members' addresses can be a member then.
+	// Unverified declares that Accept and Dial skip certificate verification. Its only effect is on Status.Unsafe,
+	// which then warns that anyone who reaches the peer addresses can act as a member.
 	Unverified bool
-	// VerifyMember, if it is set, returns an error if a certificate is not that of the member with the given ID. The
-	// certificate's CA, and the name by which the member was dialled, have been checked before. Without VerifyMember,
-	// each server that has a certificate of the cluster is believed to be the member that it says it is. If the
-	// certificate of each member has a name of its own, this is enough:
+	// VerifyMember, if set, binds certificates to member IDs: it returns an error if the certificate does not belong to
+	// the given member. The CA and the dialled name have been verified before. Without it, any holder of a cluster
+	// certificate can claim any member ID. If each member's certificate has its own name, this is enough:
 	//
 	//	func(id balsa.NodeID, c *x509.Certificate) error { return c.VerifyHostname(fmt.Sprintf("member-%d", id)) }
 	VerifyMember func(id NodeID, certificate *x509.Certificate) error
 }
 
-// FindPlace is FindPlace for a cluster whose members speak TLS. If t is nil, they do not.
+// FindPlace is the function FindPlace over TLS. A nil t means plaintext.
 func (t *TLS) FindPlace(ctx context.Context, peer, address string) (Place, error) {
 	return Config{TLS: t}.FindPlace(ctx, peer, address)
 }
 
-// FindMember is FindMember for a cluster whose members speak TLS. If t is nil, they do not.
+// FindMember is the function FindMember over TLS. A nil t means plaintext.
 func (t *TLS) FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
 	return t.FindPlace(ctx, peer, fmt.Sprintf("%s%x", byID, uint64(id)))
 }
@@ -70,8 +68,8 @@ func (n *Node[C, R]) unsafe() string {
 	}
 	var all []string
 	if n.config.TLS.Unverified {
-		all = append(all, "everybody who reaches the members' addresses can be a member, because their certificates "+
-			"are not verified")
+		all = append(all, "anyone who reaches the peer addresses can act as a member, because certificates are not "+
+			"verified")
 	}
 	if n.config.TLS.OrClear {
 		all = append(all, n.speaksClear())
@@ -87,7 +85,7 @@ func (n *Node[C, R]) speaksClear() string {
 			clear = append(clear, c.ID.Hex())
 		}
 	}
-	const may = "members may speak without TLS, because TLS.OrClear is set"
+	const may = "members may connect without TLS, because TLS.OrClear is set"
 	if len(clear) == 0 {
 		return may
 	}

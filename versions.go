@@ -14,31 +14,30 @@ import (
 	"github.com/balsa-raft/balsa/host"
 )
 
-// Versioned is implemented by a state machine whose commands have changed since its program was first used: there are
-// new kinds of them, or new fields that matter. Open recognises it by its methods.
+// Versioned is implemented by a state machine whose commands have changed since its first release, with new kinds or
+// new fields that matter. It makes rolling upgrades safe. Open detects it by its methods.
 //
-// Members of an older program do not understand such commands. So none comes into the log before every member knows its
-// version. Until then Propose refuses it with ErrNotUnderstood, and says which members are to be upgraded. Commands of
-// version 1 always pass. There is nothing else to call, and nothing to switch on.
+// Old binaries cannot apply such commands, so none enters the log until every member supports its version. Until then
+// Propose rejects it with ErrNotUnderstood, and names the members to upgrade. Commands of version 1 always pass. There
+// is nothing to call or enable.
 //
-// From the first command of a version on, a member of an older program that starts, or joins, stops before that
-// command. Node.Err, or the error of Open, says which version it needs. It never executes or skips what it does not
-// understand, and a learner of that program is not promoted. Until that first command, each member can go back to
-// the older program.
+// Once the log has a command of a new version, a member with an old binary stops before that command, and Node.Err or
+// the error of Open names the version that it needs. It never applies or skips a command that it does not support, and
+// as a learner it is not promoted. Before that first command, any member can be rolled back.
 //
-// A machine that does not implement Versioned knows version 1.
+// A state machine that does not implement Versioned supports version 1.
 type Versioned[C any] interface {
-	// CommandVersion returns the newest version of commands that this program knows. It is a constant of the program:
-	// add 1 whenever commands change.
+	// CommandVersion returns the newest command version that this binary supports. It is a constant: increment it
+	// whenever commands change.
 	CommandVersion() int
-	// VersionOf returns the version with which a command came: 1 for what the first program knew already. It depends
-	// on nothing but the command. It is called by many goroutines at a time.
+	// VersionOf returns the version that introduced a command: 1 for the original ones. It must depend only on the
+	// command, and is called concurrently.
 	VersionOf(command C) int
 }
 
-// ErrNotUnderstood is wrapped, beside ErrNotCommitted, if a command needs a version that not all members know, or that
-// not all have said to know. See Versioned.
-var ErrNotUnderstood = errors.New("balsa: not every member understands the command")
+// ErrNotUnderstood reports an unsupported command version. It is wrapped, with ErrNotCommitted, if not every member has
+// confirmed that it supports the command's version. See Versioned.
+var ErrNotUnderstood = errors.New("balsa: not every member supports the command")
 
 // versions is what a member remembers of asking the others which commands they know.
 type versions struct {
@@ -79,7 +78,7 @@ func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 	case version <= int(n.group.CommandVersion()):
 		return nil
 	case version > int(n.machine.CommandVersion()):
-		return fmt.Errorf("%w: %w: it is of version %d, and this program's own CommandVersion is %d",
+		return fmt.Errorf("%w: %w: it is of version %d, and this binary's CommandVersion is %d",
 			ErrNotCommitted, ErrNotUnderstood, version, n.machine.CommandVersion())
 	}
 	select {
@@ -112,7 +111,8 @@ func (n *Node[C, R]) beginVersion(ctx context.Context, version int) error {
 		_, err := n.propose(ctx, p)
 		switch {
 		case err == nil:
-			n.config.Logger.Info("from now on there are commands that older programs do not know", "version", version)
+			n.config.Logger.Info("enabled a new command version; older binaries can no longer run in this cluster",
+				"version", version)
 			return nil
 		case !errors.Is(err, host.ErrSkipped): // else it may be in the log, and twice is as good as once
 			return host.Outcome(ErrNotCommitted, err)
@@ -150,21 +150,21 @@ func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) st
 	is, err := n.config.FindPlace(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
 	switch {
 	case err == nil && (is.Member == m.ID || is.Member == 0) && is.Version < Index(version):
-		return fmt.Sprintf("start member %x with the newer program, it knows version %d",
+		return fmt.Sprintf("start member %x with the newer binary, it supports version %d",
 			uint64(m.ID), max(1, is.Version))
 	case err == nil && is.Member != m.ID:
 		err = fmt.Errorf("member %x is at its address", uint64(is.Member))
 	}
 	if err != nil && m.Incarnation != 0 {
-		return fmt.Sprintf("start member %x, which does not answer: %v", uint64(m.ID), err)
+		return fmt.Sprintf("start member %x, which does not respond: %v", uint64(m.ID), err)
 	}
 	return ""
 }
 
 // A leader promotes no learner whose command version is too old. Members report their version with each
-// acknowledgement. This file has the two cases in which the host needs more: see host/membership_report.go.
+// acknowledgement. What follows are the two cases in which the host needs more: see host/membership_report.go.
 
-// leveled is the server's state machine, whose feature levels take the place of command versions.
+// leveled is the server's state machine, which has feature levels instead of command versions.
 type leveled[C, R any] interface {
 	FeatureLevels() (known, inUse uint32)
 	// FeatureLevelOf returns the highest level that another member supports, or zero if that is unknown.
@@ -184,7 +184,7 @@ func (m *machine[C, R]) AskVersion(member NodeID, respond func(uint32)) {
 	go func() { respond(m.node.askLearner(member)) }()
 }
 
-// askLearner returns the command version that a connected member knows, or zero if it does not respond.
+// askLearner returns the command version that a connected member supports, or zero if it does not respond.
 func (n *Node[C, R]) askLearner(member NodeID) uint32 {
 	if l, ok := n.machine.user.(leveled[C, R]); ok {
 		return l.FeatureLevelOf(n.ctx, n, member)

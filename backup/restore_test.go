@@ -103,7 +103,7 @@ func TestRestoreVerifies(t *testing.T) {
 	}
 	fs.SetHook(nil)
 	if _, err := balsa.Open(t.Context(), config, kv.New()); err == nil ||
-		!strings.Contains(err.Error(), "restored in part") {
+		!strings.Contains(err.Error(), "partially restored") {
 		t.Errorf("the folder is started: %v", err)
 	}
 	if _, err := backup.Restore(config, small(t), backup.RestoreOptions{}); err != nil {

@@ -26,7 +26,7 @@ func TestStartedAlone(t *testing.T) {
 	}
 
 	c.start(t, 0, "existing", all...)
-	const why = "no leader: since its start this member has not learned from one how far the cluster is"
+	const why = "no leader: this member has not learned the commit index since its start"
 	for _, args := range [][]string{{"get", "foo", "--consistency=s"}, {"member", "list", "--consistency=s"}} {
 		r := c.ctl(t, []int{0}, append(args, "--command-timeout=5s")...)
 		last := r.stderr[strings.LastIndex(strings.TrimSpace(r.stderr), "\n")+1:] // without the log of the client

@@ -145,7 +145,7 @@ func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
 func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, offer bool) error {
 	write, err := g.machine.Snapshot()
 	if err != nil {
-		a.host.logger.Warn("no snapshot was taken; the log is kept",
+		a.host.logger.Warn("failed to take snapshot; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(i), "error", err)
 		g.notify(NoticeSnapshotTaken, i, err)
 		if !offer { // those are asked for again and again, and the log would never be compacted

@@ -74,7 +74,7 @@ func (b *Backup) decode(fields []byte) error {
 	n = d.Count(1)
 	members := d.Rest[:n]
 	if d.Err == nil && len(d.Rest) > n {
-		d.Fail("%d bytes follow its end", len(d.Rest)-n)
+		d.Fail("%d trailing bytes", len(d.Rest)-n)
 	}
 	if d.Err == nil && (b.Index == 0 || b.Term == 0) {
 		d.Fail("index %d, term %d", b.Index, b.Term)
@@ -112,7 +112,7 @@ func (b *Backup) Write(w io.Writer, state io.Reader) error {
 }
 
 // ErrBadBackup is wrapped by the errors of what is no backup, is damaged, or ends too early.
-var ErrBadBackup = errors.New("the backup cannot be used")
+var ErrBadBackup = errors.New("invalid backup")
 
 func badBackup(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
@@ -140,14 +140,14 @@ func ReadBackup(from io.Reader) (*BackupReader, error) {
 		return nil, badBackup("its header: %w", err)
 	}
 	if string(head[:len(backupMagic)]) != backupMagic {
-		return nil, badBackup("it does not begin as a backup does")
+		return nil, badBackup("it does not start with a backup header")
 	}
 	if f := head[len(backupMagic)]; f != backupFormat {
 		return nil, badBackup("it has format %d, and this version reads %d", f, backupFormat)
 	}
 	n := binary.LittleEndian.Uint32(head[len(head)-4:])
 	if n > backupHeadMax {
-		return nil, badBackup("its header is damaged: %d bytes", n)
+		return nil, badBackup("its header is corrupt: %d bytes", n)
 	}
 	rest := make([]byte, n+4)
 	if _, err := io.ReadFull(from, rest); err != nil {
@@ -155,7 +155,7 @@ func ReadBackup(from io.Reader) (*BackupReader, error) {
 	}
 	fields, crc := rest[:n], binary.LittleEndian.Uint32(rest[n:])
 	if crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, fields) != crc {
-		return nil, badBackup("its header is damaged")
+		return nil, badBackup("its header is corrupt")
 	}
 	if err := r.decode(fields); err != nil {
 		return nil, badBackup("its header: %w", err)
@@ -191,7 +191,7 @@ func (r *BackupReader) next() error {
 	}
 	r.sum.Write(length[:])
 	if r.left = binary.LittleEndian.Uint32(length[:]); r.left > backupBlockMax {
-		return badBackup("it is damaged after %d bytes of the state", r.Bytes)
+		return badBackup("it is corrupt after %d bytes of the state", r.Bytes)
 	}
 	if r.left > 0 {
 		return nil
@@ -201,7 +201,7 @@ func (r *BackupReader) next() error {
 		return r.ends(err)
 	}
 	if !bytes.Equal(sum[:], r.sum.Sum(nil)) {
-		return badBackup("its checksum is wrong: it is damaged")
+		return badBackup("checksum mismatch: it is corrupt")
 	}
 	return io.EOF
 }
@@ -247,7 +247,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	defer h.directory.giveUp(id)
 	if slices.Contains(h.Stored(), id) {
-		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, uint64(id))
+		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, publicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.identity.Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
@@ -258,13 +258,13 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	if _, err := begins.writeTo(h.snapshots); err != nil {
 		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
-		return r.Backup, fmt.Errorf("balsa: restore group %d: %w", uint64(id), err)
+		return r.Backup, fmt.Errorf("balsa: restore group %d: %w", publicID(id), err)
 	}
 	return r.Backup, nil
 }
 
 // ErrGroupExists is wrapped by the error of RestoreGroup if the data folder has something of the group.
-var ErrGroupExists = errors.New("balsa: this host has such a group already")
+var ErrGroupExists = errors.New("balsa: the group already exists on this host")
 
 // farthest bounds by how much the indexes of a new cluster are ahead of a backup's. It is far below what a member that
 // joins can be behind (raft.indexLeapMax).

@@ -49,7 +49,7 @@ type Beginning struct {
 }
 
 // ErrFolderInUse is wrapped by the error of Begin for a folder that holds something.
-var ErrFolderInUse = errors.New("the folder is not empty")
+var ErrFolderInUse = errors.New("the directory is not empty")
 
 // Begin makes dir the data folder of a member that begins with a state. The folder is new or empty, or one that Begin
 // has not finished. After an error nobody can start it, until Begin has succeeded or the folder is emptied.
@@ -66,7 +66,7 @@ func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 
 func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: make the data folder: %w", err)
+		return Identity{}, fmt.Errorf("balsa: create the data directory: %w", err)
 	}
 	if err := checkEmpty(fsys, dir); err != nil { // locking would make a file
 		return Identity{}, err
@@ -84,21 +84,21 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 		Former:   []uint64{b.ClusterID}, Restoring: true,
 	}
 	if err := o.Write(fsys, dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	if err := removeSnapshots(fsys, path.Join(dir, "snapshots")); err != nil {
-		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	sum, err := b.writeState(fsys, path.Join(dir, "snapshots"))
 	if err != nil {
-		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
-		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	o.ClusterID, o.Restoring = b.newID(sum, o.Incarnation), false
 	if err := o.Write(fsys, dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: begin %s: %w", dir, err)
+		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	return Identity(o.Identity), nil
 }
@@ -109,19 +109,19 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	case errors.Is(err, datadir.ErrPartialRestore):
 		return nil
 	case err == nil:
-		return fmt.Errorf("balsa: %s is the data folder of member %x of cluster %x, and stays as it is: %w",
+		return fmt.Errorf("balsa: %s is the data directory of member %x of cluster %x, and was not changed: %w",
 			dir, uint64(o.Member), o.ClusterID, ErrFolderInUse)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
 	names, err := fsys.List(dir)
 	if err != nil {
-		return fmt.Errorf("balsa: look into %s: %w", dir, err)
+		return fmt.Errorf("balsa: list %s: %w", dir, err)
 	}
 	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
 	mayBe := []string{"lock", datadir.IdentityName + ".new", "lost+found"}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
-		return fmt.Errorf("balsa: %s has %q in it, and no data folder is made there: %w", dir, names[i], ErrFolderInUse)
+		return fmt.Errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
 	}
 	return nil
 }

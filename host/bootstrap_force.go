@@ -27,7 +27,7 @@ import (
 // After a crash between the two the entry is appended once more, which does no harm.
 
 // ErrNothingToSave is wrapped by ForceNewCluster for a folder without any entries.
-var ErrNothingToSave = errors.New("there is nothing in it")
+var ErrNothingToSave = errors.New("its log is empty")
 
 // ForceNewCluster makes the folder dir the cluster with the given id, of its member alone. check is called with what
 // the folder holds before anything is changed, and nothing is if it returns an error.

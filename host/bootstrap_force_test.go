@@ -198,7 +198,7 @@ func TestNewClusterRefuses(t *testing.T) {
 	}{
 		{"file does not exist", func(m *member) { m.fs = memfs.New() }},
 		{"locked by another process", func(m *member) { m.fs.Lock("data/lock") }},
-		{"its checksum is wrong", func(m *member) { m.fs.Flip("data/identity", 20, 1) }},
+		{"checksum mismatch", func(m *member) { m.fs.Flip("data/identity", 20, 1) }},
 		{"log corrupt", func(m *member) { m.fs.Flip("data/wal/wal-0000000000000001", 4096+50, 1) }},
 		{"which is the limit", func(m *member) {
 			o := datadir.Manifest{Identity: m.owner().Identity, Former: make([]uint64, datadir.FormerMax)}
@@ -206,7 +206,7 @@ func TestNewClusterRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{"there is nothing in it", func(m *member) {
+		{"its log is empty", func(m *member) {
 			m.fs = memfs.New()
 			h, err := Open(m.config())
 			if err != nil {

@@ -17,7 +17,7 @@ import (
 
 // aloneFile marks a folder that has begun a cluster alone, until that has another voter. It has a member's id, u64:
 // zero, or the member of another cluster with the same number that has called.
-var aloneFile = datadir.File{Name: "alone", Noun: "an alone", Magic: "BALSAAL1", BodyBytes: 8}
+var aloneFile = datadir.File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8}
 
 // BeganAlone reports whether this folder has begun a cluster as its only voter, and NotAlone was not called since. It
 // is called before the first Join, with the founders. After BegunTwice it fails.
@@ -51,11 +51,11 @@ func (h *Host) NotAlone() error {
 
 // BegunTwice stops the host, now and at all later starts. Witness is a member of another cluster with the same number.
 func (h *Host) BegunTwice(witness raft.NodeID) {
-	if !h.halt("this member has stopped for good", h.errBegunTwice(witness)) {
+	if !h.halt("stopped this member permanently", h.errBegunTwice(witness)) {
 		return
 	}
 	if err := h.writeAlone(witness); err != nil {
-		h.logger.Error("the data folder cannot be marked: do not start this member again", "error", err)
+		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
 	}
 }
 
@@ -64,9 +64,10 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 }
 
 func (h *Host) errBegunTwice(witness raft.NodeID) error {
-	return fmt.Errorf("%w: this server began alone with the empty folder %s, but member %x has the same cluster from "+
-		"another beginning. What this server has acknowledged is in that folder only: put it aside. Then replace this "+
-		"member in the cluster of member %[3]x, and let the server join with an empty folder",
+	return fmt.Errorf("%w: this server bootstrapped alone in the empty directory %s, but member %x has the same "+
+		"cluster from another bootstrap. The writes that this server acknowledged are only in that directory: move "+
+		"it aside. Then replace this member in the cluster of member %[3]x, and let the server join with an empty "+
+		"directory",
 		ErrBegunTwice, h.config.Dir, uint64(witness))
 }
 
@@ -81,8 +82,9 @@ func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.began) {
 		return false // this member catches up with the log that another folder has begun
 	}
-	g.fail(fmt.Errorf("%w: this member began the group alone, but member %x leads it from another beginning. "+
-		"What was acknowledged here is not in that one. Remove the group here, and join it without its first members",
+	g.fail(fmt.Errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
+		"The writes that were acknowledged here are not in that group. Remove the group here, and join it without "+
+		"its initial members",
 		ErrBegunTwice, uint64(from)))
 	return true
 }

@@ -165,11 +165,11 @@ func TestBeginRefuses(t *testing.T) {
 		want   string
 		change func(m *member, b *Beginning)
 	}{
-		{"is the data folder of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
-		{"is the data folder of member 1 of cluster", func(m *member, _ *Beginning) { m.begin() }},
+		{"is the data directory of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
+		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.begin() }},
 		{`has "wal" in it`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
 		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
-		{"its checksum is wrong", func(m *member, _ *Beginning) { m.begin(); m.fs.Flip("data/identity", 20, 1) }},
+		{"checksum mismatch", func(m *member, _ *Beginning) { m.begin(); m.fs.Flip("data/identity", 20, 1) }},
 	} {
 		c := beginners(t, 1)
 		m := c.member(1)

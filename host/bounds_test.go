@@ -194,7 +194,7 @@ func TestAStuckMachineHoldsABoundedNumberOfEntries(t *testing.T) {
 			c.settle()
 		}
 		bytes := uint64(0)
-		for _, work := range stuck.group.toApply.work {
+		for _, work := range stuck.group.toApply.Queued() {
 			for _, e := range work.entries {
 				bytes += e.Size()
 			}

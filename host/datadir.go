@@ -66,10 +66,10 @@ func withFolder(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error 
 func lockFolder(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, "lock"))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("balsa: the data folder %s is in use: %w", dir, vfs.ErrLocked)
+		return nil, fmt.Errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("balsa: lock the data folder %s: %w", dir, err)
+		return nil, fmt.Errorf("balsa: lock the data directory %s: %w", dir, err)
 	}
 	return lock, nil
 }

@@ -68,7 +68,7 @@ func (l *loading) run() error {
 			err = l.execute(es)
 		}
 		if err != nil {
-			return fmt.Errorf("balsa: %s: execute the log from entry %d on: %w", l.dir, from, err)
+			return fmt.Errorf("balsa: %s: replay the log from entry %d: %w", l.dir, from, err)
 		}
 		from = es[len(es)-1].Index + 1
 		l.tell(ExecutingLog, int64(from-first), int64(last-first+1))

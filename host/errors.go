@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-var errLeaderOverloaded = fmt.Errorf("%w: %w: the leader's log has too much that is not committed",
+var errLeaderOverloaded = fmt.Errorf("%w: %w: the leader has too many uncommitted entries",
 	ErrNotCommitted, ErrOverloaded)
 
 // Outcome is the error of a command that ended because something else did, with the error why. It wraps outcome, which
@@ -25,7 +25,7 @@ func (e *outcomeError) Is(target error) bool {
 
 // ErrSkipped is an ErrUnknownOutcome. This member continued from a snapshot while the proposal was under way, and
 // the proposal may be part of the snapshot.
-var ErrSkipped = fmt.Errorf("%w: this member was brought forward by a snapshot meanwhile", ErrUnknownOutcome)
+var ErrSkipped = fmt.Errorf("%w: this member installed a snapshot while the proposal was in flight", ErrUnknownOutcome)
 
 var (
 	// ErrNotCommitted says that a command has certainly not taken effect, and never will. It is safe to propose it
@@ -45,19 +45,19 @@ var (
 	ErrSessionExpired = errors.New("balsa: session expired")
 	// ErrAnswerLost says that a command of a session has taken effect, once, and that its answer is not known
 	// here.
-	ErrAnswerLost = errors.New("balsa: the command was executed, its answer was not kept")
+	ErrAnswerLost = errors.New("balsa: the command was applied, but its result is lost")
 	// ErrClosed is returned once Close has begun.
 	ErrClosed = errors.New("balsa: closed")
 	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster.
-	ErrRemoved = errors.New("balsa: this member was removed from the cluster; its data folder is of no use any more")
+	ErrRemoved = errors.New("balsa: this member was removed from the cluster; its data directory is obsolete")
 	// ErrReplaced is wrapped, with ErrFailed, if this member was started with an empty data folder, and the
 	// cluster knows its id with another folder.
-	ErrReplaced = errors.New("balsa: this member's data folder is empty, and the cluster knows it with another one")
+	ErrReplaced = errors.New("balsa: this member's data directory is empty, and the cluster knows it with another one")
 	// ErrBegunTwice is wrapped, with ErrFailed, if this member has begun a cluster alone that existed already.
-	ErrBegunTwice = errors.New("balsa: the cluster was begun a second time")
+	ErrBegunTwice = errors.New("balsa: the cluster was bootstrapped twice")
 	// ErrSuperseded is wrapped by the error of a change of the members that was begun, and that another change
 	// replaced before it was complete.
-	ErrSuperseded = errors.New("balsa: the change of the members was superseded by another one")
+	ErrSuperseded = errors.New("balsa: the membership change was superseded by another one")
 	// ErrFailed is wrapped by every call once the host, or the group, has stopped by itself.
 	ErrFailed = errors.New("balsa: stopped after a failure")
 )

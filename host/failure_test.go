@@ -244,11 +244,11 @@ func TestABadMessageIsIgnored(t *testing.T) {
 	after := m.group.Status()
 	expect(t, "term", after.Term, before.Term)
 	expect(t, "role", after.Role, before.Role)
-	expect(t, "lines in the log", strings.Count(m.log.String(), "a message was ignored"), 1)
+	expect(t, "lines in the log", strings.Count(m.log.String(), "ignored an invalid message"), 1)
 	m.now += warnEvery
 	m.host.Receive(2, []wire.Packet{bad})
 	m.work()
-	expect(t, "lines in the log after a while", strings.Count(m.log.String(), "a message was ignored"), 2)
+	expect(t, "lines in the log after a while", strings.Count(m.log.String(), "ignored an invalid message"), 2)
 	if want := "leftOut=999"; !strings.Contains(m.log.String(), want) {
 		t.Errorf("the log does not say %s:\n%s", want, &m.log)
 	}

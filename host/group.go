@@ -261,7 +261,7 @@ func (g *Group) fail(err error) {
 		return
 	}
 	err = fmt.Errorf("%w: %w", ErrFailed, err)
-	g.host.logger.Error("the group has stopped", "group", uint64(g.id), "error", err)
+	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
 	g.stop(err)
 	g.endCalls(err)
 	g.host.shard.stopped(g)

@@ -138,7 +138,7 @@ func keptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, foun
 		return c, false, err
 	}
 	if c, err = raft.DecodeConfiguration(founders); err != nil {
-		return c, false, fmt.Errorf("balsa: the founders of group %d: %w", uint64(id), err)
+		return c, false, fmt.Errorf("balsa: read the initial members of group %d: %w", publicID(id), err)
 	}
 	return c, true, nil
 }

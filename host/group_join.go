@@ -9,7 +9,7 @@ import (
 )
 
 // ErrJoined is wrapped by the error of Join for a group that the host has joined already.
-var ErrJoined = errors.New("balsa: the host has joined this group already, or has not left it yet")
+var ErrJoined = errors.New("balsa: the host has already joined this group, or has not left it yet")
 
 // Join makes the host a member of a group, and returns when the group is running. It can be called at any time from
 // Open to Close, by any goroutine, and by several at once for different groups:

@@ -9,15 +9,15 @@ import (
 // was never acknowledged. But the process goes on, and the group may be joined again. So it has left only when no part
 // has anything left to do for it. Otherwise a late save could come into the log after the next Join has read that.
 //
-// To find that out, a drain barrier passes from part to part, through the queue of each. The order is such that no part gets
-// work for the group after the barrier:
+// To find that out, a drain barrier passes from part to part, through the queue of each. The order is such that no part
+// gets work for the group after the barrier:
 //
 //	shard, receiver, applier, snapshotter, sender, writer
 //
 // The shard stops the group first. From then on the parts drop what comes for it.
 
 // ErrLeft is what the calls of a group return from Leave on.
-var ErrLeft = errors.New("balsa: this host has left the group; its data is still here")
+var ErrLeft = errors.New("balsa: this host has left the group; its data is kept")
 
 // Leaving is a group's way out of its host.
 type Leaving struct {

@@ -38,7 +38,7 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	if ok && !holds(state, newest) {
 		if newest.Small { // it was made from this log, so the log was changed or lost since
 			return state, fmt.Errorf("balsa: %s: the log does not have entry %d, term %d, with which the newest "+
-				"snapshot ends: restore the folder as a whole, or replace this member",
+				"snapshot ends: restore the whole data directory, or replace this member",
 				g.host.config.Dir, newest.Index, newest.Term)
 		}
 		if err := g.checkReset(resetTo(state, newest), newest); err != nil {
@@ -93,11 +93,11 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 func checkGap(dir string, s raft.LogState, newest snapshot.Meta, ok bool) error {
 	switch {
 	case !ok && s.First > 1:
-		return fmt.Errorf("balsa: %s: the log begins with entry %d, and there is no snapshot of what was before it: "+
-			"restore the snapshots folder, or replace this member", dir, s.First)
+		return fmt.Errorf("balsa: %s: the log starts at entry %d, and there is no snapshot of the entries before it: "+
+			"restore the snapshots directory, or replace this member", dir, s.First)
 	case ok && newest.Index < s.First-1:
-		return fmt.Errorf("balsa: %s: the log begins with entry %d, and the newest snapshot ends with entry %d: "+
-			"what is between them is lost; restore the snapshots folder, or replace this member",
+		return fmt.Errorf("balsa: %s: the log starts at entry %d, and the newest snapshot ends with entry %d: the "+
+			"entries in between are lost; restore the snapshots directory, or replace this member",
 			dir, s.First, newest.Index)
 	}
 	return nil

@@ -43,7 +43,7 @@ func (d *directory) claim(id raft.GroupID) error {
 		return ErrClosed
 	}
 	if _, taken := d.byID[id]; taken {
-		return fmt.Errorf("%w: group %d", ErrJoined, uint64(id))
+		return fmt.Errorf("%w: group %d", ErrJoined, publicID(id))
 	}
 	d.byID[id] = nil
 	d.joining.Add(1)
@@ -136,3 +136,7 @@ func (h *Host) Group(id raft.GroupID) *Group { return h.directory.find(id) }
 
 // Groups returns the groups that this host has joined, in the order in which it has joined them.
 func (h *Host) Groups() []*Group { return slices.Clone(h.directory.all()) }
+
+// publicID returns a group's ID for error messages. balsa.Join puts a hash of the initial members into the upper 16
+// bits, so the whole number is one that users have never seen.
+func publicID(id raft.GroupID) uint64 { return uint64(id) & (1<<48 - 1) }

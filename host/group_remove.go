@@ -14,8 +14,8 @@ import (
 )
 
 // A group that is removed from a host loses its log there. The host keeps what its member has promised to the others,
-// in a file of the folder removed: see tombstone. The file is durable before anything of the group is deleted. So a crash
-// leaves either all of the group, or the file, and then the next start deletes the rest.
+// in a file of the folder removed: see tombstone. The file is durable before anything of the group is deleted. So a
+// crash leaves either all of the group, or the file, and then the next start deletes the rest.
 //
 // When the group is joined again, the file gets another name. From then on the data folder's log and snapshots of the
 // group are the new member's, and no start deletes them. The file stays until they have made it useless.
@@ -49,7 +49,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 			err = h.markRemoved(id, &r)
 		}
 		if err != nil {
-			return fmt.Errorf("balsa: remove group %d: %w", uint64(id), err)
+			return fmt.Errorf("balsa: remove group %d: %w", publicID(id), err)
 		}
 	}
 	return h.delete(id)
@@ -73,10 +73,10 @@ func (h *Host) removedDir() string { return path.Join(h.config.Dir, removedDir) 
 func (h *Host) delete(id raft.GroupID) error {
 	if err := errors.Join(h.log.Remove(id), h.forgetFounders(id)); err != nil {
 		h.checkLog(err)
-		return fmt.Errorf("balsa: remove the log of group %d: %w", uint64(id), err)
+		return fmt.Errorf("balsa: remove the log of group %d: %w", publicID(id), err)
 	}
 	if err := h.snapshots.RemoveGroup(id); err != nil {
-		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", uint64(id), err)
+		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
 	h.preparer.poke() // there may be files of the log that nobody needs any more
 	return nil
@@ -103,19 +103,19 @@ func (h *Host) comeBack(id raft.GroupID) (r tombstone, err error) {
 		}
 		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
 		if err := fsys.SyncDir(path.Join(h.config.Dir, "snapshots")); err != nil {
-			return r, fmt.Errorf("balsa: join group %d again: %w", uint64(id), err)
+			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		if err := fsys.Rename(path.Join(dir, removedName(id)), path.Join(dir, rejoinedName(id))); err != nil {
-			return r, fmt.Errorf("balsa: join group %d again: %w", uint64(id), err)
+			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		h.directory.noteRemoved(id, true)
 	}
 	// Before the new member stores anything: with the old name, the next start would delete that.
 	if err := fsys.SyncDir(dir); err != nil {
-		return r, fmt.Errorf("balsa: join group %d again: %w", uint64(id), err)
+		return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 	}
 	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
-		h.logger.Info("this host joins a group that it had removed; until the member has as much again, it cannot lead",
+		h.logger.Info("rejoining a removed group; this member cannot lead until it has caught up with its former log",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}
 	return r, err
@@ -133,7 +133,7 @@ func (g *Group) errNoLeader() error {
 // outgrown forgets what remains of a group's former member. The new one's log has come as far.
 func (h *Host) outgrown(id raft.GroupID) {
 	if err := h.config.FS.Remove(path.Join(h.removedDir(), rejoinedName(id))); err != nil {
-		h.logger.Warn("a file that is of no use any more cannot be removed", "error", err)
+		h.logger.Warn("failed to remove obsolete tombstone file", "error", err)
 		return // it does no harm
 	}
 	h.directory.forgetRemoved(id)
@@ -158,7 +158,7 @@ func (h *Host) finishRemovals() error {
 		if err := h.delete(id); errors.Is(err, wal.ErrFailed) {
 			return err
 		} else if err != nil {
-			h.logger.Warn("a group that was removed still takes room; the next start tries again", "error", err)
+			h.logger.Warn("failed to delete the data of a removed group; will retry at the next start", "error", err)
 		}
 	}
 	return nil
@@ -172,7 +172,7 @@ func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("balsa: read which groups were removed: %w", err)
+		return nil, nil, fmt.Errorf("balsa: list removed groups: %w", err)
 	}
 	for _, name := range names {
 		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see datadir.File

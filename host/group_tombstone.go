@@ -20,7 +20,7 @@ type tombstone struct {
 // and then the last configuration, encoded as in a log entry, or nothing.
 func tombstoneFile(name string) *datadir.File {
 	return &datadir.File{
-		Name: name, Noun: "a removed group's", Magic: "BALSARM1", BodyBytes: tombstoneBytes + 64<<10, Varies: true,
+		Name: name, Noun: "a tombstone", Magic: "BALSARM1", BodyBytes: tombstoneBytes + 64<<10, Varies: true,
 	}
 }
 
@@ -56,7 +56,7 @@ func readTombstone(fsys vfs.FS, dir, name string) (r tombstone, err error) {
 		return r, err
 	}
 	if len(b) < tombstoneBytes {
-		return r, tombstoneFile(name).WrapError(dir, errors.New("it is cut short"))
+		return r, tombstoneFile(name).WrapError(dir, errors.New("it is truncated"))
 	}
 	r.CurrentTerm = raft.Term(binary.LittleEndian.Uint64(b))
 	r.VotedFor = raft.NodeID(binary.LittleEndian.Uint64(b[8:]))

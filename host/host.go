@@ -159,7 +159,7 @@ func Open(config Config) (_ *Host, err error) {
 	config = config.withDefaults()
 	fsys, dir := config.FS, config.Dir
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("balsa: make the data folder: %w", err)
+		return nil, fmt.Errorf("balsa: create the data directory: %w", err)
 	}
 	lock, err := lockFolder(fsys, dir)
 	if err != nil {
@@ -373,7 +373,7 @@ func (h *Host) Err() error {
 }
 
 // fail stops the host for good, because nothing is known of the disk after a failed write.
-func (h *Host) fail(err error) { h.halt("this member has stopped: its log failed", err) }
+func (h *Host) fail(err error) { h.halt("stopped this member after a WAL failure", err) }
 
 // halt stops the host, and logs that. It reports whether the host was running.
 func (h *Host) halt(message string, err error) (first bool) {

@@ -52,7 +52,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 // Refused is called when a peer has refused this member's connection, with its reason. The transport repeats the
 // reason with every attempt, and warns of it once a minute, so this logs nothing louder than debug messages.
 func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
-	h.logger.Debug("a peer refused this member", "member-id", peer.Hex(), "verdict", verdict.String(), "reason", reason)
+	h.logger.Debug("peer rejected this member", "member-id", peer.Hex(), "verdict", verdict.String(), "reason", reason)
 	if verdict != wire.WrongIncarnation {
 		return
 	}
@@ -84,8 +84,8 @@ func (g *Group) unknownTo(member raft.NodeID) {
 	g.stranger = member
 	s := g.raft.Status()
 	if s.LastIndex == 0 && s.Leader == 0 { // there is no leader, too, once the connection to it has broken
-		g.fail(fmt.Errorf("%w: its log is empty, and member %x says that the cluster goes on without it; "+
-			"to make it a member again, empty its data folder, add it, and let it join",
+		g.fail(fmt.Errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
+			"it a member again, empty its data directory, add it, and let it join",
 			ErrRemoved, uint64(member)))
 	}
 }

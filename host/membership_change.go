@@ -90,7 +90,7 @@ func (c *MembersChange) begin(g *Group) {
 		waiting++
 	}
 	if waiting >= changesMax {
-		c.end(fmt.Errorf("%w: %d changes of the members wait here", ErrOverloaded, changesMax))
+		c.end(fmt.Errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
 		return
 	}
 	if c.follows = c.change.ID != 0 && c.change.ID == c.change.Base; c.follows {
@@ -162,7 +162,7 @@ func (c *MembersChange) answered(g *Group, err error) {
 		// A leader has taken this change on, or may have, and its answer was lost. So this change may have been
 		// made, and then another one. The log will tell, unless a snapshot takes the place of that part of the
 		// log.
-		c.stale = fmt.Errorf("%w: the change of the members may have been made before another one: %w",
+		c.stale = fmt.Errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
 		if g.committed.Change != c.change.Base {
 			c.end(c.stale) // a later configuration is applied here already: the log may tell nothing more
@@ -197,7 +197,7 @@ func (c *MembersChange) observe(at raft.ConfigurationAt) {
 	case at.Change == c.change.ID:
 		c.hasBegun()
 	case c.seen:
-		c.end(fmt.Errorf("%w before it had come to its end", ErrSuperseded))
+		c.end(fmt.Errorf("%w before it completed", ErrSuperseded))
 	case c.stale != nil && at.Change != c.change.Base:
 		c.end(c.stale)
 	}
@@ -235,8 +235,8 @@ func (g *Group) checkRemoval() {
 	_, in := inForce.Member(id)
 	known := inForce.Index == g.committed.Index // it is committed and applied; otherwise it could still be undone
 	if len(inForce.Members) == 0 && g.silence == joinPatience*g.raft.ElectionTicks() {
-		g.host.logger.Warn("no leader has spoken to this member yet: it has to be added to the members; "+
-			"if it was one of them, and has lost its disk, it has to be removed first", "group", uint64(g.id))
+		g.host.logger.Warn("no leader has contacted this member yet: add it to the cluster; if it was a member and "+
+			"has lost its disk, remove it first", "group", uint64(g.id))
 	}
 	switch {
 	case g.silence <= 2*g.raft.ElectionTicks():
@@ -252,11 +252,11 @@ func (c *MembersChange) abandon(g *Group) {
 	switch {
 	case c.ended():
 	case c.seen:
-		c.end(fmt.Errorf("balsa: the change of the members has begun and goes on; it waits: %s", g.raft.ChangeWaits()))
+		c.end(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s", g.raft.ChangeWaits()))
 	case c.taken:
-		c.end(fmt.Errorf("%w: the leader has taken on the change of the members, and it is not committed yet",
+		c.end(fmt.Errorf("%w: the leader has accepted the membership change, but it is not committed yet",
 			ErrUnknownOutcome))
 	default:
-		c.end(errors.Join(fmt.Errorf("%w: the change of the members was not begun", ErrUnknownOutcome), c.why))
+		c.end(errors.Join(fmt.Errorf("%w: the membership change was not started", ErrUnknownOutcome), c.why))
 	}
 }

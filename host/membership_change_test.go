@@ -484,7 +484,7 @@ func TestChangeLostWithItsLeader(t *testing.T) {
 	expect(t, "its outcome", ch.Err(), nil)
 }
 
-// TestChangeThatASnapshotPassesOver: the leader has taken on a change, and another one after it, and both came
+// TestChangeThatASnapshotPassesOver: the leader has accepted a change, and another one after it, and both came
 // with a snapshot. So the log will never tell of the first one, and the leader is asked again.
 func TestChangeThatASnapshotPassesOver(t *testing.T) {
 	c := newCluster(t, 3).startAll()
@@ -519,9 +519,9 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 		want    string
 		unknown bool
 	}{
-		{MembersChange{seen: true, taken: true}, "has begun and goes on", false},
-		{MembersChange{taken: true}, "the leader has taken on", true},
-		{MembersChange{}, "was not begun", true},
+		{MembersChange{seen: true, taken: true}, "has started and continues", false},
+		{MembersChange{taken: true}, "the leader has accepted", true},
+		{MembersChange{}, "was not started", true},
 	} {
 		ch := &test.change
 		ch.ending = newEnding()

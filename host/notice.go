@@ -61,8 +61,8 @@ func outlineOf(s *raft.Status) outline {
 }
 
 var (
-	errDiskStuck = errors.New("balsa: the disk is stuck: it has been busy with one write for an election timeout")
-	errLags      = errors.New("balsa: this member lags: it executes commands more than an election timeout after " +
+	errDiskStuck = errors.New("balsa: the disk is stalled: one write has taken longer than an election timeout")
+	errLags      = errors.New("balsa: this member lags: it applies commands more than an election timeout after " +
 		"their commit, because its disk, state machine or connection to the leader is slow")
 	errAwaitsState = fmt.Errorf("balsa: %w, and applies nothing until it has restored a snapshot from another member: "+
 		"start a member that has the state; if none has, restore a backup", ErrStateLost)

@@ -37,8 +37,8 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		}},
 		{"balsa: data/epoch: its checksum is wrong", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 10, 1) }},
 		{"balsa: data/epoch: it is not an epoch file", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 0, 1) }},
-		{"balsa: lock the data folder data: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpLock)) }},
-		{"balsa: make the data folder: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpMkdirAll)) }},
+		{"balsa: lock the data directory data: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpLock)) }},
+		{"balsa: create the data directory: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpMkdirAll)) }},
 	} {
 		c := newCluster(t, 1).startAll()
 		m := c.elect(1)

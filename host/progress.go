@@ -41,9 +41,9 @@ func (p Progress) String() string {
 	case RestoringSnapshot:
 		return fmt.Sprintf("restoring the snapshot: %d%% of %d MiB", percent, p.Total>>20)
 	case ReadingEntries:
-		return fmt.Sprintf("looking for members in the log: %d%% of %d entries", percent, p.Total)
+		return fmt.Sprintf("scanning the log for membership changes: %d%% of %d entries", percent, p.Total)
 	}
-	return fmt.Sprintf("executing the log: %d%% of %d entries", percent, p.Total)
+	return fmt.Sprintf("replaying the log: %d%% of %d entries", percent, p.Total)
 }
 
 // tellProgress tells Config.Progress, if there is one.

@@ -102,11 +102,12 @@ func (g *Group) register(p *Proposal) (alone bool, err error) {
 	case g.draining:
 		return false, fmt.Errorf("%w: %w", ErrNotCommitted, ErrClosed)
 	case waits > 0 && waits+p.size() > g.host.config.PendingBytesMax:
-		return false, fmt.Errorf("%w: %w: %d bytes of proposals wait here, the limit is %d",
+		return false, fmt.Errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
 			ErrNotCommitted, ErrOverloaded, waits, g.host.config.PendingBytesMax)
 	case !g.host.pending.allows(waits, p.size()):
-		return false, fmt.Errorf("%w: %w: %d bytes of proposals wait here, and %d of all groups together, the limit "+
-			"is %d", ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
+		return false, fmt.Errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
+			"together, the limit is %d",
+			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
 	}
 	if err := p.takePlace(); err != nil {
 		return false, err

@@ -61,7 +61,7 @@ func (g *Group) BreakOrder(o *Order, err error) {
 
 // failure is how the proposals end after the one that has failed.
 func (o *Order) failure() error {
-	return Outcome(ErrNotCommitted, fmt.Errorf("one before it, in the same order, has failed: %w", o.err))
+	return Outcome(ErrNotCommitted, fmt.Errorf("an earlier command in the pipeline has failed: %w", o.err))
 }
 
 // takePlace gives a proposal that is handed in its place in its row. Called with mu held.

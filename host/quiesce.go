@@ -11,7 +11,7 @@ type nap struct {
 	ticked bool   // the group is in Shard.awake
 	rests  bool   // it is not to be ticked, and counts in neighbour.sleepers
 	since  uint64 // Shard.ticks when it began to rest
-	due    bool   // it is in failureDetector.due
+	due    bool   // it is in Shard.detector.due
 
 	// quiesced is the term in which this member, as leader, has told followers that they may quiesce. It is zero once a
 	// later term has a leader: a quorum has then woken up to vote.
@@ -20,8 +20,8 @@ type nap struct {
 
 // awakeGroups returns the groups that are to be ticked.
 func (s *Shard) awakeGroups() []*Group {
-	if !s.failureDetector.began {
-		s.failureDetector.began = true
+	if !s.detector.began {
+		s.detector.began = true
 		for _, g := range s.groups { // those that were joined before the start, and that nothing has come in for yet
 			s.getUp(g)
 		}
@@ -58,7 +58,7 @@ func (g *Group) noteQuiescence(messages []raft.Envelope) {
 func (s *Shard) stopped(g *Group) {
 	if g.nap.quiesced != 0 {
 		g.nap.quiesced = 0
-		s.failureDetector.stops++
+		s.detector.stops++
 	}
 	s.endRest(g)
 }
@@ -67,7 +67,7 @@ func (s *Shard) stopped(g *Group) {
 func (s *Shard) endRest(g *Group) {
 	if g.nap.rests {
 		g.nap.rests = false
-		s.failureDetector.countSleeper(g, -1)
+		s.detector.countSleeper(g, -1)
 	}
 }
 
@@ -102,7 +102,7 @@ func (g *Group) isIdle() bool {
 func (s *Shard) lieDown(g *Group) {
 	if g.raft.Asleep() && !g.nap.rests && g.isIdle() {
 		g.nap.rests, g.nap.since = true, s.ticks
-		s.failureDetector.countSleeper(g, 1)
+		s.detector.countSleeper(g, 1)
 		s.lookAfter(g) // a host may have fallen silent before this, and nobody would look again
 	}
 }
@@ -115,7 +115,7 @@ func (g *Group) sleepsThrough(in *input) bool {
 // watched returns how long ago the host of another member has certainly heard this one. From now on the two watch
 // each other, if the other one can.
 func (s *Shard) watched(id raft.NodeID) uint64 {
-	n := s.failureDetector.neighbour(id)
+	n := s.detector.neighbour(id)
 	n.asked = s.ticks
 	return s.since(n.echo)
 }
@@ -123,7 +123,7 @@ func (s *Shard) watched(id raft.NodeID) uint64 {
 // mustWake reports whether a quiescent group has to wake up. If some group has stopped on the leader's host, a follower
 // wakes up as it does for a call: a leader that still runs responds long before the election timeout.
 func (s *Shard) mustWake(g *Group) bool {
-	if leader := g.raft.Leader(); leader != s.host.config.ID && s.failureDetector.neighbour(leader).stopped >= g.nap.since {
+	if leader := g.raft.Leader(); leader != s.host.config.ID && s.detector.neighbour(leader).stopped >= g.nap.since {
 		return true
 	}
 	return !g.raft.SleepsWell(s.silenceFor(g))
@@ -134,7 +134,7 @@ func (s *Shard) mustWake(g *Group) bool {
 // anew.
 func (s *Shard) silenceFor(g *Group) raft.Silence {
 	return func(id raft.NodeID) uint64 {
-		n := s.failureDetector.neighbour(id)
+		n := s.detector.neighbour(id)
 		switch {
 		case g.raft.Leader() == s.host.config.ID:
 			return s.since(n.echo)

@@ -8,9 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// failureDetector watches the hosts of other members for the groups that sleep. Two hosts send each other a raft.Beat with
-// each interval of heartbeats, as long as one of them has a group that sleeps, or is about to, and that the other one
-// has, too. The shard owns it.
+// failureDetector watches the hosts of other members for the groups that sleep. Two hosts send each other a raft.Beat
+// with each interval of heartbeats, as long as one of them has a group that sleeps, or is about to, and that the other
+// one has, too. The shard owns it.
 //
 // A group wakes if a host falls silent on which it depends, or if its leader's host has restarted or has stopped a
 // group. Thousands of groups can depend on one host. They wake one after the other over an election timeout: had they
@@ -68,7 +68,7 @@ func (s *Shard) watch() {
 	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a host that has failed says nothing
 		return
 	}
-	l, first := &s.failureDetector, &s.groups[0].raft
+	l, first := &s.detector, &s.groups[0].raft
 	timeout := uint64(first.ElectionTicks())
 	changed, silent := false, false
 	for _, n := range l.neighbours {
@@ -113,13 +113,13 @@ func (s *Shard) isNext(g *Group) bool {
 func (s *Shard) lookAfter(g *Group) {
 	if g.nap.rests && !g.nap.due && s.mustWake(g) {
 		g.nap.due = true
-		s.failureDetector.due = append(s.failureDetector.due, g)
+		s.detector.due = append(s.detector.due, g)
 	}
 }
 
 // wakeDue wakes a portion of the groups that are to wake, if they still are.
 func (s *Shard) wakeDue() {
-	l := &s.failureDetector
+	l := &s.detector
 	n := min(max(1, l.portion), len(l.due))
 	for _, g := range l.due[:n] {
 		g.nap.due = false
@@ -133,10 +133,10 @@ func (s *Shard) wakeDue() {
 // beat sends a beat to each host that needs it, or that is needed here.
 func (s *Shard) beat(timeout uint64) {
 	epoch := s.host.config.Epoch
-	for _, n := range s.failureDetector.neighbours {
+	for _, n := range s.detector.neighbours {
 		needed := n.sleepers > 0 || s.since(n.asked) < timeout
 		if needed || s.since(n.wants) < timeout {
-			b := raft.Beat{Boot: epoch + s.failureDetector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
+			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
 		}
 	}
@@ -148,7 +148,7 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	if !slices.ContainsFunc(s.groups, func(g *Group) bool { _, ok := g.raft.Configuration().Member(from); return ok }) {
 		return
 	}
-	n := s.failureDetector.neighbour(from)
+	n := s.detector.neighbour(from)
 	switch {
 	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= datadir.EpochStep/2: // starts are epochStep apart
 		n.boot, n.began, n.at = b.Boot, s.ticks, 0
@@ -170,7 +170,7 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 
 // broke takes in that the connection to a host broke, or could not be made. The next beat proves that it is back.
 func (s *Shard) broke(id raft.NodeID) {
-	for _, n := range s.failureDetector.neighbours {
+	for _, n := range s.detector.neighbours {
 		if n.id == id {
 			n.heard, n.echo = 0, 0
 		}

@@ -42,7 +42,7 @@ func (r *Read) Abandon() error {
 	case r.level.kind == monotonic && behind != nil:
 		return behind
 	case r.level.kind == atLeast:
-		return fmt.Errorf("balsa: this member has executed entry %d, and not yet entry %d",
+		return fmt.Errorf("balsa: this member has applied entry %d, and not yet entry %d",
 			r.group.Executed(), r.level.index)
 	case r.group.leader.Load() == 0:
 		return r.group.errNoLeader()
@@ -105,7 +105,7 @@ func (g *Group) isAnswered(level Level) (raft.Index, bool) {
 func (g *Group) beginWaiting(r *Read) error {
 	if g.readsWaiting.Add(1) > readsMax {
 		g.readsWaiting.Add(-1)
-		return fmt.Errorf("%w: %d reads wait", ErrOverloaded, readsMax)
+		return fmt.Errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
 	}
 	inbox := g.host.shard.inbox
 	ok := inbox.EnqueueNoWake(input{group: g, kind: inputRead, read: r})

@@ -66,7 +66,7 @@ func TestLevels(t *testing.T) {
 			expect(t, "after a while", answer(r), "waits")
 			err := r.Abandon()
 			expect(t, "the reason", fmt.Sprint(err),
-				"balsa: this member has executed entry 1, and not yet entry 1152921504606846976")
+				"balsa: this member has applied entry 1, and not yet entry 1152921504606846976")
 			c.pass(1)
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 0)
 		}},
@@ -285,8 +285,8 @@ func TestPromiseOutlivesConfiguration(t *testing.T) {
 	}
 }
 
-// TestSuspendDetector: if the wall clock gets ahead of the monotonic clock, the machine has slept. If the wall clock is set
-// back, or slowly set right, it has not.
+// TestSuspendDetector: if the wall clock gets ahead of the monotonic clock, the machine has slept. If the wall clock is
+// set back, or slowly set right, it has not.
 func TestSuspendDetector(t *testing.T) {
 	const ms = time.Millisecond
 	w := suspendDetector{}

@@ -20,8 +20,8 @@ type catchUp struct {
 	asked   bool    // a linearizable read has begun on behalf of all of them
 }
 
-var errNotLearned = errors.New("balsa: since its start this member has not learned from the leader " +
-	"how far the cluster is, and could answer with old values")
+var errNotLearned = errors.New("balsa: this member has not learned the commit index from the leader since its start, " +
+	"and could serve stale reads")
 
 // awaitCaughtUp lets a Monotonic read wait for the first read that a majority confirms. All Monotonic reads share
 // one such read. It is the group's own, so it stays when their callers leave.
@@ -59,11 +59,11 @@ func (g *Group) Behind() error {
 	executed, to := g.Executed(), raft.Index(c.to.Load())
 	switch {
 	case g.leader.Load() == 0:
-		return fmt.Errorf("%w: since its start this member has not learned from one how far the cluster is, "+
-			"and could answer with old values", ErrNoLeader)
+		return fmt.Errorf("%w: this member has not learned the commit index since its start, and could serve stale "+
+			"reads", ErrNoLeader)
 	case executed < to:
-		return fmt.Errorf("balsa: this member is catching up since its start: it has executed entry %d, "+
-			"and could answer with old values until entry %d", executed, to)
+		return fmt.Errorf("balsa: this member is catching up after its start: it has applied entry %d, and could "+
+			"serve stale reads until entry %d", executed, to)
 	}
 	return errNotLearned
 }

@@ -22,8 +22,8 @@ func TestMonotonic(t *testing.T) {
 			expect(t, "what the machine has", answer(m.readAt(Local)), "as of 0")
 			m.alone(100)
 			expect(t, "without the others", answer(r), "waits")
-			const why = "balsa: no leader: since its start this member has not learned from one " +
-				"how far the cluster is, and could answer with old values"
+			const why = "balsa: no leader: this member has not learned the commit index " +
+				"since its start, and could serve stale reads"
 			expect(t, "why", fmt.Sprint(m.group.Behind()), why)
 			expect(t, "what its caller is told", fmt.Sprint(r.Abandon()), why)
 			expect(t, "no leader, as a type", errors.Is(m.group.Behind(), ErrNoLeader), true)
@@ -55,8 +55,8 @@ func TestMonotonic(t *testing.T) {
 			r := m.readAt(Monotonic)
 			c.settle()
 			expect(t, "before the machine has it", answer(r), "waits")
-			expect(t, "why", fmt.Sprint(r.Abandon()), "balsa: this member is catching up since its start: "+
-				"it has executed entry 0, and could answer with old values until entry 3")
+			expect(t, "why", fmt.Sprint(r.Abandon()), "balsa: this member is catching up after its start: "+
+				"it has applied entry 0, and could serve stale reads until entry 3")
 			another := m.readAt(Monotonic)
 			m.stalled[PartApplier] = false
 			c.settle()

@@ -155,7 +155,7 @@ func TestN10_N13_NoSnapshotThatFits(t *testing.T) {
 		{"gone, with an older one", func(t *testing.T, now, before *memfs.FS, newest string) {
 			now.Remove(path.Join(folder, newest))
 			copyFiles(t, now, before, folder)
-		}, "what is between them is lost"},
+		}, "the entries in between are lost"},
 		{"damaged, with an older one", func(t *testing.T, now, before *memfs.FS, newest string) {
 			now.Flip(path.Join(folder, newest), 70, 1)
 			copyFiles(t, now, before, folder)

@@ -165,7 +165,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	if err != nil {
 		if now >= g.repairAgain { // the member asks with each heartbeat
 			g.repairAgain = now + repairPause
-			s.host.logger.Error("a snapshot that a member needs cannot be read",
+			s.host.logger.Error("failed to open snapshot for a lagging member",
 				"group", uint64(g.id), "member-id", peer.Hex(), "error", err)
 			if errors.Is(err, snapshot.ErrCorrupt) { // the damage is known already, and could not be repaired then
 				s.host.applier.put(applyWork{group: g, damaged: g.Executed()})
@@ -177,7 +177,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	s.streams = append(s.streams, &stream{
 		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now, offered: offered,
 	})
-	s.host.logger.Info("a snapshot is being sent", "group", uint64(g.id), "member-id", peer.Hex(),
+	s.host.logger.Info("sending snapshot", "group", uint64(g.id), "member-id", peer.Hex(),
 		"index", uint64(file.Meta().Index), "bytes", file.Size())
 }
 
@@ -247,7 +247,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 	}
 	meta := st.file.Meta()
 	if err := st.group.verify(s.host.snapshots, meta); err != nil && st.group.Err() == nil {
-		s.host.logger.Error("a snapshot that is being sent is damaged; another one will be written",
+		s.host.logger.Error("outgoing snapshot is corrupt; taking a new one",
 			"group", uint64(st.group.id), "error", err)
 		st.giveUp(now)
 		s.host.applier.put(applyWork{group: st.group, damaged: meta.Index})
@@ -293,7 +293,7 @@ func (s *Sender) sendChunk(st *stream) bool {
 	meta := st.file.Meta()
 	data := make([]byte, min(uint64(s.host.config.Compaction.ChunkBytes), st.size()-st.sent))
 	if _, err := st.file.ReadAt(data, int64(st.sent)); err != nil {
-		s.host.logger.Error("a snapshot that is being sent could not be read",
+		s.host.logger.Error("failed to read outgoing snapshot",
 			"group", uint64(st.group.id), "index", uint64(meta.Index), "error", err)
 		return false
 	}

@@ -138,10 +138,10 @@ func rejection(v session.Verdict) error {
 	case session.Expired:
 		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
 	case session.WindowFull:
-		return fmt.Errorf("%w: %w: the answer of a command too far back is still wanted",
+		return fmt.Errorf("%w: %w: the session still has an open command too far back; complete or release it first",
 			ErrNotCommitted, ErrOverloaded)
 	}
-	return fmt.Errorf("%w: the session has said that the answer is not wanted", ErrUnknownOutcome)
+	return fmt.Errorf("%w: the session has released the command", ErrUnknownOutcome)
 }
 
 func (g *Group) settle(p *Proposal, i raft.Index, a *session.Response, err error) {

@@ -70,8 +70,8 @@ type Shard struct {
 	stepping sync.Mutex           // held by the goroutine that steps the shard: its own, or another one (see stepInline)
 	clock    func() time.Duration // for steps in other goroutines; nil if there must be none
 
-	awake           []*Group // those that are ticked: see awakeGroups
-	failureDetector failureDetector
+	awake    []*Group // those that are ticked: see awakeGroups
+	detector failureDetector
 
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
@@ -340,7 +340,7 @@ func (s *Shard) ignored(g *Group, err error) {
 		s.leftOut++
 		return
 	}
-	s.host.logger.Warn("a message was ignored", "group", uint64(g.id), "error", err, "leftOut", s.leftOut)
+	s.host.logger.Warn("ignored an invalid message", "group", uint64(g.id), "error", err, "leftOut", s.leftOut)
 	s.warnAt, s.leftOut = s.now+warnEvery, 0
 }
 

@@ -27,8 +27,8 @@ type offer struct {
 const offerTimeout = 10 * time.Minute
 
 var (
-	errSmall   = errors.New("the newest snapshot is a small one")
-	errNoOffer = errors.New("there is no whole snapshot for others")
+	errSmall   = errors.New("the newest snapshot has only metadata")
+	errNoOffer = errors.New("there is no full snapshot to send")
 )
 
 // openOffers makes the folder for offers, without those of an earlier start.
@@ -129,7 +129,7 @@ func (s *Sender) lookAtOffer(st *stream, now time.Duration) {
 		if err == nil || st.group.Err() != nil {
 			return
 		}
-		s.host.logger.Error("a snapshot that was made for other members is damaged; another one will be made",
+		s.host.logger.Error("outgoing snapshot is corrupt; taking a new one",
 			"group", uint64(st.group.id), "error", err)
 		s.withdraw(o)
 	}
@@ -150,7 +150,7 @@ func (s *Sender) dropOffers(now time.Duration) {
 func (s *Sender) withdraw(o *offer) {
 	s.offers = slices.DeleteFunc(s.offers, func(other *offer) bool { return other == o })
 	if err := s.host.offers.Load().Remove(o.meta); err != nil {
-		s.host.logger.Warn("a snapshot that was made for other members could not be removed",
+		s.host.logger.Warn("failed to remove outgoing snapshot",
 			"group", uint64(o.group.id), "index", uint64(o.meta.Index), "error", err)
 	}
 }

@@ -65,7 +65,7 @@ func (r *Receiver) take(work *receiveWork) {
 		return
 	}
 	if err != nil {
-		r.host.logger.Warn("a snapshot could not be received; its leader will try again",
+		r.host.logger.Warn("failed to receive snapshot; the leader will retry",
 			"group", uint64(g.id), "index", uint64(meta.Index), "error", err)
 		r.host.tookSince(trace.ReceivingFailed, work.from, g.incoming.began)
 		g.incoming.drop()

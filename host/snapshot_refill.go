@@ -51,8 +51,8 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 		lost = fmt.Errorf("%w (%s)", lost, d.Diagnosis())
 	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
-		return fmt.Errorf("balsa: %s: %w, and there is no other member: bring back the machine's files, "+
-			"or restore a backup", g.host.config.Dir, lost)
+		return fmt.Errorf("balsa: %s: %w, and there is no other member: put the state machine's files back, or "+
+			"restore a backup", g.host.config.Dir, lost)
 	}
 	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
 		"group", uint64(g.id), "had", uint64(g.refill.least), "error", lost)
@@ -117,7 +117,7 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 // refilled takes in that the machine has a state again.
 func (g *Group) refilled() {
 	if g.refill.lacks.Swap(false) {
-		g.host.logger.Info("the state machine has a state again", "group", uint64(g.id))
+		g.host.logger.Info("state machine restored from snapshot", "group", uint64(g.id))
 	}
 }
 

@@ -55,7 +55,7 @@ func (g *Group) Compact() *Taking { return g.take(g.Executed(), false) }
 func (g *Group) Copy(least raft.Index) (*Taking, error) {
 	if g.copies.Add(1) > copiesMax {
 		g.copies.Add(-1)
-		return nil, fmt.Errorf("%w: %d copies are being read of this member's state already", ErrOverloaded, copiesMax)
+		return nil, fmt.Errorf("%w: %d backups of this member are already in progress", ErrOverloaded, copiesMax)
 	}
 	return g.take(max(least, 1), true), nil
 }
@@ -99,7 +99,7 @@ func (t *Taking) drop() {
 		return
 	}
 	if err := t.reader.Close(); err != nil {
-		t.group.host.logger.Warn("a copy that was read could not be removed; the next start does it",
+		t.group.host.logger.Warn("failed to remove temporary snapshot file; will retry at the next start",
 			"group", uint64(t.group.id), "error", err)
 	}
 }
@@ -208,7 +208,7 @@ func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
 	}
 	r, err := in.Read(m)
 	if failed := in.Remove(m); err == nil && failed != nil {
-		s.host.logger.Warn("a copy cannot be removed; the next start does it", "error", failed)
+		s.host.logger.Warn("failed to remove temporary snapshot file; will retry at the next start", "error", failed)
 	}
 	return r, err
 }

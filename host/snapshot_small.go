@@ -32,8 +32,8 @@ var ErrStateLost = errors.New("the state machine has lost its state")
 
 // ErrStateElsewhere is wrapped by the error of LoadFolder for a machine that does not have the state itself, if the
 // folder does not have it either.
-var ErrStateElsewhere = errors.New("the state is not in the data folder: " +
-	"the state machine keeps it in files of its own")
+var ErrStateElsewhere = errors.New("the state is not in the data directory: the state machine keeps it in files of " +
+	"its own")
 
 // place is the last entry that is part of a machine's state, as the machine says it.
 type place struct {
@@ -62,7 +62,7 @@ func readPlace(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error) 
 		b, err = io.ReadAll(r) // to the end, where the last checksum is
 	}
 	if err == nil && len(b) != placeBytes {
-		err = fmt.Errorf("the place of the machine has %d bytes", len(b))
+		err = fmt.Errorf("the snapshot's applied index has %d bytes", len(b))
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return p, fmt.Errorf("read the snapshot at %d: %w", m.Index, err)
@@ -78,10 +78,10 @@ func (p place) goesOn(had place, m snapshot.Meta) error {
 	case p == had || p.index > m.Index:
 		return nil
 	case p.index < had.index:
-		return fmt.Errorf("%w: it had that of entry %d, and now has that of entry %d", ErrStateLost, had.index, p.index)
+		return fmt.Errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, had.index, p.index)
 	}
-	return fmt.Errorf("the state machine has kept the state of entry %d, term %d, and had that of entry %d, term %d: "+
-		"it is of another history; bring back the state that belongs to this data folder, or replace this member",
+	return fmt.Errorf("the state machine is at entry %d, term %d, and had synced entry %d, term %d: it is of another "+
+		"history; put back the state that belongs to this data directory, or replace this member",
 		p.index, p.term, had.index, had.term)
 }
 

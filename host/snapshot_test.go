@@ -593,7 +593,7 @@ func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
 	m.step(PartSnapshotter) // what is left to do of the start
 	m.host.applier.put(applyWork{group: m.group, damaged: m.group.taken})
 	m.step(PartApplier)
-	expect(t, "snapshots that are to be written", m.group.toSnapshot.Len(), 0)
+	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.Queued()), 0)
 }
 
 // full is a machine that cannot take a snapshot.

@@ -101,11 +101,11 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	g.notify(NoticeSnapshotTaken, m.Index, err)
 	if err != nil {
-		s.host.logger.Warn("a snapshot could not be written; the log is kept",
+		s.host.logger.Warn("snapshot could not be written; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 		return
 	}
-	s.host.logger.Debug("a snapshot was written", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
+	s.host.logger.Debug("wrote snapshot", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
 	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
@@ -114,7 +114,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 // writeOffer writes a snapshot for members that lack what the log has forgotten.
 func (s *Snapshotter) writeOffer(work *snapshotWork) {
 	g, m := work.group, work.meta
-	s.host.logger.Info("a snapshot is being made for members that need one",
+	s.host.logger.Info("taking a full snapshot for lagging members",
 		"group", uint64(g.id), "index", uint64(m.Index))
 	size, err := s.store(s.host.offers.Load(), m, work)
 	if err != nil {
@@ -124,7 +124,7 @@ func (s *Snapshotter) writeOffer(work *snapshotWork) {
 	switch {
 	case errors.Is(err, ErrClosed):
 	case err != nil:
-		s.host.logger.Warn("a snapshot for members that need one could not be written; it will be tried again",
+		s.host.logger.Warn("full snapshot for lagging members could not be written; will retry",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 	default:
 		s.host.sender.inbox.Put(sendWork{group: g, offer: &m}, 0, 0)
@@ -134,7 +134,7 @@ func (s *Snapshotter) writeOffer(work *snapshotWork) {
 // pruneSnapshots removes a group's snapshots before an entry.
 func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
 	if err := h.snapshots.Prune(g.id, before); err != nil {
-		h.logger.Warn("old snapshots could not be removed", "group", uint64(g.id), "error", err)
+		h.logger.Warn("failed to remove old snapshots", "group", uint64(g.id), "error", err)
 	}
 }
 

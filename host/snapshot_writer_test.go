@@ -67,7 +67,7 @@ func TestOneSnapshotAtATime(t *testing.T) {
 	m := c.elect(1)
 	m.stalled[PartSnapshotter] = true
 	c.fill(m, 0, 100)
-	expect(t, "snapshots that are to be written", m.group.toSnapshot.Len(), 1)
+	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.Queued()), 1)
 	m.stalled[PartSnapshotter] = false
 	c.fill(m, 100, 30)
 	if m.first() < 100 {

@@ -45,8 +45,9 @@ func (g *Group) askPlace(s *raft.LogState, newest snapshot.Meta) error {
 	var ok bool
 	if g.durable, ok = g.machine.(Durable); !ok {
 		if newest.Small {
-			return fmt.Errorf("balsa: %s: the newest snapshot, at %d, is without the state of the machine, which kept "+
-				"that itself; this machine does not: start the program that wrote it, or replace this member",
+			return fmt.Errorf("balsa: %s: the newest snapshot, at %d, has only metadata, because the state machine "+
+				"kept the state in its own files; this state machine does not: start the application that wrote it, "+
+				"or replace this member",
 				g.host.config.Dir, newest.Index)
 		}
 		return nil
@@ -58,12 +59,12 @@ func (g *Group) askPlace(s *raft.LogState, newest snapshot.Meta) error {
 	}
 	index, term, err := g.durable.Applied()
 	if err != nil {
-		return fmt.Errorf("balsa: ask the state machine for its place in the log: %w", err)
+		return fmt.Errorf("balsa: read the state machine's applied index: %w", err)
 	}
 	if err := belongs(s, index, term); err != nil {
-		return fmt.Errorf("balsa: %s: the state machine has kept the state of entry %d, term %d, "+
-			"which is not of this log: %w; the two were not copied or restored together: "+
-			"bring back the state that belongs to this data folder, or none, or replace this member",
+		return fmt.Errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this log: %w; the "+
+			"two were not copied or restored together: put back the state that belongs to this data directory, or "+
+			"delete the state, or replace this member",
 			g.host.config.Dir, index, term, err)
 	}
 	g.place, g.placed = place{index, term}, true
@@ -93,11 +94,11 @@ func (g *Group) keep(s *raft.LogState, from snapshot.Meta) error {
 func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
 	switch {
 	case (index == 0) != (term == 0):
-		return errors.New("entries and terms begin at 1")
+		return errors.New("indexes and terms start at 1")
 	case index > s.Last:
 		return fmt.Errorf("the log ends with entry %d", s.Last)
 	case index < s.First-1 && term > s.BaseTerm:
-		return fmt.Errorf("the log begins behind it, and with an earlier term, %d", s.BaseTerm)
+		return fmt.Errorf("the log starts after it, with the earlier term %d", s.BaseTerm)
 	case index >= s.First-1 && !holds(*s, snapshot.Meta{Index: index, Term: term}):
 		return errors.New("the log has an entry of another term there")
 	}

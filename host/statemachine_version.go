@@ -52,6 +52,6 @@ func knows(m Machine, version uint32, i raft.Index) error {
 	if version <= known {
 		return nil
 	}
-	return fmt.Errorf("at entry %d the cluster uses commands of version %d, and this program knows version %d: "+
-		"start this member with the newer program", i, version, known)
+	return fmt.Errorf("at entry %d the cluster uses commands of version %d, and this binary supports version %d: "+
+		"start this member with the newer binary", i, version, known)
 }

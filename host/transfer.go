@@ -44,7 +44,7 @@ func (t *Transfer) begin(g *Group) {
 // who leads.
 func (t *Transfer) tick(g *Group) {
 	if t.ticks++; t.ticks >= 2*g.raft.ElectionTicks() {
-		t.end(fmt.Errorf("%w: this member has given up the lead, and knows of no other that took it over", ErrNoLeader))
+		t.end(fmt.Errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
 	}
 }
 
@@ -61,11 +61,11 @@ func (g *Group) followTransfers(e raft.Event) {
 func (t *Transfer) follow(e raft.Event) {
 	switch {
 	case e.Kind == raft.EventTransferEnded:
-		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable, too slow or without state; "+
-			"this member goes on", uint64(e.Node)))
+		t.end(fmt.Errorf("balsa: member %x did not take over: it is unreachable, too slow or without state; this "+
+			"member remains the leader", uint64(e.Node)))
 	case e.Term <= t.term:
 	case e.Kind == raft.EventLeader:
-		t.end(errors.New("balsa: the lead was given up, and this member was elected again"))
+		t.end(errors.New("balsa: this member stepped down, and was elected again"))
 	case e.Kind == raft.EventFollower && e.Node != 0:
 		t.end(nil)
 	}

@@ -37,7 +37,7 @@ func (p *Preparer) Step() {
 		return
 	}
 	if err != nil && !p.failing {
-		p.host.logger.Warn("the log's next segment could not be prepared; it will be made when it is needed",
+		p.host.logger.Warn("failed to preallocate the next WAL segment; it will be created on demand",
 			"error", err)
 	}
 	if p.failing = err != nil; p.failing {

@@ -452,7 +452,7 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	late := startReleased(t, old, configs[1])
 	err := late.cmd.Wait()
 	if err == nil || !strings.Contains(late.said.String(),
-		"is not a command that this program can read") { // docs/operating.md has its words
+		"this binary cannot decode the command") { // docs/operating.md has its words
 		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.said)
 	}
 	again := open(t, configs[1])

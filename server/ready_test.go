@@ -82,8 +82,8 @@ func TestNothingOlderAfterAStart(t *testing.T) {
 		}
 	}
 
-	const why = "balsa: no leader: since its start this member has not learned from one how far the cluster is, and " +
-		"could answer with old values"
+	const why = "balsa: no leader: this member has not learned the commit index since its start, and " +
+		"could serve stale reads"
 	s := open(t, configs[0])
 	short, cancel := context.WithTimeout(t.Context(), statusWait/20)
 	defer cancel()

@@ -181,7 +181,7 @@ var ofBalsa = []mutant{
 
 	// what is counted
 
-	{"bytes-from-nobody", "connections.go",
+	{"bytes-from-nobody", "status.go",
 		`c.ReceivedBytes += lane.ReceivedBytes`, `c.SentBytes += lane.ReceivedBytes`,
 		"the traffic between members is shown the wrong way round"},
 }

@@ -29,7 +29,7 @@ var ofSleep = []mutant{
 		`n.echo = max(n.echo, sent)`, `n.echo = s.ticks`,
 		"a leader that nobody hears does not step down"},
 	{"stopped-group-unnoticed", "host/quiesce.go",
-		`		s.lookout.stops++
+		`		s.detector.stops++
 `, ``,
 		"a group stops on its leader, and the others sleep on"},
 	{"stop-taken-for-a-restart", "host/quiesce_detector.go",

@@ -42,8 +42,8 @@ func TestForceNewCluster(t *testing.T) {
 	c.stop(2)
 	c.stop(0)
 	done, logged := c.force(0, true)
-	for _, part := range []string{"data folder of member 1", "Its last entry has term", "The other members are 2 (",
-		"goes on alone"} {
+	for _, part := range []string{"data directory of member 1", "Its last entry has term", "The other members are 2 (",
+		"forced a new cluster"} {
 		if !strings.Contains(logged, part) {
 			t.Errorf("the log does not say %q:\n%s", part, logged)
 		}
@@ -75,7 +75,7 @@ func TestForceNewCluster(t *testing.T) {
 
 	// The flag has stayed in a unit file, so the next start asks again.
 	c.stop(0)
-	if done, logged := c.force(0, true); done || !strings.Contains(logged, "nothing is changed now") {
+	if done, logged := c.force(0, true); done || !strings.Contains(logged, "ignored the request to force") {
 		t.Errorf("a restart makes another new cluster: %v\n%s", done, logged)
 	}
 	c.start(0)
@@ -115,7 +115,7 @@ func TestForceNewClusterIsRefused(t *testing.T) {
 	c.stop(0)
 	before := c.folder(0)
 	if _, err := balsa.ForceNewCluster(t.Context(), c.config(0), true); err == nil ||
-		!strings.Contains(err.Error(), "they are a majority, so that nothing is lost") {
+		!strings.Contains(err.Error(), "they are a quorum: start this member normally") {
 		t.Errorf("while the others are well: %v", err)
 	}
 	if after := c.folder(0); after.String() != before.String() {
@@ -204,10 +204,10 @@ func TestFolderString(t *testing.T) {
 		snapshot balsa.Index
 		want     string
 	}{
-		{0, "There is no snapshot. Which of the 70 entries in the log were agreed on cannot be told"},
-		{50, "agreed on the entries up to index 50, term 2: they are in the newest snapshot. " +
-			"Which of the 20 entries after it"},
-		{70, "agreed on all entries"},
+		{0, "There is no snapshot. The directory does not record which of the 70 entries in the log are committed"},
+		{50, "The entries up to index 50, term 2 are committed: they are in the newest snapshot. " +
+			"The directory does not record which of the 20 entries after it"},
+		{70, "All entries are committed"},
 	} {
 		if f.SnapshotIndex = test.snapshot; f.SnapshotIndex > 0 {
 			f.SnapshotTerm = 2
@@ -224,7 +224,7 @@ func TestFolderString(t *testing.T) {
 		t.Errorf("%q is not in\n%v", want, f)
 	}
 	if empty := (balsa.Folder{Dir: "d", Member: 1}).String(); !strings.Contains(empty, "There is nothing in it") ||
-		strings.Contains(empty, "go on alone") {
+		strings.Contains(empty, "force a new cluster") {
 		t.Errorf("an empty log: %s", empty)
 	}
 }

@@ -191,7 +191,7 @@ func TestDurableElsewhere(t *testing.T) {
 	dir := t.TempDir()
 	kept := diaryKept{Commands: []uint64{1}, Indexes: []balsa.Index{7}, Term: 3}
 	_, err := openOne[uint64, int](t, dir, &diary{kept: kept})
-	if err == nil || !strings.Contains(err.Error(), "the state of entry 7, term 3, which is not of this log") {
+	if err == nil || !strings.Contains(err.Error(), "is at entry 7, term 3, which is not of this log") {
 		t.Errorf("it starts: %v", err)
 	}
 	n, err := openOne[uint64, int](t, dir, openDiary(t, filepath.Join(dir, "diary")))

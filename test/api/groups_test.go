@@ -226,13 +226,13 @@ func TestGroupConfigThatCannotBe(t *testing.T) {
 	}
 	unchanged := func(*balsa.GroupConfig) {}
 	for want, config := range map[string]balsa.GroupConfig{
-		"GroupConfig.ID 0 is not":   group(0, unchanged),
-		"GroupConfig.ID 2814749767": group(balsa.GroupIDMax+1, unchanged),
-		"exclude each other":        group(1, func(c *balsa.GroupConfig) { c.Join = c.Cluster() }),
-		"is not the Status.Cluster": {ID: 2, Join: group(1, unchanged).Cluster()},
-		"nobody would vote":         {ID: 1, Members: []balsa.Member{{ID: 1, Learner: true}}},
-		"shares one with another":   {ID: 1, Members: []balsa.Member{{ID: 1}, {ID: 1}}},
-		"set Members, or Join":      {ID: 1},
+		"GroupConfig.ID 0 is not":                     group(0, unchanged),
+		"GroupConfig.ID 2814749767":                   group(balsa.GroupIDMax+1, unchanged),
+		"exclude each other":                          group(1, func(c *balsa.GroupConfig) { c.Join = c.Cluster() }),
+		"is not the Status.Cluster":                   {ID: 2, Join: group(1, unchanged).Cluster()},
+		"at least one must be a voter":                {ID: 1, Members: []balsa.Member{{ID: 1, Learner: true}}},
+		"that no other member has":                    {ID: 1, Members: []balsa.Member{{ID: 1}, {ID: 1}}},
+		"set GroupConfig.Members or GroupConfig.Join": {ID: 1},
 	} {
 		if _, err := balsa.Join(t.Context(), f.hosts[0], config, &adder{}); err == nil ||
 			!strings.Contains(err.Error(), want) {

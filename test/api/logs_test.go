@@ -91,6 +91,6 @@ func TestLogOfAMemberThatWaits(t *testing.T) {
 	}
 	defer node.Close()
 	eventually(t, "the log says what the member waits for", func() bool {
-		return strings.Contains(logs.String(), "it has to be added to the members")
+		return strings.Contains(logs.String(), "add it to the cluster")
 	})
 }

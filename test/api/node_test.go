@@ -294,14 +294,14 @@ func TestProposeSaysThatThereIsNoLeader(t *testing.T) {
 func TestOpenRefusesWhatCannotWork(t *testing.T) {
 	c := newCluster(t, 1)
 	for name, change := range map[string]func(*balsa.Config){
-		"in use":             func(*balsa.Config) {},
-		"Dir is empty":       func(f *balsa.Config) { f.Dir = "" },
-		"ID is zero":         func(f *balsa.Config) { f.ID = 0 },
-		"does not have this": func(f *balsa.Config) { f.ID = 9 },
-		"less than three":    func(f *balsa.Config) { f.ElectionTimeout = f.HeartbeatInterval },
-		"shares one with":    func(f *balsa.Config) { f.Members = append(f.Members, f.Members[0]) },
-		"CommandBytesMax":    func(f *balsa.Config) { f.CommandBytesMax = 1 << 40 },
-		"address already in": func(f *balsa.Config) { f.Dir += "-other" },
+		"in use":              func(*balsa.Config) {},
+		"Dir is empty":        func(f *balsa.Config) { f.Dir = "" },
+		"ID is zero":          func(f *balsa.Config) { f.ID = 0 },
+		"does not have this":  func(f *balsa.Config) { f.ID = 9 },
+		"less than three":     func(f *balsa.Config) { f.ElectionTimeout = f.HeartbeatInterval },
+		"no other member has": func(f *balsa.Config) { f.Members = append(f.Members, f.Members[0]) },
+		"CommandBytesMax":     func(f *balsa.Config) { f.CommandBytesMax = 1 << 40 },
+		"address already in":  func(f *balsa.Config) { f.Dir += "-other" },
 	} {
 		config := c.config(0)
 		config.Members = append([]balsa.Member(nil), config.Members...)

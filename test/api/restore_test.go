@@ -170,11 +170,11 @@ func TestRestoreFolderRefuses(t *testing.T) {
 	for want, change := range map[string]func(*balsa.Config){
 		"Config.Join is set":           func(c *balsa.Config) { c.Join, c.Members = 5, nil },
 		"Config.Members does not have": func(c *balsa.Config) { c.ID = 9 },
-		"nobody could reach member 1": func(c *balsa.Config) {
+		"member 1 is not reachable": func(c *balsa.Config) {
 			c.Members = []balsa.Member{{ID: 1, Address: ":7001"}}
 		},
-		"the folder is not empty":           func(c *balsa.Config) { c.Dir = filepath.Dir(c.Dir) },
-		"is the data folder of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, adding("1")) },
+		"the directory is not empty":           func(c *balsa.Config) { c.Dir = filepath.Dir(c.Dir) },
+		"is the data directory of member 1 of": func(c *balsa.Config) { balsa.RestoreFolder(*c, adding("1")) },
 	} {
 		c := unstarted(t, 1)
 		config := c.config(0)

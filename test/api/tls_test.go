@@ -70,7 +70,7 @@ func TestUnverifiedMembers(t *testing.T) {
 	c := newCluster(t, 2, func(config *balsa.Config) { config.TLS = secure })
 	c.add(0, 1)
 	got := c.nodes[0].Status().Unsafe
-	if !strings.Contains(got, "everybody") || !strings.Contains(got, "; members may speak without TLS") {
+	if !strings.Contains(got, "anyone") || !strings.Contains(got, "; members may connect without TLS") {
 		t.Errorf("the status says %q", got)
 	}
 }

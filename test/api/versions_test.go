@@ -197,7 +197,7 @@ func TestRollingChange(t *testing.T) {
 			break
 		}
 		if !errors.Is(err, balsa.ErrNotUnderstood) || !errors.Is(err, balsa.ErrNotCommitted) ||
-			!strings.Contains(err.Error(), "start member 3 with the newer program") {
+			!strings.Contains(err.Error(), "start member 3 with the newer binary") {
 			t.Errorf("after %d members are new, a new command ends with: %v", i+1, err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestRollingChange(t *testing.T) {
 		err = old.err()
 		old.close()
 	}
-	if !strings.Contains(err.Error(), "version 2, and this program knows version 1") {
+	if !strings.Contains(err.Error(), "version 2, and this binary supports version 1") {
 		t.Errorf("the old program stops with: %v", err)
 	}
 	begin(1, hireNew)

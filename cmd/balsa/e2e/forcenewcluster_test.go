@@ -103,7 +103,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 	away.start(t) // with its data; it waits for the old cluster
 	defer away.kill()
 	survivor.restart(t, "--force-new-cluster")
-	if log := survivor.log.String(); !strings.Contains(log, "nothing is changed now") {
+	if log := survivor.log.String(); !strings.Contains(log, "ignored the request to force") {
 		t.Errorf("a restart with the flag does not say that it does nothing:\n%s", log)
 	}
 	survivor.restart(t)

@@ -28,7 +28,7 @@ func TestStatusOfOneAlone(t *testing.T) {
 	await(t, "the member's own status", func() bool {
 		got := try(t, "", "status", "--endpoints", p.client)
 		return got.code == 0 && strings.Contains(got.out, p.client) &&
-			strings.Contains(got.out, "has not learned from one how far the cluster is")
+			strings.Contains(got.out, "has not learned the commit index since its start")
 	})
 }
 

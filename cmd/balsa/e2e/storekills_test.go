@@ -36,7 +36,7 @@ func churn(ctx context.Context, c *processCluster, lease int64, written *atomic.
 }
 
 func sendsSnapshot(p *process) bool {
-	return strings.Contains(p.log.String(), "a snapshot is being sent")
+	return strings.Contains(p.log.String(), "sending snapshot")
 }
 
 // TestKillsWithStoresAlone: the log is cut without whole snapshots, so each store is its member's only copy. Members

@@ -49,8 +49,8 @@ func (f *File) decode(content []byte) (body []byte, err error) {
 
 var (
 	// ErrChecksum is wrapped by the error for a file whose checksum does not match.
-	ErrChecksum = errors.New("its checksum is wrong: the file is damaged")
-	errFormat   = errors.New("or it is damaged")
+	ErrChecksum = errors.New("checksum mismatch: the file is corrupt")
+	errFormat   = errors.New("or it is corrupt")
 )
 
 func (f *File) hasMagic(content []byte) bool {

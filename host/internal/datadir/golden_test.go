@@ -50,7 +50,7 @@ func TestManifest(t *testing.T) {
 			t.Errorf("%+v is read back as %+v, %v", m, got, err)
 		}
 		_, err := decodeIdentity(b)
-		if err == nil || err.Error() != "it is not an identity file of this version, or it is damaged" {
+		if err == nil || err.Error() != "it is not an identity file of this version, or it is corrupt" {
 			t.Errorf("a program that knows the first version says %v", err)
 		}
 		for i := range min(len(b), 60) {

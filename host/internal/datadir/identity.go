@@ -59,10 +59,10 @@ func Open(fsys vfs.FS, dir string, want Identity) (Manifest, error) {
 	case err != nil:
 		return m, err
 	case m.ClusterID != want.ClusterID && !slices.Contains(m.Former, want.ClusterID):
-		return m, fmt.Errorf("balsa: %s belongs to cluster %x, not to %x: use another data folder, "+
-			"or give the members and the cluster id or token that it was made with", dir, m.ClusterID, want.ClusterID)
+		return m, fmt.Errorf("balsa: %s belongs to cluster %x, not to %x: use another data directory, or set the "+
+			"members and the cluster ID or token that it was created with", dir, m.ClusterID, want.ClusterID)
 	case m.Member != want.Member:
-		return m, fmt.Errorf("balsa: %s belongs to member %x, not to %x: every member needs a data folder of its own",
+		return m, fmt.Errorf("balsa: %s belongs to member %x, not to %x: every member needs its own data directory",
 			dir, m.Member, want.Member)
 	}
 	return m, nil

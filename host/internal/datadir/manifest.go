@@ -28,8 +28,8 @@ type Manifest struct {
 }
 
 // ErrPartialRestore is wrapped by the error for a directory whose restore has not completed.
-var ErrPartialRestore = errors.New("the folder is restored in part: that was interrupted, or has failed; " +
-	"restore it again, or delete it")
+var ErrPartialRestore = errors.New("the directory is only partially restored, because the restore failed or was " +
+	"interrupted; restore it again, or delete it")
 
 // manifestFile is version 2 of the identity file: the fields of version 1, flags u32, number of former clusters u32,
 // their IDs u64 each.

@@ -39,7 +39,7 @@ func readPromise(fsys vfs.FS, dir string) (time.Duration, error) {
 	}
 	d := binary.LittleEndian.Uint64(body)
 	if d > math.MaxInt64 {
-		return 0, promiseFile.WrapError(dir, fmt.Errorf("a promise of %d ns is none", d))
+		return 0, promiseFile.WrapError(dir, fmt.Errorf("invalid promise of %d ns", d))
 	}
 	return time.Duration(d), nil
 }

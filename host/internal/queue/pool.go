@@ -233,5 +233,5 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// Len returns the number of items that wait in q. It does not lock, so use it only with a pool that is driven by Step.
-func (q *FIFO[W]) Len() int { return len(q.work) }
+// Queued returns the items that wait in q. It does not lock, so use it only with a pool that is driven by Step.
+func (q *FIFO[W]) Queued() []W { return q.work }

@@ -76,7 +76,8 @@ func decodeEntry(e *raft.Entry) (s Entry, err error) {
 		s.Version = binary.LittleEndian.Uint32(f)
 	default:
 		// A newer version may know it. A member that skipped it would differ from those that can read it.
-		return s, fmt.Errorf("entry %d is of kind %d of a session's, with %d bytes, which this version does not know",
+		return s, fmt.Errorf("entry %d is a session entry of kind %d with %d bytes, which this version does not "+
+			"support",
 			e.Index, s.Kind, len(f))
 	}
 	return s, nil

@@ -100,21 +100,21 @@ func (p Pinned) Encode() []byte {
 func Read(r io.Reader) ([]byte, error) {
 	var head [TableHeadBytes]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return nil, fmt.Errorf("the table of sessions: %w", err)
+		return nil, fmt.Errorf("session table: %w", err)
 	}
 	if string(head[:len(Magic)]) != Magic {
-		return nil, errors.New("the table of sessions is not there")
+		return nil, errors.New("the session table is missing")
 	}
 	if f := head[len(Magic)]; f != firstFormat && f != versionFormat {
-		return nil, fmt.Errorf("the table of sessions has format %d, which this version does not know", f)
+		return nil, fmt.Errorf("the session table has format %d, which this version does not support", f)
 	}
 	length := binary.LittleEndian.Uint64(head[TableHeadBytes-8:])
 	if length > 1<<62 {
-		return nil, fmt.Errorf("a table of sessions of %d bytes", length)
+		return nil, fmt.Errorf("invalid session table length of %d bytes", length)
 	}
 	var b bytes.Buffer // grows with the bytes that come: a wrong length alone must not take memory
 	if _, err := io.CopyN(&b, r, int64(length)); err != nil {
-		return nil, fmt.Errorf("the table of sessions, after %d of %d bytes: %w", b.Len(), length, err)
+		return nil, fmt.Errorf("session table, after %d of %d bytes: %w", b.Len(), length, err)
 	}
 	return b.Bytes(), nil
 }
@@ -155,12 +155,12 @@ func Decode(b []byte) (Table, error) {
 	const sessionBytesMin = 3
 	n := d.Count(sessionBytesMin)
 	if uint64(n) > max(1, uint64(t.limits.SessionsMax)) {
-		d.Fail("%d sessions, and there can be %d", n, t.limits.SessionsMax)
+		d.Fail("%d sessions exceed the limit of %d", n, t.limits.SessionsMax)
 	}
 	for range n {
 		s := d.session()
 		if d.Err == nil && (s.id == 0 || t.byID[s.id] != nil) {
-			d.Fail("a session %d cannot be, or is there twice", s.id)
+			d.Fail("invalid or duplicate session %d", s.id)
 		}
 		if d.Err != nil {
 			break
@@ -178,10 +178,10 @@ func Decode(b []byte) (Table, error) {
 		t.version = uint32(d.Number(1<<32 - 1))
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
-		d.Fail("%d bytes follow its end", len(d.Rest))
+		d.Fail("%d trailing bytes", len(d.Rest))
 	}
 	if d.Err != nil {
-		return Table{}, fmt.Errorf("the table of sessions: %w", d.Err)
+		return Table{}, fmt.Errorf("session table: %w", d.Err)
 	}
 	slices.SortFunc(t.order, func(a, b *Response) int { return cmp.Compare(a.index, b.index) })
 	return t, nil
@@ -199,7 +199,7 @@ func (d *decoder) session() *session {
 		more := d.Number(1<<64 - 1)
 		a := &Response{serial: serial + more, index: raft.Index(d.Number(1<<64 - 1))}
 		if a.serial < serial || more == 0 && i > 0 || a.index == 0 {
-			d.Fail("answer %d at entry %d follows %d", a.serial, a.index, serial)
+			d.Fail("response %d at entry %d follows %d", a.serial, a.index, serial)
 		}
 		serial = a.serial
 		d.response(a)
@@ -213,7 +213,7 @@ func (d *decoder) session() *session {
 
 func (d *decoder) response(a *Response) {
 	if d.Err != nil || len(d.Rest) == 0 {
-		d.Fail("answer %d ends before its state", a.serial)
+		d.Fail("response %d ends before its state", a.serial)
 		return
 	}
 	a.state, d.Rest = responseState(d.Rest[0]), d.Rest[1:]
@@ -223,6 +223,6 @@ func (d *decoder) response(a *Response) {
 		n := d.Count(1)
 		a.bytes, d.Rest = d.Rest[:n:n], d.Rest[n:]
 	default:
-		d.Fail("answer %d has state %d, which this version does not know", a.serial, a.state)
+		d.Fail("response %d has state %d, which this version does not support", a.serial, a.state)
 	}
 }

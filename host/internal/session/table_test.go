@@ -234,16 +234,16 @@ func TestBadSessionTables(t *testing.T) {
 	}{
 		{"good", good, ""},
 		{"more sessions than there can be", []uint64{1, 4, 5, 600, 2, 3, 1, 0, 4, 1, 0},
-			"2 sessions, and there can be 1"},
-		{"a session 0", []uint64{9, 4, 5, 600, 1, 0, 1, 0}, "a session 0 cannot be"},
-		{"a session twice", []uint64{9, 4, 5, 600, 2, 3, 1, 0, 3, 1, 0}, "a session 3 cannot be, or is there twice"},
-		{"an answer of no entry", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 0, 0}, "answer 1 at entry 0"},
-		{"an answer twice", []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 0, 5, 0}, "answer 1 at entry 5 follows 1"},
+			"2 sessions exceed the limit of 1"},
+		{"a session 0", []uint64{9, 4, 5, 600, 1, 0, 1, 0}, "invalid or duplicate session 0"},
+		{"a session twice", []uint64{9, 4, 5, 600, 2, 3, 1, 0, 3, 1, 0}, "invalid or duplicate session 3"},
+		{"an answer of no entry", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 0, 0}, "response 1 at entry 0"},
+		{"an answer twice", []uint64{9, 4, 5, 600, 1, 3, 1, 2, 0, 4, 0, 0, 5, 0}, "response 1 at entry 5 follows 1"},
 		{"an answer of a newer version", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 4, 9}, "has state 9"},
-		{"an answer without its state", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 300}, "answer 1 ends before its state"},
+		{"an answer without its state", []uint64{9, 4, 5, 600, 1, 3, 1, 1, 0, 300}, "response 1 ends before its state"},
 		{"with a version of commands", append(slices.Clone(good), 300), ""},
-		{"more than a table", append(slices.Clone(good), 0), "1 bytes follow its end"},
-		{"more than a version", append(slices.Clone(good), 2, 2), "1 bytes follow its end"},
+		{"more than a table", append(slices.Clone(good), 0), "1 trailing bytes"},
+		{"more than a version", append(slices.Clone(good), 2, 2), "1 trailing bytes"},
 	} {
 		var b []byte
 		for _, n := range test.numbers {
@@ -265,7 +265,7 @@ func TestBadSessionTables(t *testing.T) {
 		{"good", func(b []byte) []byte { return b }, ""},
 		{"cut in its head", func(b []byte) []byte { return b[:TableHeadBytes-1] }, "EOF"},
 		{"cut behind its head", func(b []byte) []byte { return b[:TableHeadBytes+1] }, "after 1 of 5 bytes"},
-		{"something else", func(b []byte) []byte { b[0]++; return b }, "not there"},
+		{"something else", func(b []byte) []byte { b[0]++; return b }, "is missing"},
 		{"of a newer version", func(b []byte) []byte { b[len(Magic)] = 3; return b }, "format 3"},
 		{"of no possible length", func(b []byte) []byte { b[TableHeadBytes-1] = 0xff; return b }, "bytes"},
 	} {

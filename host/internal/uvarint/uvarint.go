@@ -26,7 +26,7 @@ func (d *Reader) Number(most uint64) uint64 {
 	}
 	v, n := binary.Uvarint(d.Rest)
 	if n <= 0 || n > 1 && d.Rest[n-1] == 0 || v > most {
-		d.Fail("no number up to %d, %d bytes before the end", most, len(d.Rest))
+		d.Fail("expected a varint of at most %d, %d bytes before the end", most, len(d.Rest))
 		return 0
 	}
 	d.Rest = d.Rest[n:]

@@ -142,7 +142,7 @@ func (l logger) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	l.m.Tell("logs: %s", &text)
-	if strings.HasPrefix(r.Message, "a message was ignored") {
+	if strings.HasPrefix(r.Message, "ignored an invalid message") {
 		l.m.W.Fail("Assertion", "n%d: %s", l.m.ID, &text)
 	}
 	return nil

@@ -131,7 +131,7 @@ func (p *replica) checkStopped(err error) {
 	switch {
 	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
 	case errors.Is(err, host.ErrRemoved) && p.wasOut:
-	case p.knows < p.version && strings.Contains(err.Error(), "with the newer program"):
+	case p.knows < p.version && strings.Contains(err.Error(), "with the newer binary"):
 		p.upgrade = p.w.Chance(300) // an operator needs a while to notice
 	default:
 		p.violates("Fail Stop", "it fails without a cause: %v", err)
