@@ -167,7 +167,7 @@ func TestBeginRefuses(t *testing.T) {
 	}{
 		{"is the data directory of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
 		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.begin() }},
-		{`has "wal" in it`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
+		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
 		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
 		{"checksum mismatch", func(m *member, _ *Beginning) { m.begin(); m.fs.Flip("data/identity", 20, 1) }},
 	} {

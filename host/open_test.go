@@ -17,12 +17,12 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		want   string
 		change func(fs *memfs.FS, c *Config)
 	}{
-		{"balsa: the data folder data is in use: locked by another process", func(fs *memfs.FS, _ *Config) {
+		{"balsa: the data directory data is in use: locked by another process", func(fs *memfs.FS, _ *Config) {
 			fs.Lock("data/lock")
 		}},
 		{"balsa: data belongs to cluster 7, not to 8: ", func(_ *memfs.FS, c *Config) { c.ClusterID = 8 }},
 		{"balsa: data belongs to member 1, not to 2: ", func(_ *memfs.FS, c *Config) { c.ID = 2 }},
-		{"balsa: data/identity: its checksum is wrong", func(fs *memfs.FS, _ *Config) {
+		{"balsa: data/identity: checksum mismatch", func(fs *memfs.FS, _ *Config) {
 			fs.Flip("data/identity", 20, 1)
 		}},
 		{"balsa: data/identity: it is not an identity file", func(fs *memfs.FS, _ *Config) {
@@ -35,7 +35,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		{"the folder is another member's", func(fs *memfs.FS, _ *Config) {
 			fs.Remove("data/identity") // a log without its identity is not taken for an empty log
 		}},
-		{"balsa: data/epoch: its checksum is wrong", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 10, 1) }},
+		{"balsa: data/epoch: checksum mismatch", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 10, 1) }},
 		{"balsa: data/epoch: it is not an epoch file", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 0, 1) }},
 		{"balsa: lock the data directory data: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpLock)) }},
 		{"balsa: create the data directory: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpMkdirAll)) }},

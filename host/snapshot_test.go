@@ -96,7 +96,7 @@ func TestNoSnapshotForAMemberThatIsDown(t *testing.T) {
 		chunks := leader.host.sender.served
 		c.pass(int(2 * streamRetry / testTick))
 		expect(t, "chunks sent to a silent member", leader.host.sender.served-chunks, 0)
-		expect(t, "a stream was started", strings.Contains(leader.log.String(), "is being sent"), !silentFirst)
+		expect(t, "a stream was started", strings.Contains(leader.log.String(), "sending snapshot"), !silentFirst)
 		c.member(3).start()
 		c.pass(int(2 * streamRetry / testTick))
 		c.sameState()

@@ -53,7 +53,7 @@ func TestBackup(t *testing.T) {
 	stored, b := old.backup(2, balsa.Linearizable)
 	cancel()
 	<-ended
-	if b.Member != 3 || b.Cluster != old.nodes[0].Status().Cluster || b.Machine != "*balsa_test.adder" ||
+	if b.Member != 3 || b.Cluster != old.nodes[0].Status().Cluster || b.Machine != "*api_test.adder" ||
 		len(b.Members) != 3 || time.Since(b.Time) > patience {
 		t.Errorf("it is %+v", b)
 	}
@@ -189,7 +189,7 @@ func TestGroupIsRestored(t *testing.T) {
 	if _, err := host.Restore(8, torn); !errors.Is(err, balsa.ErrBadBackup) {
 		t.Errorf("a backup without its end: %v", err)
 	}
-	if b, err := host.Restore(8, &stored); err != nil || b.Machine != "*balsa_test.adder" {
+	if b, err := host.Restore(8, &stored); err != nil || b.Machine != "*api_test.adder" {
 		t.Fatal(b, err)
 	}
 	f.stop(0)

@@ -286,7 +286,7 @@ func TestGroupWithAQuorumIsNotForked(t *testing.T) {
 		f.hosts[i].Abort()
 	}
 	_, err := balsa.ForceNewCluster(t.Context(), f.config(0), true)
-	expectError(t, err, "majority of group 7")
+	expectError(t, err, "quorum of group 7")
 	f.stop(1)
 	if done, err := balsa.ForceNewCluster(t.Context(), f.config(0), true); !done || err != nil {
 		t.Fatal(done, err)

@@ -213,7 +213,7 @@ func TestFolderString(t *testing.T) {
 			f.SnapshotTerm = 2
 		}
 		for _, want := range []string{test.want, "member 1 of cluster abc", "term 3 and index 70",
-			"The other members are 1f (a:1).", "is lost"} {
+			"The other members are 1f (a:1).", "are lost"} {
 			if !strings.Contains(f.String(), want) {
 				t.Errorf("%q is not in\n%v", want, f)
 			}

@@ -86,7 +86,7 @@ func TestNetworkWithTLS(t *testing.T) {
 			}
 			nodes[2].Close()
 			done, err := balsa.ForceNewCluster(ctx, configs[2], true)
-			if done || err == nil || !strings.Contains(err.Error(), "majority") {
+			if done || err == nil || !strings.Contains(err.Error(), "are a quorum") {
 				t.Errorf("ForceNewCluster beside a running quorum: %v, %v", done, err)
 			}
 		})

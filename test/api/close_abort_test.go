@@ -1,4 +1,4 @@
-package balsa_test
+package api_test
 
 import (
 	"testing"
