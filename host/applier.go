@@ -31,16 +31,16 @@ type Applier struct {
 // restore, the index of a corrupt snapshot to replace, the lowest index of an outgoing snapshot, a snapshot for a state
 // machine that has lost its state, or a request for a snapshot.
 type applyWork struct {
-	group   *Group
-	entries []raft.Entry
-	since   time.Duration // by the shard's clock: when this member learned that they are committed
-	restore *raft.Restore
-	damaged raft.Index
-	offer   raft.Index
-	refill  *snapshot.Meta
-	compact bool    // see Group.CompactSoon
-	taking  *Taking // a caller asks for a snapshot
-	share   int64   // the log is to be no longer than this: see wal_shared.go
+	group    *Group
+	entries  []raft.Entry
+	since    time.Duration // by the shard's clock: when this member learned that they are committed
+	restore  *raft.Restore
+	damaged  raft.Index
+	outgoing raft.Index
+	refill   *snapshot.Meta
+	compact  bool    // see Group.CompactSoon
+	taking   *Taking // a caller asks for a snapshot
+	share    int64   // the log is to be no longer than this: see wal_shared.go
 
 	barrier bool // see group_leave.go
 }
@@ -72,8 +72,8 @@ func (a *Applier) do(work *applyWork) {
 		a.snapshotNow(work.group, 1)
 	case work.share > 0:
 		a.squeeze(work.group, work.share)
-	case work.offer > 0:
-		a.offer(work.group, work.offer)
+	case work.outgoing > 0:
+		a.outgoing(work.group, work.outgoing)
 	case work.refill != nil:
 		a.refill(work.group, *work.refill)
 	case work.taking != nil:
@@ -142,22 +142,22 @@ func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
 
 // pin has the snapshotter write a snapshot of the state as it is now, for this member or as an offer to others. That
 // is the state of entry i, of term t.
-func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, offer bool) error {
+func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error {
 	write, err := g.machine.Snapshot()
 	if err != nil {
 		a.host.logger.Warn("failed to take snapshot; the log is not compacted",
 			"group", uint64(g.id), "index", uint64(i), "error", err)
 		g.notify(NoticeSnapshotTaken, i, err)
-		if !offer { // those are asked for again and again, and the log would never be compacted
+		if !outgoing { // those are asked for again and again, and the log would never be compacted
 			g.compaction.postpone()
 		}
 		return err
 	}
 	write = withSessions(g.sessions.Pin(), write)
 	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
-	work := snapshotWork{group: g, meta: meta, write: write, offer: offer}
-	if offer {
-		g.offered = i
+	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
+	if outgoing {
+		g.outgoingFor = i
 		g.compaction.busy.Store(true)
 	} else {
 		work.spare.upTo = g.compaction.share
@@ -173,8 +173,8 @@ func (g *Group) canPin() bool {
 	return g.taken >= g.kept && !g.refill.lacks.Load() && !g.compaction.busy.Load()
 }
 
-// offer has a whole snapshot made for other members, of entry least or a later one.
-func (a *Applier) offer(g *Group, least raft.Index) {
+// outgoing has a whole snapshot made for other members, of entry least or a later one.
+func (a *Applier) outgoing(g *Group, least raft.Index) {
 	if g.canPin() && g.taken >= least {
 		a.pin(g, g.taken, g.termTaken(), true)
 	}

@@ -242,18 +242,18 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
-	if err := h.directory.claim(id); err != nil {
+	if err := h.registry.claim(id); err != nil {
 		return Backup{}, err
 	}
-	defer h.directory.giveUp(id)
+	defer h.registry.giveUp(id)
 	if slices.Contains(h.Stored(), id) {
 		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, publicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.identity.Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
-	begins.with(r.Backup, &interruptibleReader{from: r, interrupted: h.directory.err})
+	begins.with(r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
 	begins.Check = func(written io.Reader) error {
-		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.directory.err})
+		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.registry.err})
 		return err
 	}
 	if _, err := begins.writeTo(h.snapshots); err != nil {

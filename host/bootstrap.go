@@ -17,42 +17,41 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A new cluster can begin with a state, mostly that of a backup. Each of its first members gets a data folder with
-// a snapshot of that state, as if all of them had executed it as their first entry.
+// A new cluster can be bootstrapped with an initial state, usually a backup's. Each initial member gets a data
+// directory with a snapshot of that state, as if all of them had applied it as their first entry.
 //
-// The members must begin with the same state, and nobody compares it when they meet. So the cluster's id is
-// computed from the state. Members that were given different states belong to different clusters, and never talk.
-// A member that was given no state, and begins with an empty folder, belongs to yet another one (docs/adr/0012).
+// The members must start with the same state, and the handshake does not compare it. So the cluster ID is computed from
+// the state: members with different states, or with none, belong to different clusters and reject each other
+// (docs/adr/0012).
 //
-// A process that is killed halfway must not leave a folder that starts without the state. So the folder first gets
-// an identity that says that it is not finished, and no member opens it. The identity that it keeps is written
-// last.
+// A process that is killed halfway must not leave a directory that starts without the state. So the directory first
+// gets an identity that is marked as restoring, which no member opens. The final identity is written last.
 
-// Beginning is what a member of a new cluster begins with. All its first members need the same, but for ID.
+// Beginning is the bootstrap data of a member of a new cluster. It is the same on all initial members, except for ID.
 type Beginning struct {
 	Group raft.GroupID
 	ID    raft.NodeID // this member's
-	// ClusterID is the id in the members' Config. The folder opens with it, although the cluster gets another id.
+	// ClusterID is the ID in the members' Config. The directory opens with it, although the cluster gets another ID.
 	ClusterID uint64
 	Members   raft.Configuration
 	// Index is the last entry that the state reflects; the log goes on after it. 1 by default.
 	Index raft.Index
-	// Term is that entry's; 1 by default. A Durable machine may have it in its state.
+	// Term is that entry's; 1 by default. A Durable state machine may have it in its state.
 	Term raft.Term
 	// State writes what Machine.Restore reads. It is called exactly once, whatever happens.
 	State func(io.Writer) error
 	// WithSessions says that State writes the table of sessions first. By default there are no sessions.
 	WithSessions bool
-	// Check, if it is set, reads what was written, and says whether the member may begin with it.
+	// Check, if set, verifies the state as it is read back. An error fails the bootstrap.
 	Check func(io.Reader) error
 	Rand  Rand
 }
 
-// ErrFolderInUse is wrapped by the error of Begin for a folder that holds something.
+// ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
 var ErrFolderInUse = errors.New("the directory is not empty")
 
-// Begin makes dir the data folder of a member that begins with a state. The folder is new or empty, or one that Begin
-// has not finished. After an error nobody can start it, until Begin has succeeded or the folder is emptied.
+// Begin bootstraps dir as the data directory of a member with an initial state. dir must be new, empty, or left by an
+// incomplete Begin. After an error no member can start in it until Begin has succeeded or it is emptied.
 func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 	written := false
 	state := b.State
@@ -71,7 +70,7 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := checkEmpty(fsys, dir); err != nil { // locking would make a file
 		return Identity{}, err
 	}
-	lock, err := lockFolder(fsys, dir)
+	lock, err := lockDir(fsys, dir)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -103,7 +102,7 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	return Identity(o.Identity), nil
 }
 
-// checkEmpty returns an error if there is anything in the folder that Begin has not made.
+// checkEmpty returns an error if the directory has anything that Begin did not create.
 func checkEmpty(fsys vfs.FS, dir string) error {
 	switch o, err := datadir.ReadManifest(fsys, dir); {
 	case errors.Is(err, datadir.ErrPartialRestore):
@@ -126,7 +125,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// removeSnapshots removes what an earlier Begin has written, whole or not.
+// removeSnapshots removes what an earlier Begin has written, complete or not.
 func removeSnapshots(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -196,9 +195,8 @@ func (b *Beginning) check(r io.Reader) error {
 
 func (b *Beginning) index() raft.Index { return max(b.Index, 1) }
 
-// newID computes the cluster's id from everything that its members must agree on. A member that begins alone has
-// nobody to agree with. Its cluster's id is as good as random, so that a backup that is restored twice makes two
-// clusters.
+// newID computes the cluster ID from everything that the members must agree on. A single member's cluster gets a random
+// ID, so that a backup that is restored twice makes two clusters.
 func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
 	all := binary.LittleEndian.AppendUint64(stateSum, b.ClusterID)
 	all = binary.LittleEndian.AppendUint64(all, uint64(b.index()))

@@ -12,33 +12,33 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// The way back from a lost majority: a survivor's folder becomes a new cluster, of which it is the only member.
+// Disaster recovery after quorum loss: a survivor's data directory becomes a new single-member cluster.
 //
-// The log gets one more entry, a configuration of this member alone, in a new term. A configuration is in force as
-// soon as it is in the log. So the member elects itself at its next start, and commits all that its log holds.
-// Entries whose outcome nobody knew are committed with it.
+// The log gets one more entry, in a new term: a configuration with only this member. A configuration is in force as
+// soon as it is in the log, so the member elects itself at its next start, and commits its whole log, including entries
+// that were uncommitted.
 //
-// The cluster gets another id. Otherwise the old members, if they were only out of reach, could come back and
-// elect a leader of their own beside this one, under the same name. Members of two clusters never talk.
+// The cluster gets a new ID. Otherwise the old members, if they were only partitioned, could come back and elect a
+// second leader of the same cluster.
 //
-// A crash must never leave a cluster of one under the old id. So the new id comes first. In one atomic step the
-// identity file is replaced by one that has the new id, and says that the log still lacks the entry. The next
-// process that opens the folder appends the entry before anything else, and then says in the file that it is done.
-// After a crash between the two the entry is appended once more, which does no harm.
+// A crash must never leave a single-member cluster under the old ID, so the new ID comes first. The identity file is
+// atomically replaced by one with the new ID and the flag Unfinished. The next process that opens the directory appends
+// the entry before anything else, and then clears the flag. After a crash between the two, the entry is appended again,
+// which is harmless.
 
-// ErrNothingToSave is wrapped by ForceNewCluster for a folder without any entries.
+// ErrNothingToSave is wrapped by the error of ForceNewCluster for a data directory without any entries.
 var ErrNothingToSave = errors.New("its log is empty")
 
-// ForceNewCluster makes the folder dir the cluster with the given id, of its member alone. check is called with what
-// the folder holds before anything is changed, and nothing is if it returns an error.
+// ForceNewCluster turns the data directory dir into a single-member cluster with the given ID. It first calls check
+// with the directory's contents, and changes nothing if that fails.
 //
-// It does so once for all starts in a row that ask for it, because a flag may stay where it was set: if the last
-// start has asked, too, nothing is changed and done is false. See ForgetNewCluster.
+// It acts once for consecutive starts that request it, because a flag may be left in place: if the last start requested
+// it too, nothing changes and done is false. See ForgetNewCluster.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // locking would make a file
 		return false, err
 	}
-	lock, err := lockFolder(fsys, dir)
+	lock, err := lockDir(fsys, dir)
 	if err != nil {
 		return false, err
 	}
@@ -50,8 +50,8 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if o.Forced {
 		return o.Unfinished, finishNewCluster(fsys, dir, &o)
 	}
-	// What is damaged must show now: later there would be no way back to the old cluster.
-	f, err := readFolder(fsys, dir, o)
+	// Corruption must show now: later there is no way back to the old cluster.
+	f, err := readDir(fsys, dir, o)
 	if err != nil {
 		return false, err
 	}
@@ -59,7 +59,8 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, fmt.Errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
 	}
 	if len(o.Former) == datadir.FormerMax {
-		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit", dir, datadir.FormerMax)
+		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit",
+			dir, datadir.FormerMax)
 	}
 	if err := check(f); err != nil {
 		return false, err
@@ -77,7 +78,7 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error {
 	if o, err := datadir.ReadManifest(fsys, dir); err != nil || !o.Forced {
 		return err
 	}
-	lock, err := lockFolder(fsys, dir)
+	lock, err := lockDir(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -99,10 +100,10 @@ func (f Folder) hasEntries() bool {
 	return false
 }
 
-// finishSegmentBytes is the size of the log's segment in which a new cluster begins.
+// finishSegmentBytes is the size of a new cluster's first WAL segment.
 const finishSegmentBytes = 64 << 10
 
-// finishNewCluster does what is left to do for a folder that is to become a new cluster. The folder is locked.
+// finishNewCluster completes a forced new cluster in a locked data directory.
 func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if !o.Unfinished {
 		return nil
@@ -112,11 +113,11 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if err := fsys.SyncDir(dir); err != nil {
 		return fmt.Errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	f, err := readFolder(fsys, dir, *o)
+	f, err := readDir(fsys, dir, *o)
 	if err != nil {
 		return err
 	}
-	// The disk may be nearly full, so the log gets no more room than the entry needs.
+	// The disk may be nearly full, so the WAL gets no more space than the entry needs.
 	log, err := wal.Open(fsys, path.Join(dir, "wal"), wal.Options{ID: o.Incarnation, SegmentBytes: finishSegmentBytes})
 	if err != nil {
 		return err

@@ -11,16 +11,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A server that begins a cluster alone is a majority by itself. If it loses its disk and is started as at first, it
-// begins the cluster a second time, under the same number. Both logs have entries of term 1, and Raft takes entries of
-// the same index and term for the same. So the two must never talk (docs/adr/0020).
+// A server that bootstraps a cluster alone is a quorum by itself. If it loses its disk and restarts with its original
+// configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
+// that entries with the same index and term are equal. So the two must never communicate (docs/adr/0020).
 
-// aloneFile marks a folder that has begun a cluster alone, until that has another voter. It has a member's id, u64:
-// zero, or the member of another cluster with the same number that has called.
+// aloneFile marks a data directory that has bootstrapped a cluster alone, until there is another voter. It has a member
+// ID, u64: zero, or the member of another cluster with the same ID that has connected.
 var aloneFile = datadir.File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8}
 
-// BeganAlone reports whether this folder has begun a cluster as its only voter, and NotAlone was not called since. It
-// is called before the first Join, with the founders. After BegunTwice it fails.
+// BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
+// since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
 func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 	if len(h.former) > 0 {
 		return false, nil // it was restored, or has become a new cluster: no other one has its number
@@ -49,7 +49,8 @@ func (h *Host) NotAlone() error {
 	return h.config.FS.SyncDir(h.config.Dir)
 }
 
-// BegunTwice stops the host, now and at all later starts. Witness is a member of another cluster with the same number.
+// BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
+// cluster with the same ID.
 func (h *Host) BegunTwice(witness raft.NodeID) {
 	if !h.halt("stopped this member permanently", h.errBegunTwice(witness)) {
 		return
@@ -71,8 +72,8 @@ func (h *Host) errBegunTwice(witness raft.NodeID) error {
 		ErrBegunTwice, h.config.Dir, uint64(witness))
 }
 
-// leadsTwice stops the group if m shows that it was begun a second time here, and reports whether it does. A group that
-// has never had another member cannot have another leader. Called by the shard, before the core sees m.
+// leadsTwice stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that has never
+// had another member cannot have another leader. Called by the shard, before the core sees m.
 func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 	c := g.configuration.Load()
 	if len(c.Members) != 1 || c.Change != 0 || g.cameBack || !isLeaders(m) {
@@ -80,7 +81,7 @@ func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 	}
 	self, id := c.Members[0], g.host.identity
 	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.began) {
-		return false // this member catches up with the log that another folder has begun
+		return false // this member is catching up with a log that another incarnation started
 	}
 	g.fail(fmt.Errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
 		"The writes that were acknowledged here are not in that group. Remove the group here, and join it without "+

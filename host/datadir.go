@@ -16,14 +16,14 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Folder is what a data folder holds.
+// Folder describes the contents of a data directory.
 type Folder struct {
 	Identity
 	Former []uint64    // clusters that it belonged to before, oldest first
 	Groups []GroupData // ascending by ID
 }
 
-// GroupData is what a data folder holds of one group.
+// GroupData is what a data directory has of one group.
 type GroupData struct {
 	ID            raft.GroupID
 	Log           raft.LogState // as the next start will find it
@@ -34,23 +34,22 @@ type GroupData struct {
 // LastTerm returns the term of the last entry.
 func (d GroupData) LastTerm() raft.Term { return d.Log.LastTerm() }
 
-// ReadFolder says what the data folder dir holds, and changes nothing in it. The error wraps vfs.ErrLocked if a
-// process uses the folder, and fs.ErrNotExist if dir is no data folder. If something is damaged or missing, it is
-// the error that a start would have.
+// ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
+// and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
 func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
-	err = withFolder(fsys, dir, func(o datadir.Manifest) error {
-		f, err = readFolder(fsys, dir, o)
+	err = withDir(fsys, dir, func(o datadir.Manifest) error {
+		f, err = readDir(fsys, dir, o)
 		return err
 	})
 	return f, err
 }
 
-// withFolder locks the data folder dir, if it is one, and calls do.
-func withFolder(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
+// withDir locks dir, if it is a data directory, and calls do.
+func withDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before the lock, which would make a file in dir
 		return err
 	}
-	lock, err := lockFolder(fsys, dir)
+	lock, err := lockDir(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -62,8 +61,8 @@ func withFolder(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error 
 	return do(o)
 }
 
-// lockFolder keeps other processes off the folder until the lock is closed.
-func lockFolder(fsys vfs.FS, dir string) (io.Closer, error) {
+// lockDir locks the data directory against other processes until the result is closed.
+func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, "lock"))
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
@@ -74,7 +73,7 @@ func lockFolder(fsys vfs.FS, dir string) (io.Closer, error) {
 	return lock, nil
 }
 
-// stored is the log and the snapshots of a data folder, which is locked.
+// stored is the WAL and the snapshots of a locked data directory.
 type stored struct {
 	fsys      vfs.FS
 	dir       string
@@ -95,8 +94,8 @@ func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	return stored{fsys, dir, log, snapshots}, nil
 }
 
-// readFolder reads a data folder, which is locked.
-func readFolder(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
+// readDir reads a locked data directory.
+func readDir(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
 	f := Folder{Identity: Identity(o.Identity), Former: o.Former}
 	c, err := openStored(fsys, dir, o, nil)
 	if err != nil {

@@ -11,18 +11,18 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// LoadFolder brings a new machine to the state that the data folder dir holds of a group. That is the state of the
-// newest snapshot and of all entries after it, as if a majority had agreed on them. LoadFolder changes nothing in
-// the folder, and fails as ReadFolder does. It calls tell, unless that is nil, with its progress.
+// LoadFolder loads a group from the data directory dir into an empty state machine: the newest snapshot and all entries
+// after it, as if they were committed. It does not modify the directory, and fails as ReadFolder does. It reports its
+// progress to tell, unless that is nil.
 //
-// If the newest snapshot is small, the machine must have the state itself: a copy of what the member's machine has.
+// If the newest snapshot has only metadata, the state machine must have the state itself: a copy of the member's.
 func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell func(Progress)) (f Folder, err error) {
 	progress := func(phase Phase, done, total int64) {
 		if tell != nil {
 			tell(Progress{phase, done, total})
 		}
 	}
-	err = withFolder(fsys, dir, func(o datadir.Manifest) error {
+	err = withDir(fsys, dir, func(o datadir.Manifest) error {
 		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
 		c, err := openStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })
 		if err != nil {
@@ -43,14 +43,14 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 	return f, err
 }
 
-// loading feeds a machine from a folder, as a Group does.
+// loading feeds a state machine from a data directory, as a Group does.
 type loading struct {
 	stored
 	group    GroupData
 	machine  Machine
 	sessions session.Table
 	tell     func(phase Phase, done, total int64)
-	kept     raft.Index // up to here the machine has executed the log before
+	kept     raft.Index // the state machine's own applied index
 	batch    []Entry    // scratch
 }
 
@@ -92,24 +92,24 @@ func (l *loading) restore() error {
 	switch {
 	case err != nil:
 	case l.group.Snapshot.Small:
-		err = l.goOn()
+		err = l.resume()
 	default:
 		err = restoreMachine(l.machine, state, l.group.Snapshot.Index, l.group.Snapshot.Term)
 	}
-	if err == nil { // the last checksum is at the end, and a machine need not read so far
+	if err == nil { // the last checksum is at the end, and Restore need not read that far
 		_, err = io.Copy(io.Discard, r)
 	}
 	l.tell(RestoringSnapshot, state.total, state.total)
 	return errors.Join(err, r.Close())
 }
 
-// goOn has a machine that keeps its state itself go on from that.
-func (l *loading) goOn() error {
+// resume lets a durable state machine continue from its own state.
+func (l *loading) resume() error {
 	durable, ok := l.machine.(Durable)
 	if !ok {
 		return ErrStateElsewhere
 	}
-	had, err := readPlace(l.snapshots, l.group.Snapshot)
+	had, err := readApplied(l.snapshots, l.group.Snapshot)
 	if err != nil {
 		return err
 	}
@@ -121,11 +121,10 @@ func (l *loading) goOn() error {
 		return ErrStateElsewhere
 	}
 	l.kept = max(p.index, l.group.Snapshot.Index)
-	return p.goesOn(had, l.group.Snapshot)
+	return p.canResume(had, l.group.Snapshot)
 }
 
-// execute gives the machine the entries that are commands. A session's command that was executed before is left
-// out, as it was when the member executed its log.
+// execute applies the entries that are commands. It skips duplicates in sessions, as the member did.
 func (l *loading) execute(es []raft.Entry) error {
 	l.batch = l.batch[:0]
 	for i := range es {
@@ -141,7 +140,9 @@ func (l *loading) execute(es []raft.Entry) error {
 				return err
 			}
 			if s.Kind == session.KindCommand && what == session.Apply {
-				l.batch = append(l.batch, Entry{Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(answer)})
+				l.batch = append(l.batch, Entry{
+					Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(answer),
+				})
 			}
 		default:
 			command := e.Data[HeaderBytes:len(e.Data):len(e.Data)]

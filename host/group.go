@@ -51,16 +51,16 @@ type Group struct {
 
 // shardSide is what the shard owns of a group.
 type shardSide struct {
-	raft   recording.Core
-	nap    nap
-	active bool // has had input since its effects were last carried out
+	raft       recording.Core
+	quiescence quiescence
+	active     bool // has had input since its effects were last carried out
 
 	// Proposals that wait to be given to the core.
 	held        []*Proposal
 	heldBytes   int
 	ordered     int             // how many of them may have an Order
 	passes      uint64          // calls of apart that have looked at them
-	gather      gather          // those that other members forward
+	batcher     batcher         // those that other members forward
 	refusedTerm raft.Term       // the leader of this term has refused proposals: they wait for a later term
 	pausedTerm  raft.Term       // the leader of this term is handing over: they wait for a later term, or the next tick
 	takenBack   bool            // the core has refused some that can perhaps be given again at once
@@ -93,7 +93,7 @@ type applierSide struct {
 	taken, kept raft.Index
 	place       place // the last command of the machine's state, if placed says that it is known
 	placed      bool
-	offered     raft.Index // the entry of the last offer: see snapshot_outgoing.go
+	outgoingFor raft.Index // the entry of the last offer: see snapshot_outgoing.go
 	appliedTerm raft.Term
 	machineAt   []byte  // the configuration that is in force at taken, encoded
 	broken      bool    // the machine has failed, and is given nothing more

@@ -2,11 +2,10 @@ package host
 
 import "sync/atomic"
 
-// budget bounds what all groups of a host take together of something that they share.
+// budget bounds the total use of a resource that all groups of a host share.
 //
-// A group can have as much as it leaves for the others. So a single busy group gets half of everything, and if several
-// are busy from the beginning, each gets the same. One that comes late, when others have taken nearly everything, still
-// gets groupBytesMin.
+// A group can use as much as it leaves free for the others. So a single busy group gets half, and several that are busy
+// from the start get equal shares. One that comes when nearly everything is taken still gets groupBytesMin.
 type budget struct {
 	max  int64 // zero: there is no bound
 	used atomic.Int64
@@ -30,7 +29,7 @@ func (g *Group) limitUncommitted() {
 	}
 }
 
-// countUncommitted takes in what the core holds now. Called by the shard.
+// countUncommitted updates the budget with what the core holds now. Called by the shard.
 func (g *Group) countUncommitted() {
 	if b := &g.host.uncommitted; b.max != 0 {
 		now := int64(g.raft.Uncommitted())

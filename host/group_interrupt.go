@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// Long work for a group ends early once the group has stopped: the readers and writers of its snapshots fail, and a
-// Machine may give up its batch. The group stops first. So it serves no read from a partial state, takes no snapshot of
+// Long work for a group is interrupted once the group has stopped: the readers and writers of its snapshots fail, and a
+// Machine may abandon its batch. The group stops first, so it serves no read from a partial state, takes no snapshot of
 // one, and reports no failure. On disk an interruption leaves what a crash at the same point would.
 
 // interrupted returns why long work for the group is to end now, or nil.
@@ -23,7 +23,7 @@ func (g *Group) interrupted() error {
 			return err
 		}
 	}
-	return g.host.directory.err()
+	return g.host.registry.err()
 }
 
 // interrupted returns an error if a group has stopped, or is leaving.
@@ -37,7 +37,7 @@ func (h *Host) interrupted(id raft.GroupID) error {
 // stopGroups stops all groups. It is called when the shard is not stepped any more.
 func (h *Host) stopGroups() {
 	// The shard may not have heard yet that one of its groups leaves, and that another one was joined.
-	for _, groups := range [][]*Group{h.shard.groups, h.directory.all()} {
+	for _, groups := range [][]*Group{h.shard.groups, h.registry.all()} {
 		for _, g := range groups {
 			g.stop(ErrClosed)
 		}

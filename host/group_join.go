@@ -12,45 +12,44 @@ import (
 var ErrJoined = errors.New("balsa: the host has already joined this group, or has not left it yet")
 
 // Join makes the host a member of a group, and returns when the group is running. It can be called at any time from
-// Open to Close, by any goroutine, and by several at once for different groups:
+// Open to Close, concurrently for different groups:
 //
 //	g, err := h.Join(id, raft.Config{Configuration: founders, ElectionTicks: 100, HeartbeatTicks: 10}, machine)
 //	g.OnStop(func(err error) { ... }) // if the group stops by itself
 //
-// Founders are the members that the group begins with, the same on all of them. A host that is to be added to a running
-// group leaves Configuration empty, and waits for the leader. In config the host itself sets ID, Incarnation, Epoch,
-// Rand, and what is about leases.
+// founders are the group's initial members, the same on all of them. A host that is to be added to a running group
+// leaves Configuration empty, and waits for the leader. The host itself sets ID, Incarnation, Epoch, Rand and the lease
+// settings in config.
 //
-// The machine is empty, unless it is Durable. Join restores it from the newest snapshot, in the caller's goroutine,
-// while the other groups go on. After that the machine is given the entries that follow.
+// The state machine is empty, unless it is Durable. Join restores it from the newest snapshot, on the caller's
+// goroutine, while the other groups keep running. It then receives the entries that follow.
 //
 // With Config.KeepFounders the first Join of a group waits for an fsync of the WAL, which concurrent calls share. A
 // later Join with an empty Configuration gets the same founders. To drop them, Remove the group.
 //
 // A group that was removed from this host (Remove) can be joined again, as by a new member.
 //
-// An error is mostly about this group alone, such as that the machine could not be restored. Only if the log itself has
-// failed does the host stop, too.
+// An error, such as a failed restore, affects only this group. The host stops too only if the WAL has failed.
 func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Group, error) {
-	if err := h.directory.claim(id); err != nil {
+	if err := h.registry.claim(id); err != nil {
 		return nil, err
 	}
 	g, err := h.open(id, config, machine)
 	if err != nil {
-		h.directory.giveUp(id)
+		h.registry.giveUp(id)
 		h.checkLog(err)
 		return nil, err
 	}
-	h.directory.enter(g, h.shard)
+	h.registry.enter(g, h.shard)
 	if g.resumed.Index > 0 {
 		g.continues(g.resumed) // now, because a failure stops the group, which the shard must know for that
 	}
 	return g, nil
 }
 
-// open makes a group of what the data folder has of it.
+// open creates a group from its data in the directory.
 func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Group, error) {
-	config.ID, config.Epoch, config.Rand = h.config.ID, h.directory.epochAfter(h.config.Epoch), h.config.Rand
+	config.ID, config.Epoch, config.Rand = h.config.ID, h.registry.epochAfter(h.config.Epoch), h.config.Rand
 	config.Promise, config.Promised = raft.Nanos(h.config.Promise), raft.Nanos(h.promised)
 	config.Lease = raft.Nanos(h.config.Lease)
 	origin := h.config.Rand.Uint64()
@@ -64,7 +63,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		guarded:     guarded{waiting: map[uint64]*Proposal{}},
 	}
 	config.Incarnation = h.identity.Incarnation
-	former, err := h.comeBack(id)
+	former, err := h.prepareRejoin(id)
 	if err != nil {
 		return nil, err
 	}
@@ -89,12 +88,12 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	g.startReports()
 	g.taken = state.Applied
 	g.awaitExecution(state)
-	if !g.refill.lacks.Load() { // otherwise a read would be answered from an empty machine
+	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
 		g.applied = state.Applied
 		g.executed.Store(uint64(max(state.Applied, g.kept)))
 	}
 	if !former.isEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
-		h.outgrown(id)
+		h.dropTombstone(id)
 	}
 	inForce := g.raft.Configuration()
 	g.configuration.Store(&inForce)
@@ -108,15 +107,15 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	return g, nil
 }
 
-// joined takes in a group that was joined while the host is running. Called by the shard.
+// joined adds a group that was joined while the host is running. Called by the shard.
 func (s *Shard) joined(g *Group) {
 	s.groups = append(s.groups, g)
-	if err := s.host.Err(); err != nil { // the groups that were there have been told
+	if err := s.host.Err(); err != nil { // the other groups were notified already
 		g.fail(err)
 		return
 	}
 	s.host.followMembers(g, g.configuration.Load().Members)
-	g.recheck() // the group may know another data folder of a peer, or lack the one that it has
+	g.recheck() // the group may know another incarnation of a peer, or none
 }
 
 // sharedRand lets several goroutines use one source of randomness: the shard's, and those that join groups.

@@ -25,25 +25,25 @@ type Leaving struct {
 	group *Group
 }
 
-// Leave stops the group on this host. Its calls end with ErrLeft, and its data stays. The others go on without this
-// member, which is still one of them: to take it out, change the members first. A leader that leaves should hand over
-// before that (Transfer), and let its proposals end (Drain).
+// Leave stops the group on this host. Its calls fail with ErrLeft, and its data is kept. It is still a member: to
+// remove it, change the membership first. A leader should first transfer leadership (Transfer), and let its proposals
+// complete (Drain).
 //
-// The group has left when Done is closed. Its machine is not called any more then, and the group can be joined again,
-// in this process or another one. A restore or a snapshot is interrupted; if the machine blocks, Leave takes as long.
-// Leave can be called again: it returns the same.
+// The group has left when Done is closed. Its state machine is not called after that, and the group can be joined
+// again, in this process or another. A restore or a snapshot is interrupted; a blocked state machine blocks Leave. A
+// second Leave returns the same.
 func (g *Group) Leave() *Leaving {
 	l := &Leaving{ending: newEnding(), group: g}
 	if !g.leaving.CompareAndSwap(nil, l) {
 		return g.leaving.Load()
 	}
 	h := g.host
-	h.directory.leave(l)
+	h.registry.leave(l)
 	if err := h.Err(); err != nil { // its parts do not work any more
-		h.directory.endLeaving(err)
+		h.registry.endLeaving(err)
 	}
 	if !h.shard.inbox.Put(input{kind: inputLeave, group: g}, 0, 0) {
-		h.directory.endLeaving(ErrClosed)
+		h.registry.endLeaving(ErrClosed)
 	}
 	return l
 }
@@ -71,14 +71,14 @@ func (r *Receiver) barrier(g *Group) {
 	r.host.applier.put(applyWork{group: g, barrier: true})
 }
 
-// barrier is called when the machine executes nothing any more.
+// barrier is called when the state machine applies nothing any more.
 func (a *Applier) barrier(g *Group) {
 	g.unexecuted = nil
 	// Not put: all workers may be busy with the snapshots of other groups, for as long as those take.
 	a.host.snapshotter.pool.Finish(&g.toSnapshot, snapshotWork{group: g, barrier: true})
 }
 
-// barrier is called when the machine writes no snapshot any more.
+// barrier is called when the state machine writes no snapshot any more.
 func (s *Snapshotter) barrier(g *Group) {
 	s.host.sender.inbox.Put(sendWork{group: g, barrier: true}, 0, 0)
 }
@@ -92,14 +92,14 @@ func (s *Sender) barrier(g *Group) {
 		return st.group == g
 	})
 	s.loads = slices.DeleteFunc(s.loads, func(w loadWork) bool { return w.group == g })
-	if o := s.offerOf(g); o != nil {
-		s.withdraw(o)
+	if o := s.outgoingOf(g); o != nil {
+		s.removeOutgoing(o)
 	}
 	s.host.writer.inbox.Put(saveWork{group: g, barrier: true}, 0, 0)
 }
 
 // leave hides a group from those who look for one. Its id stays taken until it has left.
-func (d *directory) leave(l *Leaving) {
+func (d *registry) leave(l *Leaving) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.byID[l.group.id] = nil
@@ -108,7 +108,7 @@ func (d *directory) leave(l *Leaving) {
 }
 
 // left frees the id of a group for which no part has anything left to do.
-func (d *directory) left(g *Group) {
+func (d *registry) left(g *Group) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := g.leaving.Load()
@@ -123,7 +123,7 @@ func (d *directory) left(g *Group) {
 }
 
 // endLeaving ends the waits of groups that leave a host that has stopped.
-func (d *directory) endLeaving(err error) {
+func (d *registry) endLeaving(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.leaving {
@@ -133,7 +133,7 @@ func (d *directory) endLeaving(err error) {
 }
 
 // epochAfter returns the epoch for a Join: a later one than the host's if the group may have been joined before.
-func (d *directory) epochAfter(epoch uint64) uint64 {
+func (d *registry) epochAfter(epoch uint64) uint64 {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return max(epoch, d.epoch)

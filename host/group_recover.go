@@ -10,17 +10,15 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// recover brings a group's log and state machine to where they were, as far as the disk tells, and returns that
-// state.
+// recover restores a group's log and state machine from disk, and returns the log's state.
 //
-// A crash can leave a snapshot that is newer than the log, if it comes when the snapshot is whole and the log is
-// not reset to it yet. So the newest snapshot decides. If the log does not hold its last entry, the log is reset
-// now.
+// A crash after a snapshot is complete, and before the log is reset to it, leaves a snapshot that is newer than the
+// log. So the newest snapshot decides: if the log does not hold its last entry, the log is reset now.
 //
-// The log cannot begin after the newest snapshot, with entries missing between them, because it is compacted only
-// up to a durable snapshot. If it does, a snapshot was lost, and this member must not go on.
+// There cannot be a gap between the newest snapshot and the log, because the log is compacted only up to a durable
+// snapshot. If there is one, a snapshot was lost, and this member must not start.
 //
-// If the group was removed from this host before, former is what remains of its member then.
+// If the group was removed from this host before, former is from its tombstone.
 func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
@@ -48,7 +46,7 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 			return state, err
 		}
 	}
-	if err := g.askPlace(&state, newest); err != nil {
+	if err := g.askApplied(&state, newest); err != nil {
 		return state, err
 	}
 	if newest.Small {
@@ -68,7 +66,7 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 		return state, err
 	}
 	if g.durable != nil && newest.Index > g.kept && !newest.Small {
-		// A restore that fails halfway may leave the machine's own files without any state.
+		// A restore that fails halfway may leave the state machine's own files without any state.
 		if err := g.verify(g.host.snapshots, newest); err != nil {
 			return state, adviseOn(err)
 		}
@@ -179,7 +177,7 @@ func logState(found wal.Recovered) raft.LogState {
 	}
 }
 
-// holds reports whether the log has the snapshot's last entry, or begins right after it.
+// holds reports whether the log has the snapshot's last entry, or starts right after it.
 func holds(s raft.LogState, m snapshot.Meta) bool {
 	if m.Index == s.First-1 {
 		return m.Term == s.BaseTerm
@@ -196,13 +194,13 @@ func holds(s raft.LogState, m snapshot.Meta) bool {
 // checkReset returns the error that recover would have after it has reset the log to the snapshot m. So a Join that
 // fails changes nothing, at the price of reading the snapshot twice.
 func (g *Group) checkReset(reset raft.LogState, m snapshot.Meta) error {
-	if err := g.askPlace(&reset, m); err != nil {
+	if err := g.askApplied(&reset, m); err != nil {
 		return err
 	}
 	return adviseOn(g.verify(g.host.snapshots, m))
 }
 
-// resetLog replaces the log by an empty one that begins after the snapshot.
+// resetLog replaces the log with an empty one that starts after the snapshot.
 func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error) {
 	reset := resetTo(s, m)
 	err := g.host.log.Append([]wal.Save{{
@@ -211,7 +209,7 @@ func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error
 	return reset, err
 }
 
-// resetTo returns the state of an empty log that begins after the snapshot and takes the place of s.
+// resetTo returns the state of an empty log that starts after the snapshot and replaces s.
 func resetTo(s raft.LogState, m snapshot.Meta) raft.LogState {
 	if s.HardState.CurrentTerm < m.Term {
 		// The snapshot came from a leader of its term or a later one. This member has never sent a vote in a term

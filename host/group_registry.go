@@ -8,9 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// directory is the list of the host's groups, for all who look for one: the transport's goroutines, and callers. The
+// registry is the list of the host's groups, for all who look for one: the transport's goroutines, and callers. The
 // shard has a list of its own, of the groups that it steps.
-type directory struct {
+type registry struct {
 	// trimming is held while the preparer writes the logs of groups that are not joined, so that none of them is
 	// claimed meanwhile. It is locked before mu.
 	trimming sync.RWMutex
@@ -26,15 +26,15 @@ type directory struct {
 
 	// running: the shard may be stepped already, so a group is handed to it by its inbox.
 	running bool
-	joining sync.WaitGroup // calls of Join that are under way
+	joining sync.WaitGroup // calls of Join in progress
 }
 
-func newDirectory() *directory {
-	return &directory{byID: map[raft.GroupID]*Group{}, removed: map[raft.GroupID]bool{}}
+func newRegistry() *registry {
+	return &registry{byID: map[raft.GroupID]*Group{}, removed: map[raft.GroupID]bool{}}
 }
 
 // claim reserves an id for a group that is about to be joined or removed. Enter or giveUp must follow.
-func (d *directory) claim(id raft.GroupID) error {
+func (d *registry) claim(id raft.GroupID) error {
 	d.trimming.RLock()
 	defer d.trimming.RUnlock()
 	d.mu.Lock()
@@ -51,7 +51,7 @@ func (d *directory) claim(id raft.GroupID) error {
 }
 
 // enter makes a group known under the id that was claimed for it.
-func (d *directory) enter(g *Group, s *Shard) {
+func (d *registry) enter(g *Group, s *Shard) {
 	defer d.joining.Done()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,7 +66,7 @@ func (d *directory) enter(g *Group, s *Shard) {
 }
 
 // giveUp frees an id whose group could not be joined.
-func (d *directory) giveUp(id raft.GroupID) {
+func (d *registry) giveUp(id raft.GroupID) {
 	defer d.joining.Done()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -74,14 +74,14 @@ func (d *directory) giveUp(id raft.GroupID) {
 }
 
 // run says that the shard may be stepped from now on.
-func (d *directory) run() {
+func (d *registry) run() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.running = true
 }
 
 // close lets no group be joined any more, and waits for those that are being joined.
-func (d *directory) close() {
+func (d *registry) close() {
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()
@@ -89,7 +89,7 @@ func (d *directory) close() {
 }
 
 // err returns ErrClosed from the call of close on.
-func (d *directory) err() error {
+func (d *registry) err() error {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if d.closed {
@@ -99,14 +99,14 @@ func (d *directory) err() error {
 }
 
 // find returns a group, or nil.
-func (d *directory) find(id raft.GroupID) *Group {
+func (d *registry) find(id raft.GroupID) *Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.byID[id]
 }
 
 // isClaimed reports whether a group is joined, or is being joined, is leaving, or is being removed.
-func (d *directory) isClaimed(id raft.GroupID) bool {
+func (d *registry) isClaimed(id raft.GroupID) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	_, claimed := d.byID[id]
@@ -114,7 +114,7 @@ func (d *directory) isClaimed(id raft.GroupID) bool {
 }
 
 // first returns the group that was joined first, of those that have not left; nil if there is none.
-func (d *directory) first() *Group {
+func (d *registry) first() *Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if len(d.order) == 0 {
@@ -123,19 +123,18 @@ func (d *directory) first() *Group {
 	return d.order[0]
 }
 
-// all returns the groups in the order in which they were joined. The caller must not change the slice, and nobody else
-// does.
-func (d *directory) all() []*Group {
+// all returns the groups in the order in which they were joined. The slice is immutable.
+func (d *registry) all() []*Group {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return slices.Clip(d.order)
 }
 
 // Group returns the group with an id, or nil if this host has not joined it.
-func (h *Host) Group(id raft.GroupID) *Group { return h.directory.find(id) }
+func (h *Host) Group(id raft.GroupID) *Group { return h.registry.find(id) }
 
 // Groups returns the groups that this host has joined, in the order in which it has joined them.
-func (h *Host) Groups() []*Group { return slices.Clone(h.directory.all()) }
+func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
 
 // publicID returns a group's ID for error messages. balsa.Join puts a hash of the initial members into the upper 16
 // bits, so the whole number is one that users have never seen.

@@ -13,12 +13,12 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// A group that is removed from a host loses its log there. The host keeps what its member has promised to the others,
-// in a file of the folder removed: see tombstone. The file is durable before anything of the group is deleted. So a
-// crash leaves either all of the group, or the file, and then the next start deletes the rest.
+// A group that is removed from a host loses its log there. The host keeps a tombstone in the directory "removed", which
+// is durable before anything is deleted. So a crash leaves either the whole group, or the tombstone, and then the next
+// start deletes the rest.
 //
-// When the group is joined again, the file gets another name. From then on the data folder's log and snapshots of the
-// group are the new member's, and no start deletes them. The file stays until they have made it useless.
+// When the group is joined again, the tombstone is renamed. From then on the group's log and snapshots are the new
+// member's, and no start deletes them. The tombstone stays until they have made it obsolete.
 
 const (
 	removedDir     = "removed"
@@ -29,21 +29,21 @@ func removedName(id raft.GroupID) string { return fmt.Sprintf("%016x", uint64(id
 
 func rejoinedName(id raft.GroupID) string { return removedName(id) + rejoinedSuffix }
 
-// Remove deletes what the host has of a group: log and snapshots. What the group's machine keeps itself is the caller's
-// to delete. What its member has promised to the others stays, in a small file, so that the group can be joined again.
+// Remove deletes a group's log and snapshots from the host. The caller deletes the state machine's own files. A small
+// tombstone with the member's term and vote stays, so that the group can be joined again safely.
 //
-// The group must have left (Leave), or must not have been joined since the start. Remove does not ask the group's other
-// members: take this host out of the group's members before that. Otherwise there is one copy less of what was
-// acknowledged, until the group is joined again and has caught up.
+// The group must have left (Leave), or not have been joined since the start. Remove does not involve the other members:
+// remove this host from the group first. Otherwise acknowledged writes have one replica less, until the group is joined
+// again and has caught up.
 //
-// After an error Remove can be called again. If it fails before the removal is durable, the group is there as before.
-// Otherwise the next start deletes what is left.
+// Remove can be retried. If it fails before the tombstone is durable, the group is unchanged. Otherwise the next start
+// deletes what is left.
 func (h *Host) Remove(id raft.GroupID) error {
-	if err := h.directory.claim(id); err != nil {
+	if err := h.registry.claim(id); err != nil {
 		return err
 	}
-	defer h.directory.giveUp(id)
-	if rejoined, removed := h.directory.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
+	defer h.registry.giveUp(id)
+	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
 		r, err := h.tombstoneOf(id)
 		if err == nil && !r.isEmpty() {
 			err = h.markRemoved(id, &r)
@@ -55,7 +55,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 	return h.delete(id)
 }
 
-// markRemoved notes durably that a group is removed, and what remains of its member.
+// markRemoved durably writes a group's tombstone.
 func (h *Host) markRemoved(id raft.GroupID, r *tombstone) error {
 	if err := h.config.FS.MkdirAll(h.removedDir()); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (h *Host) markRemoved(id raft.GroupID, r *tombstone) error {
 	if err := r.write(h.config.FS, h.removedDir(), removedName(id)); err != nil {
 		return err
 	}
-	h.directory.noteRemoved(id, false)
+	h.registry.noteRemoved(id, false)
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (h *Host) delete(id raft.GroupID) error {
 	if err := h.snapshots.RemoveGroup(id); err != nil {
 		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
-	h.preparer.poke() // there may be files of the log that nobody needs any more
+	h.preparer.poke() // some WAL segments may be obsolete now
 	return nil
 }
 
@@ -89,10 +89,10 @@ func (h *Host) checkLog(err error) {
 	}
 }
 
-// comeBack prepares the data folder for a group that is about to be joined, and returns what remains of its former
-// member: nothing, if the group was not removed from this host.
-func (h *Host) comeBack(id raft.GroupID) (r tombstone, err error) {
-	rejoined, removed := h.directory.wasRemoved(id)
+// prepareRejoin prepares the data directory for a group that is about to be joined, and returns its tombstone, which is
+// empty if the group was never removed from this host.
+func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
+	rejoined, removed := h.registry.wasRemoved(id)
 	if !removed {
 		return r, nil
 	}
@@ -108,7 +108,7 @@ func (h *Host) comeBack(id raft.GroupID) (r tombstone, err error) {
 		if err := fsys.Rename(path.Join(dir, removedName(id)), path.Join(dir, rejoinedName(id))); err != nil {
 			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
-		h.directory.noteRemoved(id, true)
+		h.registry.noteRemoved(id, true)
 	}
 	// Before the new member stores anything: with the old name, the next start would delete that.
 	if err := fsys.SyncDir(dir); err != nil {
@@ -130,13 +130,13 @@ func (g *Group) errNoLeader() error {
 		"if too many members have removed it, start a group with a new ID", ErrNoLeader)
 }
 
-// outgrown forgets what remains of a group's former member. The new one's log has come as far.
-func (h *Host) outgrown(id raft.GroupID) {
+// dropTombstone deletes the tombstone of a rejoined group, whose new log has caught up with it.
+func (h *Host) dropTombstone(id raft.GroupID) {
 	if err := h.config.FS.Remove(path.Join(h.removedDir(), rejoinedName(id))); err != nil {
 		h.logger.Warn("failed to remove obsolete tombstone file", "error", err)
 		return // it does no harm
 	}
-	h.directory.forgetRemoved(id)
+	h.registry.forgetRemoved(id)
 }
 
 // finishRemovals deletes what a crash has left of groups that were removed.
@@ -151,10 +151,10 @@ func (h *Host) finishRemovals() error {
 		return fmt.Errorf("balsa: finish the removal of groups: %w", err)
 	}
 	for _, id := range rejoined {
-		h.directory.noteRemoved(id, true)
+		h.registry.noteRemoved(id, true)
 	}
 	for _, id := range removed {
-		h.directory.noteRemoved(id, false)
+		h.registry.noteRemoved(id, false)
 		if err := h.delete(id); errors.Is(err, wal.ErrFailed) {
 			return err
 		} else if err != nil {
@@ -164,8 +164,8 @@ func (h *Host) finishRemovals() error {
 	return nil
 }
 
-// readRemoved returns the groups that were removed from the data folder dir, and those that were joined again since. A
-// group can be in both lists, if it was removed once more: then it is removed.
+// readRemoved returns the groups that were removed from the data directory dir, and those that were joined again since.
+// A group that is in both lists was removed once more, and counts as removed.
 func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err error) {
 	names, err := fsys.List(path.Join(dir, removedDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -193,20 +193,20 @@ func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 }
 
 // wasRemoved reports whether a group was removed from this host, and whether it was joined again since.
-func (d *directory) wasRemoved(id raft.GroupID) (rejoined, removed bool) {
+func (d *registry) wasRemoved(id raft.GroupID) (rejoined, removed bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	rejoined, removed = d.removed[id]
 	return rejoined, removed
 }
 
-func (d *directory) noteRemoved(id raft.GroupID, rejoined bool) {
+func (d *registry) noteRemoved(id raft.GroupID, rejoined bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.removed[id] = rejoined
 }
 
-func (d *directory) forgetRemoved(id raft.GroupID) {
+func (d *registry) forgetRemoved(id raft.GroupID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.removed, id)

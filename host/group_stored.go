@@ -50,7 +50,7 @@ func storedGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.Group
 func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
 	kept, _, err := keptFounders(h.log, id)
 	var r tombstone
-	if rejoined, was := h.directory.wasRemoved(id); was && err == nil {
+	if rejoined, was := h.registry.wasRemoved(id); was && err == nil {
 		name := removedName(id)
 		if rejoined {
 			name = rejoinedName(id)

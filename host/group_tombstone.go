@@ -72,7 +72,7 @@ func readTombstone(fsys vfs.FS, dir, name string) (r tombstone, err error) {
 
 // tombstoneOf computes the tombstone of a group from the data directory. The group is not joined.
 func (h *Host) tombstoneOf(id raft.GroupID) (r tombstone, err error) {
-	if rejoined, _ := h.directory.wasRemoved(id); rejoined {
+	if rejoined, _ := h.registry.wasRemoved(id); rejoined {
 		if r, err = readTombstone(h.config.FS, h.removedDir(), rejoinedName(id)); err != nil {
 			return r, err
 		}

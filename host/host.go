@@ -119,9 +119,9 @@ type Host struct {
 	opening sync.Mutex                     // held to open offers
 	telling sync.Mutex                     // held while Config.Progress is called
 
-	directory *directory
-	joins     joinQueue
-	shown     shown
+	registry *registry
+	joins    joinQueue
+	shown    shown
 
 	shard    *Shard
 	writer   *Writer
@@ -161,7 +161,7 @@ func Open(config Config) (_ *Host, err error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("balsa: create the data directory: %w", err)
 	}
-	lock, err := lockFolder(fsys, dir)
+	lock, err := lockDir(fsys, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,8 @@ func Open(config Config) (_ *Host, err error) {
 		return nil, errors.Join(err, log.Close())
 	}
 	h := &Host{
-		config: config, promised: promised, logger: config.Logger, identity: Identity(identity.Identity), former: identity.Former,
+		config: config, promised: promised, logger: config.Logger,
+		identity: Identity(identity.Identity), former: identity.Former,
 		lock: lock, log: log, snapshots: snapshots,
 	}
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
@@ -239,7 +240,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 }
 
 func (h *Host) makeParts() {
-	h.directory = newDirectory()
+	h.registry = newRegistry()
 	h.joins.turn = make(chan struct{}, 1)
 	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
 	h.writer = &Writer{host: h, inbox: queue.NewInbox[saveWork](), bytesMax: writeBytesMax}
@@ -259,7 +260,7 @@ func (h *Host) Connect(t Transport) {
 		h.followMembers(g, g.configuration.Load().Members)
 	}
 	t.Recheck()
-	h.directory.run()
+	h.registry.run()
 }
 
 // Identity returns the identity of the data folder.
@@ -386,7 +387,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 	if first {
 		h.logger.Error(message, "error", err)
 		h.shard.inbox.Put(input{kind: inputFailed, err: err}, 0, 0)
-		h.directory.endLeaving(h.Err())
+		h.registry.endLeaving(h.Err())
 	}
 	return first
 }
@@ -396,6 +397,6 @@ func (h *Host) shutdown() error {
 	h.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
-	h.directory.endLeaving(ErrClosed)
+	h.registry.endLeaving(ErrClosed)
 	return errors.Join(h.log.Close(), h.lock.Close())
 }

@@ -7,30 +7,29 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Admit decides whether to accept a connection with peer, whose data folder has the given incarnation. The
-// transport calls it for every connection, in both directions.
+// Admit decides whether to accept a connection with peer, whose data directory has the given incarnation. The transport
+// calls it for every connection, in both directions.
 //
-// A peer is refused if the configuration here records another incarnation for it: the peer has lost its disk, and
-// with it its votes and acknowledgements. Three cases are accepted all the same:
+// A peer is rejected if the local configuration records another incarnation for it: the peer has lost its disk, and
+// with it its votes and acknowledgements. Three cases are still accepted:
 //
-//   - The peer is not in the configuration here. That may be older than the one that adds the peer, or newer than
-//     the last one that the peer knows.
-//   - This member takes no part yet, with the data folder that it has. It is catching up, and neither votes nor
-//     counts votes. The old configurations in its log may record a former folder of the leader, which has left and
-//     come back since.
+//   - The peer is not in the local configuration. That may be older than the one that adds the peer, or newer than the
+//     last one that the peer knows.
+//   - This member does not take part yet with its current incarnation. It is catching up, and neither votes nor counts
+//     votes. The old configurations in its log may record a former incarnation of the leader, which has left and come
+//     back since.
 //   - A voter has vouched for the peer as leader, under its new incarnation: see vouch.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 	h.shown.note(peer, incarnation)
-	for _, g := range h.directory.all() {
+	for _, g := range h.registry.all() {
 		c := g.configuration.Load()
 		m, ok := c.Member(peer)
 		if !ok {
 			continue
 		}
 		self, member := c.Member(h.config.ID)
-		// An entry with this member's id may be from before the member was removed and added again. It means this
-		// member only if it has the same data folder, or has none while this member began with the cluster (raft's
-		// isMe).
+		// An entry with this member's ID may be from before it was removed and added again. It means this member only
+		// if it has the same incarnation, or has none while this member is an initial one (raft's isMe).
 		isMe := self.Incarnation == h.identity.Incarnation || self.Incarnation == 0 && g.began
 		// A member that leaves counts votes until it knows that this is committed: it may be the only one that
 		// knows of it.
@@ -49,34 +48,34 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 	return nil
 }
 
-// Refused is called when a peer has refused this member's connection, with its reason. The transport repeats the
-// reason with every attempt, and warns of it once a minute, so this logs nothing louder than debug messages.
+// Refused is called when a peer has rejected this member's connection, with its reason. The transport repeats the
+// reason with every attempt, and warns of it once a minute, so this logs only at debug level.
 func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	h.logger.Debug("peer rejected this member", "member-id", peer.Hex(), "verdict", verdict.String(), "reason", reason)
 	if verdict != wire.WrongIncarnation {
 		return
 	}
 	err := fmt.Errorf("%w: member %x says: %s", ErrReplaced, uint64(peer), reason)
-	for _, g := range h.directory.all() {
+	for _, g := range h.registry.all() {
 		h.shard.inbox.Put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
 	}
 }
 
-// refusedByPeer is called when a peer knows this member with another data folder. If the group's log is empty it
-// stops, because it would wait for its peers in vain. A group with a log goes on: people must say which folder is
-// the right one.
+// refusedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
+// because it would wait for its peers forever. One with a log keeps running: an operator must decide which data
+// directory is the right one.
 func (g *Group) refusedByPeer(err error) {
 	if g.raft.Status().LastIndex == 0 {
 		g.fail(err)
 	}
 }
 
-// unknownTo is called when another member says that this server is not in the cluster.
+// unknownTo is called when another member reports that this server is not in the cluster.
 //
-// A server with an empty log was to begin the cluster. The cluster has begun without it, so it stops at once. Any
-// other server may have been added again, and the other member does not know it yet; or a leader speaks to it
-// already. Such a server stops only if no leader speaks to it for two election timeouts. In that time it asks the
-// voters once more: a voter that knows better says so, and also says with which data folder the leader is known.
+// A server with an empty log was meant to bootstrap the cluster. That has happened without it, so it stops at once. Any
+// other server may have been added again without the other member's knowledge, or have a leader already. It stops only
+// if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
+// configuration says so, and vouches for the leader's incarnation.
 func (g *Group) unknownTo(member raft.NodeID) {
 	if g.stranger == 0 {
 		g.silence = 0
@@ -90,5 +89,5 @@ func (g *Group) unknownTo(member raft.NodeID) {
 	}
 }
 
-// introduced tells the core which data folder a member has.
+// introduced passes a member's incarnation to the core.
 func (g *Group) introduced(peer raft.NodeID, incarnation uint64) { g.raft.Introduce(peer, incarnation) }

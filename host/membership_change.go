@@ -23,15 +23,14 @@ type MembersChange struct {
 	accepted bool      // the leader of term has taken it on
 	taken    bool      // some leader has taken it on
 	seen     bool      // its first configuration is committed
-	why      error     // why it was not begun, by the last answer of a leader
+	why      error     // why it has not started, by a leader's last response
 
 	// stale is set if a leader says that another change was made since Base, and this one may have been made
 	// before that.
 	stale error
 }
 
-// FirstBase is given to Group.ChangeMembers as Base if the change was decided on the configuration that the
-// cluster began with.
+// FirstBase is the Base for Group.ChangeMembers of a change that is based on the initial configuration.
 const FirstBase = math.MaxUint64
 
 // ChangeMembers makes the members what c wants. It can be called on any member. Of c the caller sets Members,
@@ -49,7 +48,7 @@ func newMembersChange(c raft.Change) *MembersChange {
 	return &MembersChange{ending: newEnding(), begun: make(chan struct{}), change: c}
 }
 
-// AbandonChange ends the wait for a change. If the change has begun, it goes on.
+// AbandonChange ends the wait for a change. A change that has started continues.
 func (g *Group) AbandonChange(c *MembersChange) {
 	g.host.shard.inbox.Put(input{kind: inputChangeAbandoned, group: g, change: c}, 0, 0)
 }
@@ -65,7 +64,7 @@ func (c *MembersChange) Done() <-chan struct{} { return c.done }
 // Err says, after Done, why the members are not what was wanted; nil if they are.
 func (c *MembersChange) Err() error { return c.err }
 
-// changesMax bounds the changes that wait in one group. Only one can be under way.
+// changesMax bounds the changes that wait in one group. Only one can be in progress.
 const changesMax = 64
 
 func (c *MembersChange) end(err error) {
@@ -75,7 +74,7 @@ func (c *MembersChange) end(err error) {
 	c.ending.end(err)
 }
 
-// hasBegun takes in that the first configuration of the change is committed.
+// hasBegun records that the first configuration of the change is committed.
 func (c *MembersChange) hasBegun() {
 	if !c.seen {
 		c.seen = true
@@ -83,7 +82,7 @@ func (c *MembersChange) hasBegun() {
 	}
 }
 
-// begin completes the change, and asks for it. Called by the shard, as all that follows.
+// begin fills in the change, and sends it to the leader. Called by the shard, like all that follows.
 func (c *MembersChange) begin(g *Group) {
 	waiting := 0
 	for range waitersOf[*MembersChange](g) {
@@ -120,7 +119,7 @@ func (c *MembersChange) ask(g *Group) {
 	}
 }
 
-// tick asks again if no answer came, or if another leader has to be asked.
+// tick resends the request if there was no response, or the leader has changed.
 func (c *MembersChange) tick(g *Group) {
 	if c.follows {
 		// A configuration that is not committed can be truncated, and the log would then never report it.
@@ -133,8 +132,8 @@ func (c *MembersChange) tick(g *Group) {
 	c.asked++
 	again := c.asked >= g.raft.HeartbeatTicks()
 	if c.accepted {
-		// The log will tell what comes of the change, unless a snapshot takes the place of that part of the log.
-		// In that case only a leader can tell.
+		// The log will show the outcome of the change, unless a snapshot replaces that part of it. Then only a leader
+		// knows.
 		again = !c.seen && (c.term != g.raft.Term() || c.asked >= g.raft.ElectionTicks())
 	}
 	if c.stale == nil && again {
@@ -142,7 +141,7 @@ func (c *MembersChange) tick(g *Group) {
 	}
 }
 
-// changeAnswered takes in what the leader says of a change.
+// changeAnswered handles the leader's response to a change.
 func (g *Group) changeAnswered(a raft.ChangeAnswer) {
 	for c := range waitersOf[*MembersChange](g) {
 		if c.change.ID == a.ID && !c.follows {
@@ -151,21 +150,20 @@ func (g *Group) changeAnswered(a raft.ChangeAnswer) {
 	}
 }
 
-// answered takes in what the leader says of this change: err is nil if the leader has taken it on.
+// answered handles the leader's response to this change: err is nil if the leader has accepted it.
 func (c *MembersChange) answered(g *Group, err error) {
 	var e *raft.ChangeError
 	switch {
 	case err == nil:
 		c.accepted, c.taken = true, true
-	case c.seen: // the answer is late: the log has told more
+	case c.seen: // the response is late: the log has shown more
 	case errors.As(err, &e) && e.Reason == raft.ChangeStale && (c.taken || c.asks > 1):
-		// A leader has taken this change on, or may have, and its answer was lost. So this change may have been
-		// made, and then another one. The log will tell, unless a snapshot takes the place of that part of the
-		// log.
+		// A leader has accepted this change, or may have, and its response was lost. So this change may have been made,
+		// and then another one. The log will show that, unless a snapshot replaces that part of it.
 		c.stale = fmt.Errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
 		if g.committed.Change != c.change.Base {
-			c.end(c.stale) // a later configuration is applied here already: the log may tell nothing more
+			c.end(c.stale) // a later configuration is applied here already: the log may show nothing more
 		}
 	case errors.As(err, &e) && e.Reason != raft.ChangeBusy && e.Reason != raft.ChangeNotLeader:
 		c.end(err)
@@ -174,8 +172,8 @@ func (c *MembersChange) answered(g *Group, err error) {
 	}
 }
 
-// configured takes in a configuration that is committed and applied. It is called with all of them in order,
-// except those that a snapshot took the place of.
+// configured handles a configuration that is committed and applied. It is called with all of them in order, except
+// those that a snapshot has replaced.
 func (g *Group) configured(at raft.ConfigurationAt) {
 	if at.Index < g.committed.Index {
 		return // followCommitted was ahead of the applier

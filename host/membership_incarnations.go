@@ -6,26 +6,25 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// shown remembers which data folders the connections of peers have shown since the start. Mostly it is one folder for
-// each peer, the one that all groups know, and a group whose members change has no reason to have the transport ask
-// about its connections again (Recheck). That would ask all groups: with thousands of them it would take longer than
-// all else.
+// shown remembers the incarnations that peers have presented since the start. Usually each peer has one, which all
+// groups know, and then a membership change needs no Recheck of the connections. Recheck asks all groups, which with
+// thousands of them would dominate everything else.
 type shown struct {
 	mu    sync.Mutex
-	peers map[raft.NodeID]shownFolder
+	peers map[raft.NodeID]shownIncarnation
 	full  bool // some were left out: nothing is known of those that are not there
 }
 
-type shownFolder struct {
+type shownIncarnation struct {
 	incarnation uint64
-	others      bool // there were connections with other folders, too
+	others      bool // there were connections with other incarnations too
 }
 
 // shownMax bounds the peers that are remembered. Strangers can make up as many as they want.
 const shownMax = 1 << 12
 
-// note takes in a connection. It comes before the groups are asked whether they admit it. So a configuration that comes
-// into force meanwhile is either asked, too, or its group finds the connection here.
+// note records a connection, before the groups are asked to admit it. So a configuration that comes into force
+// meanwhile is either asked too, or its group finds the connection here.
 func (s *shown) note(peer raft.NodeID, incarnation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,12 +41,12 @@ func (s *shown) note(peer raft.NodeID, incarnation uint64) {
 		f.incarnation = incarnation
 	}
 	if s.peers == nil {
-		s.peers = map[raft.NodeID]shownFolder{}
+		s.peers = map[raft.NodeID]shownIncarnation{}
 	}
 	s.peers[peer] = f
 }
 
-// mayDiffer reports whether there can be a connection that shows another folder of a member than m says.
+// mayDiffer reports whether a connection may have presented another incarnation of a member than m has.
 func (s *shown) mayDiffer(m raft.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,19 +57,19 @@ func (s *shown) mayDiffer(m raft.Member) bool {
 	return f.others || m.Incarnation != 0 && m.Incarnation != f.incarnation
 }
 
-// isOnly reports whether the peer has shown this folder, and no other.
+// isOnly reports whether the peer has presented this incarnation, and no other.
 func (s *shown) isOnly(peer raft.NodeID, incarnation uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.peers[peer] == shownFolder{incarnation: incarnation}
+	return s.peers[peer] == shownIncarnation{incarnation: incarnation}
 }
 
-// learnFolder tells the core the folder of a member that the group does not know with one, if the host's first group
-// knows it. That group refuses all other folders of this member, so the core could not learn of another one. What the
-// member has shown alone is not enough: it may have been added again since, with another folder.
-func (g *Group) learnFolder(c *raft.ConfigurationAt, member raft.NodeID) (learned bool) {
+// learnIncarnation gives the core a member's missing incarnation, if the host's first group knows it. That group
+// rejects all other incarnations of the member, so the core could not learn another one. What the member has presented
+// is not enough: it may have been added again since, with another data directory.
+func (g *Group) learnIncarnation(c *raft.ConfigurationAt, member raft.NodeID) (learned bool) {
 	h := g.host
-	first := h.directory.first()
+	first := h.registry.first()
 	if first == nil || first == g {
 		return false
 	}
@@ -84,9 +83,9 @@ func (g *Group) learnFolder(c *raft.ConfigurationAt, member raft.NodeID) (learne
 	return true
 }
 
-// recheck has the transport ask again about its connections, if the group may have an objection to one, or does not
-// know the folder of a member, which may be connected. The second can wait for the next tick, when it is done for all
-// groups at once. Called by the shard.
+// recheck has the transport admit its connections again, if the group may object to one, or lacks the incarnation of a
+// member that may be connected. The latter can wait for the next tick, which does it for all groups at once. Called by
+// the shard.
 func (g *Group) recheck() {
 	h := g.host
 	now := g.vouch.words.Load() != nil
@@ -94,7 +93,7 @@ func (g *Group) recheck() {
 	for _, m := range c.Members {
 		if m.ID != h.config.ID {
 			now = now || h.shown.mayDiffer(m)
-			if m.Incarnation == 0 && !g.learnFolder(c, m.ID) {
+			if m.Incarnation == 0 && !g.learnIncarnation(c, m.ID) {
 				h.recheckSoon = true
 			}
 		}
@@ -105,7 +104,7 @@ func (g *Group) recheck() {
 	}
 }
 
-// introductions are the members whose folders a group's core was told of since configuration of came into force.
+// introductions are the members whose incarnations a group's core has received since configuration of came into force.
 // Guarded by its mu.
 type introductions struct {
 	mu      sync.Mutex

@@ -7,12 +7,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// followConfiguration makes the transport follow the members of c, the configuration that is in force. If c is
-// nil, it has not changed. Called by the shard.
+// followConfiguration updates the transport's peers to the members of c, the configuration in force. A nil c means that
+// it has not changed. Called by the shard.
 //
-// Everything that Admit looks at is stored before the transport asks about its connections again. Otherwise Admit
-// could accept one by what was stored before. Nobody would ask about it again, and everything that comes from its
-// data folder would count.
+// Everything that Admit reads is stored before the transport rechecks its connections. Otherwise Admit could accept one
+// on stale data, it would never be rechecked, and messages from the wrong incarnation would count.
 func (g *Group) followConfiguration(c *raft.ConfigurationAt) {
 	if c != nil {
 		g.configuration.Store(c)
@@ -37,8 +36,8 @@ type peerAddress struct {
 	stays   uint64 // how many ticks the transport keeps it after that
 }
 
-// followMembers tells the transport who the members of a group are, if they have changed. It keeps those that have left
-// for a while, because a leader still tells them that they have.
+// followMembers gives the transport the members of a group, if they have changed. It keeps removed members for a while,
+// because the leader still has to notify them.
 func (h *Host) followMembers(g *Group, are []raft.Member) {
 	was := g.followed
 	g.followed = nil

@@ -2,14 +2,14 @@ package host
 
 import "github.com/balsa-raft/balsa/raft"
 
-// What the core is told about state machines, so that it promotes no learner that is too old, and transfers leadership
+// The core gets reports about state machines, so that it promotes no learner that is too old, and transfers leadership
 // to no member without state: see raft.MachineReport.
 
-// leveled is a Machine that records the version of commands in its own state, and not in the table of sessions. The
-// server's store does, as its feature level.
+// leveled is a Machine that records the command version in its own state, and not in the session table. The server's
+// store does, as its feature level.
 type leveled interface {
-	// FeatureLevels returns the highest level that the machine knows, and the highest that it has applied. Both are
-	// zero if it has no levels.
+	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
+	// Both are zero if it has no levels.
 	FeatureLevels() (known, inUse uint32)
 }
 
@@ -19,7 +19,7 @@ type versionAsker interface {
 	AskVersion(member raft.NodeID, respond func(version uint32))
 }
 
-// startReports makes the first report. Called by Join, once the machine is restored.
+// startReports makes the first report. Called by Join, once the state machine is restored.
 func (g *Group) startReports() {
 	known := knownVersion(g.machine)
 	if l, ok := g.machine.(leveled); ok {
@@ -32,7 +32,7 @@ func (g *Group) startReports() {
 	g.reportMachine()
 }
 
-// noteFeatureLevel is called by the applier. The shard must not call the machine, which may block.
+// noteFeatureLevel is called by the applier. The shard must not call the state machine, which may block.
 func (g *Group) noteFeatureLevel() {
 	if g.leveled != nil {
 		_, inUse := g.leveled.FeatureLevels()
@@ -40,7 +40,7 @@ func (g *Group) noteFeatureLevel() {
 	}
 }
 
-// reportMachine tells the core what has changed. Called by the shard, as is askVersion.
+// reportMachine reports changes to the core. Called by the shard, as is askVersion.
 func (g *Group) reportMachine() {
 	now := g.report
 	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.refill.lacks.Load()
@@ -58,5 +58,5 @@ func (g *Group) askVersion(peer raft.NodeID) {
 		asker.AskVersion(peer, respond)
 		return
 	}
-	respond(g.report.VersionInUse) // nobody can ask, and it would stay a learner forever: its probation has to do
+	respond(g.report.VersionInUse) // there is no way to ask: rely on its probation, or it stays a learner
 }

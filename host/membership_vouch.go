@@ -7,11 +7,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// vouch holds what voters have said about the data folders of leaders. A voter vouches for a leader that the
-// configuration here records with another folder, because it is older: raft/vouch.go has the story. There is at
-// most one Vouch for each member. The shard writes them; Admit and Receive read them.
+// vouch holds what voters have reported about the incarnations of leaders. A voter vouches for a leader that an
+// outdated local configuration records with another incarnation: see raft/vouch.go. There is at most one Vouch for each
+// member. The shard writes them; Admit and Receive read them.
 type vouch struct {
-	words atomic.Pointer[[]raft.Vouch] // never changed in place; nil: none
+	words atomic.Pointer[[]raft.Vouch] // copy-on-write; nil: none
 }
 
 func (v *vouch) load() []raft.Vouch {
@@ -21,7 +21,7 @@ func (v *vouch) load() []raft.Vouch {
 	return nil
 }
 
-// folder returns the data folder that member m must have, or zero if any will do.
+// folder returns the incarnation that member m must have, or zero if any will do.
 func (v *vouch) folder(m raft.Member) uint64 {
 	for _, of := range v.load() {
 		if of.ID == m.ID && m.Incarnation != 0 {
@@ -31,7 +31,7 @@ func (v *vouch) folder(m raft.Member) uint64 {
 	return m.Incarnation
 }
 
-// keep stores what was said of a member, in place of what was said of it earlier.
+// keep stores a member's Vouch, and replaces its earlier one.
 func (v *vouch) keep(said raft.Vouch) {
 	words := slices.DeleteFunc(slices.Clone(v.load()), func(of raft.Vouch) bool { return of.ID == said.ID })
 	words = append(words, said)
@@ -54,12 +54,12 @@ func (v *vouch) end(commit raft.Index) (ended bool) {
 	return true
 }
 
-// vouchedFor takes in under which data folder a voter knows its leader. Of two Vouches for one member the one with
+// vouchedFor records the incarnation under which a voter knows its leader. Of two Vouches for one member, the one with
 // the later entry counts.
 func (g *Group) vouchedFor(said raft.Vouch) {
 	m, _ := g.configuration.Load().Member(said.ID)
 	if m.Incarnation == 0 || m.Incarnation == said.Incarnation {
-		return // Admit accepts this folder already
+		return // Admit accepts this incarnation already
 	}
 	for _, of := range g.vouch.load() {
 		if of.ID == said.ID && of.Index >= said.Index {
@@ -67,7 +67,7 @@ func (g *Group) vouchedFor(said raft.Vouch) {
 		}
 	}
 	g.vouch.keep(said)
-	g.host.transport.Recheck() // the former folder may be connected, and is refused from now on
+	g.host.transport.Recheck() // the former incarnation may be connected, and must be rejected now
 }
 
 // leadsOnly reports whether a peer was accepted only because a voter has vouched for it. Then it may lead this

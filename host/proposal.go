@@ -109,7 +109,7 @@ func (g *Group) register(p *Proposal) (alone bool, err error) {
 			"together, the limit is %d",
 			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
 	}
-	if err := p.takePlace(); err != nil {
+	if err := p.assignPosition(); err != nil {
 		return false, err
 	}
 	g.lastID++

@@ -2,14 +2,13 @@ package host
 
 import "github.com/balsa-raft/balsa/raft"
 
-// gather is where commands wait, so that more of them go into one batch.
+// batcher delays commands so that batches get larger.
 //
-// A batch of few commands costs nearly as much as one of many: a sync on each member, and the messages between
-// them. So a leader follows Nagle's rule: while commands are under way, new ones wait as long as they are fewer
-// than those. When the commands under way are applied here, their callers often have the next ones, and all of
-// them go together. Other members do the same with the commands that they forward. No command waits longer than
-// until the next tick.
-type gather struct {
+// A small batch costs nearly as much as a large one: an fsync on each member, and the messages between them. So a
+// leader follows Nagle's algorithm: while commands are in flight, new ones wait as long as they are fewer than those.
+// When the commands in flight are applied, their callers often have the next ones, and all of them go together.
+// Followers do the same with the commands that they forward. No command waits beyond the next tick.
+type batcher struct {
 	forwards []forwarded // from other members; commands that were proposed here wait in Group.held
 	commands int         // in them
 	bytes    int         // of them
@@ -22,11 +21,10 @@ type forwarded struct {
 	message raft.ForwardProposals
 }
 
-// gatherBytesMax bounds what is gathered, with an overhead for each command. A batch of this size is worth its own
-// sync.
+// gatherBytesMax bounds the delayed commands, with an overhead for each. A batch of this size is worth its own fsync.
 const gatherBytesMax = 1 << 20
 
-func (q *gather) put(from raft.NodeID, m raft.ForwardProposals) {
+func (q *batcher) put(from raft.NodeID, m raft.ForwardProposals) {
 	q.forwards = append(q.forwards, forwarded{from: from, message: m})
 	q.commands += len(m.Commands)
 	q.bytes += proposalOverhead // else messages without commands could fill the memory
@@ -35,16 +33,16 @@ func (q *gather) put(from raft.NodeID, m raft.ForwardProposals) {
 	}
 }
 
-// gathers reports whether commands are to wait. Called by the shard.
-func (g *Group) gathers() bool {
-	q := &g.gather
-	fewer := len(g.held)+q.commands < g.underWay()
+// isBatching reports whether commands are to wait. Called by the shard.
+func (g *Group) isBatching() bool {
+	q := &g.batcher
+	fewer := len(g.held)+q.commands < g.inFlight()
 	return fewer && g.heldBytes+q.bytes < gatherBytesMax && q.passed == g.host.shard.ticks
 }
 
-// underWay returns how many commands are on their way to the state machine here: on a leader all, on other members
+// inFlight returns how many commands are on their way to the state machine here: on a leader all, on other members
 // those that were proposed here.
-func (g *Group) underWay() int {
+func (g *Group) inFlight() int {
 	if g.raft.Leader() == g.host.config.ID {
 		return g.raft.UnderWay()
 	}
@@ -53,10 +51,10 @@ func (g *Group) underWay() int {
 	return len(g.waiting) - len(g.held)
 }
 
-// proposeGathered gives the core all commands that wait here, unless they are to wait for more. Called by the shard.
-func (g *Group) proposeGathered() {
-	q := &g.gather
-	if g.gathers() {
+// proposeBatch gives the core all commands that wait here, unless they are to wait for more. Called by the shard.
+func (g *Group) proposeBatch() {
+	q := &g.batcher
+	if g.isBatching() {
 		return
 	}
 	q.passed = g.host.shard.ticks

@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// underWay is a leader whose state machine has not executed the commands a and b yet.
-func underWay(t *testing.T) (*cluster, *member) {
+// inFlight is a leader whose state machine has not executed the commands a and b yet.
+func inFlight(t *testing.T) (*cluster, *member) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
 	m.stalled[PartApplier] = true
@@ -23,7 +23,7 @@ func underWay(t *testing.T) (*cluster, *member) {
 // TestFewCommandsWaitForThoseUnderWay: two commands are under way. A new one waits for them, and goes together
 // with the next commands of their callers, and with the commands that came from other members.
 func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
-	c, m := underWay(t)
+	c, m := inFlight(t)
 	c.member(2).propose("c")
 	c.settle()
 	expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(3))
@@ -35,13 +35,13 @@ func TestFewCommandsWaitForThoseUnderWay(t *testing.T) {
 	c.settle()
 	expect(t, "entries in each batch", len(watcher.batches), 1)
 	c.expectExecuted("a", "b", "c", "d")
-	left := &m.group.gather
+	left := &m.group.batcher
 	expect(t, "messages, commands and bytes that still count",
 		fmt.Sprint(len(left.forwards), left.commands, left.bytes), "0 0 0")
 }
 
 func TestAsManyCommandsGoAtOnce(t *testing.T) {
-	c, m := underWay(t)
+	c, m := inFlight(t)
 	c.member(2).propose("c")
 	c.settle()
 	m.propose("d")
@@ -51,11 +51,11 @@ func TestAsManyCommandsGoAtOnce(t *testing.T) {
 
 // TestMessagesThatAreGatheredAreBounded: those without commands, too.
 func TestMessagesThatAreGatheredAreBounded(t *testing.T) {
-	_, m := underWay(t)
+	_, m := inFlight(t)
 	for range 2 * gatherBytesMax / proposalOverhead {
 		m.receive(2, raft.ForwardProposals{Term: m.term(), Stream: 1, Seq: 1 << 40})
 		m.step(PartShard)
-		if n := len(m.group.gather.forwards); n > gatherBytesMax/proposalOverhead {
+		if n := len(m.group.batcher.forwards); n > gatherBytesMax/proposalOverhead {
 			t.Fatalf("%d messages wait", n)
 		}
 	}
@@ -63,7 +63,7 @@ func TestMessagesThatAreGatheredAreBounded(t *testing.T) {
 
 func TestManyBytesGoAtOnce(t *testing.T) {
 	for _, at := range []raft.NodeID{1, 2} {
-		c, m := underWay(t)
+		c, m := inFlight(t)
 		c.member(at).propose(strings.Repeat("c", gatherBytesMax))
 		c.settle()
 		expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(4))
@@ -73,7 +73,7 @@ func TestManyBytesGoAtOnce(t *testing.T) {
 // TestACommandWaitsForATickAtMost: a state machine that takes long holds up nobody's log.
 func TestACommandWaitsForATickAtMost(t *testing.T) {
 	for _, at := range []raft.NodeID{1, 2} {
-		c, m := underWay(t)
+		c, m := inFlight(t)
 		c.member(at).propose("c")
 		c.settle()
 		expect(t, "the log ends in", m.group.Status().LastIndex, raft.Index(3))
@@ -84,7 +84,7 @@ func TestACommandWaitsForATickAtMost(t *testing.T) {
 
 // TestAFollowerGathersWhatItForwards: for those of its own callers that wait, and for nobody else's.
 func TestAFollowerGathersWhatItForwards(t *testing.T) {
-	c, _ := underWay(t)
+	c, _ := inFlight(t)
 	m := c.member(2)
 	for _, command := range []struct {
 		name     string
@@ -100,7 +100,7 @@ func TestAFollowerGathersWhatItForwards(t *testing.T) {
 
 // TestANewLeaderGathersNothingBehindOldCommands: its callers have waited long enough.
 func TestANewLeaderGathersNothingBehindOldCommands(t *testing.T) {
-	c, _ := underWay(t)
+	c, _ := inFlight(t)
 	m := c.member(2)
 	m.stalled[PartApplier] = true
 	c.depose(1, 2)

@@ -16,9 +16,9 @@ type drain struct {
 	applying time.Duration // how long committed entries have waited for the state machine
 }
 
-// Drain refuses proposals from now on, and waits until those that are here have ended, but for an election timeout
-// at most, and for the state machine no longer than drainApplyMax. Unless it gives up, a host that is closed after that
-// leaves no caller without an outcome that it could have had.
+// Drain rejects new proposals, and waits for the pending ones to complete: at most an election timeout, and for the
+// state machine at most drainApplyMax. Unless it times out, closing the host afterwards leaves no caller with an
+// avoidable unknown outcome.
 //
 // From now on the member declines leadership transfers. If it is a candidate already, Drain also waits for the
 // election: if it stopped after the others had voted, they would have no leader for an election timeout.
@@ -36,7 +36,7 @@ func (g *Group) beginDrain() *drain {
 // begin does nothing: the same step calls followDrains.
 func (d *drain) begin(*Group) {}
 
-// tick gives up when the time is over. Drain does not tell its caller.
+// tick ends the wait at the timeout. Drain does not report that.
 func (d *drain) tick(g *Group) {
 	if g.applied < g.raft.Status().CommitIndex {
 		d.applying += g.host.config.Tick

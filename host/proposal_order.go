@@ -9,20 +9,20 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Order is a row of proposals of one caller, which take effect one after the other. A proposal takes effect only if
-// all before it have.
+// Order is a sequence of one caller's proposals, which take effect in order. A proposal takes effect only if all before
+// it have.
 //
-// Within a term the core keeps the order by itself. It gives the leader of that term what it was given, in turn, and if
-// the leader refuses one proposal, it refuses all after it. Between terms it does not: what a leader has lost is
-// proposed again, and would come after what was proposed meanwhile. So while the fate of some proposals of the row is
-// not known, the core is given later ones only in the same term: see apart.
+// Within a term the core keeps the order itself: it forwards proposals to that term's leader in order, and a leader
+// that rejects one rejects all after it. Across terms it does not: what a leader has lost is proposed again, and would
+// come after newer proposals. So while the outcome of some proposals is unknown, the core gets later ones only in the
+// same term: see apart.
 //
-// A proposal that ends with an error breaks the row. Of those after it, the ones that may be in a log go on, because
-// they take effect only if it has. The others end, and no more are taken.
+// A proposal that fails breaks the sequence. Later ones that may be in a log continue, because they take effect only if
+// it has. The others fail, and no more are accepted.
 //
-// Each group has its own orders. The zero Order is ready.
+// An Order belongs to one group. The zero Order is ready to use.
 type Order struct {
-	// Guarded by Group.mu. A proposal's place is its number in the row, from 1.
+	// Guarded by Group.mu. A proposal's position is its number in the sequence, from 1.
 	last     uint64    // the last that was handed in
 	given    uint64    // up to here the core was given them
 	term     raft.Term // in which it was given the last of these
@@ -31,15 +31,14 @@ type Order struct {
 	err      error     // that error
 
 	// Owned by the shard.
-	held  uint64 // the highest place that was ever held
+	held  uint64 // the highest position that was ever held
 	ready uint64 // scratch of apart
 	pass  uint64 // the call of apart that has set ready
 }
 
-// ProposeInOrder is Propose for the next proposal of a row. Only one goroutine at a time calls it for the same row.
+// ProposeInOrder is Propose for the next proposal of a sequence. It must not be called concurrently for one Order.
 //
-// If the group has no room for the proposal, ProposeInOrder calls wait, and tries again if that reports true. Any error
-// breaks the row.
+// If the group is overloaded, it calls wait, and retries if that reports true. Any error breaks the sequence.
 func (g *Group) ProposeInOrder(o *Order, p *Proposal, wait func() bool) error {
 	p.order = o
 	err := g.Propose(p)
@@ -64,8 +63,8 @@ func (o *Order) failure() error {
 	return Outcome(ErrNotCommitted, fmt.Errorf("an earlier command in the pipeline has failed: %w", o.err))
 }
 
-// takePlace gives a proposal that is handed in its place in its row. Called with mu held.
-func (p *Proposal) takePlace() error {
+// assignPosition gives a new proposal its position in its sequence. Called with mu held.
+func (p *Proposal) assignPosition() error {
 	o := p.order
 	if o == nil {
 		return nil
@@ -78,7 +77,7 @@ func (p *Proposal) takePlace() error {
 	return nil
 }
 
-// wasGiven takes in that the core was given the proposal in this term. Called with mu held.
+// wasGiven records that the core received the proposal in this term. Called with mu held.
 func (p *Proposal) wasGiven(t raft.Term) {
 	p.term = t
 	if p.order != nil {
@@ -86,14 +85,14 @@ func (p *Proposal) wasGiven(t raft.Term) {
 	}
 }
 
-// isCommitted takes in that the proposal's entry is committed. Called with mu held.
+// isCommitted records that the proposal's entry is committed. Called with mu held.
 func (p *Proposal) isCommitted() {
 	if p != nil && p.order != nil {
 		p.order.executed = p.place
 	}
 }
 
-// breakOrder takes in that the proposal at a place has ended with an error. Called with mu held.
+// breakOrder records that the proposal at a position has failed. Called with mu held.
 func (g *Group) breakOrder(o *Order, place uint64, err error) {
 	if o.broken != 0 && o.broken < place {
 		return
@@ -159,7 +158,7 @@ func (g *Group) apart() (wait []*Proposal) {
 		return true
 	})
 	if refuses {
-		g.takenBack = true // so that they are looked at again as soon as it is known what was refused
+		g.takenBack = true // so that they are checked again once it is known what was rejected
 	}
 	return wait
 }

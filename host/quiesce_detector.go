@@ -8,29 +8,28 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// failureDetector watches the hosts of other members for the groups that sleep. Two hosts send each other a raft.Beat
-// with each interval of heartbeats, as long as one of them has a group that sleeps, or is about to, and that the other
-// one has, too. The shard owns it.
+// failureDetector monitors the hosts of other members on behalf of quiescent groups. Two hosts exchange a raft.Beat per
+// heartbeat interval while they share a group that is quiescent, or about to be, on one of them. The shard owns it.
 //
-// A group wakes if a host falls silent on which it depends, or if its leader's host has restarted or has stopped a
-// group. Thousands of groups can depend on one host. They wake one after the other over an election timeout: had they
-// been awake, their elections would have been as far apart. A group that gets a call meanwhile wakes at once.
+// A group wakes if a host on which it depends falls silent, or if its leader's host has restarted or stopped a group.
+// Thousands of groups can depend on one host. Their wake-ups are spread over an election timeout, as their elections
+// would have been. A group that gets a call meanwhile wakes at once.
 type failureDetector struct {
-	began      bool // the first tick has passed
-	neighbours []*neighbour
-	stops      uint64 // how many groups have stopped here whose followers may be quiescent
+	began     bool // the first tick has passed
+	peerHosts []*peerHost
+	stops     uint64 // how many groups have stopped here whose followers may be quiescent
 
 	due     []*Group // groups that are to wake
 	portion int      // so many of them do with each tick
-	looked  uint64   // Shard.ticks when the groups that sleep were last looked at
+	looked  uint64   // Shard.ticks when the quiescent groups were last checked
 }
 
-// neighbour is another host. Times are Shard.ticks, and zero is never.
-type neighbour struct {
-	id       raft.NodeID
-	sleepers int    // groups that rest here and have it as a member
-	asked    uint64 // when a group that is about to fall asleep last needed it
-	wants    uint64 // when it last said that it needs beats
+// peerHost is another host. Times are Shard.ticks, and zero is never.
+type peerHost struct {
+	id        raft.NodeID
+	quiescent int    // groups that rest here and have it as a member
+	asked     uint64 // when a group that is about to quiesce last needed it
+	wants     uint64 // when it last said that it needs beats
 
 	boot    uint64 // raft.Beat.Boot
 	began   uint64 // when its last restart was first heard of
@@ -39,26 +38,26 @@ type neighbour struct {
 	heard   uint64 // when that beat came
 	echo    uint64 // when the last beat was sent that it has heard from this host
 
-	silent, deaf bool // whether heard and echo were too long ago when the groups that sleep were last looked at
+	silent, deaf bool // whether heard and echo had timed out at the last check
 }
 
-// neighbour returns what is known of a host.
-func (l *failureDetector) neighbour(id raft.NodeID) *neighbour {
-	for _, n := range l.neighbours {
+// peerHost returns what is known of a host.
+func (l *failureDetector) peerHost(id raft.NodeID) *peerHost {
+	for _, n := range l.peerHosts {
 		if n.id == id {
 			return n
 		}
 	}
-	n := &neighbour{id: id}
-	l.neighbours = append(l.neighbours, n)
+	n := &peerHost{id: id}
+	l.peerHosts = append(l.peerHosts, n)
 	return n
 }
 
-// countSleeper counts a group that begins to rest, or no longer does, for all its members.
-func (l *failureDetector) countSleeper(g *Group, by int) {
+// countQuiescent counts a group that is parked or unparked, for all its members.
+func (l *failureDetector) countQuiescent(g *Group, by int) {
 	for _, m := range g.raft.Configuration().Members {
 		if m.ID != g.host.config.ID {
-			l.neighbour(m.ID).sleepers += by
+			l.peerHost(m.ID).quiescent += by
 		}
 	}
 }
@@ -71,17 +70,17 @@ func (s *Shard) watch() {
 	l, first := &s.detector, &s.groups[0].raft
 	timeout := uint64(first.ElectionTicks())
 	changed, silent := false, false
-	for _, n := range l.neighbours {
+	for _, n := range l.peerHosts {
 		was := *n
 		n.silent, n.deaf = s.since(n.heard) >= timeout, s.since(n.echo) >= timeout
-		changed = changed || n.sleepers > 0 && (*n != was || max(n.began, n.stopped) == s.ticks-1)
-		silent = silent || n.sleepers > 0 && (n.silent || n.deaf)
+		changed = changed || n.quiescent > 0 && (*n != was || max(n.began, n.stopped) == s.ticks-1)
+		silent = silent || n.quiescent > 0 && (n.silent || n.deaf)
 	}
 	if changed || silent && s.ticks-l.looked >= timeout {
 		l.looked = s.ticks
 		for _, first := range []bool{true, false} {
 			for _, g := range s.groups {
-				if g.nap.rests && s.isNext(g) == first {
+				if g.quiescence.parked && s.isNext(g) == first {
 					s.lookAfter(g)
 				}
 			}
@@ -111,8 +110,8 @@ func (s *Shard) isNext(g *Group) bool {
 
 // lookAfter has a group wake soon if it rests and must not go on.
 func (s *Shard) lookAfter(g *Group) {
-	if g.nap.rests && !g.nap.due && s.mustWake(g) {
-		g.nap.due = true
+	if g.quiescence.parked && !g.quiescence.due && s.mustWake(g) {
+		g.quiescence.due = true
 		s.detector.due = append(s.detector.due, g)
 	}
 }
@@ -122,8 +121,8 @@ func (s *Shard) wakeDue() {
 	l := &s.detector
 	n := min(max(1, l.portion), len(l.due))
 	for _, g := range l.due[:n] {
-		g.nap.due = false
-		if g.nap.rests && g.Err() == nil && s.mustWake(g) {
+		g.quiescence.due = false
+		if g.quiescence.parked && g.Err() == nil && s.mustWake(g) {
 			s.activate(g)
 		}
 	}
@@ -133,8 +132,8 @@ func (s *Shard) wakeDue() {
 // beat sends a beat to each host that needs it, or that is needed here.
 func (s *Shard) beat(timeout uint64) {
 	epoch := s.host.config.Epoch
-	for _, n := range s.detector.neighbours {
-		needed := n.sleepers > 0 || s.since(n.asked) < timeout
+	for _, n := range s.detector.peerHosts {
+		needed := n.quiescent > 0 || s.since(n.asked) < timeout
 		if needed || s.since(n.wants) < timeout {
 			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
@@ -142,13 +141,12 @@ func (s *Shard) beat(timeout uint64) {
 	}
 }
 
-// heardBeat takes in a beat. Those of hosts that are no members of any group here are dropped: they could fill the
-// memory.
+// heardBeat handles a beat. It drops those of hosts that are in no group here, which could exhaust the memory.
 func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	if !slices.ContainsFunc(s.groups, func(g *Group) bool { _, ok := g.raft.Configuration().Member(from); return ok }) {
 		return
 	}
-	n := s.detector.neighbour(from)
+	n := s.detector.peerHost(from)
 	switch {
 	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= datadir.EpochStep/2: // starts are epochStep apart
 		n.boot, n.began, n.at = b.Boot, s.ticks, 0
@@ -168,9 +166,9 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	}
 }
 
-// broke takes in that the connection to a host broke, or could not be made. The next beat proves that it is back.
+// broke records that the connection to a host broke, or could not be made. The next beat proves that it is back.
 func (s *Shard) broke(id raft.NodeID) {
-	for _, n := range s.detector.neighbours {
+	for _, n := range s.detector.peerHosts {
 		if n.id == id {
 			n.heard, n.echo = 0, 0
 		}

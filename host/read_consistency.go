@@ -33,11 +33,11 @@ var (
 	Monotonic    = Level{kind: monotonic}
 )
 
-// AtLeast is the level of a state machine that has executed entry i.
+// AtLeast is the level of a state machine that has applied entry i.
 func AtLeast(i raft.Index) Level { return Level{kind: atLeast, index: i} }
 
-// AtMostOld is the level of a state machine that reflects all that was committed anywhere until age before the
-// read began, by this member's clock.
+// AtMostOld is the level of a state machine that reflects everything committed anywhere up to age before the read
+// started, by this member's clock.
 func AtMostOld(age time.Duration) Level { return Level{kind: atMostOld, age: age} }
 
 func (l Level) String() string {

@@ -8,16 +8,16 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// catchUp says whether this member reflects all that was committed anywhere before it started. Its disk cannot
-// tell: before the start the member may have executed, and shown, entries of which now only other members know
-// that they are committed. The first read since the start that a majority confirms can tell.
+// catchUp tracks whether this member reflects everything that was committed before it started. Its disk does not show
+// that: it may have applied and served entries whose commit only other members remember. The first read since the start
+// that a quorum confirms does.
 type catchUp struct {
-	done atomic.Bool   // set by the shard, and never taken back: from then on the machine only goes forward
+	done atomic.Bool   // set by the shard, and never cleared: from then on the state only advances
 	to   atomic.Uint64 // the entry that such a read waits for; zero while none is known
 
 	// Owned by the shard.
 	waiting []*Read // of level Monotonic
-	asked   bool    // a linearizable read has begun on behalf of all of them
+	asked   bool    // a linearizable read has started on behalf of all of them
 }
 
 var errNotLearned = errors.New("balsa: this member has not learned the commit index from the leader since its start, " +
@@ -39,7 +39,7 @@ func (g *Group) awaitCaughtUp(r *Read) {
 	}
 }
 
-// caughtUp takes in that a read has ended that a majority has confirmed since the start.
+// caughtUp records the completion of a read that a quorum has confirmed since the start.
 func (g *Group) caughtUp() {
 	c := &g.catchUp
 	if c.done.Swap(true) {

@@ -138,7 +138,7 @@ func (h *Host) stopping() bool {
 // same error.
 func (h *Host) Close() error {
 	h.closing.Do(func() {
-		h.directory.close()
+		h.registry.close()
 		if h.shells.stop != nil {
 			close(h.shells.stop)
 			h.shells.stopped.Wait()

@@ -21,8 +21,8 @@ type Sender struct {
 	inbox   *queue.Inbox[sendWork]
 	batch   []sendWork // scratch
 	streams []*stream
-	loads   []loadWork // that wait: at most one for each member and group
-	offers  []*offer   // at most one for each group
+	loads   []loadWork  // that wait: at most one for each member and group
+	offers  []*outgoing // at most one for each group
 
 	chunks  tokenBucket
 	served  uint64 // chunks so far
@@ -33,31 +33,31 @@ type Sender struct {
 // sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a
 // snapshot that was made for others.
 type sendWork struct {
-	group *Group
-	peer  raft.NodeID
-	reply *raft.InstallSnapshotReply
-	load  *raft.Load
-	offer *snapshot.Meta
+	group    *Group
+	peer     raft.NodeID
+	reply    *raft.InstallSnapshotReply
+	load     *raft.Load
+	outgoing *snapshot.Meta
 
 	barrier bool // see group_leave.go
 }
 
 // stream is a snapshot on its way to a member.
 type stream struct {
-	group   *Group
-	peer    raft.NodeID
-	term    raft.Term   // the stream ends with it
-	leader  raft.NodeID // of term: this member, or a peer that has lost its state
-	file    *snapshot.Stream
-	sent    uint64
-	served  uint64 // Sender.served at its last chunk
-	there   uint64 // bytes that the member has, as it says
-	repeats int    // answers in a row that have brought nothing new
-	began   time.Duration
-	moved   time.Duration
-	retried time.Duration // when chunks were last sent again
-	looked  bool          // the file was checked for damage
-	offered bool          // the file is an offer
+	group       *Group
+	peer        raft.NodeID
+	term        raft.Term   // the stream ends with it
+	leader      raft.NodeID // of term: this member, or a peer that has lost its state
+	file        *snapshot.Stream
+	sent        uint64
+	served      uint64 // Sender.served at its last chunk
+	there       uint64 // bytes that the member has, as it says
+	repeats     int    // answers in a row that have brought nothing new
+	began       time.Duration
+	moved       time.Duration
+	retried     time.Duration // when chunks were last sent again
+	looked      bool          // the file was checked for damage
+	outgoingFor bool          // the file is an offer
 }
 
 const (
@@ -82,8 +82,8 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 			s.barrier(work.group)
 		case work.load != nil:
 			s.loads = append(s.loads, loadWork{group: work.group, load: *work.load})
-		case work.offer != nil:
-			s.offer(work.group, *work.offer, now)
+		case work.outgoing != nil:
+			s.outgoing(work.group, *work.outgoing, now)
 		case work.reply == nil && raft.NodeID(work.group.leader.Load()) == work.peer:
 			// This member asked for it as the leader of an earlier term. The new leader has not asked for anything.
 		case work.reply == nil:
@@ -107,7 +107,7 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	// could take the whole token bucket, chunk by chunk, as it comes.
 	slices.SortStableFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.served, b.served) })
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.move(st, now) })
-	s.dropOffers(now)
+	s.expireOutgoing(now)
 	return !s.inbox.Empty()
 }
 
@@ -149,9 +149,9 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	file, err := s.newest(g, least)
-	offered := errors.Is(err, errSmall)
-	if offered {
-		file, err = s.offered(g, peer, least, now)
+	outgoingFor := errors.Is(err, errSmall)
+	if outgoingFor {
+		file, err = s.outgoingFor(g, peer, least, now)
 	}
 	if errors.Is(err, errNoOffer) {
 		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
@@ -175,7 +175,7 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	s.streams = append(s.streams, &stream{
-		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now, offered: offered,
+		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now, outgoingFor: outgoingFor,
 	})
 	s.host.logger.Info("sending snapshot", "group", uint64(g.id), "member-id", peer.Hex(),
 		"index", uint64(file.Meta().Index), "bytes", file.Size())
@@ -241,8 +241,8 @@ func (s *Sender) look(st *stream, now time.Duration) {
 		st.giveUp(now)
 		return
 	}
-	if st.looked = true; st.offered {
-		s.lookAtOffer(st, now)
+	if st.looked = true; st.outgoingFor {
+		s.verifyOutgoing(st, now)
 		return
 	}
 	meta := st.file.Meta()
@@ -312,7 +312,7 @@ func (s *Sender) sendChunk(st *stream) bool {
 // end ends a stream and tells the core. The core sees from the member's answers whether it still needs a snapshot.
 func (s *Sender) end(st *stream, now time.Duration) bool {
 	st.file.Close()
-	s.tookOffer(st, now)
+	s.outgoingSent(st, now)
 	if meter := s.host.config.Meter; meter != nil {
 		part := trace.Sending
 		if st.there < st.size() {

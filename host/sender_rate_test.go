@@ -117,7 +117,7 @@ func TestSnapshotsOutrunTheLog(t *testing.T) {
 
 // TestOffersOutrunTheLog: the writer of a snapshot for others rests only while it is well ahead of the log.
 func TestOffersOutrunTheLog(t *testing.T) {
-	rests := func(growsInEach uint64) (n int) {
+	parked := func(growsInEach uint64) (n int) {
 		leader, away := needingSnapshot(t, 4, 0)
 		leader.host.snapshotter.rest = func(*Group) func() error {
 			return func() error {
@@ -130,7 +130,7 @@ func TestOffersOutrunTheLog(t *testing.T) {
 		away.expectRestores(1)
 		return n
 	}
-	if calm, busy := rests(0), rests(pieceBytes); calm < 15 || busy > 3 {
+	if calm, busy := parked(0), parked(pieceBytes); calm < 15 || busy > 3 {
 		t.Errorf("%d rests, and %d if the log grows by a piece in each", calm, busy)
 	}
 }

@@ -122,7 +122,9 @@ func (g *Group) prepareSession(e *raft.Entry) error {
 	case s.Kind != session.KindCommand:
 		g.settle(p, e.Index, nil, nil)
 	case what == session.Apply:
-		g.entries = append(g.entries, Entry{Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a)})
+		g.entries = append(g.entries, Entry{
+			Index: e.Index, Term: e.Term, Command: s.Command, Proposal: p, Answer: (*Answer)(a),
+		})
 	case what == session.Duplicate: // perhaps in this batch, so the answer is looked at after it
 		g.settle(p, a.Index(), a, nil)
 	default:

@@ -67,7 +67,7 @@ type Shard struct {
 	inbox  *queue.Inbox[input]
 	groups []*Group // in the order in which it has heard of them
 
-	stepping sync.Mutex           // held by the goroutine that steps the shard: its own, or another one (see stepInline)
+	stepping sync.Mutex           // held by the goroutine that steps the shard: see stepInline
 	clock    func() time.Duration // for steps in other goroutines; nil if there must be none
 
 	awake    []*Group // those that are ticked: see awakeGroups
@@ -107,12 +107,12 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	for _, g := range s.active {
 		g.active = false
 		if g.Err() == nil {
-			g.proposeGathered()
+			g.proposeBatch()
 			g.askHeld(s.now)
 			s.carryOut(g)
 			s.giveAgain(g)
 			g.followDrains()
-			s.lieDown(g)
+			s.park(g)
 		}
 	}
 	clear(s.active)
@@ -158,7 +158,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.followCommitted()
 	g.checkRemoval()
 	g.askForState()
-	s.maySleep(g)
+	s.mayQuiesce(g)
 	if !waits && !g.raft.IsIdle() {
 		s.enlist(g) // not activate, which would wake a group that has just fallen asleep
 	}
@@ -167,7 +167,7 @@ func (s *Shard) tickGroup(g *Group) {
 // awaitsTick reports whether anything waits here that the next step may bring forward, though nothing comes in.
 func (g *Group) awaitsTick() bool {
 	r := &g.readers
-	return len(g.held)+len(g.gather.forwards)+len(g.waiters)+len(r.held)+len(r.leased)+len(r.asked)+len(r.ready) > 0 ||
+	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+len(r.held)+len(r.leased)+len(r.asked)+len(r.ready) > 0 ||
 		g.lag.awaited > 0 || g.lag.late.Load() || g.refill.lacks.Load() || g.raft.Asleep()
 }
 
@@ -186,7 +186,7 @@ func (s *Shard) activate(g *Group) {
 	if !g.active {
 		s.enlist(g)
 		g.raft.Clock(raft.Nanos(s.now))
-		s.getUp(g)
+		s.unpark(g)
 	}
 }
 
@@ -201,7 +201,7 @@ func (s *Shard) wakeUp() {
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
-		case g.nap.rests: // its core has no lease
+		case g.quiescence.parked: // its core has no lease
 			g.sleptUntil(s.now)
 		default:
 			s.activate(g)
@@ -223,7 +223,7 @@ func (s *Shard) accept(in *input) {
 	case g.Err() != nil:
 		in.refuse(g.Err())
 		return
-	case g.sleepsThrough(in):
+	case g.staysQuiescent(in):
 		return
 	}
 	s.activate(g)
@@ -284,7 +284,7 @@ func (s *Shard) acceptForAll(in *input) {
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
-		case in.kind == inputUnreachable && g.nap.rests: // watch wakes it, if it must wake
+		case in.kind == inputUnreachable && g.quiescence.parked: // watch wakes it, if it must wake
 		case in.kind == inputUnreachable:
 			s.activate(g)
 			g.raft.Unreachable(in.from)
@@ -307,7 +307,7 @@ func (in *input) refuse(err error) {
 
 func (s *Shard) receive(g *Group, in *input) {
 	if m, ok := in.message.(raft.ForwardProposals); ok {
-		g.gather.put(in.from, m)
+		g.batcher.put(in.from, m)
 		return
 	}
 	if !g.leadsTwice(in.from, in.message) && !g.declines(in.message) {

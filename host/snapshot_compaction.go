@@ -8,10 +8,9 @@ import (
 
 // CompactionOptions say when the log is compacted. The zero value is good.
 type CompactionOptions struct {
-	// LogBytes is how much log is written after a snapshot, at least, before the next one is taken; 64 MiB by
-	// default. If the last snapshot was larger than that, its size counts instead. So a large state is not written
-	// again and again for a few commands, and the log never grows much beyond the state (§5.1.2). Small snapshots
-	// come after 8 MiB at the latest: see SoleKeeper.
+	// LogBytes is the minimum growth of the log between two snapshots; 64 MiB by default. If the last snapshot was
+	// larger, its size counts instead. So a large state is not rewritten for a few commands, and the log never grows
+	// much beyond the state (§5.1.2). Metadata-only snapshots come after 8 MiB at the latest: see SoleKeeper.
 	LogBytes int64
 	// TailBytes is how much of the log before a snapshot is kept; 16 MiB by default. A member that was away
 	// briefly then needs no snapshot.
@@ -54,8 +53,8 @@ type compaction struct {
 	total   int64  // bytes of entries applied since start
 	since   int64  // total at the last snapshot
 	asked   int64  // total when a SoleKeeper last wanted no small one
-	small   int64  // how much log comes between two small snapshots; zero: smallLogBytes
-	marks   []mark // places in the log, TailBytes/8 apart, back to where the tail begins
+	small   int64  // the log between two metadata-only snapshots; zero: smallLogBytes
+	marks   []mark // log positions, TailBytes/8 apart, back to the start of the tail
 	share   int64  // how much log the group may keep, for the next snapshot alone; zero: as much as ever
 
 	busy         atomic.Bool  // a snapshot is being written
@@ -68,7 +67,7 @@ type mark struct {
 	total int64
 }
 
-// count takes in what was applied.
+// count accounts for applied entries.
 func (c *compaction) count(es []raft.Entry) {
 	for i := range es {
 		c.total += int64(es[i].Size())
@@ -81,25 +80,26 @@ func (c *compaction) count(es []raft.Entry) {
 	}
 }
 
-// smallLogBytes is how much log comes between two small snapshots of a small state, unless LogBytes is less. With less
-// between them the log's folder gets no smaller, because it shrinks by whole segments.
+// smallLogBytes is the log between two metadata-only snapshots of a small state, unless LogBytes is less. A shorter
+// interval would not shrink the WAL, which is freed in whole segments.
 const smallLogBytes = 8 << 20
 
-// smallLogShare is the part of a large state that comes between them, up to LogBytes. Each Sync makes a machine write
-// what it would rather gather, and then it merges more often.
+// smallLogShare is that interval as a fraction of a large state, up to LogBytes. Each Sync makes a state machine flush
+// early, which adds to its compaction work.
 const smallLogShare = 4
 
-// dueSmall reports whether it is time for a small snapshot.
+// dueSmall reports whether a metadata-only snapshot is due.
 func (c *compaction) dueSmall() bool {
 	return c.total-max(c.since, c.asked) >= min(c.options.LogBytes, max(c.small, smallLogBytes)) && !c.busy.Load()
 }
 
-// fit sets how often small snapshots of a state come.
+// fit sets the interval of metadata-only snapshots for the size of a state.
 func (c *compaction) fit(stateBytes int64) {
 	c.small = min(max(stateBytes/smallLogShare, smallLogBytes), c.options.LogBytes)
 }
 
-// tailBytes is how much of the log is kept. It goes back to the small snapshot before the last one: see chooseSnapshot.
+// tailBytes is how much of the log is kept. It reaches back to the second newest metadata-only snapshot: see
+// chooseSnapshot.
 func (c *compaction) tailBytes() int64 {
 	if c.small <= smallLogBytes {
 		return c.options.TailBytes
@@ -112,8 +112,8 @@ func (c *compaction) due() bool {
 	return c.total-c.since >= max(c.options.LogBytes, c.snapshotSize.Load()) && !c.busy.Load()
 }
 
-// begin starts a snapshot. It returns the last entry that the log can forget once the snapshot is written, or zero
-// if the whole log is tail.
+// begin starts a snapshot. It returns the index up to which the log can be compacted once the snapshot is written, or
+// zero if the whole log is tail.
 func (c *compaction) begin() raft.Index {
 	c.busy.Store(true)
 	c.since, c.share = c.total, 0
@@ -133,7 +133,7 @@ func (c *compaction) squeeze(i raft.Index, share int64) {
 // postpone is called when no snapshot could be taken: the next attempt comes after as much log again.
 func (c *compaction) postpone() { c.since = c.total }
 
-// restart is called when a snapshot has taken the log's place: what was counted is of the former log.
+// restart resets the counts when a snapshot has replaced the log.
 func (c *compaction) restart() { c.since, c.marks = c.total, nil }
 
 // done is called by the snapshotter when a snapshot is written, or given up; then size is zero.

@@ -104,7 +104,7 @@ func (in *incoming) isWhole(meta snapshot.Meta) bool {
 func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) (offset uint64, err error) {
 	in := &g.incoming
 	if in.isWhole(meta) {
-		return c.Size, nil // whole already: the answer was lost
+		return c.Size, nil // complete already: the response was lost
 	}
 	if in.meta.Index != meta.Index || in.meta.Term != meta.Term {
 		in.drop()
@@ -134,9 +134,9 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 	return offset, nil
 }
 
-// forgetOvertaken is called when a snapshot has become whole. It removes the snapshot if this member has a newer
-// one, of entries that it has executed itself. Otherwise the member would keep both until it wrote its next one.
-// If the entries of the newer one are not executed yet, the one that has come may still be needed.
+// forgetOvertaken is called when a received snapshot is complete. It removes that snapshot if this member has a newer
+// one of entries that it has applied itself. Otherwise it would keep both until it wrote the next. If the newer one's
+// entries are not applied yet, the received one may still be needed.
 func (r *Receiver) forgetOvertaken(g *Group, meta snapshot.Meta) {
 	newest, ok, err := r.host.snapshots.Latest(g.id)
 	if err == nil && ok && newest.Index > meta.Index && newest.Index <= g.Executed() {

@@ -11,19 +11,18 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// A machine that has lost its state, and of which this member has no copy, gets a whole snapshot from the leader.
+// A state machine that has lost the only local copy of its state gets a full snapshot from the leader.
 //
-// The member itself has lost nothing: it has its log, its term and its vote. So it goes on voting and appending. Only
-// its machine applies nothing until the snapshot is there. That is of an entry at or after the member's own small
-// snapshot. The host then goes over the entries up to there by itself, as it does at a start, and gives the machine
-// those that come after.
+// The member still has its log, term and vote, so it keeps voting and appending. Only its state machine applies nothing
+// until the snapshot arrives. That is at or after the member's own metadata-only snapshot. The host then processes the
+// entries up to there itself, as at a start, and passes the later ones to the state machine.
 //
-// Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads all the
-// same, because no voter has state, it gets the snapshot from a learner.
+// Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads anyway,
+// because no voter has state, it gets the snapshot from a learner.
 
-// refill is where the machine of a member is that has lost its state. Its values are atomic.
+// refill tracks the recovery of a state machine that has lost its state. Its values are atomic.
 type refill struct {
-	lacks atomic.Bool // the machine has no state; set before the start, and cleared by the applier
+	lacks atomic.Bool // there is no state; set before the start, and cleared by the applier
 	comes atomic.Bool // a snapshot for it is here; set by the receiver, and cleared by the applier if it is too old
 
 	// Owned by the shard.
@@ -31,13 +30,13 @@ type refill struct {
 	ticks int        // since the leader was last asked
 }
 
-// lose takes in that the machine has lost what it had when a small snapshot was made.
+// lose records that the state machine has lost what it had at a metadata-only snapshot.
 func (g *Group) lose(newest snapshot.Meta) {
 	g.refill.lacks.Store(true)
 	g.refill.least = newest.Index
 }
 
-// checkOthers returns an error if the machine has lost its state, and there is no other member that could have it.
+// checkOthers returns an error if the state is lost, and there is no other member that could have it.
 func (g *Group) checkOthers(s *raft.LogState) error {
 	if !g.refill.lacks.Load() {
 		return nil
@@ -59,8 +58,7 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 	return nil
 }
 
-// askForState asks for a snapshot now and then, for a machine that has lost its state. Called by the
-// shard at each tick.
+// askForState periodically requests a snapshot while the state is lost. Called by the shard at each tick.
 func (g *Group) askForState() {
 	r := &g.refill
 	if !r.lacks.Load() || r.comes.Load() {
@@ -75,15 +73,15 @@ func (g *Group) askForState() {
 		holder = g.raft.StateHolder(r.least)
 	}
 	if holder != 0 {
-		// An answer about no snapshot, which says from where on one is wanted. 0.1.0 ignores it, and so does 0.2.0
-		// unless it leads.
+		// An unsolicited reply, with the lowest index that is wanted. 0.1.0 ignores it, and so does 0.2.0 unless it
+		// leads.
 		g.host.transport.Send(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 			Term: g.raft.Term(), Offset: uint64(r.least),
 		}})
 	}
 }
 
-// arrived takes in that a whole snapshot is on this member's disk. Called by the receiver.
+// arrived records that a full snapshot is on this member's disk. Called by the receiver.
 func (g *Group) arrived(m snapshot.Meta) {
 	if g.refill.lacks.Load() && m.Index >= g.refill.least {
 		g.refill.comes.Store(true)
@@ -91,10 +89,10 @@ func (g *Group) arrived(m snapshot.Meta) {
 	}
 }
 
-// refill restores a machine that has lost its state. The host's own part goes on from where it is.
+// refill restores a state machine that has lost its state. The host's own state continues from where it is.
 func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	if !g.refill.lacks.Load() {
-		return // the core has made the snapshot the beginning of the log meanwhile
+		return // the core has reset the log to the snapshot meanwhile
 	}
 	if err := g.restoreMachine(m); err != nil {
 		a.fail(g, err)
@@ -104,7 +102,7 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	g.executed.Store(uint64(m.Index))
 	g.refilled()
 	a.host.shard.inbox.Put(input{kind: inputRefilled, group: g, applied: g.taken}, 0, 0)
-	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the machine
+	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the state machine
 	held := g.unexecuted
 	g.unexecuted = nil
 	for _, work := range held {
@@ -114,14 +112,14 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	}
 }
 
-// refilled takes in that the machine has a state again.
+// refilled records that the state machine is restored.
 func (g *Group) refilled() {
 	if g.refill.lacks.Swap(false) {
 		g.host.logger.Info("state machine restored from snapshot", "group", uint64(g.id))
 	}
 }
 
-// restoreMachine gives the machine its part of a snapshot.
+// restoreMachine passes the state machine its part of a snapshot.
 func (g *Group) restoreMachine(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// Snapshots that a caller asks for. Compact has one taken for the member itself, as it takes them when its log has
-// grown. Copy has one taken for the caller, who reads it.
+// Snapshots on request. Compact takes one for the member itself, as when its log has grown. Copy takes one for the
+// caller to read.
 //
-// A copy is first written to this member's disk, in a folder of its own, and the caller reads it from there. If the
-// machine wrote to the caller instead, a caller that reads slowly would keep it from taking other snapshots, and the
-// log would grow meanwhile. The file is removed when the caller has read it, and at the next start.
+// A copy is first written to a temporary file in a directory of its own. If the state machine wrote to the caller
+// directly, a slow reader would block other snapshots, and the log would grow. The file is removed when the caller has
+// read it, and at the next start.
 
 // Taking is a call of Compact or Copy.
 type Taking struct {
@@ -36,7 +36,7 @@ type Taking struct {
 type takingState uint8
 
 const (
-	takingWaits takingState = iota // until the machine can take a snapshot
+	takingWaits takingState = iota // until the state machine can take a snapshot
 	takingAsked                    // the applier and the snapshotter have it
 	takingOver
 )
@@ -44,14 +44,13 @@ const (
 // copiesMax is how many copies callers can have at a time. Each one is a file of the size of the state.
 const copiesMax = 4
 
-// Compact has a snapshot written that has all that was executed by now, and then has the log forget what is before
-// it, but for the usual tail. Done is closed when the snapshot is durable. If there is such a snapshot, none is
-// written.
+// Compact requests a snapshot of everything applied so far, and then a log compaction, except for the usual tail. Done
+// is closed when the snapshot is durable. If such a snapshot exists, none is written.
 func (g *Group) Compact() *Taking { return g.take(g.Executed(), false) }
 
-// Copy has a whole snapshot written for the caller, of entry least or a later one. It waits until anything was
-// executed: nobody could begin with less. After Done, Read reads the copy. The caller must call Close in the end, or
-// the copy stays on this member's disk.
+// Copy requests a full snapshot for the caller, at index least or later. It waits until at least one entry is applied,
+// because no cluster could be restored from less. After Done, Read reads the copy. The caller must call Close, or the
+// copy stays on disk.
 func (g *Group) Copy(least raft.Index) (*Taking, error) {
 	if g.copies.Add(1) > copiesMax {
 		g.copies.Add(-1)
@@ -72,12 +71,12 @@ func (t *Taking) Done() <-chan struct{} { return t.done }
 // Err says, after Done, why there is no snapshot; nil if there is one.
 func (t *Taking) Err() error { return t.err }
 
-// Index returns, after Done, the last entry that is in the snapshot. After Compact it is less than what was executed
-// if no command came after the last snapshot: that one is as good as another.
+// Index returns the snapshot's index, after Done. After Compact it is below the applied index if no command came after
+// the last snapshot, which then has the same state.
 func (t *Taking) Index() raft.Index { return t.meta.Index }
 
-// Read reads the snapshot of a Copy: the table of sessions, and what the machine has written. Bytes that are damaged
-// on this member's disk are an error.
+// Read reads the snapshot of a Copy: the session table, and then the state machine's data. Corruption on disk is an
+// error.
 func (t *Taking) Read(b []byte) (int, error) { return t.reader.Read(b) }
 
 // Close ends the call. Nothing is left of a copy then, and one that is being written is interrupted.
@@ -107,7 +106,7 @@ func (t *Taking) drop() {
 // begin implements waiter.
 func (t *Taking) begin(g *Group) { t.tick(g) }
 
-// tick implements waiter. It asks the applier again if the machine could take no snapshot when it was last asked.
+// tick implements waiter. It asks the applier again if the state machine could not take a snapshot the last time.
 func (t *Taking) tick(g *Group) {
 	t.mu.Lock()
 	state, left, err := t.state, t.left.Load(), t.failed
@@ -132,7 +131,7 @@ func (t *Taking) putOff() {
 	t.state = takingWaits
 }
 
-// settle ends the work for the call. The shard tells the caller at its next tick. r is the caller's, or nil.
+// settle ends the work for the call. The shard notifies the caller at its next tick. r is the caller's, or nil.
 func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -159,7 +158,7 @@ func (a *Applier) take(g *Group, t *Taking) {
 		return
 	}
 	if g.sole != nil && a.pinSmall(g, i, term) {
-		if !g.placed { // nothing was executed since the machine was restored, and there is no other snapshot
+		if !g.placed { // nothing was applied since the restore, and there is no other snapshot
 			t.settle(newest, nil, nil)
 			return
 		}
@@ -236,5 +235,5 @@ func (c *copies) next(h *Host) (in *snapshot.Store, number raft.Index, err error
 	return c.store, c.last, nil
 }
 
-// copiesName is the folder of the copies, in the data folder.
+// copiesName is the directory of the copies, in the data directory.
 const copiesName = "copies"

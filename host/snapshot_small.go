@@ -12,30 +12,29 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// SoleKeeper is a further interface for a Durable machine whose state need not be on this member a second time.
-// While it says so, the log is compacted by small snapshots: they hold what the host keeps itself, and the place
-// that the machine's state had when it was synced. A member that needs a whole snapshot is sent one that is made
-// for it: see snapshot_outgoing.go.
+// SoleKeeper is a Durable state machine that needs no full snapshots. While it says so, the log is compacted with
+// metadata-only ("small") snapshots: they hold the host's own state, and the applied index that the state machine had
+// synced. A member that needs a full snapshot gets one that is taken for it: see snapshot_outgoing.go.
 //
-// What the machine gives up is the copy of its state. If its disk loses what was synced, the state comes from
-// another member: see snapshot_refill.go.
+// The price is the second copy of the state. If the disk loses what was synced, the state comes from another member:
+// see snapshot_refill.go.
 type SoleKeeper interface {
 	Durable
-	// KeepsAlone reports whether the machine is content with small snapshots from now on, and about how many bytes
-	// a whole one would have. The applier asks before each compaction.
+	// KeepsAlone reports whether metadata-only snapshots suffice from now on, and estimates the size of a full one. The
+	// applier calls it before each compaction.
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 
-// ErrStateLost is wrapped by the error of Join for a machine that lacks what it had synced, if neither this member nor
-// any other has a copy of it.
+// ErrStateLost is wrapped by the error of Join if the state machine has lost what it had synced, and no member has a
+// copy.
 var ErrStateLost = errors.New("the state machine has lost its state")
 
-// ErrStateElsewhere is wrapped by the error of LoadFolder for a machine that does not have the state itself, if the
-// folder does not have it either.
+// ErrStateElsewhere is wrapped by the error of LoadFolder if neither the data directory nor the given state machine has
+// the state.
 var ErrStateElsewhere = errors.New("the state is not in the data directory: the state machine keeps it in files of " +
 	"its own")
 
-// place is the last entry that is part of a machine's state, as the machine says it.
+// place is the applied index and term that a durable state machine reports.
 type place struct {
 	index raft.Index
 	term  raft.Term
@@ -43,15 +42,15 @@ type place struct {
 
 const placeBytes = 16
 
-// write writes the place: what a small snapshot has instead of the machine's state.
+// write writes index and term, which a metadata-only snapshot has instead of the state.
 func (p place) write(w io.Writer) error {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(p.index))
 	_, err := w.Write(binary.LittleEndian.AppendUint64(b, uint64(p.term)))
 	return err
 }
 
-// readPlace returns the place that the machine's state had when a small snapshot was made.
-func readPlace(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error) {
+// readApplied returns the applied index and term in a metadata-only snapshot.
+func readApplied(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error) {
 	r, err := snapshots.Read(m)
 	if err != nil {
 		return p, err
@@ -71,9 +70,9 @@ func readPlace(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error) 
 	return place{raft.Index(le.Uint64(b)), raft.Term(le.Uint64(b[8:]))}, nil
 }
 
-// goesOn returns an error unless a machine with this place can go on from a small snapshot, which was made when
-// the machine was at the place had. No command came between had and the snapshot.
-func (p place) goesOn(had place, m snapshot.Meta) error {
+// canResume returns an error unless a state machine at this index can resume from a metadata-only snapshot that was
+// taken when it was at had. No command came between had and the snapshot.
+func (p place) canResume(had place, m snapshot.Meta) error {
 	switch {
 	case p == had || p.index > m.Index:
 		return nil
@@ -85,10 +84,10 @@ func (p place) goesOn(had place, m snapshot.Meta) error {
 		p.index, p.term, had.index, had.term)
 }
 
-// chooseSnapshot returns the snapshot from which a member goes on whose newest one is small: the newest that the
-// machine has the state for. A machine that has lost the last of what it had synced is brought forward by the log, as
-// long as that goes back to an earlier snapshot, or to its first entry. Then ok is false. If the log does not, the
-// machine needs a state: see snapshot_refill.go.
+// chooseSnapshot returns the snapshot to recover from if the newest one has only metadata: the newest for which the
+// state machine has the state. A state machine that has lost its latest synced writes catches up from the log, if that
+// reaches back to an earlier snapshot or to its first entry. In the latter case ok is false. If the log does not, the
+// state must come from another member: see snapshot_refill.go.
 func (g *Group) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapshot.Meta, ok bool, err error) {
 	for _, m := range slices.Backward(g.host.snapshots.List(g.id)) {
 		if m.Index < s.First-1 {
@@ -97,9 +96,9 @@ func (g *Group) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapsh
 		if !m.Small {
 			return m, true, nil
 		}
-		had, err := readPlace(g.host.snapshots, m)
+		had, err := readApplied(g.host.snapshots, m)
 		if err == nil {
-			err = g.place.goesOn(had, m)
+			err = g.place.canResume(had, m)
 		}
 		switch {
 		case err == nil:
@@ -126,8 +125,8 @@ func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 	return m.Index
 }
 
-// pinSmall has the snapshotter make a small snapshot as of entry i, of term t, the last one that was applied. It
-// reports false if the machine wants a whole one, or only a whole one can be made.
+// pinSmall requests a metadata-only snapshot at the last applied entry, i of term t. It reports false if the state
+// machine wants a full one, or only a full one is possible.
 func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	stateBytes, yes := g.sole.KeepsAlone()
 	if !yes {
@@ -136,14 +135,14 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	}
 	g.compaction.fit(stateBytes)
 	if !g.placed {
-		// The machine was restored, and its place is not known before it executes a command.
+		// The state machine was restored, and its applied index is unknown until it applies a command.
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
 		g.compaction.postpone()
 		return true
 	}
-	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.offered}
+	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.outgoingFor}
 	a.host.snapshotter.put(snapshotWork{
 		group:   g,
 		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Small: true},
@@ -171,12 +170,12 @@ func (g *Group) canSendNewest() bool {
 // spare says how much of the log is kept to spare other members a snapshot.
 type spare struct {
 	upTo  int64      // bytes of log
-	after raft.Index // of the last offer
+	after raft.Index // of the last outgoing snapshot
 }
 
-// compact lets the log forget the entries up to i. As long as it has fewer bytes than spare says, it keeps what a
-// peer still lacks. It is never kept for longer, because a snapshot would then cost less than the log. But a peer that
-// is being sent an offer goes on from there: what comes after the offer is kept until the log has grown so far again.
+// compact compacts the log up to i. While the log is smaller than spare allows, it retains what a peer still needs;
+// beyond that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the
+// entries after it are retained until the log has grown that much again.
 func (g *Group) compact(i raft.Index, s spare) {
 	switch {
 	case g.host.log.GroupBytes(g.id) < s.upTo:

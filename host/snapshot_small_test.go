@@ -141,11 +141,11 @@ func TestOfferIsShared(t *testing.T) {
 		c.fill(leader, 200, 5)
 		c.pass(int(streamTimeout/testTick) + 10)
 	})
-	offer, err := leader.host.offers.Load().Stream(leader.host.offers.Load().List(testGroup)[0])
+	outgoing, err := leader.host.offers.Load().Stream(leader.host.offers.Load().List(testGroup)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer offer.Close()
+	defer outgoing.Close()
 	sent := 0
 	for range 400 {
 		for _, m := range c.members {
@@ -158,11 +158,11 @@ func TestOfferIsShared(t *testing.T) {
 		}
 		c.settle()
 	}
-	if before < 1000 || int64(sent) > offer.Size()-before/2 {
+	if before < 1000 || int64(sent) > outgoing.Size()-before/2 {
 		t.Errorf("n3 had %d bytes of the snapshot, and was sent %d more", before, sent)
 	}
 	c.expectNumbered(205)
-	offer.Close()
+	outgoing.Close()
 	expect(t, "whole snapshots that were taken", leader.keeper.snapshots, 1)
 	leader.expectOffers(0)
 }
@@ -266,7 +266,7 @@ func TestLostStateComesFromTheLeader(t *testing.T) {
 	if led {
 		t.Errorf("it has led: %v, and is %v", led, lost.group.Status())
 	}
-	lost.host.applier.put(applyWork{group: lost.group, offer: 1})
+	lost.host.applier.put(applyWork{group: lost.group, outgoing: 1})
 	lost.work()
 	lost.expectOffers(0)
 	lost.stalled[PartReceiver] = false
@@ -373,7 +373,7 @@ func TestRefusedOfferHoldsNoLog(t *testing.T) {
 	m := c.elect(1)
 	m.keeper.snapshotErr = errors.New("no room")
 	for i := range 100 {
-		m.host.applier.put(applyWork{group: m.group, offer: 1})
+		m.host.applier.put(applyWork{group: m.group, outgoing: 1})
 		c.fill(m, i, 1)
 	}
 	if m.first() < 50 {

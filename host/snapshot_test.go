@@ -511,9 +511,9 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	c.compaction = CompactionOptions{LogBytes: 4*pieceBytes + 1}
 	c.startAll()
 	m := c.elect(1)
-	var rests []int64
+	var parked []int64
 	rest := func() error {
-		rests = append(rests, 0)
+		parked = append(parked, 0)
 		return nil
 	}
 	m.host.snapshotter.rest = func(*Group) func() error { return rest }
@@ -522,7 +522,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		m.propose(strings.Repeat("x", pieceBytes))
 		c.settle()
 	}
-	expect(t, "rests within a snapshot of four pieces and more", len(rests), 4)
+	expect(t, "rests within a snapshot of four pieces and more", len(parked), 4)
 	latest, _, err := m.host.snapshots.Latest(testGroup)
 	if err != nil || latest.Index == 0 {
 		t.Fatalf("the newest is %v: %v", latest, err)

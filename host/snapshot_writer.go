@@ -22,8 +22,8 @@ type Snapshotter struct {
 	copies copies
 }
 
-// snapshottersMax bounds the snapshots that are written at the same time. A machine that blocks while it writes its
-// state takes one place.
+// snapshottersMax bounds the snapshots that are written concurrently. A state machine that blocks while it writes
+// occupies one worker.
 const snapshottersMax = 16
 
 func newSnapshotter(h *Host) *Snapshotter {
@@ -35,13 +35,13 @@ func newSnapshotter(h *Host) *Snapshotter {
 func (s *Snapshotter) put(work snapshotWork) { s.pool.Put(&work.group.toSnapshot, work) }
 
 type snapshotWork struct {
-	group   *Group
-	meta    snapshot.Meta
-	write   func(io.Writer) error // nil: the snapshot exists, and the machine continues from it
-	compact raft.Index            // the last entry that the log can forget afterwards; zero: none
-	spare   spare                 // see Group.compact
-	offer   bool                  // it is for other members
-	taking  *Taking               // a caller waits for it: see snapshot_request.go
+	group    *Group
+	meta     snapshot.Meta
+	write    func(io.Writer) error // nil: the snapshot exists, and the state machine continues from it
+	compact  raft.Index            // the last entry that the log can forget afterwards; zero: none
+	spare    spare                 // see Group.compact
+	outgoing bool                  // it is for other members
+	taking   *Taking               // a caller waits for it: see snapshot_request.go
 
 	barrier bool // see group_leave.go
 }
@@ -64,15 +64,15 @@ func (s *Snapshotter) do(work *snapshotWork) {
 func (s *Snapshotter) write(work *snapshotWork) {
 	g, m := work.group, work.meta
 	switch {
-	case work.offer:
-		s.writeOffer(work)
+	case work.outgoing:
+		s.writeOutgoing(work)
 		return
 	case work.taking != nil:
 		s.take(work)
 		return
 	}
-	// This comes before the snapshot exists. Once the snapshot is the newest one, the state that a machine has
-	// kept itself counts only if it goes at least as far.
+	// This comes before the snapshot exists. Once the snapshot is the newest, a durable state machine's own state
+	// counts only if it is at least as new.
 	if err := g.sync(); err != nil {
 		g.unwritten = err
 		s.giveUp(work, err)
@@ -111,8 +111,8 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
 }
 
-// writeOffer writes a snapshot for members that lack what the log has forgotten.
-func (s *Snapshotter) writeOffer(work *snapshotWork) {
+// writeOutgoing writes a snapshot for members that lack what the log has forgotten.
+func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 	g, m := work.group, work.meta
 	s.host.logger.Info("taking a full snapshot for lagging members",
 		"group", uint64(g.id), "index", uint64(m.Index))
@@ -127,7 +127,7 @@ func (s *Snapshotter) writeOffer(work *snapshotWork) {
 		s.host.logger.Warn("full snapshot for lagging members could not be written; will retry",
 			"group", uint64(g.id), "index", uint64(m.Index), "error", err)
 	default:
-		s.host.sender.inbox.Put(sendWork{group: g, offer: &m}, 0, 0)
+		s.host.sender.inbox.Put(sendWork{group: g, outgoing: &m}, 0, 0)
 	}
 }
 
@@ -138,7 +138,7 @@ func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
 	}
 }
 
-// giveUp lets the machine release what it has pinned.
+// giveUp lets the state machine release what it has pinned.
 func (s *Snapshotter) giveUp(work *snapshotWork, err error) {
 	if work.write != nil {
 		work.write(failingWriter{err})
@@ -155,7 +155,7 @@ func (s *Snapshotter) close() {
 	}
 }
 
-// interrupted returns ErrClosed if nobody needs the snapshot any more.
+// interrupted returns ErrClosed if the snapshot is no longer needed.
 func (w *snapshotWork) interrupted() error {
 	if w.group.Err() != nil || w.taking != nil && w.taking.left.Load() {
 		return ErrClosed
@@ -227,7 +227,7 @@ func (p *pieceWriter) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// failingWriter lets a machine give up what it has pinned when there is nowhere to write it.
+// failingWriter lets a state machine release what it has pinned when there is nowhere to write it.
 type failingWriter struct{ err error }
 
 func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }

@@ -7,11 +7,11 @@ import (
 )
 
 // Machine is a group's state machine, as the Applier sees it. One goroutine at a time calls its methods. Only the
-// function that Snapshot returns, and Sync of a Durable machine, run beside them.
+// function that Snapshot returns, and Durable's Sync, run concurrently with them.
 type Machine interface {
-	// Apply executes entries in order. The slice is used again after it returns. The commands' bytes may be kept,
-	// but nobody ever changes them. An error stops the group. Once the group has stopped, Apply may give up the rest
-	// of its batch and return Group.Err. That is no failure, and no entry of the batch counts as applied.
+	// Apply applies entries in order. The slice is reused after it returns. The commands' bytes may be retained, and
+	// are immutable. An error stops the group. Once the group has stopped, Apply may abandon its batch and return
+	// Group.Err. That is not a failure, and no entry of the batch counts as applied.
 	Apply(batch []Entry) error
 	// Snapshot pins the state as it is between two batches. The function that it returns writes that state while
 	// Apply goes on; it is called exactly once. An error means that there is no snapshot this time: the log is
@@ -28,7 +28,7 @@ type Entry struct {
 	Term     raft.Term
 	Command  []byte
 	Proposal *Proposal // whose caller waits here for the result; nil for others' commands
-	// Answer is set by Apply for a command of a session, on every member alike, if the command is answered at all.
-	// It is nil for other commands.
+	// Answer receives the response to a session's command, if it has one. Apply sets it alike on every member. It is
+	// nil for other commands.
 	Answer *Answer
 }

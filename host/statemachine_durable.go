@@ -9,13 +9,12 @@ import (
 	"github.com/balsa-raft/balsa/snapshot"
 )
 
-// Durable is a further interface for a Machine that keeps its state on disk itself. At a start the machine goes on
-// from there: it is not given the entries again that are part of its state.
+// Durable is a Machine that keeps its state on disk. At a start it resumes from there, and does not receive the entries
+// again that its state reflects.
 //
-// The host itself keeps something of the entries that it applies, such as the table of sessions, and that is not
-// in the machine. At a start it comes from the newest snapshot, and from the entries between that snapshot and the
-// machine's place, which are applied like all others but for the machine. So the log is compacted only up to a
-// snapshot, for this machine as for any other.
+// The host has replicated state of its own, such as the session table. At a start that comes from the newest snapshot,
+// and from the entries up to the state machine's applied index, which are processed without passing them to it. So the
+// log is compacted only up to a snapshot, as for any other state machine.
 type Durable interface {
 	// Applied returns the last entry that the state on disk reflects, or zeros if there is none. Join calls it
 	// before anything else.
@@ -25,13 +24,13 @@ type Durable interface {
 	Sync() error
 }
 
-// RestorerAt is a further interface for a Durable machine whose snapshots do not have the entry after which they were
-// taken. RestoreAt is called instead of Restore.
+// RestorerAt is a Durable state machine whose snapshots do not contain their index. RestoreAt is called instead of
+// Restore.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i raft.Index, t raft.Term) error
 }
 
-// restoreMachine restores a machine from the state after an entry.
+// restoreMachine restores a state machine from the state after an entry.
 func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 	if at, ok := m.(RestorerAt); ok {
 		return at.RestoreAt(r, i, t)
@@ -39,9 +38,8 @@ func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 	return m.Restore(r)
 }
 
-// askPlace finds out whether the machine has kept its state, and how far that goes. newest is the newest snapshot, or
-// zero.
-func (g *Group) askPlace(s *raft.LogState, newest snapshot.Meta) error {
+// askApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
+func (g *Group) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 	var ok bool
 	if g.durable, ok = g.machine.(Durable); !ok {
 		if newest.Small {
@@ -53,7 +51,7 @@ func (g *Group) askPlace(s *raft.LogState, newest snapshot.Meta) error {
 		return nil
 	}
 	if g.sole, ok = g.machine.(SoleKeeper); ok {
-		if err := g.host.openOffers(); err != nil {
+		if err := g.host.openOutgoing(); err != nil {
 			return err
 		}
 	}
@@ -71,7 +69,7 @@ func (g *Group) askPlace(s *raft.LogState, newest snapshot.Meta) error {
 	return nil
 }
 
-// keep finds out whether the machine goes on from its own state. from is the snapshot after which the log goes on, or
+// keep decides whether the state machine resumes from its own state. from is the snapshot that the log follows, or
 // zero.
 func (g *Group) keep(s *raft.LogState, from snapshot.Meta) error {
 	if g.durable == nil || g.refill.lacks.Load() {
@@ -81,7 +79,7 @@ func (g *Group) keep(s *raft.LogState, from snapshot.Meta) error {
 	if index < from.Index && !from.Small {
 		same, err := g.isStateOf(s, index, from.Index)
 		if !same {
-			return err // without an error the machine is restored from the snapshot
+			return err // without an error it is restored from the snapshot
 		}
 	}
 	index = max(index, from.Index)
@@ -89,8 +87,8 @@ func (g *Group) keep(s *raft.LogState, from snapshot.Meta) error {
 	return nil
 }
 
-// belongs returns an error if no machine that was fed from this log can ever have had the state of this entry:
-// only entries that are committed, and durable here, are executed.
+// belongs returns an error if this log cannot have produced a state at the given entry: only entries that are
+// committed, and durable here, are applied.
 func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
 	switch {
 	case (index == 0) != (term == 0):
@@ -119,7 +117,7 @@ func (g *Group) isStateOf(s *raft.LogState, i, later raft.Index) (same bool, err
 	return same && err == nil, err
 }
 
-// lacking returns the entries of g.entries that are not part of the machine's state yet.
+// lacking returns the entries of g.entries that the state machine's state does not reflect yet.
 func (g *Group) lacking() []Entry { return after(g.entries, g.kept) }
 
 // after returns the entries of a batch that come after entry i.
@@ -131,12 +129,12 @@ func after(batch []Entry, i raft.Index) []Entry {
 	return batch[n:]
 }
 
-// sync makes what a durable machine has executed so far durable.
+// sync makes durable what a durable state machine has applied so far.
 func (g *Group) sync() error {
 	if g.durable == nil {
 		return nil
 	}
-	if g.refill.lacks.Load() { // nothing was executed, and a sync may delete files that have the last copy of the state
+	if g.refill.lacks.Load() { // nothing was applied, and a sync may delete the last copy of the state
 		return nil
 	}
 	if err := g.durable.Sync(); err != nil {

@@ -7,16 +7,15 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// The commands of a machine can change over the years. Those that its first program knew are of version 1. Before the
-// first command of a later version, an entry says in the log that there will be such commands. It is part of the table
-// of sessions, and so of every snapshot.
+// An application's commands change over time. The original ones are version 1. Before the first command of a later
+// version, a log entry announces that version. It is stored in the session table, and so in every snapshot.
 //
-// A member whose machine does not know the version stops at that entry, and does not start with such a snapshot. So it
-// never has to make something of commands that it does not understand, and cannot come to differ from the others.
+// A member whose state machine does not support the version stops at that entry, and does not start from such a
+// snapshot. So it never applies a command that it does not understand, and cannot diverge.
 
-// Versioned is a Machine whose commands have changed. All others know version 1.
+// Versioned is a Machine whose commands have changed. All others support version 1.
 type Versioned interface {
-	// CommandVersion is the newest version of commands that the machine knows.
+	// CommandVersion is the newest command version that the state machine supports.
 	CommandVersion() uint32
 }
 
@@ -26,11 +25,10 @@ func (p *Proposal) SetCommandVersion(v uint32) {
 	p.Data, p.session = session.EncodeVersion(v), &sessionProposal{}
 }
 
-// CommandVersion returns the newest version of commands that there can be in the log, as far as this member has
-// executed it.
+// CommandVersion returns the newest command version that the log has announced, as far as this member has applied it.
 func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load()) }
 
-// takeVersion takes in that the table has changed. It fails if there can be commands that the machine does not know.
+// takeVersion publishes the session table's command version. It fails if the state machine does not support it.
 func (g *Group) takeVersion(i raft.Index) error {
 	if err := knows(g.machine, g.sessions.Version(), i); err != nil {
 		return err
@@ -46,7 +44,7 @@ func knownVersion(m Machine) uint32 {
 	return 1
 }
 
-// knows returns an error unless a machine knows the commands of a version, which the cluster uses from entry i on.
+// knows returns an error unless a state machine supports a command version, which the cluster uses from entry i on.
 func knows(m Machine, version uint32, i raft.Index) error {
 	known := knownVersion(m)
 	if version <= known {

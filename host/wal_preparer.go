@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Preparer does the work for the log that can be done while nobody waits: it prepares the next segment before it
-// is needed, and notes that the last batch is durable.
+// Preparer does the WAL's background work: it preallocates the next segment, and records that the last batch is
+// durable.
 type Preparer struct {
 	host    *Host
 	inbox   *queue.Inbox[struct{}] // only its wake is used
@@ -17,7 +17,7 @@ type Preparer struct {
 
 	// See wal_shared.go.
 	relieveAt int64
-	rests     uint64 // calls of Rest since the last append
+	parked    uint64 // calls of Rest since the last append
 }
 
 func (p *Preparer) poke() { p.inbox.Wake() }
@@ -48,8 +48,8 @@ func (p *Preparer) Step() {
 	p.relieve()
 }
 
-// Rest is called now and then. If nothing was appended since the last call, it makes the log note that its last
-// batch is durable. Until then damage to that batch cannot be told from a write that was interrupted.
+// Rest is called periodically. If nothing was appended since the last call, the WAL records that its last batch is
+// durable. Until then corruption in that batch is indistinguishable from a torn write.
 func (p *Preparer) Rest() {
 	appends := p.host.log.Stats().Appends
 	idle := appends == p.appends

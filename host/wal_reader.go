@@ -36,8 +36,7 @@ func (h *Host) load(w loadWork) (bytes int64) {
 	}
 	es, err := h.log.Entries(w.group.id, w.load.From, w.load.To, w.load.MaxBytes)
 	if err != nil && !errors.Is(err, wal.ErrNotFound) { // not found: superseded since the core asked, as it will see
-		// Entries that were durable cannot be read. This member's log is damaged, and the member must not go on as
-		// if it had them.
+		// Durable entries cannot be read. The WAL is corrupt, and the member must not continue as if it had them.
 		h.fail(err)
 		return 0
 	}

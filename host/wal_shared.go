@@ -40,10 +40,10 @@ func (p *Preparer) prepare() error {
 // relieveAtRest has relieve look again although little was written: groups may have been busy the last time. It backs
 // off exponentially while the WAL is idle, because each attempt wakes quiescent groups.
 func (p *Preparer) relieveAtRest(idle bool) {
-	if p.rests++; !idle {
-		p.rests = 0
+	if p.parked++; !idle {
+		p.parked = 0
 	}
-	if p.relieveAt > 0 && p.rests&(p.rests-1) == 0 {
+	if p.relieveAt > 0 && p.parked&(p.parked-1) == 0 {
 		p.relieveAt = 0
 		p.poke()
 	}
@@ -133,8 +133,8 @@ func (h *Host) gainOf(found wal.Recovered) (n gain, ok bool) {
 	return n, n.snapshot || n.upTo > 0
 }
 
-// trimPoint returns a group's newest snapshot, and whether the log has entries that it replaces. A small one does not
-// count: after a crash the machine may have been rebuilt from these entries, and not have been synced since.
+// trimPoint returns a group's newest snapshot, and whether the log has entries that it replaces. A metadata-only one
+// does not count: after a crash the state machine may have been rebuilt from these entries, and not synced since.
 func (h *Host) trimPoint(found wal.Recovered) (newest snapshot.Meta, trims bool) {
 	newest, ok, err := h.snapshots.Latest(found.Group)
 	whole := ok && err == nil && !newest.Small
@@ -146,11 +146,11 @@ func (h *Host) trim(ids []raft.GroupID) {
 	if len(ids) == 0 {
 		return
 	}
-	h.directory.trimming.Lock()
-	defer h.directory.trimming.Unlock()
+	h.registry.trimming.Lock()
+	defer h.registry.trimming.Unlock()
 	var saves []wal.Save
 	for _, id := range ids {
-		if h.directory.isClaimed(id) {
+		if h.registry.isClaimed(id) {
 			continue
 		}
 		found := h.log.Group(id)

@@ -15,7 +15,7 @@ type Writer struct {
 	inbox    *queue.Inbox[saveWork]
 	bytesMax int           // of a batch, unless a single save is larger
 	appended atomic.Uint64 // bytes that were ever put
-	busy     atomic.Bool   // a batch is being made durable; cleared before the shard is told
+	busy     atomic.Bool   // a batch is being made durable; cleared before the shard is notified
 
 	batch []saveWork // being made durable, or durable and to be reported
 	saves []wal.Save // scratch
@@ -65,7 +65,7 @@ func (w *Writer) Step() (more bool) {
 	w.busy.Store(true)
 	if err := w.save(); err != nil {
 		w.busy.Store(false)
-		w.host.fail(err) // nobody knows what the disk has: nothing of this batch may ever be called durable
+		w.host.fail(err) // the disk's state is unknown: this batch must never count as durable
 		return false
 	}
 	w.saved = true
@@ -100,14 +100,14 @@ func (w *Writer) save() error {
 	return err
 }
 
-// report tells the cores what is durable.
+// report notifies the cores of what is durable.
 func (w *Writer) report() {
 	w.saved = false
 	w.busy.Store(false)
 	idle := false
 	for i := range w.batch {
 		if w.batch[i].barrier {
-			w.host.directory.left(w.batch[i].group)
+			w.host.registry.left(w.batch[i].group)
 			continue
 		}
 		// A group's later save covers its earlier ones.

@@ -741,8 +741,8 @@ func (c Configuration) ids`,
 		"two clusters of the same backup are taken for one"},
 	{"begun-over-what-is-there", "host/bootstrap.go",
 		`	case err == nil:
-		return fmt.Errorf("balsa: %s is the data folder`, `	case err == nil && o.Member == 0:
-		return fmt.Errorf("balsa: %s is the data folder`,
+		return fmt.Errorf("balsa: %s is the data directory`, `	case err == nil && o.Member == 0:
+		return fmt.Errorf("balsa: %s is the data directory`,
 		"a restore into the wrong folder replaces what a member has acknowledged"},
 	{"loaded-twice", "host/datadir_load.go",
 		`if s.Kind == session.KindCommand && what == session.Apply {`,

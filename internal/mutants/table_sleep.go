@@ -23,7 +23,7 @@ var ofSleep = []mutant{
 		`r.sleep.quietSince, r.sleep.round, p.asleep = r.ticks, 0, false`, `r.sleep.quietSince = r.ticks`,
 		"a leader sleeps while a follower waits for heartbeats, and is deposed"},
 	{"leader-began-anew-unnoticed", "host/quiesce.go",
-		`n.began >= g.nap.since`, `false`,
+		`n.began >= g.quiescence.since`, `false`,
 		"the leader's process restarts, and the others sleep on without a leader"},
 	{"heard-is-being-heard", "host/quiesce_detector.go",
 		`n.echo = max(n.echo, sent)`, `n.echo = s.ticks`,

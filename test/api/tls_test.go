@@ -36,7 +36,7 @@ func TestMembersSpeakTLS(t *testing.T) {
 	}
 	c.stop(0)
 	done, err := balsa.ForceNewCluster(t.Context(), c.config(0), true)
-	if done || err == nil || !strings.Contains(err.Error(), "answer") {
+	if done || err == nil || !strings.Contains(err.Error(), "respond") {
 		t.Errorf("a member leaves a majority that speaks TLS: %v", err)
 	}
 	c.start(0)

@@ -203,6 +203,6 @@ func saysDamaged(m *cluster.Member, err error) bool {
 		return false
 	}
 	return errors.Is(err, wal.ErrCorrupt) || errors.Is(err, snapshot.ErrCorrupt) ||
-		strings.Contains(err.Error(), "corrupt") ||
+		strings.Contains(err.Error(), "corrupt") || strings.Contains(err.Error(), "damaged") ||
 		m.Disk.LacksFile && strings.Contains(err.Error(), "the log starts at entry")
 }
