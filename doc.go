@@ -39,7 +39,7 @@
 //	}
 //
 //	func (c *counter) Snapshot() (func(io.Writer) error, error) {
-//		sum := c.sum // Apply goes on while it is written
+//		sum := c.sum // a copy: Apply continues while it is written
 //		return func(w io.Writer) error { return json.NewEncoder(w).Encode(sum) }, nil
 //	}
 //

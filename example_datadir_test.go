@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// The state of a stopped member becomes the beginning of a new cluster. State.Write could as well write what another
-// program has stored, as long as the machine's Restore can read it.
+// The state of a stopped member bootstraps a new cluster. State.Write could also import data from another system, in
+// the format that the state machine's Restore reads.
 func ExampleRestoreFolder() {
 	dir, err := os.MkdirTemp("", "balsa-example-*")
 	if err != nil {

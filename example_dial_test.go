@@ -14,8 +14,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// A member asks another one for something that is not replicated. They speak HTTP, through the port that Balsa uses
-// anyway.
+// One member requests data that is not replicated from another, with HTTP over the peer port.
 func ExampleNode_Dial() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "balsa-example-*")
@@ -36,14 +35,14 @@ func ExampleNode_Dial() {
 			log.Fatal(err)
 		}
 		defer node.Close()
-		members[i].Address = node.Address() // the port was any: the next member finds this one there
+		members[i].Address = node.Address() // the actual port, for the next member
 		go http.Serve(node.Listener(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintf(w, "member %d has %d degrees", m.ID, 20+m.ID)
 		}))
 		nodes = append(nodes, node)
 	}
 
-	// Once they have a leader, the members know where the others are.
+	// Once there is a leader, the members know each other's addresses.
 	if _, err := nodes[0].Read(ctx, balsa.Linearizable); err != nil {
 		log.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// This host is the only one. For three, give each its own Dir and ID, and all of them the same Members; and have each
-// of them join each group.
+// This example has a single host. For three, give each its own Dir and ID and the same Members, and join each group on
+// all of them.
 func ExampleJoin() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "balsa-example-*")

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// One goroutine has a thousand commands under way. They take effect in this order.
+// One goroutine keeps a thousand commands in flight. They take effect in order.
 func ExampleNode_Pipeline() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "balsa-example-*")
@@ -36,7 +36,7 @@ func ExampleNode_Pipeline() {
 	}
 	for _, c := range counted {
 		if _, err := c.Wait(ctx); err != nil {
-			log.Fatal(err) // this command and all after it have no effect: go on with another pipeline
+			log.Fatal(err) // the pipeline is broken: continue with a new one
 		}
 	}
 	last, _ := counted[len(counted)-1].Wait(ctx)

@@ -139,7 +139,7 @@ func (m *machine[C, R]) apply(batch []host.Entry) error {
 				return
 			}
 			if !yield(e) {
-				bad = fmt.Errorf("the state machine stopped iterating over its batch before entry %d", batch[i].Index)
+				bad = fmt.Errorf("the state machine left its batch early, before entry %d", batch[i].Index)
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -190,3 +191,13 @@ type nowhere struct{}
 func (nowhere) SetPeer(raft.NodeID, string)   {}
 func (nowhere) Recheck()                      {}
 func (nowhere) Send(raft.NodeID, wire.Packet) {}
+
+// TestErrorsNameThePublicID: the upper bits of a group's number are not part of the ID that its application chose.
+func TestErrorsNameThePublicID(t *testing.T) {
+	const number = 0xbeef<<48 | 42
+	m := newCluster(t, 1).startAll().member(1)
+	m.sit(number)
+	if err := m.host.Remove(number); !errors.Is(err, ErrJoined) || !strings.HasSuffix(err.Error(), "group 42") {
+		t.Errorf("the removal of a joined group: %v", err)
+	}
+}

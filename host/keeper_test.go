@@ -29,6 +29,7 @@ type keeper struct {
 	snapshots       int  // that were taken
 	wantsWhole      bool // as a soleKeeper
 	stateBytes      int64
+	padding         int        // zero bytes after each snapshot: a large one without the CPU time of JSON
 	pinned          int        // snapshots that were taken and not written
 	syncErr         error      // of the next Sync
 	wantErr         error      // of the next Applied
@@ -153,7 +154,11 @@ func (k *keeper) Snapshot() (func(io.Writer) error, error) {
 	k.snapshots++
 	return func(w io.Writer) error {
 		k.pinned--
-		return json.NewEncoder(w).Encode(s)
+		err := json.NewEncoder(w).Encode(s)
+		if err == nil && k.padding > 0 {
+			_, err = w.Write(make([]byte, k.padding))
+		}
+		return err
 	}, nil
 }
 

@@ -7,32 +7,30 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Phase is a part of a member's start that can take long. The phases are in the order in which they come.
+// Phase is a step of recovery at startup that can be slow. The constants are in chronological order.
 type Phase int
 
 const (
-	// ReadingLog is counted in bytes of the log's files.
+	// ReadingLog is counted in bytes of the WAL.
 	ReadingLog Phase = iota
-	// RestoringSnapshot is counted in bytes of the snapshot's file. It also comes later, when the leader has sent a
-	// snapshot.
+	// RestoringSnapshot is counted in bytes of the snapshot. It also occurs later, for a snapshot from the leader.
 	RestoringSnapshot
-	// ReadingEntries is counted in entries: those after the snapshot, which are looked through for changes of the
-	// members.
+	// ReadingEntries is the scan for membership changes, counted in entries after the snapshot.
 	ReadingEntries
-	// ExecutingLog is counted in entries: the same ones. It begins when this member knows that they are committed,
-	// which takes a leader.
+	// ExecutingLog is the replay of the same entries. It starts when this member learns from a leader that they are
+	// committed.
 	ExecutingLog
-	// Phases is how many there are.
+	// Phases is the number of phases.
 	Phases int = iota
 )
 
-// Progress says how far a phase is. It has ended when Done is Total.
+// Progress is the progress of a phase, which is complete when Done equals Total.
 type Progress struct {
 	Phase       Phase
 	Done, Total int64
 }
 
-// String is for people.
+// String returns a human-readable description.
 func (p Progress) String() string {
 	percent := 100 * p.Done / max(p.Total, 1)
 	switch p.Phase {

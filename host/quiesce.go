@@ -123,7 +123,8 @@ func (s *Shard) watched(id raft.NodeID) uint64 {
 // mustWake reports whether a quiescent group has to wake up. If some group has stopped on the leader's host, a follower
 // wakes up as it does for a call: a leader that still runs responds long before the election timeout.
 func (s *Shard) mustWake(g *Group) bool {
-	if leader := g.raft.Leader(); leader != s.host.config.ID && s.detector.peerHost(leader).stopped >= g.quiescence.since {
+	if leader := g.raft.Leader(); leader != s.host.config.ID &&
+		s.detector.peerHost(leader).stopped >= g.quiescence.since {
 		return true
 	}
 	return !g.raft.SleepsWell(s.silenceFor(g))

@@ -102,7 +102,8 @@ func needingSnapshot(t *testing.T, mib int, rate int64) (leader, away *member) {
 // log after it would be forgotten before it has arrived, again and again.
 func TestSnapshotsOutrunTheLog(t *testing.T) {
 	ticks := func(rate int64, grows uint64) (n int) {
-		leader, away := needingSnapshot(t, 12, rate)
+		leader, away := needingSnapshot(t, 0, rate)
+		leader.keeper.padding = 12 << 20
 		for ; away.first() == 1 && n < 1000; n++ {
 			leader.host.writer.appended.Add(grows / uint64(time.Second/testTick))
 			leader.c.pass(1)

@@ -51,7 +51,9 @@ func (h *Host) openOutgoing() error {
 
 // outgoingFor returns the group's outgoing snapshot. If there is none at index least or later, it asks the applier for
 // one.
-func (s *Sender) outgoingFor(g *Group, peer raft.NodeID, least raft.Index, now time.Duration) (*snapshot.Stream, error) {
+func (s *Sender) outgoingFor(
+	g *Group, peer raft.NodeID, least raft.Index, now time.Duration,
+) (*snapshot.Stream, error) {
 	o := s.outgoingOf(g)
 	if o != nil && o.meta.Index < max(least, g.Status().FirstIndex-1) {
 		s.removeOutgoing(o) // who continued from it would need another one

@@ -142,7 +142,7 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 		g.compaction.postpone()
 		return true
 	}
-	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.outgoingFor}
+	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.outgoingAt}
 	a.host.snapshotter.put(snapshotWork{
 		group:   g,
 		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Small: true},

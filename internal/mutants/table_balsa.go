@@ -163,7 +163,7 @@ var ofBalsa = []mutant{
 			}`,
 		"members of an old and a new version have different states"},
 	{"batch-that-is-left-early", "machine.go",
-		`				bad = fmt.Errorf("the state machine stopped iterating over its batch before entry %d", batch[i].Index)
+		`				bad = fmt.Errorf("the state machine left its batch early, before entry %d", batch[i].Index)
 `, ``,
 		"a state machine with a fault lacks commands, and goes on"},
 	{"passes-over-a-batch-differ", "machine.go",

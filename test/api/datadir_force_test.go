@@ -28,7 +28,7 @@ func TestForceNewClusterOnHostWithNetwork(t *testing.T) {
 		hosts[0].Abort()
 		hosts[1].Abort()
 		_, err := balsa.ForceNewCluster(ctx, configs[0], true)
-		expectError(t, err, "majority")
+		expectError(t, err, "are a quorum")
 
 		hosts[2].Abort()
 		orFatal(balsa.ForceNewCluster(ctx, configs[0], true))(t)

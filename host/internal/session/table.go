@@ -115,7 +115,8 @@ func NewTable() Table { return Table{byID: map[raft.Index]*session{}} }
 // Register adds the session of the entry at i, and makes l the limits of the table.
 func (t *Table) Register(i raft.Index, l Limits) {
 	t.limits = l
-	for len(t.byID) > 0 && (uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.responses) > uint64(l.AnswersMax)) {
+	for len(t.byID) > 0 &&
+		(uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.responses) > uint64(l.AnswersMax)) {
 		t.evict(t.oldest)
 	}
 	t.add(&session{id: i})
