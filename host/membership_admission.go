@@ -36,10 +36,9 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		takesPart := member && isMe || g.takesPart.Load()
 		m.Incarnation = g.vouch.folder(m)
 		if m.Incarnation != 0 && m.Incarnation != incarnation && takesPart {
-			return fmt.Errorf("the cluster knows member %x with another data folder than this one. "+
-				"A member that has lost its folder has forgotten what it acknowledged, "+
-				"and must not come back under its old id. "+
-				"Remove it, and add a new member under an id of its own", uint64(peer))
+			return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member that "+
+				"has lost its directory has forgotten what it acknowledged, and must not come back under its old ID. "+
+				"Remove it, and add a new member with a new ID", uint64(peer))
 		}
 		if m.Incarnation == 0 && g.introductions.isNew(c, peer, incarnation) {
 			h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: peer, incarnation: incarnation}, 0, 0)
