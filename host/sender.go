@@ -44,20 +44,20 @@ type sendWork struct {
 
 // stream is a snapshot on its way to a member.
 type stream struct {
-	group       *Group
-	peer        raft.NodeID
-	term        raft.Term   // the stream ends with it
-	leader      raft.NodeID // of term: this member, or a peer that has lost its state
-	file        *snapshot.Stream
-	sent        uint64
-	served      uint64 // Sender.served at its last chunk
-	there       uint64 // bytes that the member has, as it says
-	repeats     int    // answers in a row that have brought nothing new
-	began       time.Duration
-	moved       time.Duration
-	retried     time.Duration // when chunks were last sent again
-	looked      bool          // the file was checked for damage
-	outgoingFor bool          // the file is an offer
+	group      *Group
+	peer       raft.NodeID
+	term       raft.Term   // the stream ends with it
+	leader     raft.NodeID // of term: this member, or a peer that has lost its state
+	file       *snapshot.Stream
+	sent       uint64
+	served     uint64 // Sender.served at its last chunk
+	there      uint64 // bytes that the member has, as it says
+	repeats    int    // answers in a row that have brought nothing new
+	began      time.Duration
+	moved      time.Duration
+	retried    time.Duration // when chunks were last sent again
+	looked     bool          // the file was checked for damage
+	isOutgoing bool          // the file was taken for other members
 }
 
 const (
@@ -149,8 +149,8 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	file, err := s.newest(g, least)
-	outgoingFor := errors.Is(err, errSmall)
-	if outgoingFor {
+	isOutgoing := errors.Is(err, errSmall)
+	if isOutgoing {
 		file, err = s.outgoingFor(g, peer, least, now)
 	}
 	if errors.Is(err, errNoOffer) {
@@ -175,7 +175,8 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		return
 	}
 	s.streams = append(s.streams, &stream{
-		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now, outgoingFor: outgoingFor,
+		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now,
+		isOutgoing: isOutgoing,
 	})
 	s.host.logger.Info("sending snapshot", "group", uint64(g.id), "member-id", peer.Hex(),
 		"index", uint64(file.Meta().Index), "bytes", file.Size())
@@ -241,7 +242,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 		st.giveUp(now)
 		return
 	}
-	if st.looked = true; st.outgoingFor {
+	if st.looked = true; st.isOutgoing {
 		s.verifyOutgoing(st, now)
 		return
 	}
