@@ -177,13 +177,13 @@ func TestManyGroups(t *testing.T) {
 	}
 	collector.Meter(0xabc).Took(trace.Ping, 0xd, time.Millisecond)
 	err := testutil.CollectAndCompare(collector, strings.NewReader(`
-# HELP balsa_groups Replicated state machines that this member has: 1 for each node.
+# HELP balsa_groups Raft groups on this member: 1 for each node.
 # TYPE balsa_groups gauge
 balsa_groups{member="abc"} 100
-# HELP balsa_log_bytes The bytes of the log on disk.
+# HELP balsa_log_bytes Size of the WAL on disk.
 # TYPE balsa_log_bytes gauge
 balsa_log_bytes{member="abc"} 1000
-# HELP balsa_peer_entries_behind How many entries of this leader's log another member does not have on disk yet.
+# HELP balsa_peer_entries_behind Entries in this leader's log that are not yet durable on the peer.
 # TYPE balsa_peer_entries_behind gauge
 balsa_peer_entries_behind{member="abc",peer="b"} 4950
 `), "balsa_groups", "balsa_log_bytes", "balsa_peer_entries_behind", "balsa_peer_round_trip_seconds")
