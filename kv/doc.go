@@ -62,7 +62,7 @@
 //
 // Open opens a store whose keys are on a Disk, with all their versions. Package kv/disk has one. Such a store can be
 // much larger than memory, and goes on at a start from what the disk has. Both kinds run the same code but for the
-// files named ondisk, pending.go, parts.go, shown.go, changed.go and lookahead.go, and are tested against each other.
+// files named ondisk*.go, parts.go and shown.go, and are tested against each other.
 // Commands change what is pending, which only they see. At the end of a batch all of it is committed to the disk, with
 // the place in the log, and then readers see it: keys, leases, users, alarms and members at once. They read the disk
 // without the store's lock. A command that changes more than a few MiB is committed in parts, and is still atomic.

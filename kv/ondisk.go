@@ -26,7 +26,7 @@ type onDisk struct {
 	shown shownTables // guarded by Store.mu
 
 	pending             // only the goroutine that applies uses it
-	next     []logEntry // the same; commands that were taken from the batch, and wait: see lookahead.go
+	next     []logEntry // the same; commands taken from the batch that wait: see ondisk_lookahead.go
 	cached   bool       // the same; the last batch has found all its keys in the cache
 	trimming sync.Mutex // one at a time trims the disk
 

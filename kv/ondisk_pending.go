@@ -21,7 +21,7 @@ type pending struct {
 	notes   notes      // which have changed
 	reader  keptReader // of what was committed last
 
-	ahead map[string]*chain // the latest version that was committed of some keys, or nil: see lookahead.go
+	ahead map[string]*chain // the last committed version of some keys, or nil: see ondisk_lookahead.go
 }
 
 // changesReusedMax is how many changes a batch may have for the next one to take over its memory.
