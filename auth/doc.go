@@ -1,5 +1,6 @@
-// Package auth knows who may do what: users, their roles, and the ranges of keys that a role may read and write. Its
-// rules and the texts of its errors are etcd's.
+// Package auth implements role-based access control (RBAC): users, their roles, and the key ranges that a role may read
+// and write. Its rules and error texts are etcd's. This is an advanced package: use it only to work with a kv.Store
+// directly.
 //
 // A State is a value that never changes. State.Change returns the next one, and shares with it what is equal. So any
 // number of goroutines may ask a State without a lock, while the next one is being made:

@@ -1,5 +1,6 @@
-// Package backup brings the data of a cluster in and out. It saves the data of a running server, reads what etcd
-// or Balsa have stored, and writes files that etcd reads.
+// Package backup imports and exports a cluster's data. It saves a snapshot of a running server, reads the snapshots and
+// data directories of etcd and Balsa, and writes snapshots that etcd can restore. This package is an implementation
+// detail: it serves the balsa command and the server. Its API is kept compatible, but is not extended.
 //
 // # What it reads
 //

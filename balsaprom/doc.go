@@ -1,4 +1,4 @@
-// Package balsaprom gives the metrics of a program's Balsa nodes to Prometheus.
+// Package balsaprom exports the metrics of an application's Balsa nodes to Prometheus. This package is stable.
 //
 //	collector := balsaprom.New()
 //	prometheus.MustRegister(collector)

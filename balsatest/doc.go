@@ -1,6 +1,6 @@
-// Package balsatest tests the state machines of programs that embed Balsa. It tests whether a machine keeps to the
-// contract of balsa.StateMachine and, if it keeps its state itself, to that of balsa.Durable. The compiler cannot
-// check that.
+// Package balsatest tests the state machines of applications that embed Balsa. It checks that a state machine meets the
+// contract of balsa.StateMachine and, if it persists its own state, that of balsa.Durable. The compiler cannot check
+// either. This package is stable.
 //
 //	func TestStateMachine(t *testing.T) {
 //		balsatest.StateMachine(t,

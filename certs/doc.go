@@ -1,6 +1,6 @@
-// Package certs makes configurations for TLS from files: a certificate with its key, the CAs whose certificates are
-// trusted, and a list of revoked ones. It reads the files again when they change, so that certificates and CAs can be
-// exchanged while a program runs. It needs nothing but the standard library.
+// Package certs builds TLS configurations from files: a certificate and its key, the trusted CAs, and a certificate
+// revocation list (CRL). It reloads the files when they change, so certificates and CAs can be rotated without a
+// restart. It depends only on the standard library. This package is stable.
 //
 //	files, err := certs.Load(certs.Config{Cert: "member.crt", Key: "member.key", CA: "ca.crt", Members: true})
 //	...

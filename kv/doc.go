@@ -1,4 +1,5 @@
-// Package kv is a multi-version key-value store with etcd's semantics, as a state machine for Balsa.
+// Package kv is a multi-version (MVCC) key-value store with etcd's semantics, implemented as a Balsa state machine.
+// This is an advanced package: use it to replicate the store without the server.
 //
 // # Model
 //

@@ -1,5 +1,6 @@
-// Package lease decides when leases end. It counts the time that is left of each lease, answers clients that renew
-// leases, and ends the leases that no client renews.
+// Package lease expires leases. It tracks the remaining TTL of each lease, serves keep-alive requests, and revokes the
+// leases that no client renews. This package is an implementation detail: it serves package server. Its API is kept
+// compatible, but is not extended.
 //
 // Package kv replicates which leases there are, and which keys are attached to them. The time that is left of a
 // lease is not replicated, so a renewal writes nothing. One member counts the time, the keeper. Each member has a

@@ -1,4 +1,6 @@
-// Package page serves the pages of Balsa: today the playground, where people see Raft run and break what they like.
+// Package page serves the playground, a web page that shows a simulated Raft cluster and lets the user inject faults.
+// This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
+// extended.
 //
 // All that the pages need is in this package, so they work without a network. They are plain files: static/play.html is
 // the page, main.js what begins, style.css what other pages share. The simulator is static/play.wasm.gz, which

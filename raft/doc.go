@@ -1,6 +1,8 @@
-// Package raft is the Raft consensus algorithm as a function with a memory: inputs are methods, and the output is
-// one value, [Effects]. It replicates one log among the servers of a group. Every server's state machine executes
-// the same commands in the same order, as long as fewer than half of the servers are down, cut off or slow.
+// Package raft implements the Raft consensus algorithm as a deterministic state machine without I/O: inputs are method
+// calls, and the output is one value, [Effects]. It replicates one log among the servers of a group. Every server's
+// state machine applies the same commands in the same order, and the group makes progress as long as fewer than half of
+// the servers are down, partitioned or slow. This is an advanced package: the caller supplies storage, transport and
+// clock. Most applications use package balsa, which supplies all three.
 //
 // It is written to be read beside Diego Ongaro's thesis, "Consensus: Bridging Theory and Practice". § is one of
 // its sections, and Figure 3.1 is its one-page summary (Figure 2 of the shorter paper). Names are that figure's.

@@ -1,5 +1,5 @@
-// Package recording keeps what the core of a running member is given and what it decides, and takes the same decisions
-// again later. docs/internals/recording.md is the manual, and docs/internals/formats.md has the bytes.
+// Package recording records the inputs and outputs of a running member's Raft core, and replays them deterministically.
+// See docs/internals/recording.md for usage, and docs/internals/formats.md for the file format. This package is stable.
 //
 //	Core    is a raft.Raft that notes each input on its tapes. A host drives it in place of the bare one.
 //	Tape    carries the notes from the core's goroutine to a writer, and never makes the core wait.

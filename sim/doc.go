@@ -1,4 +1,5 @@
-// Package sim runs a whole cluster in one goroutine, decided by one seed.
+// Package sim is a deterministic simulator: it runs a whole cluster in one goroutine, and one seed determines the run.
+// This package is stable.
 //
 // The members run package host's own code: each is opened on a disk in memory, joined to a group, and stepped part
 // by part. The simulator takes the place of everything around them: the clock, the network, the disks, the

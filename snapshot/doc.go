@@ -1,5 +1,6 @@
-// Package snapshot keeps the snapshots of a host's groups as checksummed files in one folder: it writes them,
-// reads them, streams them to other members, receives them in chunks, and removes old ones (thesis ch. 5).
+// Package snapshot stores the snapshots of a host's groups as checksummed files in one directory. It writes and reads
+// them, streams them to other members, receives them in chunks, and removes old ones (thesis ch. 5). This package is an
+// implementation detail: it serves package balsa. Its API is kept compatible, but is not extended.
 //
 //	w, err := store.Create(meta)     // on the member that takes it
 //	defer w.Abort()

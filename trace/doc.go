@@ -1,5 +1,5 @@
-// Package trace says where the time of a write goes: what steps it takes through the members of a cluster, and how
-// long each of them is.
+// Package trace breaks down the latency of a write: the steps it takes through the members of a cluster, and the
+// duration of each. This package is stable.
 //
 // A member that is given a Tracer tells it of each step, with the places in the log that it is about; one that is
 // not given one does nothing for it. A Recorder is a Tracer that keeps what it is told with the time. Ways puts

@@ -1,4 +1,5 @@
-// Package transport carries packets between the members of one cluster over TCP.
+// Package transport carries packets between the members of one cluster over TCP. This is an advanced package: most
+// applications configure it through balsa.Config.
 //
 // It promises little, because Raft asks for little: packets of one class to a peer arrive in the order in which they
 // were sent, unless the connection breaks between them; each arrives whole or not at all, at most once; and a sender is

@@ -1,5 +1,6 @@
-// Package vfs is the file system as Balsa's logs need it: few operations, each with a stated durability, so that
-// the operating system and a disk that the simulator can crash (package memfs) are interchangeable.
+// Package vfs is the file system interface of Balsa's storage: a few operations, each with a stated durability
+// guarantee, so that the operating system and a simulated disk (package memfs) are interchangeable. This package is
+// stable.
 //
 // What a crash of the machine keeps is what counts: the bytes of a file survive once File.Sync has returned, a
 // name in a folder survives once FS.SyncDir of that folder has returned, and Rename is atomic but as volatile as

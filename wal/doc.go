@@ -1,5 +1,6 @@
-// Package wal keeps the logs of many groups in one durable sequence of segment files, so that all groups of a host
-// share one sync a batch.
+// Package wal is the write-ahead log (WAL). It stores the logs of many groups in one sequence of segment files, so that
+// all groups of a host share one fsync per batch. This package is an implementation detail: it serves package balsa.
+// Its API is kept compatible, but is not extended.
 //
 // Append makes a batch of Saves durable and returns; Entries reads back; Open recovers what was durable, and
 // refuses a log in which something that was durable is damaged. A Save also says where its group's log begins;

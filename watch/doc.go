@@ -1,5 +1,5 @@
-// Package watch tells clients what changes in a store, each from a revision of its choice, in order and without a
-// gap.
+// Package watch delivers a store's changes to clients, each from a revision of its choice, in order and without gaps.
+// This package is an implementation detail: it serves package server. Its API is kept compatible, but is not extended.
 //
 // # A cursor, not a queue
 //

@@ -1,5 +1,6 @@
-// Package wire holds the bytes of what leaves a member: entries, as they stand in the log and in messages; the log's
-// records; packets, which are messages with their group; and the hello by which two members open a connection.
+// Package wire defines the binary encodings of a member: entries, in the WAL and in messages; WAL records; packets,
+// which are messages with their group; and the hello, the handshake that opens a peer connection. This package is an
+// implementation detail: it serves package balsa. Its API is kept compatible, but is not extended.
 //
 // An encoding is a promise to files that were written and to members that were not yet upgraded. Golden vectors in
 // testdata keep it: bytes that exist do not change their meaning; a change is a new kind, a new flag or a new Version.

@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,30 @@ var vagueNames = []string{
 
 func TestPackageComments(t *testing.T) { expectNone(t, checkPackageComments(loadModule(t))) }
 func TestPackageNames(t *testing.T)    { expectNone(t, checkPackageNames(loadModule(t))) }
+
+// TestPackageStability: go doc is the only place where an importer learns whether a package is meant to be imported.
+func TestPackageStability(t *testing.T) {
+	expectNone(t, checkPackageStability(loadModule(t)))
+	prom, err := load("../../balsaprom")
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectNone(t, checkPackageStability(prom))
+}
+
+func TestStatesStability(t *testing.T) {
+	for doc, want := range map[string]bool{
+		"Package a adds. This package is stable.\n":                  true,
+		"Package a adds. This is an advanced package: use b.\n":      true,
+		"Package a is an implementation\ndetail of b.\n\nIt adds.\n": true,
+		"Package a adds.\n\nThis package is stable.\n":               false,
+		"Package a is unstable.\n":                                   false,
+	} {
+		if got := statesStability(doc); got != want {
+			t.Errorf("statesStability(%q) = %v", doc, got)
+		}
+	}
+}
 
 func TestPackageCommentsPlanted(t *testing.T) {
 	src := loadPlanted(t, "comments")
@@ -49,6 +74,29 @@ func checkPackageComments(src *source) (found []finding) {
 		if documented == 0 {
 			found = append(found, src.at(p.files[0].ast.Package, "no file of the package has a package comment"+
 				" (a blank line between comment and package detaches it)"))
+		}
+	}
+	return found
+}
+
+var stabilityClass = regexp.MustCompile(`\b(stable|advanced|implementation\sdetail)\b`)
+
+// statesStability reports whether the first paragraph of a package comment names a stability class.
+func statesStability(doc string) bool {
+	first, _, _ := strings.Cut(doc, "\n\n")
+	return stabilityClass.MatchString(first)
+}
+
+// checkPackageStability finds importable packages whose comment does not state their stability class.
+func checkPackageStability(src *source) (found []finding) {
+	for _, f := range src.files {
+		if f.test || f.ast.Doc == nil || f.ast.Name.Name == "main" ||
+			slices.Contains(strings.Split(f.dir, "/"), "internal") {
+			continue
+		}
+		if !statesStability(f.ast.Doc.Text()) {
+			found = append(found, src.at(f.ast.Package, "the first paragraph of the package comment must say whether"+
+				" the package is stable, advanced or an implementation detail; a new package starts under internal/"))
 		}
 	}
 	return found

@@ -1,4 +1,5 @@
-// Package disk keeps the state of a kv.Store on disk, in Pebble: a kv.Disk.
+// Package disk stores the state of a kv.Store on disk, in Pebble. It implements kv.Disk. This is an advanced package:
+// use it only to work with a kv.Store directly.
 //
 // It holds each version of each key, which key changed in which revision, and what else is part of the state, as how
 // far the log has been executed. All of that changes in one kv.DiskBatch at a time. So a crash leaves whole batches,

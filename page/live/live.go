@@ -1,4 +1,6 @@
-// Package live serves the page on which people see their cluster: how its members are, why writes wait, and the keys.
+// Package live serves the web UI of a running cluster: the members' status, the reason why writes wait, and the keys.
+// This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
+// extended.
 //
 // The page makes the calls of etcd's API in JSON, and one of Balsa's own, /v3/balsa/members. They go to the member as
 // all calls do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can

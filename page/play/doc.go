@@ -1,4 +1,5 @@
-// Package play plays a simulated cluster for a page that shows it: package sim's runs, moment by moment.
+// Package play runs a simulation of package sim step by step, for display in a web page. This package is an
+// implementation detail: it serves the playground. Its API is kept compatible, but is not extended.
 //
 // A page opens a Run, takes Moments from its Player with On, and acts with Do. Moments have the lines of the run's
 // trace, which docs/internals/formats.md describes, and nothing else is needed to draw them. To go back, a page shows

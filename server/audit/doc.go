@@ -1,4 +1,5 @@
-// Package audit writes the audit log of a server: a line of JSON for each call, in files that are rotated.
+// Package audit writes a server's audit log: one line of JSON per request, in rotated files. This package is an
+// implementation detail: it serves package server. Its API is kept compatible, but is not extended.
 //
 // Log.Add never waits for a disk. It puts the line into a buffer, and one goroutine writes what is there ten times a
 // second. While a disk is full or slow the lines stay in the buffer. Once that is full, later lines are counted, and a

@@ -1,5 +1,6 @@
-// Package bootstrap finds out, when a server starts, which member of which cluster it is, and runs it. "balsa
-// server" is this package with flags. A program that embeds the server uses it in the same way:
+// Package bootstrap determines at startup which member of which cluster a server is, and runs that member. This package
+// is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not extended. "balsa
+// server" is this package plus flags. An application that embeds the server calls it in the same way:
 //
 //	member, err := bootstrap.Open(ctx, bootstrap.Config{
 //		Server: server.Config{

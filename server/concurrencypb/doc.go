@@ -1,4 +1,6 @@
-// Package concurrencypb has the messages of etcd's services for locks and elections.
+// Package concurrencypb contains the protobuf messages of etcd's lock and election services. This package is an
+// implementation detail: it serves package server and the balsa command. Its API is kept compatible, but is not
+// extended.
 //
 // concurrency.pb.go is made of concurrency.proto by protoc and protoc-gen-go, of google.golang.org/protobuf, with
 // "go generate ./server/concurrencypb".

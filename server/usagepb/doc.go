@@ -1,4 +1,6 @@
-// Package usagepb has the messages of Balsa's own service that says who uses a member.
+// Package usagepb contains the protobuf messages of Balsa's own service that reports a member's usage by client. This
+// package is an implementation detail: it serves package server and the balsa command. Its API is kept compatible, but
+// is not extended.
 //
 // usage.pb.go is made of usage.proto as that of concurrencypb is, with "go generate ./server/usagepb".
 package usagepb

@@ -1,5 +1,5 @@
-// Package guided has runs of the simulator that go on step by step, and in which one can act between two steps. The
-// playground plays them.
+// Package guided runs simulations step by step, and lets the caller act between two steps. This package is an
+// implementation detail: it serves the playground. Its API is kept compatible, but is not extended.
 //
 // It does not import package sim, which knows the machines of embedders. With those a browser would have to load TLS
 // and package testing, too.

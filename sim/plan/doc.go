@@ -1,4 +1,5 @@
-// Package plan has what a seed decides before a run begins, and the names by which people leave parts of it out.
+// Package plan defines what a seed determines before a simulation starts, and the names by which faults and features
+// are disabled. This is an advanced package: package sim re-exports what most tests need.
 //
 // Users of the simulator name these types by package sim, which has aliases of them.
 //

@@ -1,5 +1,5 @@
-// Package record is what a run leaves behind: violations, counts, coverage, a trace for programs, a story for
-// people.
+// Package record defines the output of a simulation: violations, counters, coverage, a machine-readable trace and a
+// human-readable story. This is an advanced package: package sim re-exports what most tests need.
 //
 // Users of the simulator name its types by package sim, which has aliases of them.
 //

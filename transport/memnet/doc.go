@@ -1,5 +1,6 @@
-// Package memnet is a network in memory, for tests: hosts that have names, and between them links that can be cut,
-// slowed down and mended, each way apart. There is no socket, so that all of it works in a bubble of testing/synctest.
+// Package memnet is an in-memory network for tests: named hosts, and links between them that can be partitioned,
+// delayed and healed in each direction separately. It uses no sockets, so it works inside a testing/synctest bubble.
+// This package is stable.
 //
 //	net := memnet.New()
 //	a, b := net.Host("a"), net.Host("b")

@@ -1,5 +1,5 @@
-// Package memfs is a disk in memory that can crash, tear, rot, fill up, stall and lie: a vfs.FS for tests and for the
-// simulator.
+// Package memfs is an in-memory vfs.FS for tests and the simulator. It injects crashes, torn writes, corruption, a full
+// disk, stalls, and fsyncs that falsely report success. This package is stable.
 //
 // A disk has two states. What the running programs see is one, what a crash of the machine would leave is the other:
 //

@@ -1,4 +1,5 @@
-// Package vfstest tests that an implementation of vfs.FS keeps the contract, as far as that shows without a crash.
+// Package vfstest tests that an implementation of vfs.FS meets the contract, as far as that is observable without a
+// crash. This is an advanced package: use it only to test your own vfs.FS.
 package vfstest
 
 import (

@@ -1,5 +1,6 @@
-// Package diskfs gives Pebble the files of a vfs.FS. So the simulator can run a store on a disk of its own, which
-// crashes, tears, rots, fills up and fails.
+// Package diskfs adapts a vfs.FS to Pebble's file system interface, so that the simulator can run a store on a
+// simulated disk with crashes, torn writes, corruption, ENOSPC and I/O errors. This package is an implementation
+// detail: it serves package disk and its tests. Its API is kept compatible, but is not extended.
 //
 // A vfs.FS has no hard links. Pebble needs them only for checkpoints and ingested files, and copies where it gets none.
 // Nor does it remove folders everywhere: one that is empty may stay.
