@@ -50,7 +50,7 @@ func TestConversations(t *testing.T) {
 		b, err := io.ReadAll(answer.Body)
 		return string(b), err
 	}
-	if _, err := get(0, 1); err == nil || !strings.Contains(err.Error(), "takes no conversations") {
+	if _, err := get(0, 1); err == nil || !strings.Contains(err.Error(), "not accepting peer streams") {
 		t.Errorf("asked a member whose program has no listener: %v", err)
 	}
 	serve(0)
@@ -117,7 +117,7 @@ func TestConversationWithAReleasedMember(t *testing.T) {
 	node.Close()
 	old.stdin.Close()
 	old.cmd.Wait()
-	if said := old.said.String(); strings.Contains(said, "refused a connection") ||
+	if said := old.said.String(); strings.Contains(said, "rejected peer connection") ||
 		!strings.Contains(said, "connected to peer") {
 		t.Errorf("the old member has logged\n%s", said)
 	}

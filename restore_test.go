@@ -109,8 +109,8 @@ func TestRestoredApart(t *testing.T) {
 		name, want string
 		state      balsa.State
 	}{
-		{"another", "it was not from the same backup", adding("8")},
-		{"none", "went on without the others", balsa.State{}},
+		{"another", "they used different backups", adding("8")},
+		{"none", "was forced into a new cluster", balsa.State{}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -48,9 +48,9 @@ var (
 // These are errors that etcd does not have.
 var (
 	// ErrInvalidName: a name of a user or role that is longer than 32768 bytes, or no UTF-8.
-	ErrInvalidName = errors.New("auth: a name is longer than 32768 bytes, or no UTF-8")
+	ErrInvalidName = errors.New("auth: a name is longer than 32768 bytes or is not valid UTF-8")
 	// ErrInvalidChange: a Change without a known Op.
 	ErrInvalidChange = errors.New("auth: unknown change")
 	// ErrFull: users and roles take 64 MiB. Delete some.
-	ErrFull = errors.New("auth: users and roles take 64 MiB already")
+	ErrFull = errors.New("auth: users and roles have reached the limit of 64 MiB")
 )

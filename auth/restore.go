@@ -29,7 +29,7 @@ func Restore(p Parts) (*State, error) {
 		s.tokenKey = p.TokenKey
 	}
 	if p.Revision == 0 || len(p.TokenKey) > tokenKeyBytesMax {
-		return nil, fmt.Errorf("auth: revision %d with a key of %d bytes can not be", p.Revision, len(p.TokenKey))
+		return nil, fmt.Errorf("auth: invalid revision %d with a key of %d bytes", p.Revision, len(p.TokenKey))
 	}
 	for _, r := range p.Roles {
 		if err := r.restore(); err != nil {
@@ -46,10 +46,10 @@ func Restore(p Parts) (*State, error) {
 		s.bytes += u.bytes()
 	}
 	if name, twice := s.roles.sort(); twice {
-		return nil, fmt.Errorf("auth: there are two roles %q", name)
+		return nil, fmt.Errorf("auth: duplicate role %q", name)
 	}
 	if name, twice := s.users.sort(); twice {
-		return nil, fmt.Errorf("auth: there are two users %q", name)
+		return nil, fmt.Errorf("auth: duplicate user %q", name)
 	}
 	return s, nil
 }
@@ -63,7 +63,7 @@ func (r *Role) restore() error {
 	r.Permissions = all[:0]
 	for _, p := range all {
 		if !p.Valid() {
-			return fmt.Errorf("auth: role %.100q: a permission for [%.100q, %.100q), access %d, can not be",
+			return fmt.Errorf("auth: role %.100q: invalid permission for [%.100q, %.100q), access %d",
 				r.Name, p.Key, p.RangeEnd, p.Access)
 		}
 		if last := len(r.Permissions) - 1; last >= 0 && r.Permissions[last].compare(p) == 0 {

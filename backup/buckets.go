@@ -40,7 +40,7 @@ type bucketPages struct {
 
 func (p *bucketPages) check(id uint64) error {
 	if p.left--; p.left < 0 || id >= uint64(p.size/p.pageBytes) {
-		return fmt.Errorf("page %d is not there", id)
+		return fmt.Errorf("page %d is missing", id)
 	}
 	head := make([]byte, pageHeadBytes)
 	if _, err := p.file.ReadAt(head, int64(id)*p.pageBytes); err != nil {
@@ -90,7 +90,7 @@ func pageElements(page []byte) ([]byte, error) {
 	}
 	end := pageHeadBytes + pageElementBytes*int(binary.LittleEndian.Uint16(page[10:]))
 	if end > len(page) {
-		return nil, fmt.Errorf("it has more keys than room: %w", io.ErrUnexpectedEOF)
+		return nil, fmt.Errorf("it has more keys than fit in it: %w", io.ErrUnexpectedEOF)
 	}
 	return page[pageHeadBytes:end], nil
 }

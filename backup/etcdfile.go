@@ -66,8 +66,8 @@ func checkSum(path string) (size int64, verified bool, err error) {
 		return size, false, nil
 	case sha256.Size:
 	default:
-		return 0, false, fmt.Errorf("its length of %d bytes is that of no etcd snapshot: "+
-			"it is cut off, or something else; use another copy", size)
+		return 0, false, fmt.Errorf("%d bytes is not a valid size for an etcd snapshot: the file is truncated or is "+
+			"not a snapshot; use another copy", size)
 	}
 	sum := sha256.New()
 	if _, err := io.CopyN(sum, f, size-sha256.Size); err != nil {
@@ -78,7 +78,7 @@ func checkSum(path string) (size int64, verified bool, err error) {
 		return 0, false, err
 	}
 	if got := sum.Sum(nil); string(got) != string(want) {
-		return 0, false, fmt.Errorf("it ends with sha256 %x and its bytes have %x: it is damaged; use another copy",
+		return 0, false, fmt.Errorf("sha256 mismatch (stored %x, computed %x): it is corrupt; use another copy",
 			want, got)
 	}
 	return size, true, nil
@@ -89,20 +89,20 @@ func openEtcd(path string, read func(*bbolt.Tx) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("it is no etcd database, or damaged; use another copy (%v)", r)
+			err = fmt.Errorf("it is corrupt or is not an etcd database; use another copy (%v)", r)
 		}
 	}()
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return errors.New("an etcd is using it: stop that, or save a snapshot of it with etcdctl or balsa")
+		return errors.New("it is in use by etcd: stop etcd, or save a snapshot with etcdctl or balsa")
 	case err != nil:
-		return fmt.Errorf("it is no etcd database: %w", err)
+		return fmt.Errorf("it is not an etcd database: %w", err)
 	}
 	defer db.Close()
 	return db.View(func(tx *bbolt.Tx) error {
 		if err := checkBuckets(path, int64(db.Info().PageSize), uint64(tx.Cursor().Bucket().Root())); err != nil {
-			return fmt.Errorf("it is damaged; use another copy: %w", err)
+			return fmt.Errorf("it is corrupt; use another copy: %w", err)
 		}
 		return read(tx)
 	})

@@ -32,7 +32,7 @@ func readEtcdFolder(path string, o Options) (*kv.Store, Info, error) {
 		store, info, err = readEtcdMember(db, logs, o)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: the folder is not complete; use another member's, or a snapshot", err)
+		err = fmt.Errorf("%w: the data directory is incomplete; use another member's, or a snapshot", err)
 	}
 	return store, info, err
 }
@@ -41,8 +41,8 @@ func readEtcdFolder(path string, o Options) (*kv.Store, Info, error) {
 type aheadError struct{ index, snapshot uint64 }
 
 func (e *aheadError) Error() string {
-	return fmt.Sprintf("its db has the entries up to %d, and its log begins after %d: the two do not belong together; "+
-		"use another member's folder, or a snapshot", e.index, e.snapshot)
+	return fmt.Sprintf("its db has entries up to %d, but its WAL starts after %d: they do not belong together; use "+
+		"another member's data directory, or a snapshot", e.index, e.snapshot)
 }
 
 // readEtcdMember reads a db and the log that goes on from it.

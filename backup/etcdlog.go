@@ -81,7 +81,7 @@ func etcdLogFiles(folder string, after uint64) ([]string, error) {
 	for i, name := range names {
 		var place, index uint64
 		if _, err := fmt.Sscanf(filepath.Base(name), "%016x-%016x.wal", &place, &index); err != nil {
-			return nil, fmt.Errorf("%s is no file of etcd's log: take it away", name)
+			return nil, fmt.Errorf("%s is not an etcd WAL file: move it away", name)
 		}
 		if first >= 0 && place != last+1 {
 			return nil, fmt.Errorf("the file before %s is missing: use another copy", name)
@@ -91,8 +91,8 @@ func etcdLogFiles(folder string, after uint64) ([]string, error) {
 		}
 	}
 	if first < 0 {
-		return nil, fmt.Errorf("%s has no log that goes on from entry %d: if it is elsewhere (etcd's --wal-dir), "+
-			"name that folder", folder, after)
+		return nil, fmt.Errorf("%s has no WAL that continues from entry %d: if the WAL is elsewhere (etcd's "+
+			"--wal-dir), specify that directory", folder, after)
 	}
 	return names[first:], nil
 }
@@ -107,7 +107,7 @@ func (l *etcdLog) readFile(name string, last bool) error {
 }
 
 // errTorn says that a record was being written when the etcd was killed.
-var errTorn = errors.New("a record is written in part")
+var errTorn = errors.New("a record is partially written")
 
 // read reads a file of size bytes.
 func (l *etcdLog) read(r io.Reader, size int64, last bool) error {
@@ -121,7 +121,7 @@ func (l *etcdLog) read(r io.Reader, size int64, last bool) error {
 			err = l.add(kind, data)
 		}
 		if err != nil {
-			return fmt.Errorf("at byte %d: %w: the log is damaged; use another member's folder, or a snapshot",
+			return fmt.Errorf("at byte %d: %w: the WAL is corrupt; use another member's data directory, or a snapshot",
 				records.at, err)
 		}
 	}
@@ -247,7 +247,7 @@ func (r *recordReader) parse(b []byte) (kind uint64, data []byte, err error) {
 	}
 	r.sum = crc32.Update(r.sum, castagnoli, data)
 	if r.sum != uint32(sum) {
-		return 0, nil, fmt.Errorf("a record has checksum %08x and the bytes have %08x", sum, r.sum)
+		return 0, nil, fmt.Errorf("record checksum mismatch: stored %08x, computed %08x", sum, r.sum)
 	}
 	return kind, data, nil
 }

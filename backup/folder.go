@@ -22,11 +22,10 @@ func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, Info{}, errors.New("it is no data folder, neither of a Balsa nor of an etcd: " +
-			"name what --data-dir named there, or a saved file")
+		return nil, Info{}, errors.New("it is not a Balsa or etcd data directory: specify the server's --data-dir, " +
+			"or a snapshot file")
 	case errors.Is(err, balsa.ErrLocked):
-		return nil, Info{}, fmt.Errorf("its server is running: "+
-			"stop it, or ask it for a snapshot (balsa snapshot save): %w", err)
+		return nil, Info{}, fmt.Errorf("its server is running: stop it, or use balsa snapshot save: %w", err)
 	case err != nil:
 		return nil, Info{}, err
 	}

@@ -48,7 +48,7 @@ func appendRevision(b []byte, revision int64, sub int32) []byte {
 func parseRevision(b []byte) (revision int64, sub int32, tombstone bool, err error) {
 	tombstone = len(b) == tombstoneBytes
 	if len(b) != revisionBytes && !tombstone || b[8] != '_' || tombstone && b[revisionBytes] != 't' {
-		return 0, 0, false, fmt.Errorf("%q is no revision", b)
+		return 0, 0, false, fmt.Errorf("%q is not a revision", b)
 	}
 	main, change := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[9:])
 	if main >= 1<<62 || change >= 1<<31 {
@@ -76,7 +76,7 @@ func parseLease(b []byte) (l kv.Lease, err error) {
 	return l, err
 }
 
-var errNoMessage = errors.New("it is no protocol buffer")
+var errNoMessage = errors.New("it is not a protocol buffer")
 
 // fields calls visit with each field of a message: numbers in v, bytes in b.
 func fields(message []byte, visit func(n protowire.Number, v uint64, b []byte)) error {

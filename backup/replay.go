@@ -34,10 +34,10 @@ func (r *replay) apply(entries []etcdEntry) error {
 		}
 		var request pb.InternalRaftRequest
 		if err := proto.Unmarshal(e.data, &request); err != nil {
-			return fmt.Errorf("entry %d of its log: %w", e.index, err)
+			return fmt.Errorf("entry %d of its WAL: %w", e.index, err)
 		}
 		if err := r.request(&request); err != nil {
-			return fmt.Errorf("entry %d of its log: %w", e.index, err)
+			return fmt.Errorf("entry %d of its WAL: %w", e.index, err)
 		}
 	}
 	return nil
@@ -95,7 +95,7 @@ func (r *replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err 
 // checkKnown refuses a request of a kind that is newer than this version, because it may change keys.
 func checkKnown(q *pb.InternalRaftRequest) error {
 	if unknown := q.ProtoReflect().GetUnknown(); len(unknown) > 0 {
-		return errors.New("a newer etcd has logged it: use a newer Balsa, or save a snapshot of it")
+		return errors.New("a newer etcd wrote it: use a newer Balsa, or save a snapshot from that etcd")
 	}
 	return nil
 }

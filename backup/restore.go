@@ -86,16 +86,16 @@ func (o *RestoreOptions) verify(snapshot io.Reader, store *kv.Store, want Info) 
 		return err
 	}
 	if got != want {
-		return fmt.Errorf("backup: what was written is not what was read: %+v instead of %+v", got, want)
+		return fmt.Errorf("backup: verification failed: wrote %+v instead of %+v", got, want)
 	}
 	a, b := store.Revisions(), copied.Revisions()
 	defer a.Close()
 	defer b.Close()
 	if !slices.Equal(a.Leases(), b.Leases()) {
-		return errors.New("backup: the leases that were written are not those that were read")
+		return errors.New("backup: verification failed: the restored leases differ from the source")
 	}
 	if !reflect.DeepEqual(store.Auth().Parts(), copied.Auth().Parts()) {
-		return errors.New("backup: the users that were written are not those that were read")
+		return errors.New("backup: verification failed: the restored users differ from the source")
 	}
 	return nil
 }

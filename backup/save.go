@@ -108,7 +108,7 @@ func (s *tailedSum) add(b []byte) {
 
 func (s *tailedSum) check() error {
 	if got := s.Sum(nil); string(got) != string(s.tail) {
-		return errors.New("the snapshot has not come whole: its sha256 is not at its end; try again")
+		return errors.New("the snapshot is incomplete: it does not end with its sha256; try again")
 	}
 	return nil
 }

@@ -114,8 +114,8 @@ func (w *etcdWriter) putMessage(bucket, key string, m proto.Message) {
 }
 
 // errPassword is returned for a log of etcd 3.4 that has a new password in it.
-var errPassword = errors.New("an etcd before 3.5 has logged a password: " +
-	"start that etcd once more and stop it, so that all is in its db, or save a snapshot of it")
+var errPassword = errors.New("the WAL has a password written by an etcd before 3.5: start and stop that etcd once, " +
+	"so that it applies the WAL to its db, or save a snapshot from it")
 
 // authChange returns what a request changes of users and roles, or nil if it is no such request.
 func authChange(q *pb.InternalRaftRequest) (*auth.Change, error) {

@@ -38,28 +38,28 @@ func newTimings() (all []prometheus.Collector, by map[trace.Part]timing) {
 			return prometheus.ObserverFunc(func(float64) { one.Inc() })
 		}, c.DeleteLabelValues, true}
 	}
-	waits := histogram("balsa_write_wait_seconds", "How long writes waited for each step on their way.", "step")
+	waits := histogram("balsa_write_wait_seconds", "Latency of each stage of a write.", "step")
 	wait := func(step string) timing {
 		return timing{of: func(labels ...string) prometheus.Observer { return waits.WithLabelValues(labels[0], step) }}
 	}
 	return all, map[trace.Part]timing{
 		trace.Gathering: wait("gather"), trace.Storing: wait("disk"),
 		trace.Agreeing: wait("majority"), trace.Executing: wait("apply"),
-		trace.Writing: own("balsa_log_write_seconds", "How long the log's file took a batch."),
-		trace.Syncing: own("balsa_log_sync_seconds", "How long the disk took to make a batch of the log durable."),
+		trace.Writing: own("balsa_log_write_seconds", "Latency of writing a batch to the WAL."),
+		trace.Syncing: own("balsa_log_sync_seconds", "Latency of WAL fsyncs."),
 		trace.Stalling: own("balsa_stall_seconds",
-			"How long this member did nothing though it led: its processors were busy, or the machine stood still."),
+			"Duration of stalls of this member while it was leader: its CPUs were busy, or the host was paused."),
 		trace.Snapshotting: own("balsa_snapshot_write_seconds",
-			"How long this member took to write a snapshot, with the rests that others are left."),
-		trace.Ping: ofPeer("balsa_peer_round_trip_seconds", "How long another member took to answer a ping."),
+			"Time taken to write a snapshot, including pauses that yield to other work."),
+		trace.Ping: ofPeer("balsa_peer_round_trip_seconds", "Round-trip time of pings to a peer."),
 		trace.Acknowledging: ofPeer("balsa_peer_acknowledge_seconds",
-			"How long this leader waited until another member had entries on disk."),
-		trace.Sending:   ofPeer("balsa_snapshot_send_seconds", "How long it took until another member had a snapshot."),
-		trace.Receiving: ofPeer("balsa_snapshot_receive_seconds", "How long it took to be sent a snapshot."),
+			"Time this leader waited for a peer to make entries durable."),
+		trace.Sending:   ofPeer("balsa_snapshot_send_seconds", "Time taken to send a snapshot to a peer."),
+		trace.Receiving: ofPeer("balsa_snapshot_receive_seconds", "Time taken to receive a snapshot."),
 		trace.SendingFailed: failures("balsa_snapshot_send_failures_total",
-			"Snapshots that were being sent, and that the other member did not get."),
+			"Snapshots that failed to be sent to a peer."),
 		trace.ReceivingFailed: failures("balsa_snapshot_receive_failures_total",
-			"Snapshots of another member that could not be stored."),
+			"Snapshots from a peer that could not be stored."),
 	}
 }
 

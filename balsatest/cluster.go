@@ -66,7 +66,7 @@ func (c *Cluster[M, C, R]) end() {
 		if m.state == running {
 			m.state = stopped
 			if err := m.end(m.node.Abort); err != nil {
-				c.t.Errorf("balsatest: member %d does not end well: %v", m.ID, err)
+				c.t.Errorf("balsatest: member %d failed to shut down: %v", m.ID, err)
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func (c *Cluster[M, C, R]) Member(id balsa.NodeID) *Member[M, C, R] {
 func (c *Cluster[M, C, R]) Leader() *Member[M, C, R] {
 	c.t.Helper()
 	var leader *Member[M, C, R]
-	c.await("a member leads, and a majority follows it", func(ctx context.Context) error {
+	c.await("a leader with a quorum", func(ctx context.Context) error {
 		leader = c.leader()
 		if leader == nil {
 			return balsa.ErrNoLeader
@@ -135,7 +135,7 @@ func (c *Cluster[M, C, R]) Follower() *Member[M, C, R] {
 func (c *Cluster[M, C, R]) CatchUp() {
 	c.t.Helper()
 	var all balsa.Index
-	c.await("a majority agrees how long the log is", func(ctx context.Context) (err error) {
+	c.await("a quorum to agree on the last index", func(ctx context.Context) (err error) {
 		leader := c.leader()
 		if leader == nil {
 			return balsa.ErrNoLeader
@@ -145,7 +145,7 @@ func (c *Cluster[M, C, R]) CatchUp() {
 	})
 	for _, m := range c.members {
 		if m.state == running {
-			c.await(fmt.Sprintf("member %d has caught up", m.ID), func(ctx context.Context) error {
+			c.await(fmt.Sprintf("member %d to catch up", m.ID), func(ctx context.Context) error {
 				_, err := m.node.Read(ctx, balsa.AtLeast(all))
 				return err
 			})
@@ -172,7 +172,7 @@ func (c *Cluster[M, C, R]) await(what string, try func(context.Context) error) {
 			return
 		}
 		if time.Since(began) > clusterPatience {
-			c.t.Fatalf("balsatest: it has not happened within %v that %s: %v\n%s",
+			c.t.Fatalf("balsatest: timed out after %v waiting for %s: %v\n%s",
 				clusterPatience, what, err, c.describe())
 		}
 	}
@@ -188,7 +188,7 @@ func (c *Cluster[M, C, R]) describe() (all string) {
 		}
 	}
 	if most := len(c.members)/2 + 1; run < most {
-		all += fmt.Sprintf("  %d of %d members can work, and without %d nothing is decided\n",
+		all += fmt.Sprintf("  %d of %d members are available, and a quorum needs %d\n",
 			run, len(c.members), most)
 	}
 	return all

@@ -181,10 +181,10 @@ func TestFailuresSayWhatMembersDo(t *testing.T) {
 		}()
 		<-ended
 		for _, want := range []string{
-			"it has not happened within 30s that a member leads, and a majority follows it: balsa: no leader",
-			"member 1 was killed\n", "member 2 runs as ", "knows no leader, ", ", and is cut off\n",
+			"timed out after 30s waiting for a leader with a quorum: balsa: no leader",
+			"member 1 was killed\n", "member 2 runs as ", "knows no leader, ", ", and is partitioned\n",
 			"member 3 runs as ",
-			"1 of 3 members can work, and without 2 nothing is decided",
+			"1 of 3 members are available, and a quorum needs 2",
 		} {
 			if !strings.Contains(f.said, want) {
 				t.Errorf("the failure lacks %q:\n%s", want, f.said)

@@ -8,14 +8,14 @@ import (
 
 // checkCommands: a command that was encoded and decoded means the same to the machine as the original.
 func (s *subject[C, R]) checkCommands(round uint64) {
-	asGiven := s.player("a machine that is given the commands as they were made")
+	asGiven := s.player("a state machine that gets the original commands")
 	again := s.sameCommands(round)
 	for asGiven.at < s.length+tail {
 		if err := asGiven.give(1, func(int) C { return s.command(again) }); err != nil {
 			failf("%s: Apply of %s: %v", asGiven.name, s.describe(asGiven.at), err)
 		}
 	}
-	s.player("a machine that is given the commands as the log has them").end()
+	s.player("a state machine that gets the decoded commands").end()
 
 	again = s.sameCommands(round)
 	for i := range s.length {
@@ -32,10 +32,10 @@ func (s *subject[C, R]) checkEncoding(i int, c C) {
 		failf("%s cannot be encoded: %v", s.describe(i), err)
 	}
 	if !bytes.HasPrefix(b, before) {
-		failf("%s: its encoding is not appended to what is there, but takes its place", s.describe(i))
+		failf("%s: its encoding overwrites the buffer instead of appending to it", s.describe(i))
 	}
 	if _, err := s.codec.Decode(b[len(before):]); err != nil {
-		failf("%s: it was encoded behind other bytes and cannot be decoded: %v", s.describe(i), err)
+		failf("%s: it was appended to other bytes and cannot be decoded: %v", s.describe(i), err)
 	}
 }
 

@@ -50,7 +50,7 @@ func createOn[C, R any](disk func() Disk[C, R]) func() balsa.StateMachine[C, R] 
 	return func() balsa.StateMachine[C, R] {
 		m, err := disk().Open()
 		if err != nil {
-			failf("a machine on an empty disk cannot be opened: %v", err)
+			failf("a state machine on an empty disk cannot be opened: %v", err)
 		}
 		return m
 	}
@@ -59,7 +59,7 @@ func createOn[C, R any](disk func() Disk[C, R]) func() balsa.StateMachine[C, R] 
 func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 	on := func(f func(s *subject[C, R], disk func() Disk[C, R])) func(*subject[C, R], uint64) {
 		return func(s *subject[C, R], _ uint64) {
-			s.player("a machine that never crashes").to(s.length+tail, one)
+			s.player("a state machine that never crashes").to(s.length+tail, one)
 			f(s, disk)
 		}
 	}
@@ -102,14 +102,14 @@ func (k *keeper[C, R]) open() {
 	k.s.codec, _ = balsa.CodecsFor(k.machine)
 	var ok bool
 	if k.durable, ok = k.machine.(balsa.Durable); !ok {
-		failf("%T has not the methods of balsa.Durable", k.machine)
+		failf("%T does not implement balsa.Durable", k.machine)
 	}
 	k.at = k.place()
 	if k.fresh > 0 && (k.at == 0 || k.at == k.fresh) {
 		return // see restoreAgain
 	}
 	if k.at < k.synced {
-		failf("%s was synced after %d commands, and has kept %d", k.name, k.synced, k.at)
+		failf("%s was synced after %d commands, but kept %d", k.name, k.synced, k.at)
 	}
 	k.look()
 }
@@ -128,7 +128,7 @@ func (k *keeper[C, R]) place() int {
 			return i + 1
 		}
 	}
-	failf("%s says that it has kept the state of entry %d, term %d, and was given no such entry", k.name, index, term)
+	failf("%s reports entry %d, term %d as applied, but was never given that entry", k.name, index, term)
 	return 0
 }
 
@@ -190,9 +190,9 @@ func until(f func()) {
 // checkCrashes: after a crash the machine has the state that belongs to the place that it tells, and at least what
 // was synced.
 func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a machine that has crashed and was started again")
+	k := s.keeper(disk, "a state machine restarted after a crash")
 	if k.at != 0 {
-		failf("a machine on an empty disk says that %d commands are part of its state", k.at)
+		failf("a state machine on an empty disk reports %d commands as applied", k.at)
 	}
 	for k.at < s.length {
 		k.run(min(k.at+s.some(), s.length))
@@ -214,7 +214,7 @@ func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
 // checkCrashesInABatch: a crash in the middle of a batch leaves the state of a place in the batch, or before it.
 func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 	for range 8 {
-		k := s.keeper(disk, "a machine that has crashed in the middle of a batch")
+		k := s.keeper(disk, "a state machine that crashed in the middle of a batch")
 		k.run(s.rand.IntN(s.length))
 		if s.rand.IntN(2) == 0 {
 			k.sync()
@@ -230,7 +230,7 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 				}
 				return k.decode(i)
 			})
-			failf("%s: Apply went on after a panic in its batch", k.name)
+			failf("%s: Apply continued after a panic in its batch", k.name)
 		})
 		k.reopen()
 		k.run(s.length + tail)
@@ -239,7 +239,7 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 
 // checkSyncs: Sync runs while Apply goes on, and keeps at least what had been applied when it was called.
 func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a machine that was synced while Apply went on")
+	k := s.keeper(disk, "a state machine that was synced concurrently with Apply")
 	for k.at < s.length {
 		k.run(min(k.at+s.some(), s.length))
 		at := k.at
@@ -259,7 +259,7 @@ func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 // of the history.
 func (s *subject[C, R]) snapshotOn(disk func() Disk[C, R]) (b []byte, at int) {
 	at = s.length - s.rand.IntN((s.length+1)/2)
-	k := s.keeper(disk, "a machine of which a snapshot is taken").run(at)
+	k := s.keeper(disk, "a state machine that takes a snapshot").run(at)
 	return k.snapshot(), at
 }
 
@@ -277,7 +277,7 @@ func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *keepe
 func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	for n := range 6 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a machine that was restored, and has crashed,")
+		k := s.away(disk, at, "a state machine that was restored and then crashed")
 		synced := make(chan error, 1)
 		go func() { synced <- k.durable.Sync() }() // of what was applied before
 		k.restore(readerOf(b), at)
@@ -287,7 +287,7 @@ func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 		if n%2 == 0 {
 			k.sync().crash()
 			if k.at != at {
-				failf("%s was synced then, and says that %d commands are part of its state", k.name, k.at)
+				failf("%s was synced, but reports %d commands as applied", k.name, k.at)
 			}
 		} else {
 			k.crash()
@@ -316,7 +316,7 @@ func (k *keeper[C, R]) restoreAgain(b []byte) {
 func (s *subject[C, R]) checkCrashesInARestore(disk func() Disk[C, R]) {
 	for n := range 12 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a machine that has crashed while it was restored")
+		k := s.away(disk, at, "a state machine that crashed during Restore")
 		part := bytes.NewReader(b[:s.rand.IntN(len(b)+1)])
 		if n%2 == 0 {
 			until(func() {
@@ -357,7 +357,7 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 	}
 	b, at := s.snapshotOn(disk)
 	for n, failed := 1, true; failed; n++ {
-		k := s.keeper(disk, "a machine whose disk has failed from operation %d on", n)
+		k := s.keeper(disk, "a state machine whose disk failed from operation %d on", n)
 		fired := k.disk.FailAt(n)
 		k.life(b, at)
 		failed = fired()
@@ -367,7 +367,7 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 		}
 		k.run(s.length + tail).sync().crash()
 		if k.at != s.length+tail {
-			failf("%s, and was then well: it was synced after %d commands, and has kept %d",
+			failf("%s, and then recovered: it was synced after %d commands, but kept %d",
 				k.name, s.length+tail, k.at)
 		}
 	}

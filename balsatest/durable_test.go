@@ -272,23 +272,23 @@ func TestDurablePlanted(t *testing.T) {
 		name, check, want string
 		plant             func(p *plantedKept)
 	}{
-		{"state and place in two files", "crashes", "Members would differ", func(p *plantedKept) { p.apart = true }},
-		{"state and place in two files", "operations", "Members would differ", func(p *plantedKept) { p.apart = true }},
+		{"state and place in two files", "crashes", "Members would diverge", func(p *plantedKept) { p.apart = true }},
+		{"state and place in two files", "operations", "Members would diverge", func(p *plantedKept) { p.apart = true }},
 		{"a Sync that does nothing", "crashes", "was synced after", func(p *plantedKept) { p.unsynced = true }},
 		{"a Sync that does nothing", "syncs", "was synced after", func(p *plantedKept) { p.unsynced = true }},
-		{"a place that is ahead", "crashes in a batch", "Members would differ",
+		{"a place that is ahead", "crashes in a batch", "Members would diverge",
 			func(p *plantedKept) { p.early = true }},
-		{"a Restore without the place", "restored", "was synced then, and says",
+		{"a Restore without the place", "restored", "was synced, but reports",
 			func(p *plantedKept) { p.homeless = true }},
-		{"a Restore in steps", "operations", "Members would differ", func(p *plantedKept) { p.steps = true }},
-		{"a Sync that does not sync a Restore", "restored", "was synced then, and says",
+		{"a Restore in steps", "operations", "Members would diverge", func(p *plantedKept) { p.steps = true }},
+		{"a Sync that does not sync a Restore", "restored", "was synced, but reports",
 			func(p *plantedKept) { p.lazy = true }},
-		{"a place without a term", "crashes", "was given no such entry", func(p *plantedKept) { p.termless = true }},
+		{"a place without a term", "crashes", "was never given that entry", func(p *plantedKept) { p.termless = true }},
 		{"a file that is torn", "crashes", "cannot be opened", func(p *plantedKept) { p.torn = true }},
 		{"a Sync that hears nothing", "operations", "was synced after", func(p *plantedKept) { p.deaf = true }},
-		{"a place on an empty disk", "crashes", "was given no such entry", func(p *plantedKept) { p.born = true }},
+		{"a place on an empty disk", "crashes", "was never given that entry", func(p *plantedKept) { p.born = true }},
 		{"a Close that loses something", "crashes", "was synced after", func(p *plantedKept) { p.cleaning = true }},
-		{"a Restore that begins with nothing", "crashes in a restore", "Members would differ",
+		{"a Restore that begins with nothing", "crashes in a restore", "Members would diverge",
 			func(p *plantedKept) { p.wiping = true }},
 		{"no place", "crashes", "Applied: no idea", func(p *plantedKept) { p.unready = true }},
 	} {
@@ -301,7 +301,7 @@ func TestDurablePlanted(t *testing.T) {
 // TestDurableMistaken: a machine without the methods of balsa.Durable fails, and is not tested for less.
 func TestDurableMistaken(t *testing.T) {
 	disk := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return newTable(), nil })
-	expectDurableFailure(t, "crashes", "has not the methods of balsa.Durable", disk, Options[order, string]{})
+	expectDurableFailure(t, "crashes", "does not implement balsa.Durable", disk, Options[order, string]{})
 	broken := inMemory(func(vfs.FS) (balsa.StateMachine[order, string], error) { return nil, errors.New("no disk") })
 	expectDurableFailure(t, "crashes", "on an empty disk cannot be opened: no disk", broken, Options[order, string]{})
 }

@@ -71,7 +71,7 @@ func (m *Member[M, C, R]) Start() {
 	config := m.config()
 	machine, err := m.cluster.open(config)
 	if err != nil {
-		m.cluster.t.Fatalf("balsatest: the machine of member %d cannot be opened: %v", m.ID, err)
+		m.cluster.t.Fatalf("balsatest: the state machine of member %d cannot be opened: %v", m.ID, err)
 	}
 	node, err := balsa.Open(context.Background(), config, machine)
 	if err != nil {
@@ -180,15 +180,15 @@ func (m *Member[M, C, R]) describe() string {
 	text := fmt.Sprintf("%s as %s in term %d, ", m.state, s.Role, s.Term)
 	switch {
 	case m.node.Err() != nil:
-		text = fmt.Sprintf("has stopped by itself: %v; ", m.node.Err())
+		text = fmt.Sprintf("has stopped with an error: %v; ", m.node.Err())
 	case s.Leader == 0:
 		text += "knows no leader, "
 	case s.Leader != m.ID:
 		text += fmt.Sprintf("follows member %d, ", s.Leader)
 	}
-	text += fmt.Sprintf("has executed %d of the %d entries that it has", s.AppliedIndex, s.LastIndex)
+	text += fmt.Sprintf("has applied %d of its %d entries", s.AppliedIndex, s.LastIndex)
 	if m.cut {
-		text += ", and is cut off"
+		text += ", and is partitioned"
 	}
 	return text
 }

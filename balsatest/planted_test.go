@@ -90,7 +90,7 @@ func TestPlanted(t *testing.T) {
 		want  string
 		plant func(p *planted)
 	}{
-		{"the order of a map in an answer", "batches", "Members would differ", func(p *planted) {
+		{"the order of a map in an answer", "batches", "Members would diverge", func(p *planted) {
 			p.execute = func(t *table, o order) string {
 				if o.Op != "keys" {
 					return t.execute(o)
@@ -102,19 +102,19 @@ func TestPlanted(t *testing.T) {
 				return fmt.Sprint(keys)
 			}
 		}},
-		{"the clock in an answer", "batches", "Members would differ", func(p *planted) {
+		{"the clock in an answer", "batches", "Members would diverge", func(p *planted) {
 			p.execute = func(t *table, o order) string { return fmt.Sprint(t.execute(o), time.Now().UnixNano()) }
 		}},
-		{"an address in an answer", "batches", "Members would differ", func(p *planted) {
+		{"an address in an answer", "batches", "Members would diverge", func(p *planted) {
 			p.execute = func(t *table, o order) string { return fmt.Sprintf("%s %p", t.execute(o), t) }
 		}},
-		{"something that the machines of a process share", "batches", "Members would differ", func(p *planted) {
+		{"something that the machines of a process share", "batches", "Members would diverge", func(p *planted) {
 			p.execute = func(t *table, o order) string {
 				process++
 				return fmt.Sprint(t.execute(o), process)
 			}
 		}},
-		{"what the batch is like", "batches", "Members would differ", func(p *planted) {
+		{"what the batch is like", "batches", "Members would diverge", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				n := 0
 				for e := range batch {
@@ -124,7 +124,7 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"a reply only at the start of a batch", "batches", "Members would differ", func(p *planted) {
+		{"a reply only at the start of a batch", "batches", "Members would diverge", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				first := true
 				for e := range batch {
@@ -147,7 +147,7 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"a batch that is not read to its end", "answers", "has left its batch of", func(p *planted) {
+		{"a batch that is not read to its end", "answers", "returned from its batch of", func(p *planted) {
 			p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
 					e.Reply(t.execute(e.Command))
@@ -158,7 +158,7 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"a batch that is not read", "answers", "has left its batch of", func(p *planted) {
+		{"a batch that is not read", "answers", "returned from its batch of", func(p *planted) {
 			p.apply = func(*table, iter.Seq[balsa.Entry[order, string]]) error { return nil }
 		}},
 		{"an error for a command that is refused", "answers", "An error stops the member", func(p *planted) {
@@ -173,24 +173,24 @@ func TestPlanted(t *testing.T) {
 			}
 		}},
 		{"a panic", "answers", "a panic: assignment to entry in nil map", func(p *planted) { p.table.values = nil }},
-		{"a field that is not in snapshots", "snapshots", "Members would differ", func(p *planted) {
+		{"a field that is not in snapshots", "snapshots", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				c := contents{Values: maps.Clone(t.values)}
 				return func(w io.Writer) error { return json.NewEncoder(w).Encode(c) }, nil
 			}
 		}},
-		{"a snapshot that is not pinned", "snapshots", "Members would differ", func(p *planted) {
+		{"a snapshot that is not pinned", "snapshots", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				return func(w io.Writer) error { return json.NewEncoder(w).Encode(contents{t.values, t.count}) }, nil
 			}
 		}},
-		{"a snapshot of which a part is not pinned", "snapshots", "Members would differ", func(p *planted) {
+		{"a snapshot of which a part is not pinned", "snapshots", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				values := maps.Clone(t.values)
 				return func(w io.Writer) error { return json.NewEncoder(w).Encode(contents{values, t.count}) }, nil
 			}
 		}},
-		{"a snapshot that is gathered while it is written", "snapshots", "Members would differ", func(p *planted) {
+		{"a snapshot that is gathered while it is written", "snapshots", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				keys, count := slices.Sorted(maps.Keys(t.values)), t.count
 				return func(w io.Writer) error {
@@ -203,7 +203,7 @@ func TestPlanted(t *testing.T) {
 				}, nil
 			}
 		}},
-		{"a snapshot that changes the machine", "snapshots", "Members would differ", func(p *planted) {
+		{"a snapshot that changes the machine", "snapshots", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				write, err := t.Snapshot()
 				return func(w io.Writer) error { t.count = 0; return write(w) }, err
@@ -247,7 +247,7 @@ func TestPlanted(t *testing.T) {
 		{"no snapshot", "snapshots", "Snapshot after 0 commands: not today", func(p *planted) {
 			p.snapshot = func(*table) (func(io.Writer) error, error) { return nil, errors.New("not today") }
 		}},
-		{"a writer's error that is lost", "writers", "nothing was said of it", func(p *planted) {
+		{"a writer's error that is lost", "writers", "no error was returned", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				write, err := t.Snapshot()
 				return func(w io.Writer) error {
@@ -277,7 +277,7 @@ func TestPlanted(t *testing.T) {
 					}, err
 				}
 			}},
-		{"a state that a writer's error changes", "writers", "Members would differ", func(p *planted) {
+		{"a state that a writer's error changes", "writers", "Members would diverge", func(p *planted) {
 			p.snapshot = func(t *table) (func(io.Writer) error, error) {
 				write, err := t.Snapshot()
 				return func(w io.Writer) error {
@@ -289,7 +289,7 @@ func TestPlanted(t *testing.T) {
 				}, err
 			}
 		}},
-		{"a Restore that adds to what is there", "restores", "Members would differ", func(p *planted) {
+		{"a Restore that adds to what is there", "restores", "Members would diverge", func(p *planted) {
 			p.restore = func(t *table, r io.Reader) error {
 				c := contents{Values: t.values} // JSON adds to the map that it finds
 				err := json.NewDecoder(r).Decode(&c)
@@ -297,7 +297,7 @@ func TestPlanted(t *testing.T) {
 				return err
 			}
 		}},
-		{"a field that Restore leaves as it was", "restores", "Members would differ", func(p *planted) {
+		{"a field that Restore leaves as it was", "restores", "Members would diverge", func(p *planted) {
 			p.restore = func(t *table, r io.Reader) error {
 				was := t.count
 				err := t.Restore(r)
@@ -317,7 +317,7 @@ func TestPlanted(t *testing.T) {
 				return t.Restore(strings.NewReader(string(b[:n])))
 			}
 		}},
-		{"a Restore that drops what comes with the end", "restores", "ends with its last bytes: Restore",
+		{"a Restore that drops what comes with the end", "restores", "io.EOF with its last bytes: Restore",
 			func(p *planted) {
 				p.restore = func(t *table, r io.Reader) error {
 					var all []byte
@@ -333,7 +333,7 @@ func TestPlanted(t *testing.T) {
 					}
 				}
 			}},
-		{"a reader's error that is taken for the end", "readers", "Members would differ", func(p *planted) {
+		{"a reader's error that is taken for the end", "readers", "Members would diverge", func(p *planted) {
 			p.snapshot, p.restore = writeLines, func(t *table, r io.Reader) error { return readLines(t, r, true) }
 		}},
 		{"an unexpected end that is taken for the end", "readers", "io.ErrUnexpectedEOF is not the end",
@@ -360,7 +360,7 @@ func TestPlanted(t *testing.T) {
 				defer func(was time.Duration) { patience = was }(patience)
 				patience = 50 * time.Millisecond
 			}
-			want := strings.Replace(test.want, "io.ErrUnexpectedEOF is not the end", "Members would differ", 1)
+			want := strings.Replace(test.want, "io.ErrUnexpectedEOF is not the end", "Members would diverge", 1)
 			expectFailure(t, test.check, want, func() balsa.StateMachine[order, string] {
 				p := &planted{table: newTable()}
 				test.plant(p)
@@ -465,7 +465,7 @@ func TestPlantedOptions(t *testing.T) {
 		StateMachine(t, unsorted, randomOrder, Options[order, string]{Commands: 60})
 	})
 	never := Options[order, string]{Equal: func(a, b string) bool { return false }}
-	expectFailure(t, "batches", "Members would differ", create(func(*planted) {}), randomOrder, never)
+	expectFailure(t, "batches", "Members would diverge", create(func(*planted) {}), randomOrder, never)
 }
 
 // The encodings of these commands are wrong, each in its own way.
@@ -507,7 +507,7 @@ func (c *picky) UnmarshalBinary(b []byte) error {
 func TestPlantedEncodings(t *testing.T) {
 	number := func(r *rand.Rand) string { return strconv.Itoa(r.IntN(20)) }
 	plantedEncoding(t, "hidden.amount would be lost", func(r *rand.Rand) hidden { return hidden{"k", number(r)} })
-	plantedEncoding(t, "Members would differ", func(r *rand.Rand) forgetful { return forgetful{"k", number(r)} })
+	plantedEncoding(t, "Members would diverge", func(r *rand.Rand) forgetful { return forgetful{"k", number(r)} })
 	plantedEncoding(t, "a panic: runtime error", func(r *rand.Rand) panicking { return panicking{r.Uint32()} })
 	plantedEncoding(t, "is not appended to what is there", func(r *rand.Rand) careless { return careless{number(r)} })
 	plantedEncoding(t, "has changed", func(r *rand.Rand) rewriting { return rewriting{number(r)} })

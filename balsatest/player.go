@@ -61,8 +61,8 @@ func (p *player[C, R]) end() {
 // apply gives the machine a batch of the next n entries.
 func (p *player[C, R]) apply(n int) {
 	if err := p.give(n, p.decode); err != nil {
-		failf("%s: Apply of commands %d to %d: %v\n"+
-			"An error stops the member. A command that is refused is answered with a value of R.",
+		failf("%s: Apply of commands %d to %d: %v\nAn error stops the member. To reject a command, reply with a "+
+			"value of R.",
 			p.name, p.at, p.at+n-1, err)
 	}
 }
@@ -74,7 +74,7 @@ func (p *player[C, R]) decode(i int) C {
 	p.given = append(p.given, g)
 	c, err := p.s.codec.Decode(g.data)
 	if err != nil {
-		failf("command %d cannot be decoded: %v\nEvery member stops at it, at each start.", i, err)
+		failf("command %d cannot be decoded: %v\nEvery member would stop at it, at every start.", i, err)
 	}
 	return c
 }
@@ -92,7 +92,7 @@ func (p *player[C, R]) give(n int, command func(i int) C) error {
 	case err != nil:
 		return err
 	case b.next < n:
-		failf("%s: Apply has left its batch of %d commands before %s", p.name, n, p.s.describe(from+b.next))
+		failf("%s: Apply returned from its batch of %d commands before %s", p.name, n, p.s.describe(from+b.next))
 	}
 	p.at += n
 	if late := p.late.Load(); late != nil {
@@ -147,7 +147,7 @@ func (p *player[C, R]) compareAnswer(i int, r R, n int) {
 		p.s.answers[i] = seen[R]{r, by}
 	} else if !p.s.options.Equal(first.value, r) {
 		was, is := showBoth(first.value, r)
-		failf("%s is answered with %s by %s,\nand with %s by %s\nMembers would differ.",
+		failf("%s gets the reply %s from %s,\nand %s from %s\nMembers would diverge.",
 			p.s.describe(i), was, first.by, is, by)
 	}
 }
@@ -164,7 +164,7 @@ func (p *player[C, R]) look() {
 		p.s.states[p.at] = seen[any]{state, p.name}
 	} else if !reflect.DeepEqual(first.value, state) {
 		was, is := showBoth(first.value, state)
-		failf("after %d commands the state is %s of %s,\nand %s of %s\nMembers would differ.",
+		failf("after %d commands the state is %s of %s,\nand %s of %s\nMembers would diverge.",
 			p.at, was, first.by, is, p.name)
 	}
 }
@@ -173,8 +173,8 @@ func (p *player[C, R]) look() {
 func (p *player[C, R]) checkGiven() {
 	for _, g := range p.given {
 		if want := p.s.entry(g.entry).data; !bytes.Equal(g.data, want) {
-			failf("%s has changed the bytes of %s, from %q to %q\n"+
-				"They belong to the log: other members may yet be sent them.",
+			failf("%s has changed the bytes of %s, from %q to %q\nThey belong to the log, and may still be sent to "+
+				"other members.",
 				p.name, p.s.describe(g.entry), want, g.data)
 		}
 	}

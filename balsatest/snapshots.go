@@ -11,21 +11,22 @@ import (
 // checkSnapshots: a snapshot is the whole state at the moment when it was taken, whatever the machine executes
 // before and while it is written. Taking it does not change the machine.
 func (s *subject[C, R]) checkSnapshots(uint64) {
-	s.player("a machine that never has a snapshot").to(s.length, one).end()
+	s.player("a state machine that never takes a snapshot").to(s.length, one).end()
 	for _, at := range []int{0, s.position(), s.position(), s.length} {
-		p := s.player("a machine that goes on while its snapshot after %d commands is written", at).to(at, s.some)
+		p := s.player("a state machine that keeps applying while its snapshot after %d commands is written",
+			at).to(at, s.some)
 		write := p.pin()
 		p.whileWritten(func() { p.to(min(at+s.some(), s.length), s.some) })
 		b := p.writeAndGoOn(write)
 		p.end()
 		p.compareBytes(at, b)
 
-		const whileWritten = "a machine restored from a snapshot after %d commands, " +
-			"of one that went on while it was written"
+		const whileWritten = "a state machine restored from a snapshot after %d commands, written concurrently " +
+			"with Apply"
 		restored := s.player(whileWritten, at).restore(readerOf(b), at)
 		again := restored.snapshot()
 		restored.end()
-		s.player("a machine restored from the snapshot of one that was itself restored, after %d commands", at).
+		s.player("a state machine restored from the snapshot of one that was itself restored, after %d commands", at).
 			restore(readerOf(again), at).end()
 	}
 	s.checkRaces()
@@ -36,9 +37,9 @@ func (p *player[C, R]) whileWritten(f func()) {
 	awaitOr(waitsForSnapshot, "Apply, while a snapshot is being written,", 1, f)
 }
 
-const waitsForSnapshot = "\nUntil a snapshot is written its member would execute nothing, which can take minutes. " +
-	"Snapshot should pin the state without a lock that Apply takes, too.\n" +
-	"In bbolt a write waits for open read transactions when the file has to grow: set Options.InitialMmapSize."
+const waitsForSnapshot = "\nThe member would apply nothing until the snapshot is written, which can take minutes. " +
+	"Snapshot should pin the state without holding a lock that Apply needs.\nIn bbolt a write waits for open read " +
+	"transactions when the file has to grow: set Options.InitialMmapSize."
 
 // piecesMax is how many pieces of a snapshot are followed by commands.
 const piecesMax = 20
@@ -58,7 +59,7 @@ func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
 		}
 		return b.Write(piece)
 	})
-	await("the function of Snapshot", 2+piecesMax, func() {
+	await("the function returned by Snapshot", 2+piecesMax, func() {
 		if err := write(w); err != nil {
 			failf("%s: the snapshot cannot be written: %v", p.name, err)
 		}
@@ -68,7 +69,7 @@ func (p *player[C, R]) writeAndGoOn(write func(io.Writer) error) []byte {
 
 // checkRaces runs Apply while a snapshot is being written, so that the race detector sees both.
 func (s *subject[C, R]) checkRaces() {
-	p := s.player("a machine that goes on while snapshots are written").to(s.length/2, s.some)
+	p := s.player("a state machine that keeps applying while snapshots are written").to(s.length/2, s.some)
 	for p.at < s.length {
 		write := p.pin()
 		var b bytes.Buffer
@@ -88,7 +89,7 @@ func (s *subject[C, R]) checkRaces() {
 		if r := <-written; r != nil {
 			panic(r)
 		}
-		s.player("a machine restored from a snapshot after %d commands, of one that went on meanwhile", at).
+		s.player("a state machine restored from a snapshot after %d commands, of one that kept applying meanwhile", at).
 			restore(&b, at).end()
 	}
 	p.end()
@@ -97,7 +98,7 @@ func (s *subject[C, R]) checkRaces() {
 // checkWriters: if a snapshot cannot be written, the machine reports it, wherever it happens. The machine and its
 // next snapshot stay as they were.
 func (s *subject[C, R]) checkWriters(uint64) {
-	p := s.player("a machine whose snapshots cannot be written").to(s.length/2, s.some)
+	p := s.player("a state machine whose snapshots cannot be written").to(s.length/2, s.some)
 	broken := errors.New("the writer is broken")
 	for k := range 12 {
 		size := len(p.snapshot())
@@ -109,7 +110,7 @@ func (s *subject[C, R]) checkWriters(uint64) {
 			break
 		}
 		write, left := p.pin(), room
-		await("the function of Snapshot, with a writer that fails,", 1, func() {
+		await("the function returned by Snapshot, with a failing writer,", 1, func() {
 			err := write(writerFunc(func(b []byte) (int, error) {
 				n := min(left, len(b))
 				if left -= n; n < len(b) {
@@ -118,8 +119,8 @@ func (s *subject[C, R]) checkWriters(uint64) {
 				return n, nil
 			}))
 			if err == nil {
-				failf("%s: the writer failed after %d of %d bytes, and nothing was said of it\n"+
-					"The log would be compacted behind a snapshot that is cut.", p.name, room, size)
+				failf("%s: the writer failed after %d of %d bytes, but no error was returned\nThe log would be "+
+					"compacted behind a truncated snapshot.", p.name, room, size)
 			}
 		})
 		await("Apply, after a snapshot that could not be written,", 1, func() { p.to(min(p.at+1, s.length), one) })
@@ -127,10 +128,10 @@ func (s *subject[C, R]) checkWriters(uint64) {
 	at := p.at
 	b := p.snapshot()
 	p.end()
-	const afterFailures = "a machine restored from a snapshot after %d commands, of one whose earlier snapshots " +
-		"could not be written"
+	const afterFailures = "a state machine restored from a snapshot after %d commands, of one whose earlier " +
+		"snapshots could not be written"
 	s.player(afterFailures, at).restore(readerOf(b), at).end()
-	s.player("a machine that never has a snapshot").end()
+	s.player("a state machine that never takes a snapshot").end()
 }
 
 // places returns some places in so many bytes, the first and the last among them.
@@ -148,29 +149,30 @@ func (s *subject[C, R]) places(size int) (places []int) {
 // checkRestores: a snapshot replaces the state of a machine that has executed less, such as that of a member that
 // was away. It does not matter in which pieces the machine reads it.
 func (s *subject[C, R]) checkRestores(uint64) {
-	p := s.player("a machine that executes all").to(s.length, one)
+	p := s.player("a state machine that applies all commands").to(s.length, one)
 	b := p.snapshot()
 	p.end()
 	for _, behind := range []int{0, s.length / 3, s.length / 2, s.rand.IntN(s.length + 1), max(0, s.length-1)} {
-		s.player("a machine that was restored after %d commands from a snapshot after %d", behind, s.length).
+		s.player("a state machine that was restored after %d commands from a snapshot after %d", behind, s.length).
 			to(behind, s.some).restore(readerOf(b), s.length).end()
 	}
-	s.player("a machine restored byte by byte").restore(byteReader{readerOf(b)}, s.length).end()
-	s.player("a machine restored from a reader that ends with its last bytes").restore(&endingReader{b}, s.length).end()
+	s.player("a state machine restored byte by byte").restore(byteReader{readerOf(b)}, s.length).end()
+	s.player("a state machine restored from a reader that returns io.EOF with its "+
+		"last bytes").restore(&endingReader{b}, s.length).end()
 }
 
 // checkReaders: a machine does not take a snapshot that it cannot read to its end for a whole one. It is always told
 // so: Balsa's reader never ends with io.EOF before the snapshot does.
 func (s *subject[C, R]) checkReaders(uint64) {
-	p := s.player("a machine that executes all").to(s.length, s.some)
+	p := s.player("a state machine that applies all commands").to(s.length, s.some)
 	b := p.snapshot()
 	p.end()
 	for k, n := range s.places(len(b)) {
 		broken := []error{io.ErrUnexpectedEOF, errors.New("the reader is broken")}[k%2]
-		cut := s.player("a machine restored from a snapshot of which it could read %d of %d bytes", n, len(b)).
+		cut := s.player("a state machine restored from a snapshot of which it could read %d of %d bytes", n, len(b)).
 			to(s.length/2, s.some)
 		var err error
-		what := fmt.Sprintf("Restore, which could read %d of %d bytes and was then told %q", n, len(b), broken)
+		what := fmt.Sprintf("Restore, which could read %d of %d bytes and then got the error %q", n, len(b), broken)
 		noPanic(what, func() {
 			err = s.restoreMachine(cut.machine, io.MultiReader(bytes.NewReader(b[:n]), failingReader{broken}), s.length)
 		})

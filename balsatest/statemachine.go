@@ -64,7 +64,7 @@ func try[C, R any](
 // checkAnswers: no Reply comes after Apply has returned, and Apply returns no error. The bytes of the commands
 // stay as they are, also when the machine writes a snapshot and forgets them.
 func (s *subject[C, R]) checkAnswers(uint64) {
-	p := s.player("a machine").to(s.length, s.some)
+	p := s.player("a state machine").to(s.length, s.some)
 	p.checkGiven()
 	p.snapshot()
 	p.checkGiven()
@@ -73,11 +73,11 @@ func (s *subject[C, R]) checkAnswers(uint64) {
 
 // checkBatches: machines that get the same commands in different batches do the same.
 func (s *subject[C, R]) checkBatches(uint64) {
-	s.player("a machine").to(s.length, one).end()
-	s.player("a machine").to(s.length, s.all).end()
-	s.player("a machine").to(s.length, s.some).end()
+	s.player("a state machine").to(s.length, one).end()
+	s.player("a state machine").to(s.length, s.all).end()
+	s.player("a state machine").to(s.length, s.some).end()
 	// Side by side: then it shows if the two machines share anything by mistake.
-	a, b := s.player("one of two machines"), s.player("the other of two machines")
+	a, b := s.player("one of two state machines"), s.player("the other of two state machines")
 	for a.at < s.length {
 		a.apply(min(s.some(), s.length-a.at))
 		b.to(max(b.at, a.at-s.rand.IntN(5)), s.some)

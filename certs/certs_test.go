@@ -179,7 +179,7 @@ func TestExchange(t *testing.T) {
 		d.later()
 		d.expect(f, "three")
 	}
-	if n := strings.Count(d.log.String(), "of no use"); n != 6 {
+	if n := strings.Count(d.log.String(), "failed to reload"); n != 6 {
 		t.Errorf("%d warnings, want one for each of 6 reasons why files cannot be used:\n%s", n, &d.log)
 	}
 }
@@ -213,7 +213,7 @@ func TestNewCA(t *testing.T) {
 	d.write("ca.crt", next.Cert, old.Cert[:len(old.Cert)/2])
 	d.later()
 	d.expect(f, "next")
-	if !strings.Contains(d.log.String(), "is cut off") {
+	if !strings.Contains(d.log.String(), "is truncated") {
 		t.Errorf("half a CA is not in the log:\n%s", &d.log)
 	}
 }
@@ -235,7 +235,7 @@ func TestFilesBeingWritten(t *testing.T) {
 	d.write("ca.crt", newTestCA(t).Cert, ca.Cert)
 	d.now = d.now.Add(settleTime * 2)
 	d.expect(f, "one")
-	if !strings.Contains(d.log.String(), "read again") {
+	if !strings.Contains(d.log.String(), "reloaded ") {
 		t.Error("the whole list was not read at the next handshake")
 	}
 }
@@ -329,7 +329,7 @@ func TestMembers(t *testing.T) {
 	} {
 		dial := d.load(Config{DialCert: d.path(name + ".crt"), DialKey: d.path(name + ".key")}).Dial("127.0.0.1")
 		_, _, err := talk(members.Accept(), dial)
-		if (err == nil) != ok || !ok && !strings.Contains(err.Error(), "is for clients alone") {
+		if (err == nil) != ok || !ok && !strings.Contains(err.Error(), "only for client authentication") {
 			t.Errorf("%s as a member: %v", name, err)
 		}
 		if _, _, err := talk(clients.Accept(), dial); err != nil {
@@ -403,13 +403,13 @@ func TestLoadRefuses(t *testing.T) {
 	for want, c := range map[string]Config{
 		"no such file":                {Cert: d.path("a.crt"), Key: d.path("none")},
 		"does not match":              {Cert: d.path("a.crt"), Key: d.path("b.key")},
-		"of no use without the other": {Cert: d.path("a.crt")},
-		"no certificate in PEM":       {CA: d.path("a.key")},
-		"exclude each other":          {CA: d.path("ca.crt"), CommonNames: []string{"x"}, HostNames: []string{"x"}},
-		"name the CA":                 {CommonNames: []string{"x"}},
+		"set both or neither": {Cert: d.path("a.crt")},
+		"no PEM certificate":       {CA: d.path("a.key")},
+		"mutually exclusive":          {CA: d.path("ca.crt"), CommonNames: []string{"x"}, HostNames: []string{"x"}},
+		"set the trusted CA":                 {CommonNames: []string{"x"}},
 		"is it the right file":        {CA: d.path("endless")},
 		"malformed":                   {CRL: d.path("empty")},
-		"below the lowest":            {MaxVersion: tls.VersionTLS12, MinVersion: tls.VersionTLS13},
+		"below the minimum":            {MaxVersion: tls.VersionTLS12, MinVersion: tls.VersionTLS13},
 	} {
 		if _, err := Load(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: error %v, want %q", c, err, want)

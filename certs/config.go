@@ -46,16 +46,16 @@ type Config struct {
 func (c Config) check() error {
 	switch {
 	case (c.Cert == "") != (c.Key == ""):
-		return fmt.Errorf("certs: certificate %q and key %q: one is of no use without the other", c.Cert, c.Key)
+		return fmt.Errorf("certs: certificate %q and key %q: set both or neither", c.Cert, c.Key)
 	case (c.DialCert == "") != (c.DialKey == ""):
-		return fmt.Errorf("certs: certificate %q and key %q for dialling: one is of no use without the other",
+		return fmt.Errorf("certs: client certificate %q and key %q: set both or neither",
 			c.DialCert, c.DialKey)
 	case len(c.CommonNames) > 0 && len(c.HostNames) > 0:
-		return errors.New("certs: common names and host names exclude each other: demand one of them")
+		return errors.New("certs: allowed common names and allowed host names are mutually exclusive: set only one")
 	case len(c.CommonNames)+len(c.HostNames) > 0 && !c.demandsCert():
-		return errors.New("certs: a name is demanded, but no certificate that could have it: name the CA")
+		return errors.New("certs: allowed names require client certificates: set the trusted CA")
 	case c.MaxVersion != 0 && c.MaxVersion < c.minVersion():
-		return fmt.Errorf("certs: the highest version, %s, is below the lowest, %s",
+		return fmt.Errorf("certs: the maximum TLS version, %s, is below the minimum, %s",
 			tls.VersionName(c.MaxVersion), tls.VersionName(c.minVersion()))
 	}
 	return nil

@@ -69,7 +69,7 @@ func Load(config Config) (*Files, error) {
 func (f *Files) parsePair(files [][]byte) (*tls.Certificate, error) {
 	pair, err := parsePair(files)
 	if err == nil && f.inUse.Load() != nil && time.Now().After(pair.Leaf.NotAfter) {
-		return nil, fmt.Errorf("the certificate has ended on %v", pair.Leaf.NotAfter)
+		return nil, fmt.Errorf("the certificate expired on %v", pair.Leaf.NotAfter)
 	}
 	return pair, err
 }
@@ -86,7 +86,7 @@ func (f *Files) Accept(protocols ...string) *tls.Config {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			now := f.current()
 			if now.pair == nil {
-				return nil, errors.New("certs: there is no certificate to accept connections with")
+				return nil, errors.New("certs: no server certificate is configured")
 			}
 			c := now.accept.Clone()
 			c.NextProtos = protocols
@@ -159,7 +159,7 @@ func (f *Files) look(now time.Time) {
 		f.revoked.again(now, log)}
 	isNew, err := f.renew(now)
 	if err != nil {
-		log.Error("the certificate of this program ends, and no new one could be made", "error", err)
+		log.Error("failed to renew the expiring self-signed certificate", "error", err)
 	}
 	for _, r := range results {
 		isNew = isNew || r == taken

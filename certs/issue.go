@@ -59,7 +59,7 @@ func LoadCA(cert, key string) (*CA, error) {
 		return nil, fmt.Errorf("certs: %s and %s: %w", cert, key, err)
 	}
 	if !pair.Leaf.IsCA {
-		return nil, fmt.Errorf("certs: %s is no certificate of a CA", cert)
+		return nil, fmt.Errorf("certs: %s is not a CA certificate", cert)
 	}
 	return &CA{PEM{certPEM, keyPEM}, pair.Leaf, pair.PrivateKey}, nil
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-var errPassword = errors.New(`the key has a password: "openssl pkey -in KEY -out NEW" writes it without`)
+var errPassword = errors.New(`the key is encrypted: decrypt it with "openssl pkey -in KEY -out NEW"`)
 
 // ParsePEM returns the blocks in the content of a file, which it reads as Load does. A key with a password is an error.
 func ParsePEM(file []byte) ([]*pem.Block, error) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-var errNoCertificate = errors.New("there is no certificate in PEM")
+var errNoCertificate = errors.New("no PEM certificate found")
 
 // Read returns the certificates in a file of PEM, which it reads as Load does. A file with keys alone has none.
 func Read(path string) ([]*x509.Certificate, error) {
@@ -101,7 +101,7 @@ func parseRevoked(files [][]byte) (revocations, error) {
 	for _, der := range lists {
 		list, err := x509.ParseRevocationList(der)
 		if err != nil {
-			return nil, fmt.Errorf("this is no list of revoked certificates (CRL) of version 2: %w", err)
+			return nil, fmt.Errorf("not a version 2 certificate revocation list (CRL): %w", err)
 		}
 		for _, entry := range list.RevokedCertificateEntries {
 			all[[2]string{list.Issuer.String(), entry.SerialNumber.String()}] = true

@@ -78,13 +78,13 @@ func (p *part[T]) again(now time.Time, log *slog.Logger) result {
 		}
 		if err = p.take(infos); err == nil {
 			p.told = ""
-			log.Info("read again from changed files: "+p.what, "files", p.paths)
+			log.Info("reloaded "+p.what, "files", p.paths)
 			return taken
 		}
 	}
 	if text := err.Error(); text != p.told {
 		p.told = text
-		log.Warn("files have changed and are of no use: what was read before stays in use", "what", p.what,
+		log.Warn("failed to reload changed TLS files; keeping the previous ones", "what", p.what,
 			"files", p.paths, "error", err)
 	}
 	return unchanged

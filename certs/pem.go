@@ -40,7 +40,7 @@ func parsePEM(file []byte) (blocks []*pem.Block, err error) {
 		}
 	}
 	if begun != 0 {
-		return nil, fmt.Errorf("what begins in line %d is cut off or damaged", begun)
+		return nil, fmt.Errorf("the PEM block at line %d is truncated or corrupt", begun)
 	}
 	return blocks, nil
 }

@@ -66,12 +66,12 @@ func TestFilesWithABrokenBlock(t *testing.T) {
 		file, says string
 		content    [][]byte
 	}{
-		{"crl", "is cut off", [][]byte{list, list[:99]}},
-		{"a.crt", "is cut off", [][]byte{pair.Cert, ca.Cert[:99]}},
+		{"crl", "is truncated", [][]byte{list, list[:99]}},
+		{"a.crt", "is truncated", [][]byte{pair.Cert, ca.Cert[:99]}},
 		{"ca.crt", "line 1 is cut off", [][]byte{ca.Cert[:99], []byte("\n"), ca.Cert}},
 		{"ca.crt", "line 1 is cut off", [][]byte{ca.Cert[:99], ca.Cert}},
-		{"ca.crt", "line 1 is cut off or damaged", [][]byte{ca.Cert[:99], []byte("?"), ca.Cert[99:], ca.Cert}},
-		{"a.key", "has a password", [][]byte{pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY"})}},
+		{"ca.crt", "line 1 is truncated or corrupt", [][]byte{ca.Cert[:99], []byte("?"), ca.Cert[99:], ca.Cert}},
+		{"a.key", "is encrypted", [][]byte{pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY"})}},
 	} {
 		d := newFolder(t)
 		d.writePair("a", pair)

@@ -14,7 +14,7 @@ func (c Config) verifyServer(cas *x509.CertPool, state tls.ConnectionState) erro
 		return nil
 	}
 	if state.ServerName == "" { // Verify would take a certificate of any server
-		return errors.New("certs: no name is known that the server's certificate must have")
+		return errors.New("certs: no server name to verify the server's certificate against")
 	}
 	between := x509.NewCertPool()
 	for _, cert := range state.PeerCertificates[1:] {
@@ -32,9 +32,10 @@ func (c Config) verifyMember(state tls.ConnectionState) error {
 		return nil
 	}
 	if len(state.PeerCertificates) == 0 {
-		return errors.New("certs: there is no certificate of a member")
+		return errors.New("certs: the peer presented no certificate")
 	}
-	return fmt.Errorf("certs: the certificate of %s is for clients alone, and a member needs one for servers, too",
+	return fmt.Errorf("certs: the certificate of %s is valid only for client authentication; a member also needs "+
+		"server authentication",
 		state.PeerCertificates[0].Subject)
 }
 
@@ -59,7 +60,7 @@ func (c Config) verify(revoked revocations, state tls.ConnectionState) error {
 		return nil
 	}
 	if len(state.PeerCertificates) == 0 {
-		return fmt.Errorf("certs: there is no certificate with one of the names %q",
+		return fmt.Errorf("certs: no certificate with one of the allowed names %q",
 			slices.Concat(c.CommonNames, c.HostNames))
 	}
 	return c.verifyName(state.PeerCertificates[0])
@@ -70,12 +71,12 @@ func (c Config) verifyName(cert *x509.Certificate) error {
 		if slices.Contains(c.CommonNames, cert.Subject.CommonName) {
 			return nil
 		}
-		return fmt.Errorf("certs: the certificate's common name is %q, and not one of %q",
+		return fmt.Errorf("certs: the certificate's common name is %q, not one of %q",
 			cert.Subject.CommonName, c.CommonNames)
 	}
 	if slices.ContainsFunc(c.HostNames, func(name string) bool { return cert.VerifyHostname(name) == nil }) {
 		return nil
 	}
-	return fmt.Errorf("certs: the certificate is for %q %v, and not for one of %q", cert.DNSNames, cert.IPAddresses,
+	return fmt.Errorf("certs: the certificate is valid for %q %v, not for one of %q", cert.DNSNames, cert.IPAddresses,
 		c.HostNames)
 }

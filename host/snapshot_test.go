@@ -463,7 +463,7 @@ func TestTransfer(t *testing.T) {
 func TestTransferRefuses(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	leader := c.elect(1)
-	for to, want := range map[raft.NodeID]string{1: "it leads already", 9: "not a voter"} {
+	for to, want := range map[raft.NodeID]string{1: "it is already the leader", 9: "not a voter"} {
 		refused := leader.group.Transfer(to)
 		c.settle()
 		<-refused.Done()

@@ -235,7 +235,7 @@ func (l *loader) alarmsBlock(d *decoder) {
 				alarm.Type, alarm.Member, last.Type, last.Member)
 			return
 		case request.Check() != nil || causes == 0 || causes >= causesEnd:
-			d.fail("alarm %d of member %x with causes %d can not be", alarm.Type, alarm.Member, causes)
+			d.fail("alarm %d of member %x has invalid causes %d", alarm.Type, alarm.Member, causes)
 			return
 		}
 		last, a.on[alarm] = alarm, causes

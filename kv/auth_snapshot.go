@@ -165,6 +165,6 @@ func (l *loader) authBlock(d *decoder) {
 		return
 	}
 	if written := appendAuthBlock(nil, l.auth); !bytes.Equal(written, payload[:len(payload)-len(d.rest)]) {
-		d.fail("users and roles are out of order, or there twice")
+		d.fail("users and roles are out of order or duplicated")
 	}
 }

@@ -284,8 +284,8 @@ func (c *Command) UnmarshalBinary(b []byte) error {
 	d := decoder{rest: b}
 	format, kind := d.byte(), d.byte()
 	if d.err == nil && format != commandFormat {
-		return fmt.Errorf("kv: command has format %d, this version reads format %d: "+
-			"a newer member wrote it; upgrade this one and start it again", format, commandFormat)
+		return fmt.Errorf("kv: command has format %d, this version reads format %d: a newer member wrote it; upgrade "+
+			"this one and restart it", format, commandFormat)
 	}
 	var command Command
 	if kind == kindCaller {
@@ -344,7 +344,7 @@ func (d *decoder) fail(format string, args ...any) {
 
 func (d *decoder) byte() byte {
 	if len(d.rest) == 0 {
-		d.fail("it ends early")
+		d.fail("it is truncated")
 		return 0
 	}
 	v := d.rest[0]
@@ -355,7 +355,7 @@ func (d *decoder) byte() byte {
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.rest)
 	if n <= 0 {
-		d.fail("a number is cut off or too large")
+		d.fail("a number is truncated or too large")
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -365,7 +365,7 @@ func (d *decoder) uvarint() uint64 {
 func (d *decoder) varint() int64 {
 	v, n := binary.Varint(d.rest)
 	if n <= 0 {
-		d.fail("a number is cut off or too large")
+		d.fail("a number is truncated or too large")
 		return 0
 	}
 	d.rest = d.rest[n:]

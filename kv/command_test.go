@@ -122,7 +122,7 @@ func TestCommandErrors(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ hex, want string }{
-		{"", "ends early"},
+		{"", "is truncated"},
 		{"02010001", "newer member"},
 		{"010e", "kind 14 is unknown"},
 		{"010d" + "0161" + "01" + "0d", "kind 13 is unknown"},

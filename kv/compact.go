@@ -146,7 +146,7 @@ func (s *Store) dropTombstone(c change) {
 // what they know. It is called before anything else uses the store.
 func (s *Store) Raise(by int64) error {
 	if by < 0 || by > numberMax-s.current {
-		return fmt.Errorf("kv: revision %d cannot be raised by %d: between 0 and %d is possible",
+		return fmt.Errorf("kv: cannot bump revision %d by %d: the amount must be between 0 and %d",
 			s.current, by, numberMax-s.current)
 	}
 	if by > 0 {

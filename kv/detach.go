@@ -41,7 +41,7 @@ func (s *Store) settle(changed []DiskNote) error {
 		on := &d.batch.State
 		on.Current, on.Compacted = s.current, s.compacted
 		if err := d.disk.Commit(&DiskBatch{Notes: changed, State: *on}); err != nil {
-			return d.fail(fmt.Errorf("kv: change the store's disk: %w", err))
+			return d.fail(fmt.Errorf("kv: write to the store: %w", err))
 		}
 	}
 	s.show()

@@ -26,7 +26,7 @@ func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
 	s.current, s.compacted, s.keys.present, s.bytes = on.Current, on.Compacted, int(on.Keys), on.Bytes
 	s.disk = newOnDisk(disk, cacheBytes)
 	if err := s.readNotes(disk); err != nil {
-		return DurableStore{}, fmt.Errorf("kv: open the store's disk: %w", err)
+		return DurableStore{}, fmt.Errorf("kv: open the store: %w", err)
 	}
 	if s.disk.unfinished {
 		for id := range s.leases.byID {
@@ -58,7 +58,7 @@ func (s DurableStore) Sync() error {
 	}
 	defer d.release()
 	if err := d.disk.Sync(); err != nil {
-		return d.fail(fmt.Errorf("kv: make the store durable: %w", err))
+		return d.fail(fmt.Errorf("kv: sync the store: %w", err))
 	}
 	return nil
 }

@@ -40,16 +40,16 @@ var (
 	// ErrInvalidCompare: a Compare with a result or target that does not exist.
 	ErrInvalidCompare = errors.New("kv: compare with an unknown result or target")
 	// ErrInvalidCommand: a Command that does not set exactly one field, or an Op that sets several.
-	ErrInvalidCommand = errors.New("kv: command does not say exactly one thing to do")
+	ErrInvalidCommand = errors.New("kv: command must specify exactly one operation")
 	// ErrInvalidLease: a grant without an id or a time to live, or a keeper of the leases without a member or a
 	// new token.
-	ErrInvalidLease = errors.New("kv: lease without an id or a time to live, or keeper without a member or a new token")
+	ErrInvalidLease = errors.New("kv: lease without an ID or a TTL, or lessor without a member or a new token")
 	// ErrNotKeeper: another member keeps the leases by now.
-	ErrNotKeeper = errors.New("kv: another member keeps the leases")
+	ErrNotKeeper = errors.New("kv: another member is the primary lessor")
 	// ErrInvalidAlarm: an alarm that is neither AlarmNoSpace nor AlarmCorrupt.
 	ErrInvalidAlarm = errors.New("kv: alarm of an unknown type")
 	// ErrTooManyAlarms: there are 1,000 alarms. End some that name no member.
-	ErrTooManyAlarms = errors.New("kv: there are 1000 alarms already")
+	ErrTooManyAlarms = errors.New("kv: too many alarms: the limit is 1000")
 	// ErrNotReadOnly: ReadTxn of a Txn that may write. Propose it instead.
 	ErrNotReadOnly = errors.New("kv: txn is not read-only")
 )

@@ -35,9 +35,9 @@ func (l *loader) leaseTable(d *decoder) {
 	case t.granted > numberMax:
 		d.fail("%d grants are out of range", t.granted)
 	case t.empty():
-		d.fail("there was never a lease or a keeper")
+		d.fail("the lease section has neither a lease nor a lessor")
 	case (t.keeper.Member == 0) != (t.keeper.Token == 0):
-		d.fail("the leases' keeper is member %x with token %d", t.keeper.Member, t.keeper.Token)
+		d.fail("invalid primary lessor: member %x with token %d", t.keeper.Member, t.keeper.Token)
 	}
 	last := uint64(0)
 	for range d.count(3) {
@@ -49,7 +49,7 @@ func (l *loader) leaseTable(d *decoder) {
 			d.fail("lease %d is %d grants after grant %d of %d", id, step, last, t.granted)
 			return
 		case id == 0 || t.byID[id] != nil || ttl == 0 || ttl > leaseTTLMax:
-			d.fail("lease %d of %d seconds is out of range or there twice", id, ttl)
+			d.fail("lease %d of %d seconds is out of range or duplicated", id, ttl)
 			return
 		}
 		last += step
@@ -65,11 +65,11 @@ func (l *loader) attach(d *decoder, v *version, last bool) {
 	attached := l.leases.byID[v.lease]
 	switch {
 	case attached == nil && last:
-		d.fail("%q is under lease %d, which there is not", l.chain.key, v.lease)
+		d.fail("%q is attached to lease %d, which does not exist", l.chain.key, v.lease)
 	case attached == nil:
 		l.ended[v.lease] = struct{}{}
 		if ended := l.leases.granted - uint64(l.leases.byGrant.Len()); uint64(len(l.ended)) > ended {
-			d.fail("a version of %q was under lease %d, and was not: %d leases have ended", l.chain.key, v.lease, ended)
+			d.fail("a version of %q refers to invalid lease %d: %d leases have ended", l.chain.key, v.lease, ended)
 		}
 	case last && l.disk == nil:
 		attached.keys.Load(l.chain.key, l.chain)

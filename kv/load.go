@@ -112,7 +112,7 @@ func (l *Loader) check(key string, before, v *version) error {
 	case key == "":
 		return ErrEmptyKey
 	case v.mod < 2 || v.mod > numberMax || v.sub < 0:
-		return errors.New("there can be no such change")
+		return errors.New("invalid change")
 	case !l.last.before(v.moment()):
 		return fmt.Errorf("it comes after change %d of revision %d", l.last.sub, l.last.mod)
 	case v.mod > l.compacted && v.moment() != l.last.next() &&
@@ -133,15 +133,15 @@ func checkNext(before, v *version, gaps bool) error {
 	}
 	switch {
 	case v.tombstone() && (v.create != 0 || v.lease != 0 || len(v.value) > 0):
-		return errors.New("a delete has nothing but its revision")
+		return errors.New("a delete must have only a revision")
 	case !v.tombstone() && !possible:
 		return fmt.Errorf("version %d cannot be created at revision %d", v.number, v.create)
 	case gaps:
 		return nil
 	case v.tombstone() && before.tombstone():
-		return errors.New("it deletes what is not there")
+		return errors.New("it deletes a key that does not exist")
 	case !v.tombstone() && (v.number != number || v.create != create):
-		return fmt.Errorf("it is version %d, created at revision %d, where version %d, created at %d, belongs",
+		return fmt.Errorf("got version %d, created at revision %d; expected version %d, created at %d",
 			v.number, v.create, number, create)
 	}
 	return nil
@@ -160,7 +160,7 @@ func (l *Loader) Abort() {
 // is that of the source, and the key expires as its owner meant it to. etcd keeps such a key, and its lock, for ever.
 func (l *Loader) Store() (*Store, error) {
 	if l.compacted < -1 || l.compacted > numberMax {
-		return nil, fmt.Errorf("kv: load: a compaction at revision %d cannot be", l.compacted)
+		return nil, fmt.Errorf("kv: load: invalid compaction revision %d", l.compacted)
 	}
 	l.current = max(l.current, l.compacted)
 	if l.onto != nil {

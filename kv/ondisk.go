@@ -110,7 +110,7 @@ func (d *onDisk) read(v *view, read func(DiskReader) error) {
 		}
 	})
 	if v.err != nil && v.err != errClosed {
-		v.err = d.fail(fmt.Errorf("kv: read the store's disk: %w", v.err))
+		v.err = d.fail(fmt.Errorf("kv: read from the store: %w", v.err))
 	}
 }
 

@@ -154,13 +154,13 @@ func (s *state) readNotes(disk Disk) error {
 		case strings.HasPrefix(name, noteUsers):
 			users.Users = append(users.Users, d.user(name[len(noteUsers):]))
 		default:
-			return fmt.Errorf("the note %q is unknown: a newer version of Balsa wrote it; use that one", name)
+			return fmt.Errorf("unknown metadata record %q: a newer version of Balsa wrote it; use that version", name)
 		}
 		if d.err == nil && len(d.rest) > 0 {
 			d.fail("%d bytes follow its end", len(d.rest))
 		}
 		if d.err != nil {
-			return fmt.Errorf("the note %q: %w", name, d.err)
+			return fmt.Errorf("metadata record %q: %w", name, d.err)
 		}
 		return nil
 	})

@@ -45,7 +45,7 @@ func (p *pending) reset() {
 // follows checks that an entry comes after all that are part of the state.
 func (d *onDisk) follows(index balsa.Index) error {
 	if last := d.batch.State.Index; index > 0 && uint64(index) <= last {
-		return fmt.Errorf("kv: entry %d is part of the state, which is that after entry %d", index, last)
+		return fmt.Errorf("kv: entry %d is already applied: the applied index is %d", index, last)
 	}
 	return nil
 }

@@ -62,14 +62,15 @@ func (s *Store) commitPart() error {
 func (d *onDisk) undoUnfinished() error {
 	disk, ok := d.disk.(undoer)
 	if !ok {
-		return d.fail(errors.New("kv: the disk has an unfinished revision and cannot undo it: open it with kv/disk"))
+		return d.fail(errors.New("kv: the disk has an incomplete revision and cannot roll it back: open it " +
+			"with kv/disk"))
 	}
 	err := errors.Join(d.reader.end(), disk.Undo())
 	if err == nil {
 		err = d.disk.Commit(&DiskBatch{Notes: []DiskNote{{Name: noteUnfinished}}, State: d.disk.State()})
 	}
 	if err != nil {
-		return d.fail(fmt.Errorf("kv: undo the unfinished revision: %w", err))
+		return d.fail(fmt.Errorf("kv: roll back the incomplete revision: %w", err))
 	}
 	d.unfinished = false
 	return nil

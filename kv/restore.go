@@ -44,8 +44,8 @@ func (s *Store) Restore(r io.Reader) error {
 func (s *state) precedes(restored *state) error {
 	if restored.current < s.current || restored.compacted < s.compacted || restored.leases.granted < s.leases.granted ||
 		restored.alarms.requests < s.alarms.requests || restored.authRevision() < s.authRevision() {
-		return fmt.Errorf("kv: restore snapshot: it is of %v, and the store has been at %v: "+
-			"restore it into an empty store, if going back is what you want", restored, s)
+		return fmt.Errorf("kv: restore snapshot: the snapshot (%v) is behind the store (%v): to roll back, restore "+
+			"it into an empty store", restored, s)
 	}
 	return nil
 }
@@ -138,7 +138,7 @@ func (b *blockReader) start() error {
 		return err
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return fmt.Errorf("it begins with %q and not with %q: it is no snapshot of a key-value store",
+		return fmt.Errorf("it starts with %q instead of %q: it is not a snapshot of a key-value store",
 			head[:len(snapshotMagic)], snapshotMagic)
 	}
 	if format := head[len(snapshotMagic)]; format != snapshotFormat {
@@ -153,7 +153,7 @@ func (b *blockReader) start() error {
 func (b *blockReader) readFull(p []byte) error {
 	_, err := io.ReadFull(b.r, p)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("it ends early, after %d blocks: %w", b.n, io.ErrUnexpectedEOF)
+		return fmt.Errorf("it is truncated after %d blocks: %w", b.n, io.ErrUnexpectedEOF)
 	}
 	return err
 }
@@ -174,7 +174,7 @@ func (b *blockReader) next() error {
 		return err
 	}
 	if got := binary.LittleEndian.Uint32(sum[:]); got != b.sum {
-		return fmt.Errorf("its block %d has checksum %08x and the bytes have %08x: it is damaged; use another copy",
+		return fmt.Errorf("checksum mismatch in block %d (stored %08x, computed %08x): it is corrupt; use another copy",
 			b.n, got, b.sum)
 	}
 	b.n++
@@ -210,7 +210,7 @@ func (b *blockReader) decodeAs(kind byte, decode func(*decoder)) error {
 	case kind:
 		return b.decode(decode)
 	case blockRevisions, blockMembers, blockLeases, blockAlarms, blockKeys, blockPeerURLs, blockEnd:
-		return fmt.Errorf("its block %d is of kind %d where one of kind %d belongs", b.n-1, b.kind, kind)
+		return fmt.Errorf("its block %d is of kind %d, expected kind %d", b.n-1, b.kind, kind)
 	}
 	return fmt.Errorf("its block %d is of kind %d, which is unknown: a newer version of Balsa wrote it; use that one",
 		b.n-1, b.kind)
@@ -286,7 +286,7 @@ func (l *loader) peerURLs(d *decoder) {
 	last := uint64(0)
 	n := d.count(3)
 	if n == 0 {
-		d.fail("nobody is in it")
+		d.fail("it has no members")
 	}
 	for i := range n {
 		p := d.peerURLs()
@@ -379,7 +379,7 @@ func (l *loader) version(d *decoder) (v version, last bool) {
 	}
 	if flags&versionLease != 0 {
 		if v.lease = d.varint(); v.lease == 0 || tombstone {
-			d.fail("a version of %q has a lease that can not be", l.chain.key)
+			d.fail("a version of %q has an invalid lease", l.chain.key)
 		}
 	}
 	if !tombstone {
@@ -397,7 +397,7 @@ func (l *loader) createdBefore(d *decoder, v *version) {
 	case d.err != nil:
 		return
 	case v.tombstone() || l.chain.latest.mod != 0 || v.mod > l.compacted:
-		d.fail("a version of %q is told to be created before, as only the first that a compaction left can be",
+		d.fail("a version of %q is marked as created earlier, which only the first version after a compaction can be",
 			l.chain.key)
 	case before > uint64(v.mod)-2 || number < 2 || number > numberMax:
 		d.fail("version %d of %q is created %d revisions before %d: that is out of range",
@@ -419,7 +419,7 @@ func (l *loader) check(d *decoder, v *version) {
 		d.fail("%q has more than one version at %v, of which the compaction at %d would have left one",
 			l.chain.key, v.moment(), l.compacted)
 	case v.tombstone() && first && v.mod != l.compacted, v.tombstone() && !first && previous.tombstone():
-		d.fail("%q is deleted at %v and was not there", l.chain.key, v.moment())
+		d.fail("%q is deleted at %v but did not exist", l.chain.key, v.moment())
 	}
 }
 

@@ -102,7 +102,7 @@ func (s *Store) snapshot() *snapshot {
 
 func (p *snapshot) write(w io.Writer) error {
 	if !p.view.pinned {
-		return errors.New("kv: write snapshot: it has been written before; take another")
+		return errors.New("kv: write snapshot: already written; take a new snapshot")
 	}
 	defer p.view.unpin()
 	if p.view.disk == nil {
@@ -289,7 +289,7 @@ func (b *blockWriter) start() {
 // finish writes a block with the gathered payload, and empties payload.
 func (b *blockWriter) finish(kind byte) {
 	if b.err == nil && uint64(len(b.payload)) > math.MaxUint32 {
-		b.err = fmt.Errorf("a block of %d bytes is longer than its length can tell", len(b.payload))
+		b.err = fmt.Errorf("a block of %d bytes overflows its length field", len(b.payload))
 	}
 	if b.err != nil {
 		b.payload = b.payload[:0]

@@ -96,14 +96,15 @@ func (c Config) Validate() error {
 	case c.Configuration.validate() != nil:
 		return fmt.Errorf("raft: Config.Configuration: %w", c.Configuration.validate())
 	case !c.Configuration.AtRest():
-		return errors.New("raft: Config.Configuration has a change under way; a group starts without")
+		return errors.New("raft: Config.Configuration has a membership change in progress; an initial configuration " +
+			"must not")
 	case c.Rand == nil:
 		return errors.New("raft: Config.Rand is nil")
 	case c.HeartbeatTicks < 1 || c.ElectionTicks < 2*c.HeartbeatTicks:
 		return fmt.Errorf("raft: Config.ElectionTicks %d is less than two heartbeats of %d ticks",
 			c.ElectionTicks, c.HeartbeatTicks)
 	case c.Lease > 0 && c.Lease >= c.Promise:
-		return fmt.Errorf("raft: Config.Lease %d is not less than Config.Promise %d: no two clocks are the same",
+		return fmt.Errorf("raft: Config.Lease %d must be less than Config.Promise %d to allow for clock drift",
 			c.Lease, c.Promise)
 	case c.Promised < c.Promise:
 		return fmt.Errorf("raft: Config.Promised %d is less than Config.Promise %d", c.Promised, c.Promise)

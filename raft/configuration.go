@@ -242,7 +242,7 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 	count := int(b[10])
 	for b = b[head:]; count > 0; count-- {
 		if len(b) < member || len(b) < member+int(b[18]) {
-			return c, errors.New("raft: a configuration is cut short")
+			return c, errors.New("raft: a configuration is truncated")
 		}
 		m := Member{ID: NodeID(binary.LittleEndian.Uint64(b)), Incarnation: binary.LittleEndian.Uint64(b[8:])}
 		m.Suffrage, m.Old, m.Target = Suffrage(b[16]&3), Suffrage(b[16]>>2&3), Suffrage(b[16]>>4)

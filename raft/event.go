@@ -79,7 +79,7 @@ func (e Event) text(node string) string {
 	case EventVoted:
 		return fmt.Sprintf("votes for %s in term %d", node, e.Term)
 	case EventVoteRefused:
-		return fmt.Sprintf("refuses %s a vote in term %d", node, e.Term)
+		return fmt.Sprintf("rejects the vote request of %s in term %d", node, e.Term)
 	case EventQuorumLost:
 		return fmt.Sprintf("steps down in term %d: no quorum", e.Term)
 	case EventTruncated:
@@ -87,25 +87,25 @@ func (e Event) text(node string) string {
 	case EventProbing:
 		return fmt.Sprintf("probes %s at %d", node, e.Index)
 	case EventTransfer:
-		return fmt.Sprintf("hands over to %s", node)
+		return fmt.Sprintf("transfers leadership to %s", node)
 	case EventTransferEnded:
-		return fmt.Sprintf("goes on: %s did not take over in time", node)
+		return fmt.Sprintf("aborts the leadership transfer to %s: timed out", node)
 	case EventSnapshotNeeded:
 		return fmt.Sprintf("%s needs a snapshot: it lacks entry %d", node, e.Index)
 	case EventInstalled:
-		return fmt.Sprintf("continues from the snapshot at %d", e.Index)
+		return fmt.Sprintf("installed the snapshot at %d", e.Index)
 	case EventConfiguration:
-		return fmt.Sprintf("the configuration at %d is in force", e.Index)
+		return fmt.Sprintf("the configuration at %d is in effect", e.Index)
 	case EventStalled:
-		return fmt.Sprintf("waits for its disk, which is stuck; entries up to %d are durable", e.Index)
+		return fmt.Sprintf("is stalled on its disk; entries up to %d are durable", e.Index)
 	case EventStallEnded:
-		return fmt.Sprintf("is no longer stuck on its disk; entries up to %d are durable", e.Index)
+		return fmt.Sprintf("is no longer stalled on its disk; entries up to %d are durable", e.Index)
 	case EventReplicating:
 		return fmt.Sprintf("replicates to %s from %d", node, e.Index)
 	case EventAsleep:
-		return fmt.Sprintf("falls asleep after entry %d, led by %s", e.Index, node)
+		return fmt.Sprintf("quiesces after entry %d, leader %s", e.Index, node)
 	case EventAwake:
-		return fmt.Sprintf("is awake, led by %s", node)
+		return fmt.Sprintf("is no longer quiescent, leader %s", node)
 	case EventLostLog:
 		return fmt.Sprintf("%s has lost its log, which it had up to %d", node, e.Index)
 	}

@@ -46,14 +46,14 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 	refuse := func(reason string) error { return &TransferError{To: to, Reason: reason} }
 	switch {
 	case r.role != Leader:
-		return refuse("this server does not lead")
+		return refuse("this server is not the leader")
 	case to == r.config.ID:
-		return refuse("it leads already")
+		return refuse("it is already the leader")
 	case r.transfer.to != 0 && to == 0:
 		r.transfer.anyTarget = true
 		return nil
 	case r.transfer.to != 0:
-		return refuse(fmt.Sprintf("a transfer to member %x is under way", r.transfer.to))
+		return refuse(fmt.Sprintf("a transfer to member %x is in progress", r.transfer.to))
 	}
 	p := r.peer(to)
 	if to == 0 {
@@ -61,13 +61,13 @@ func (r *Raft) TransferLeadership(to NodeID) error {
 	}
 	switch {
 	case p == nil && to == 0 && slices.ContainsFunc(r.peers, func(p *peer) bool { return p.machine.lacksState }):
-		return refuse("no other voter that has state has been heard lately")
+		return refuse("no other voter with state has responded recently")
 	case p == nil && to == 0:
-		return refuse("no other server has been heard lately")
+		return refuse("no other server has responded recently")
 	case p == nil || !r.isNewVoter(p.id):
 		return refuse("it is not a voter")
 	case !p.heardWithin(r.ticks, r.config.ElectionTicks):
-		return refuse("it has not been heard for an election timeout")
+		return refuse("it has not responded for an election timeout")
 	case p.nextIndex < r.log.first:
 		return refuse("it needs a snapshot first")
 	case p.unreachable:

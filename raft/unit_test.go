@@ -28,7 +28,7 @@ func TestNewRefuses(t *testing.T) {
 			"the address of member 1 has 256 bytes",
 			func(c *Config) { c.Configuration.Members[0].Address = strings.Repeat("x", AddressBytesMax+1) }, empty,
 		},
-		{"has a change under way", func(c *Config) { c.Configuration.Members[0].Target = Learner }, empty},
+		{"has a membership change in progress", func(c *Config) { c.Configuration.Members[0].Target = Learner }, empty},
 		{"Config.Rand is nil", func(c *Config) { c.Rand = nil }, empty},
 		{
 			"ElectionTicks 3 is less than two heartbeats of 2",
@@ -36,7 +36,7 @@ func TestNewRefuses(t *testing.T) {
 		},
 		{"two heartbeats of -1", func(c *Config) { c.HeartbeatTicks = -1 }, empty},
 		{
-			"Lease 5 is not less than Config.Promise 5",
+			"Lease 5 must be less than Config.Promise 5",
 			func(c *Config) { c.Promise, c.Promised, c.Lease = 5, 5, 5 }, empty,
 		},
 		{

@@ -15,7 +15,7 @@ const (
 	lastWords = 250 * time.Millisecond
 )
 
-var errPanicked = errors.New("the member's core has panicked")
+var errPanicked = errors.New("the member's Raft core panicked")
 
 // Core is a raft.Raft that can be recorded. Without a tape an input costs one comparison more. Its owner calls one
 // method at a time, and does not move it after Init.

@@ -31,7 +31,7 @@ func (d *decoder) fail(format string, args ...any) {
 func (d *decoder) uint() uint64 {
 	n, size := binary.Uvarint(d.b)
 	if size <= 0 {
-		d.fail("a number does not end")
+		d.fail("truncated number")
 		return 0
 	}
 	d.b = d.b[size:]
@@ -41,7 +41,7 @@ func (d *decoder) uint() uint64 {
 func (d *decoder) upTo(most int) int {
 	n := d.uint()
 	if n > uint64(most) {
-		d.fail("%d stands where at most %d can", n, most)
+		d.fail("%d exceeds the maximum of %d", n, most)
 		return 0
 	}
 	return int(n)
@@ -50,7 +50,7 @@ func (d *decoder) upTo(most int) int {
 func (d *decoder) text() string {
 	n := d.uint()
 	if n > uint64(len(d.b)) {
-		d.fail("a text does not end")
+		d.fail("truncated string")
 		return ""
 	}
 	s := string(d.b[:n])
@@ -144,7 +144,7 @@ func (d *decoder) entries(inARow bool) (es []raft.Entry) {
 		e.Term += raft.Term(d.uint())
 		step := raft.Index(d.uint())
 		if e.Index += step; inARow && es != nil && step != 1 {
-			d.fail("entry %d is not in its place", e.Index) // the core would hand out the same entries for ever
+			d.fail("entry %d is out of order", e.Index) // the core would hand out the same entries for ever
 		}
 		if e.Type = raft.EntryType(d.upTo(math.MaxUint8)); e.Type == raft.EntryConfiguration {
 			e.Data = []byte(d.text())

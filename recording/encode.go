@@ -143,7 +143,7 @@ func difference(s *shape, path string, was, is reflect.Value) string {
 			found = difference(s.of[0], fmt.Sprintf("%s[%d]", path, i), was.Index(i), is.Index(i))
 		}
 	case was.IsNil():
-		return path + " is there only in the replay"
+		return path + " exists only in the replay"
 	case is.IsNil():
 		return path + " is missing in the replay"
 	case s.form == formPointer:
@@ -151,5 +151,5 @@ func difference(s *shape, path string, was, is reflect.Value) string {
 	case s.form == formOneOf && s.which(was) == s.which(is):
 		found = difference(s.of[s.which(is)], path, was.Elem(), is.Elem())
 	}
-	return cmp.Or(found, path+" is another in the replay")
+	return cmp.Or(found, path+" differs in the replay")
 }

@@ -7,11 +7,11 @@ import (
 
 var (
 	// ErrFormat is wrapped if a file is no recording, or one that this version cannot replay.
-	ErrFormat = errors.New("not a recording that this program can replay")
+	ErrFormat = errors.New("not a recording that this binary can replay")
 	// ErrDamaged is wrapped if bytes of a recording are not those that were written. The steps before them are good.
-	ErrDamaged = errors.New("the recording is damaged")
+	ErrDamaged = errors.New("the recording is corrupt")
 	// ErrCut is wrapped if a recording lacks its end. The steps that it has are good.
-	ErrCut = errors.New("the recording is cut short")
+	ErrCut = errors.New("the recording is truncated")
 	// ErrBusy ends a tape if the core has as many as it takes. Try again when another recording has ended.
 	ErrBusy = errors.New("too many recordings of this member are running")
 )

@@ -71,7 +71,7 @@ func newFrameReader(r io.Reader) (*frameReader, error) {
 	b := fr.raw.Bytes()
 	switch n := min(len(b), len(magic)); {
 	case string(b[:n]) != magic[:n]:
-		return nil, fmt.Errorf("%w: it begins with %q", ErrFormat, b)
+		return nil, fmt.Errorf("%w: it starts with %q", ErrFormat, b)
 	case err != nil:
 		return nil, err
 	case string(b) != preamble:
@@ -97,7 +97,7 @@ func (fr *frameReader) next() (frame, error) {
 	}
 	b, end := fr.raw.Bytes(), frameHeadBytes+n
 	if checksum(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
-		return frame{}, fr.damaged(errors.New("a checksum is wrong"))
+		return frame{}, fr.damaged(errors.New("checksum mismatch"))
 	}
 	return frame{kind, b[frameHeadBytes:end]}, nil
 }

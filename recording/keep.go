@@ -80,7 +80,7 @@ func (k *keeper) follow(frames *frameReader) (ended string, err error) {
 func (k *keeper) add(kind byte, raw []byte) error {
 	for k.Bytes+int64(len(raw)) > k.room {
 		if len(k.parts) < 2 {
-			return fmt.Errorf("a file of %d bytes is too small for what this member holds", k.room+endBytes)
+			return fmt.Errorf("a file of %d bytes is too small for this member's state", k.room+endBytes)
 		}
 		if err := k.dropOld(); err != nil {
 			return err

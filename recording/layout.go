@@ -71,7 +71,7 @@ func layoutOf(h head) (*layout, error) {
 	for _, line := range recorded {
 		i := slices.Index(known, line)
 		if i < 0 {
-			return nil, fmt.Errorf("%w: the member's core had %.80q, and this one has not; replay it with the "+
+			return nil, fmt.Errorf("%w: the member's Raft core had %.80q, which this one lacks; replay it with the "+
 				"member's version, %.80q", ErrFormat, strings.TrimSpace(line), h.Program)
 		}
 		known = slices.Delete(known, i, i+1)

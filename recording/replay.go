@@ -94,10 +94,10 @@ func (p *Replay) image() (anew bool, err error) {
 	p.d.get(p.layout.core, core)
 	s := Step{Number: h.Steps}
 	if caught(func() { s.Status = core.Status() }) != "" || s.Status.Role > raft.Leader || len(p.d.b) > 0 {
-		p.d.fail("an image is not that of a core")
+		p.d.fail("invalid image of the Raft core")
 	}
 	if h.Steps < p.step.Number {
-		p.d.fail("a part comes twice")
+		p.d.fail("duplicate section")
 	}
 	if p.d.err != nil {
 		return false, p.frames.damaged(p.d.err)
@@ -135,7 +135,7 @@ func (p *Replay) take() error {
 		s.Status = p.core.Status()
 	})
 	if is.Drawn, is.Panicked = p.drawn, s.Panic != ""; is.Panicked && !s.Panicked {
-		return &DivergedError{*s, is, "the member went on, and the replay panics: " + s.Panic}
+		return &DivergedError{*s, is, "the replay panics where the member did not: " + s.Panic}
 	}
 	p.e.b = p.e.b[:0]
 	if p.e.put(p.layout.outcome, &is); bytes.Equal(p.e.b, rest[:len(rest)-len(p.d.b)]) {

@@ -116,7 +116,7 @@ func (t *Tape) isFull() bool {
 
 func (t *Tape) put(kind byte, b []byte) {
 	if len(b) > frameBytesMax-stepsBytes {
-		t.End(fmt.Errorf("the member's core holds too many entries to be recorded: they take %d bytes", len(b)))
+		t.End(fmt.Errorf("the member's Raft core holds too many entries to record: %d bytes", len(b)))
 		return
 	}
 	t.mu.Lock()

@@ -23,7 +23,7 @@ func TestKeyFilesOfTokens(t *testing.T) {
 		{strings.ReplaceAll(both, "\n", "\r  "), ""},
 		{"\xff\xfe" + strings.Join(strings.Split(both, ""), "\x00") + "\x00", ""},
 		{both[:len(both)-40], "cut off"},
-		{strings.ReplaceAll(both, "PRIVATE", "ENCRYPTED PRIVATE"), "has a password"},
+		{strings.ReplaceAll(both, "PRIVATE", "ENCRYPTED PRIVATE"), "is encrypted"},
 		{"words", "no key in PEM"},
 	} {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {

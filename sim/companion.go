@@ -274,7 +274,8 @@ func (t *trial[C, R]) Settle() {
 	c := t.cluster
 	t.w.Run(t.w.Now+t.w.Patience(), func() bool { return c.lacks == "" })
 	if c.over = true; c.lacks != "" {
-		t.w.Fail("Liveness", "everything is mended for %v, and a companion lacks %s", t.w.Patience(), c.lacks)
+		t.w.Fail("Liveness", "all faults have been healed for %v, and a companion still lacks %s",
+			t.w.Patience(), c.lacks)
 	}
 }
 

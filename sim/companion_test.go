@@ -125,5 +125,5 @@ func TestCompanion(t *testing.T) { pass(t, crews(""), Options{}) }
 func TestCompanionPlanted(t *testing.T) {
 	long.Test(t)
 	expect(t, crews("fails"), "Companion does not hold: it has had enough")
-	expect(t, crews("lacks"), "and a companion lacks nothing that it could name")
+	expect(t, crews("lacks"), "and a companion still lacks nothing that it could name")
 }

@@ -37,7 +37,7 @@ func (t *trial[C, R]) diskOf(m *cluster.Member) *embeddedDisk[C, R] {
 func (t *trial[C, R]) diskFor(m *cluster.Member) *embeddedDisk[C, R] {
 	d := t.diskOf(m)
 	if d != nil && d.said {
-		m.Tell("has its machine's disk emptied, which is damaged")
+		m.Tell("has its state machine's corrupt disk wiped")
 	}
 	if d == nil || d.said {
 		d = &embeddedDisk[C, R]{Disk: t.Disk(), fresh: d != nil}
@@ -61,7 +61,7 @@ func (v *visitor[C, R]) excuses(err error) bool {
 	default:
 		return false
 	}
-	v.m.Tell("its machine: %v", err)
+	v.m.Tell("its state machine: %v", err)
 	v.spoiled, v.doing = true, nil
 	return true
 }
@@ -116,7 +116,7 @@ func (t *trial[C, R]) Replace(m *cluster.Member) {
 		m.Die(cluster.Death{})
 	}
 	if !d.said {
-		name := record.Mention(fmt.Sprintf("n%d's machine, on a damaged disk,", m.ID))
+		name := record.Mention(fmt.Sprintf("n%d's state machine, on a corrupt disk,", m.ID))
 		v := &visitor[C, R]{trial: t, m: m, name: name, disk: d}
 		v.Open()
 		if _, _, err := v.Applied(); err == nil && len(t.order) > 0 {

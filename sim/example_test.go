@@ -89,10 +89,10 @@ func harbours(piers func(map[string]int) iter.Seq[string]) sim.Machine[cargo, st
 // begins with
 //
 //	seed 2001: Same Answers does not hold, at 8.259903 s, step 843
-//	  All machines answer the same command with the same answer: machines are deterministic. (thesis §2.1)
+//	  All state machines give the same reply to the same command: they are deterministic. (thesis §2.1)
 //	found
-//	  n2 answers entry 9, {Pier: Planks:1}, with "north ", and the machine that executes all commands one by one with
-//	  "south " (incarnation 1 of the member, after entry 10; it has executed all commands since it began)
+//	  n2 replies to entry 9, {Pier: Planks:1}, with "north ", and the state machine that applies all commands one by
+//	  one with "south " (incarnation 1 of the member, after entry 10; it has applied all commands since it started)
 //
 // Then come who led, what went wrong, the events that lead there, and a line that runs the same again:
 //

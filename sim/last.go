@@ -27,7 +27,7 @@ func (t *trial[C, R]) Last(members []*cluster.Member) {
 	}
 	for i, m := range members {
 		v := m.Machine.Embedded.(*visitor[C, R])
-		v.name = record.Mention(fmt.Sprintf("n%d, to which nothing happens any more,", m.ID))
+		v.name = record.Mention(fmt.Sprintf("n%d, after the faults have ended,", m.ID))
 		switch {
 		case i == 0:
 			v.passOn(es)
@@ -100,9 +100,9 @@ func (v *visitor[C, R]) passOn(es []host.Entry) {
 	v.applyAll(es[tail/2:])
 	before := v.log(0, at)
 	for _, n := range []int{0, v.w.Rand.IntN(len(before) + 1)} {
-		o := &visitor[C, R]{trial: v.trial, name: "a new machine"}
+		o := &visitor[C, R]{trial: v.trial, name: "a new state machine"}
 		if n > 0 {
-			o.name = "a machine that was behind"
+			o.name = "a state machine that was behind"
 		}
 		if v.Disk != nil {
 			o.disk = &embeddedDisk[C, R]{Disk: v.Disk()}

@@ -120,16 +120,16 @@ var flags = func() *searched {
 	if !testing.Testing() {
 		return p
 	}
-	flag.Uint64Var(&p.seed, "sim.seed", 0, "sim.Test: run this seed alone; with -v, tell its story")
-	flag.IntVar(&p.seeds, "sim.seeds", 0, "sim.Test: run so many seeds, however long it takes")
+	flag.Uint64Var(&p.seed, "sim.seed", 0, "sim.Test: run only this seed; with -v, print its story")
+	flag.IntVar(&p.seeds, "sim.seeds", 0, "sim.Test: run this many seeds, however long it takes")
 	flag.DurationVar(&p.shrink, "sim.shrink", 2*time.Second,
-		"sim.Test: look so long for a smaller run that fails in the same way")
-	flag.IntVar(&p.only.Members, "sim.members", 0, "with -sim.seed: so many members")
-	flag.DurationVar(&p.only.Duration, "sim.duration", 0, "with -sim.seed: so much time with faults")
-	flag.Func("sim.faults", "with -sim.seed: these faults", parseInto(&p.only.Faults, ParseFaults))
-	flag.Func("sim.without", "with -sim.seed: without these decisions", parseInto(&p.only.Without, ParseDecisions))
-	flag.Func("sim.add", "with -sim.seed: with these faults beside", parseInto(&p.only.Add, ParseAdded))
-	flag.Func("sim.only", "with -sim.seed: with these decisions alone", parseInto(&p.only.Only, ParseDecisions))
+		"sim.Test: time to spend shrinking a failing run")
+	flag.IntVar(&p.only.Members, "sim.members", 0, "with -sim.seed: number of members")
+	flag.DurationVar(&p.only.Duration, "sim.duration", 0, "with -sim.seed: simulated time with faults")
+	flag.Func("sim.faults", "with -sim.seed: the faults to inject", parseInto(&p.only.Faults, ParseFaults))
+	flag.Func("sim.without", "with -sim.seed: the decisions to omit", parseInto(&p.only.Without, ParseDecisions))
+	flag.Func("sim.add", "with -sim.seed: additional faults to inject", parseInto(&p.only.Add, ParseAdded))
+	flag.Func("sim.only", "with -sim.seed: the only decisions to keep", parseInto(&p.only.Only, ParseDecisions))
 	return p
 }()
 
@@ -225,8 +225,8 @@ func (m *Machine[C, R]) shrunk(t *testing.T, o Options, err error, limit time.Du
 		tries := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, trial) }
 		if s, err := shrink.Search(o, limit, nil, tries, 1); err == nil && s.After.Steps < s.Before.Steps {
 			v := m.summed(t, s.Options, s.Violation)
-			return &failed{v, fmt.Sprintf("%s\n\nThat is a smaller run that breaks the same rule."+
-				" The first was\n  %v\n  again: %s\nbefore: %v\nafter:  %v",
+			return &failed{v, fmt.Sprintf("%s\n\nThat is a smaller run that violates the same property. The first "+
+				"was\n  %v\n  again: %s\nbefore: %v\nafter:  %v",
 				front(v, replay(t, s.Options)), first, replay(t, o), s.Before, s.After)}
 		}
 	}
@@ -252,11 +252,11 @@ func pattern(name string) string { return "^" + strings.ReplaceAll(name, "/", "$
 func (m *Machine[C, R]) validate() error {
 	switch {
 	case m.Command == nil:
-		return errors.New("sim: Machine.Command is nil: it is to make the commands")
+		return errors.New("sim: Machine.Command is nil: set it to a function that generates commands")
 	case (m.New == nil) == (m.Disk == nil):
-		return errors.New("sim: one of Machine.New and Machine.Disk is needed, and not both")
+		return errors.New("sim: set exactly one of Machine.New and Machine.Disk")
 	case m.FindsRot && (m.Disk == nil || m.Disk().Rot == nil):
-		return errors.New("sim: Machine.FindsRot needs a Machine.Disk that has a Rot, as those of Memory")
+		return errors.New("sim: Machine.FindsRot needs a Machine.Disk that has a Rot, such as those of Memory")
 	}
 	return m.checkCommands()
 }
@@ -267,8 +267,8 @@ func (m *Machine[C, R]) checkCommands() error {
 	a, b := rand.New(rand.NewPCG(1, 2)), rand.New(rand.NewPCG(1, 2))
 	for range 100 {
 		if x, y := m.Command(a), m.Command(b); !reflect.DeepEqual(x, y) {
-			return fmt.Errorf("sim: Machine.Command has made %s, and %s with a generator in the same state:"+
-				" it must depend on that alone, or no seed can be run again", show(x), show(y))
+			return fmt.Errorf("sim: Machine.Command returned %s, and %s with a generator in the same state: it must "+
+				"depend only on the generator, or seeds are not reproducible", show(x), show(y))
 		}
 	}
 	return nil

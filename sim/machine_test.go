@@ -197,7 +197,7 @@ func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...s
 }
 
 // ofReference is how a failure goes on of the machine that executes all commands one by one.
-const ofReference = " does not hold: the machine that executes all commands one by one: Apply of entry N, {Op:sum"
+const ofReference = " does not hold: the state machine that applies all commands one by one: Apply of entry N, {Op:sum"
 
 // TestPlanted: each of these breaks one rule.
 func TestPlanted(t *testing.T) {
@@ -284,7 +284,7 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"a batch that is left", "Apply has left its batch", func(p *planted) {
+		{"a batch that is left", "Apply returned before the end", func(p *planted) {
 			p.apply = func(l *ledger, batch iter.Seq[balsa.Entry[order, string]]) error {
 				for e := range batch {
 					e.Reply(l.execute(e))
@@ -295,7 +295,7 @@ func TestPlanted(t *testing.T) {
 				return nil
 			}
 		}},
-		{"a batch that is not looked at", "it has not looked at its batch", func(p *planted) {
+		{"a batch that is not looked at", "it did not iterate over its batch", func(p *planted) {
 			p.apply = func(l *ledger, batch iter.Seq[balsa.Entry[order, string]]) error {
 				if l.Count > 30 {
 					return nil
@@ -306,7 +306,7 @@ func TestPlanted(t *testing.T) {
 		{"an error of Snapshot", "Snapshot: not now", func(p *planted) {
 			p.snapshot = func(l *ledger) (func(io.Writer) error, error) { return nil, errors.New("not now") }
 		}},
-		{"an error of a snapshot's function", "the function of Snapshot: not now", func(p *planted) {
+		{"an error of a snapshot's function", "the function returned by Snapshot: not now", func(p *planted) {
 			p.snapshot = func(l *ledger) (func(io.Writer) error, error) {
 				return func(io.Writer) error { return errors.New("not now") }, nil
 			}
@@ -491,7 +491,7 @@ func TestPlantedDurable(t *testing.T) {
 			func(k *keeper) { k.placeApart = true }},
 		{"a Sync that does nothing", "Durable does not hold: ", func(k *keeper) { k.lazy = true }},
 		{"a place that Restore leaves", "Durable does not hold: ", func(k *keeper) { k.stays = true }},
-		{"a place that was never given", "and cannot have that", func(k *keeper) { k.ahead = true }},
+		{"a place that was never given", "but was only given entries", func(k *keeper) { k.ahead = true }},
 	} {
 		t.Run(test.name, func(t *testing.T) { expect(t, keptLedgers(test.plant), test.want) })
 	}
@@ -625,7 +625,7 @@ func TestMachineRefused(t *testing.T) {
 		"Machine.Command is nil":       func(m *Machine[order, string]) { m.Command = nil },
 		"Machine.New and Machine.Disk": func(m *Machine[order, string]) { m.New = nil },
 		"FindsRot needs":               func(m *Machine[order, string]) { m.FindsRot = true },
-		"it must depend on that alone": func(m *Machine[order, string]) {
+		"it must depend only on the generator": func(m *Machine[order, string]) {
 			m.Command = func(r *rand.Rand) order { n++; return order{Value: n} }
 		},
 		"No Error does not hold": func(m *Machine[order, string]) { m.New, m.Disk = nil, keptLedgers(nil).Disk },

@@ -100,7 +100,7 @@ func TestStory(t *testing.T) {
 		t.Errorf("of %d lines %d are told", of, n)
 	}
 	for _, want := range []string{
-		"Planted does not hold", "found\n", "who led (of n1 n2 n3)", "what went wrong\n", "trail\n", "at the end\n",
+		"Planted does not hold", "found\n", "leaders (of n1 n2 n3)", "\nfaults\n", "trail\n", "at the end\n",
 	} {
 		if !strings.Contains(v.Summary, want) {
 			t.Errorf("%q is not in %s", want, v.Summary)

@@ -88,7 +88,7 @@ func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error)
 func (t *trial[C, R]) Begin(w *cluster.World) {
 	t.w, t.model, t.order, t.opened, t.diskCalls = w, nil, nil, nil, 0
 	t.executed, t.torn = make(map[raft.Index]*executed[R]), make(map[balsa.StateMachine[C, R]]bool)
-	t.judge = &visitor[C, R]{trial: t, name: "the machine that executes all commands one by one"}
+	t.judge = &visitor[C, R]{trial: t, name: "the state machine that applies all commands one by one"}
 	if t.Disk != nil {
 		t.judge.disk = &embeddedDisk[C, R]{Disk: t.Disk()}
 	}
@@ -155,7 +155,7 @@ func (t *trial[C, R]) DrawCommand(r *rand.Rand) []byte {
 func (t *trial[C, R]) Open(m *cluster.Member) cluster.Embedded {
 	v := &visitor[C, R]{
 		trial: t, m: m, name: record.Mention(fmt.Sprintf("n%d", m.ID)),
-		origin: "has executed all commands since it began",
+		origin: "has applied all commands since it started",
 	}
 	if t.Disk != nil {
 		v.disk = t.diskFor(m)
@@ -208,7 +208,7 @@ func (t *trial[C, R]) judged(e *host.Entry) *executed[R] {
 	t.judge.call("Model", func() error {
 		want := t.model(balsa.NewEntry[C, R](e.Index, e.Term, c, nil))
 		if !t.equal(x.answer, want) {
-			t.w.Fail("Model", "%s answers entry %d, %s, with %s, and the model with %s",
+			t.w.Fail("Model", "%s replies to entry %d, %s, with %s, and the model with %s",
 				t.judge.name, e.Index, x.command, show(x.answer), show(want))
 		}
 		x.answer = want

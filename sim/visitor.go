@@ -40,7 +40,7 @@ func (v *visitor[C, R]) Open() {
 			v.machine = v.New()
 		} else if v.machine, err = v.disk.Open(); err == nil {
 			if _, ok := v.machine.(balsa.Durable); !ok {
-				err = fmt.Errorf("%T has not the methods of balsa.Durable", v.machine)
+				err = fmt.Errorf("%T does not implement balsa.Durable", v.machine)
 			}
 		}
 		return err
@@ -134,10 +134,10 @@ func (v *visitor[C, R]) apply(batch []host.Entry) error {
 		e := &batch[i]
 		x := v.executed[e.Index]
 		if v.m != nil && v.w.Story != nil {
-			v.m.Tell("executes entry %d, %s: %s", e.Index, x.command, show(a))
+			v.m.Tell("applies entry %d, %s: %s", e.Index, x.command, show(a))
 		}
 		if !v.equal(a, x.answer) {
-			v.w.Fail("Same Answers", "%s answers entry %d, %s, with %s, and %s with %s (%s)",
+			v.w.Fail("Same Answers", "%s replies to entry %d, %s, with %s, and %s with %s (%s)",
 				v.name, e.Index, x.command, show(a), v.rightly(), show(x.answer), v.history())
 			return errEnded
 		}
@@ -169,17 +169,16 @@ func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
 					return
 				}
 				if !yield(balsa.NewEntry(e.Index, e.Term, c, func(r R) { given[i] = r })) {
-					bad = errors.New("Apply has left its batch there")
+					bad = errors.New("Apply returned before the end of its batch")
 					return
 				}
 			}
 		})
 		switch {
 		case err != nil:
-			return fmt.Errorf("%w: an error stops the member;"+
-				" a command that is refused is answered with a value of R", err)
+			return fmt.Errorf("%w: an error stops the member; to reject a command, reply with a value of R", err)
 		case bad == nil && v.at != batch[len(batch)-1].Index:
-			return errors.New("it has not looked at its batch")
+			return errors.New("it did not iterate over its batch")
 		}
 		return bad
 	})
@@ -246,7 +245,7 @@ func (v *visitor[C, R]) Snapshot() (func(io.Writer) error, error) {
 	err := v.call("Snapshot", func() (err error) {
 		write, err = v.machine.Snapshot()
 		if err == nil && write == nil {
-			err = errors.New("there is no function")
+			err = errors.New("the returned function is nil")
 		}
 		return err
 	})
@@ -261,7 +260,7 @@ func (v *visitor[C, R]) Snapshot() (func(io.Writer) error, error) {
 		if v.SameBytes {
 			watched.copy = new(bytes.Buffer)
 		}
-		err := v.call("the function of Snapshot", func() error {
+		err := v.call("the function returned by Snapshot", func() error {
 			if err := write(watched); watched.err == nil {
 				return err
 			}
@@ -281,7 +280,7 @@ func (v *visitor[C, R]) compareBytes(at raft.Index, b *bytes.Buffer) {
 		return
 	}
 	if x.written != nil && !bytes.Equal(x.written, b.Bytes()) {
-		v.w.Fail("Same Bytes", "%s writes the snapshot %s, and another machine has written %s (%s)",
+		v.w.Fail("Same Bytes", "%s writes the snapshot %s, and another state machine has written %s (%s)",
 			v.name, show(b.Bytes()), show(x.written), v.history())
 	}
 	x.written = append(b.Bytes(), []byte{}...)
@@ -363,17 +362,17 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 	x := v.executed[i]
 	switch {
 	case i > v.disk.given || i > 0 && (x == nil || x.term != term) || i == 0 && term != 0:
-		v.w.Fail("Durable", "%s says that it has kept the state of entry %d, term %d, and cannot have that:"+
-			" it was given entries up to %d", v.name, i, term, v.disk.given)
+		v.w.Fail("Durable", "%s reports entry %d, term %d as applied, but was only given entries up to %d",
+			v.name, i, term, v.disk.given)
 	case i < v.disk.synced && !v.disk.rotten:
-		v.w.Fail("Durable", "%s says that it has kept the state of entry %d, and was synced after entry %d",
+		v.w.Fail("Durable", "%s reports entry %d as applied, but was synced after entry %d",
 			v.name, i, v.disk.synced)
 	}
 	if i < v.disk.synced {
 		v.w.Report.NoticedRot++
 	}
 	v.disk.given, v.disk.synced = i, min(i, v.disk.synced)
-	v.at, v.origin = i, fmt.Sprintf("has kept the state of entry %d", i)
+	v.at, v.origin = i, fmt.Sprintf("has recovered the state of entry %d", i)
 	v.look()
 	if v.w.Failure != nil {
 		return 0, 0, errEnded

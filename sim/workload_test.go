@@ -26,7 +26,7 @@ func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(40)) }
 func TestGroupsCoverage(t *testing.T) {
 	missing := []string{
 		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
-		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": falls asleep",
+		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
 		": version 2 is proposed: <nil>", "with the newer program", "injected failure", "is paused", "loses power",
 	}
 	for seed := uint64(1); seed <= 30 && len(missing) > 0; seed++ {

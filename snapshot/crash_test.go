@@ -359,7 +359,7 @@ func TestD9_FullDisk(t *testing.T) {
 			}
 			full++
 			is(t, err, syscall.ENOSPC)
-			if !strings.Contains(err.Error(), "group 1 index 2 term 2, which is given up") {
+			if !strings.Contains(err.Error(), "group 1 index 2 term 2: aborted") {
 				t.Fatalf("error is %v", err)
 			}
 			if got := names(t, d); got != "1/1" {

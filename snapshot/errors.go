@@ -21,7 +21,7 @@ var (
 	ErrBusy = errors.New("snapshot in use")
 	// ErrOffset is returned by Receiver.Write for data that does not begin at Offset or goes beyond the size.
 	// Nothing was written, and the receiver goes on: send what begins at its Offset.
-	ErrOffset = errors.New("not the bytes that come next")
+	ErrOffset = errors.New("chunk out of order")
 	// ErrIncomplete is returned by Receiver.Commit while bytes are missing. The receiver goes on: send them.
 	ErrIncomplete = errors.New("snapshot not completely received")
 	// ErrClosed is returned by calls on a Writer, Reader or Receiver that has ended by Commit, Abort or Close.

@@ -66,7 +66,7 @@ func headerLength(b []byte) (int64, error) {
 func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 	le := binary.LittleEndian
 	if crc32.Checksum(b[:len(b)-4], castagnoli) != headerCRC(b) {
-		return Meta{}, 0, errors.New("the header's checksum is wrong")
+		return Meta{}, 0, errors.New("header checksum mismatch")
 	}
 	v := le.Uint32(b[8:])
 	if v != versionWhole && v != versionSmall {

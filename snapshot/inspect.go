@@ -30,10 +30,10 @@ func (s *Store) inspect(p place) (*entry, error) {
 	case err != nil:
 		return nil, fmt.Errorf("snapshot: read %s: %w", name, err)
 	case clusterID != s.clusterID && !slices.Contains(s.former, clusterID):
-		return nil, fmt.Errorf("snapshot: %s is of cluster %x, and this one is %x: the folder is another cluster's",
+		return nil, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: this is another cluster's data directory",
 			name, clusterID, s.clusterID)
 	case m.place() != p:
-		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("it is that of %v under another name", m)}
+		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("the file is a renamed snapshot of %v", m)}
 	default:
 		e.meta, e.cluster = m, clusterID
 	}
@@ -54,7 +54,7 @@ func readEnds(file vfs.File, name string, size int64) (m Meta, clusterID uint64,
 		return corrupt(0, err.Error())
 	}
 	if size < n {
-		return corrupt(0, "the file ends in its header")
+		return corrupt(0, "the file is truncated in its header")
 	}
 	b = make([]byte, n)
 	if err := readFull(file, b, 0); err != nil {
@@ -79,7 +79,7 @@ func readEnds(file vfs.File, name string, size int64) (m Meta, clusterID uint64,
 	}
 	if fileBytes(n, tr.content) != size {
 		return corrupt(size-trailerBytes,
-			fmt.Sprintf("the file has %d bytes, which is not what %d of content take", size, tr.content))
+			fmt.Sprintf("the file size of %d bytes does not match %d bytes of content", size, tr.content))
 	}
 	m.Configuration = bytes.Clone(m.Configuration)
 	return m, clusterID, nil

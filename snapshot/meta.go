@@ -36,7 +36,7 @@ func (m Meta) standsIn(o Meta) bool { return !m.Small || o.Small }
 func (m Meta) validate() error {
 	switch {
 	case m.Index == 0 || m.Term == 0:
-		return errors.New("index and term of a snapshot begin at 1")
+		return errors.New("a snapshot's index and term must be at least 1")
 	case len(m.Configuration) > ConfigurationBytesMax:
 		return fmt.Errorf("configuration of %d bytes, at most %d", len(m.Configuration), ConfigurationBytesMax)
 	}

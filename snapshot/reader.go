@@ -92,7 +92,7 @@ type Stream struct {
 func (s *Store) Stream(m Meta) (*Stream, error) {
 	e, err := s.acquire(m)
 	if err != nil {
-		return nil, fmt.Errorf("snapshot: open that of %v: %w", m, err)
+		return nil, fmt.Errorf("snapshot: open %v: %w", m, err)
 	}
 	file, err := s.fs.Open(s.path(e.meta.place().name()))
 	if err != nil {

@@ -34,14 +34,14 @@ func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	m.Configuration = bytes.Clone(m.Configuration)
 	header := appendHeader(nil, m, s.clusterID)
 	if err == nil && !isFileSize(int64(len(header)), size) {
-		err = fmt.Errorf("no snapshot has %d bytes", size)
+		err = fmt.Errorf("invalid snapshot size of %d bytes", size)
 	}
 	var now, old *part
 	if err == nil {
 		now, old, err = s.claimPart(m, size)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("snapshot: receive that of %v: %w", m, err)
+		return nil, fmt.Errorf("snapshot: receive %v: %w", m, err)
 	}
 	r := &Receiver{store: s, meta: m, part: now}
 	r.scan = scan{name: s.path(r.name()), header: header, size: size}
@@ -63,7 +63,7 @@ func (r *Receiver) interrupted() error {
 		return nil
 	}
 	if err := r.store.interrupted(r.meta.Group); err != nil {
-		return fmt.Errorf("snapshot: receiving that of %v was %w: %w", r.meta, errInterrupted, err)
+		return fmt.Errorf("snapshot: receiving %v was %w: %w", r.meta, errInterrupted, err)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (r *Receiver) Write(offset int64, data []byte) error {
 		return r.err
 	}
 	if offset != r.scan.have || int64(len(data)) > r.scan.size-r.scan.have {
-		return fmt.Errorf("snapshot: receive that of %v: %d bytes at offset %d, where offset %d of %d comes next: %w",
+		return fmt.Errorf("snapshot: receive %v: got %d bytes at offset %d, expected offset %d of %d: %w",
 			r.meta, len(data), offset, r.scan.have, r.scan.size, ErrOffset)
 	}
 	for len(data) > 0 {
@@ -205,7 +205,7 @@ func (r *Receiver) Commit() error {
 		return r.err
 	}
 	if r.scan.have < r.scan.size {
-		return fmt.Errorf("snapshot: commit that of %v: %d of %d bytes: %w",
+		return fmt.Errorf("snapshot: commit %v: %d of %d bytes: %w",
 			r.meta, r.scan.have, r.scan.size, ErrIncomplete)
 	}
 	if err := r.file.Sync(); err != nil {
@@ -253,7 +253,7 @@ func (r *Receiver) fail(err error) error {
 	if errors.Is(err, errInterrupted) {
 		return errors.Join(err, r.Close())
 	}
-	err = fmt.Errorf("snapshot: receive that of %v, which is given up: %w", r.meta, err)
+	err = fmt.Errorf("snapshot: receive %v: aborted: %w", r.meta, err)
 	r.discard(err)
 	return err
 }

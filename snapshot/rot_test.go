@@ -258,7 +258,7 @@ func TestChangeThatTheBlocksChecksumMisses(t *testing.T) {
 	copy(file[from:], changed)
 	d := memfs.New()
 	plant(t, d, filePath(at(5)), file)
-	if ce := expectDamaged(t, d, at(5), "changed"); !strings.Contains(ce.Reason, "whole file") {
+	if ce := expectDamaged(t, d, at(5), "changed"); !strings.Contains(ce.Reason, "file checksum") {
 		t.Errorf("found otherwise: %v", ce)
 	}
 }

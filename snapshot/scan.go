@@ -86,7 +86,7 @@ func (s *scan) readHeader() error {
 		return err
 	}
 	if int64(len(b)) < n {
-		return s.corrupt("the file ends in its header")
+		return s.corrupt("the file is truncated in its header")
 	}
 	m, clusterID, err := parseHeader(b)
 	switch {
@@ -95,7 +95,7 @@ func (s *scan) readHeader() error {
 	case err != nil:
 		return s.corrupt(err.Error())
 	case !bytes.Equal(b, s.header):
-		return s.corrupt(fmt.Sprintf("the header is that of another snapshot: %v of cluster %x", m, clusterID))
+		return s.corrupt(fmt.Sprintf("the header belongs to another snapshot: %v of cluster %x", m, clusterID))
 	}
 	s.crc = headerCRC(b)
 	s.passed(b)
@@ -104,12 +104,12 @@ func (s *scan) readHeader() error {
 
 func (s *scan) block(b []byte, n uint32) ([]byte, error) {
 	if s.short || int64(n) > int64(len(b)-blockHeaderBytes) {
-		return nil, s.corrupt(fmt.Sprintf("a block of %d bytes where none so long can be", n))
+		return nil, s.corrupt(fmt.Sprintf("invalid block length of %d bytes", n))
 	}
 	b = b[:blockHeaderBytes+n]
 	crc := blockCRC(b, s.crc)
 	if crc != binary.LittleEndian.Uint32(b[4:]) {
-		return nil, s.corrupt("the block's checksum is wrong")
+		return nil, s.corrupt("block checksum mismatch")
 	}
 	s.crc = crc
 	s.content += int64(n)
@@ -120,16 +120,16 @@ func (s *scan) block(b []byte, n uint32) ([]byte, error) {
 
 func (s *scan) trailer(b []byte) error {
 	if len(b) != trailerBytes {
-		return s.corrupt(fmt.Sprintf("the file has %d bytes where the trailer has %d", len(b), trailerBytes))
+		return s.corrupt(fmt.Sprintf("the file has %d bytes, but the trailer says %d", len(b), trailerBytes))
 	}
 	tr, ok := parseTrailer(b, headerCRC(s.header))
 	switch sum := crc32.Update(s.sum, crc32.IEEETable, b[:trailerSumOffset]); {
 	case !ok:
-		return s.corrupt("the trailer's checksum is wrong")
+		return s.corrupt("trailer checksum mismatch")
 	case tr.content != s.content:
 		return s.corrupt(fmt.Sprintf("the blocks have %d bytes of content, the trailer says %d", s.content, tr.content))
 	case tr.sum != sum:
-		return s.corrupt("the checksum of the whole file is wrong")
+		return s.corrupt("file checksum mismatch")
 	}
 	s.ended = true
 	s.passed(b)

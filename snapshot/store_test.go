@@ -120,8 +120,8 @@ func TestMetaIsChecked(t *testing.T) {
 		m    Meta
 		want string
 	}{
-		{Meta{Group: 1, Term: 1}, "begin at 1"},
-		{Meta{Group: 1, Index: 1}, "begin at 1"},
+		{Meta{Group: 1, Term: 1}, "at least 1"},
+		{Meta{Group: 1, Index: 1}, "at least 1"},
 		{Meta{Group: 1, Index: 1, Term: 1, Configuration: make([]byte, ConfigurationBytesMax+1)}, "at most 32768"},
 	} {
 		for range 2 {

@@ -32,11 +32,11 @@ type Writer struct {
 // place of a small one.
 func (s *Store) Create(m Meta) (*Writer, error) {
 	if err := m.validate(); err != nil {
-		return nil, fmt.Errorf("snapshot: create that of %v: %w", m, err)
+		return nil, fmt.Errorf("snapshot: create %v: %w", m, err)
 	}
 	p := m.place()
 	if err := s.claim(m); err != nil {
-		return nil, fmt.Errorf("snapshot: create that of %v: %w", m, err)
+		return nil, fmt.Errorf("snapshot: create %v: %w", m, err)
 	}
 	m.Configuration = bytes.Clone(m.Configuration)
 	w := &Writer{store: s, meta: m, name: p.name() + tempSuffix}
@@ -141,7 +141,7 @@ func (w *Writer) Abort() {
 }
 
 func (w *Writer) fail(err error) error {
-	err = fmt.Errorf("snapshot: write that of %v, which is given up: %w", w.meta, err)
+	err = fmt.Errorf("snapshot: write %v: aborted: %w", w.meta, err)
 	w.discard(err)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 
 // ErrUnknownSender is what an error of Config.Admit wraps when this member takes no connections from the id at all,
 // whatever its data folder. Other errors of Admit say that it is the wrong data folder.
-var ErrUnknownSender = errors.New("no connections are taken from this member")
+var ErrUnknownSender = errors.New("connections from this member are rejected")
 
 // refusal is the cause when a peer has refused our connection.
 type refusal struct {
@@ -20,7 +20,7 @@ type refusal struct {
 	reason  string
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("refused, %v: %s", r.verdict, r.reason) }
+func (r *refusal) Error() string { return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason) }
 
 // isPeers reports whether the peer itself has refused, and not another program that has its address now.
 func (r *refusal) isPeers() bool {
@@ -33,28 +33,26 @@ func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
 	c := &t.config
 	switch {
 	case slices.Contains(c.Former, h.ClusterID):
-		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x went on without the others, as cluster %x, "+
-			"with its own data or a backup. Member %x belongs to the old cluster and is no member of the new one. "+
-			"What only its data folder holds is not in the new one: keep that folder if it may be needed, "+
-			"and let the member join with an empty one: Config.Join in a program, balsa server --join",
+		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x was forced into a new cluster, %x, from its "+
+			"own data or a backup. Member %x belongs to the old cluster and is not a member of the new one. Writes "+
+			"that only its data directory holds are not in the new cluster: keep that directory if you may need "+
+			"them, and rejoin with an empty one (Config.Join, or balsa server --join)",
 			uint64(c.ID), h.ClusterID, c.ClusterID, uint64(h.From))
 	case h.ClusterID != c.ClusterID:
 		hint := ""
 		if len(c.Former) > 0 {
-			hint = ". If both were restored, it was not from the same backup, or not with the same members: " +
-				"restore one of them again"
+			hint = ". If both were restored, they used different backups or member lists: restore one of them again"
 		}
-		return wire.WrongCluster, fmt.Errorf("member %x here is of cluster %x, member %x of cluster %x; "+
-			"members of two clusters never talk: correct the address by which member %x came here, "+
-			"or start the wrong one of the two with its own cluster's id and members%s",
+		return wire.WrongCluster, fmt.Errorf("cluster ID mismatch: member %x is in cluster %x, member %x in cluster "+
+			"%x; correct the address that member %x dialed, or restart the misconfigured member with its own "+
+			"cluster's ID and members%s",
 			c.ID, c.ClusterID, h.From, h.ClusterID, h.From, hint)
 	case h.To != c.ID:
 		return wire.WrongMember, fmt.Errorf("this is member %x, not %x; one of the addresses is wrong", c.ID, h.To)
 	case h.From == c.ID:
-		return wire.UnknownSender, fmt.Errorf("member %x is this member itself; no two can have one id: "+
-			"give the newer one another", h.From)
+		return wire.UnknownSender, fmt.Errorf("duplicate member ID %x: give the newer member a different ID", h.From)
 	case h.From == 0:
-		return wire.UnknownSender, errors.New("member 0 is nobody; ids start at 1")
+		return wire.UnknownSender, errors.New("invalid member ID 0; IDs start at 1")
 	}
 	return t.admit(h.From, h.Incarnation)
 }
@@ -104,7 +102,8 @@ func (p *peer) recheck() {
 	for _, in := range inbounds {
 		if _, err := p.t.admit(p.id, in.incarnation); err != nil {
 			in.close()
-			p.t.log.warn("closed the connection from a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
+			p.t.log.warn("closed connection from a peer that is no longer admitted",
+				"member-id", p.id.Hex(), "cause", err)
 		}
 	}
 	for _, out := range outbounds {

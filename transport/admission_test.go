@@ -269,9 +269,9 @@ func TestClustersThatMeet(t *testing.T) {
 		c.ClusterID = 0xbad
 		c.Peers = map[raft.NodeID]string{1: a.Addr()}
 	})
-	want := "member 1 here is of cluster ba15a, member 2 of cluster bad; members of two clusters never talk: " +
-		"correct the address by which member 2 came here, " +
-		"or start the wrong one of the two with its own cluster's id and members"
+	want := "cluster ID mismatch: member 1 is in cluster ba15a, member 2 in cluster bad; " +
+		"correct the address that member 2 dialed, " +
+		"or restart the misconfigured member with its own cluster's ID and members"
 	select {
 	case r := <-b.refused:
 		if r != (refused{1, wire.WrongCluster, want}) {
@@ -290,9 +290,9 @@ func TestClustersThatMeet(t *testing.T) {
 func TestFormerCluster(t *testing.T) {
 	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
 	for cluster, want := range map[uint64]string{
-		7 << 60: "went on without the others, as cluster 9000000000000000",
-		8 << 60: "went on without the others",
-		5 << 60: "members of two clusters never talk",
+		7 << 60: "was forced into a new cluster, 9000000000000000",
+		8 << 60: "was forced into a new cluster",
+		5 << 60: "cluster ID mismatch",
 	} {
 		verdict, err := tr.judge(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
 		if verdict != wire.WrongCluster || err == nil || !strings.Contains(err.Error(), want) {

@@ -42,7 +42,7 @@ func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, e
 func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer, error) {
 	a, err := n.ask(ctx, peer, about)
 	if err == nil && a.Verdict != wire.Told {
-		err = fmt.Errorf("it does not answer questions: %v: %s", a.Verdict, a.Reason)
+		err = fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)
 	}
 	if err != nil {
 		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, plain(err))
@@ -66,13 +66,13 @@ func (n network) ask(ctx context.Context, peer, about string) (wire.Answer, erro
 	}
 	a, err := wire.ReadAnswer(conn)
 	if isTimeout(err) {
-		err = errors.New("no answer in time")
+		err = errors.New("timed out waiting for a response")
 	}
 	return a, err
 }
 
 // errAnswered is the end of a connection on which a question was answered.
-var errAnswered = errors.New("a question was answered")
+var errAnswered = errors.New("query served")
 
 // answer answers a question.
 func (t *Transport) answer(conn net.Conn, h wire.Hello) error {

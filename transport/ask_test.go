@@ -57,8 +57,8 @@ func TestAskInVain(t *testing.T) {
 		timeout           time.Duration
 	}{
 		{"127.0.0.1:1", "n9:1", "ask 127.0.0.1:1: connect: connection refused", patience},
-		{silent.Addr().String(), "n9:1", "no answer in time", time.Second}, // once it is connected
-		{other.address(), "n9:1", "it does not answer questions: wrong cluster: of an earlier version", patience},
+		{silent.Addr().String(), "n9:1", "timed out waiting for a response", time.Second}, // once it is connected
+		{other.address(), "n9:1", "the peer rejected the query: wrong cluster: of an earlier version", patience},
 		{silent.Addr().String(), "n9 :1", "no address has", patience},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), c.timeout)

@@ -105,7 +105,7 @@ func TestBulkConnectionComesAndGoes(t *testing.T) {
 		if c := n.bulkDialled(); c != 2 {
 			t.Errorf("%d bulk connections, want 2", c)
 		}
-		if a.logs.count("no connection for snapshots") > 0 || len(a.unreachable) > 0 {
+		if a.logs.count("failed to open snapshot connection") > 0 || len(a.unreachable) > 0 {
 			t.Errorf("an idle connection's end was called a failure; log:\n%s", a.logs)
 		}
 	})
@@ -150,7 +150,7 @@ func TestPeerRestartsWithinASnapshot(t *testing.T) {
 				t.Fatalf("round %d: %d packets after the restart", round, len(got))
 			}
 		}
-		if c := a.logs.count("no connection for snapshots"); c > 6 {
+		if c := a.logs.count("failed to open snapshot connection"); c > 6 {
 			t.Errorf("%d log lines of three restarts:\n%s", c, a.logs)
 		}
 	})

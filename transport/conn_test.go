@@ -72,7 +72,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 	}
 	m.waitUnreachable(t, 2)
 	eventually(t, "the outbox is empty", func() bool { return m.peer(t, 2).OutboxBytes == 0 })
-	if p := m.peer(t, 2); p.DroppedBroken == 0 || m.logs.count("no sign of life") == 0 {
+	if p := m.peer(t, 2); p.DroppedBroken == 0 || m.logs.count("idle timeout") == 0 {
 		t.Errorf("peer %+v", p)
 	}
 }
@@ -89,7 +89,7 @@ func TestSilentPeer(t *testing.T) {
 	f.accept()
 	m.waitUnreachable(t, 2)
 	f.waitClosed() // it had been sent pings until then
-	if err := m.peer(t, 2).LastErr; err == nil || !strings.Contains(err.Error(), "no sign of life") {
+	if err := m.peer(t, 2).LastErr; err == nil || !strings.Contains(err.Error(), "idle timeout") {
 		t.Errorf("cause %v", err)
 	}
 	in := dialAs(t, m, wire.Hello{ClusterID: cluster, From: 2, To: 1}).mustAccept()

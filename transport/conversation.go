@@ -17,7 +17,7 @@ import (
 
 // ErrNoConversation is wrapped by the error of Dial if the other member is of 0.1.0, which knows no
 // conversations. It has to be upgraded first.
-var ErrNoConversation = errors.New("its version knows no conversations between members; upgrade it")
+var ErrNoConversation = errors.New("its version does not support peer streams; upgrade it")
 
 // A conversation is a connection on which the programs of two members speak a protocol of their own. It is opened and
 // admitted as the connections for packets are, and ends with the peer; between these two it is the program's.
@@ -32,8 +32,8 @@ type conversation struct {
 // conversationsMax bounds the conversations that one peer has begun and that have not ended.
 const conversationsMax = 64
 
-var errConversationsFull = fmt.Errorf("this member has %d open conversations that the other one has begun, "+
-	"which is the most it takes", conversationsMax)
+var errConversationsFull = fmt.Errorf("too many peer streams: this member already has %d open from the dialing member",
+	conversationsMax)
 
 // Close ends the conversation. The program calls it; the transport ends those that the program still has with hangUp.
 func (c *conversation) Close() error {
@@ -89,7 +89,8 @@ func (p *peer) recheckConversations() {
 	for _, c := range all {
 		if _, err := p.t.admit(p.id, c.incarnation); err != nil {
 			c.Close()
-			p.t.log.warn("ended a conversation with a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
+			p.t.log.warn("closed peer stream from a peer that is no longer admitted",
+				"member-id", p.id.Hex(), "cause", err)
 		}
 	}
 }
@@ -107,7 +108,7 @@ func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.Gr
 		return nil, ErrClosed
 	}
 	if to == t.config.ID {
-		return nil, fmt.Errorf("transport: member %x is this one, and holds no conversation with itself", uint64(to))
+		return nil, fmt.Errorf("transport: cannot open a peer stream to member %x: it is the local member", uint64(to))
 	}
 	p := (*t.peers.Load())[to]
 	if p == nil {
@@ -115,7 +116,7 @@ func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.Gr
 	}
 	c, err := p.converse(ctx, group)
 	if err != nil {
-		return nil, fmt.Errorf("transport: no conversation with member %x: %w", uint64(to), err)
+		return nil, fmt.Errorf("transport: cannot open a peer stream to member %x: %w", uint64(to), err)
 	}
 	return c, nil
 }
@@ -131,7 +132,7 @@ func (p *peer) converse(ctx context.Context, group raft.GroupID) (c *conversatio
 	if i := slices.Index(places, connected); i > 0 {
 		places = slices.Insert(slices.Delete(places, i, i+1), 0, connected)
 	}
-	err = errors.New("it has told no address")
+	err = errors.New("it has not advertised an address")
 	for i, address := range places {
 		c, failure := p.converseAt(ctx, group, address, address == connected)
 		if failure == nil {
@@ -171,9 +172,9 @@ func (p *peer) converseAt(ctx context.Context, group raft.GroupID, address strin
 	case err == nil:
 		return c, nil
 	case isTimeout(err):
-		err = fmt.Errorf("no answer within %v", p.t.config.HandshakeTimeout)
+		err = fmt.Errorf("no response within %v", p.t.config.HandshakeTimeout)
 	case errors.Is(err, io.EOF):
-		err = errors.New("it closed the connection instead of answering")
+		err = errors.New("it closed the connection without responding")
 	}
 	conn.Close()
 	return nil, plain(err)
@@ -197,7 +198,7 @@ func (p *peer) begin(conn net.Conn, group raft.GroupID, known bool) (*conversati
 	case a.Member == 0 && known:
 		return nil, ErrNoConversation
 	case a.Member == 0:
-		return nil, errors.New("whoever is at its address does not say who it is")
+		return nil, errors.New("the process at its address did not identify itself")
 	}
 	var hellos []byte
 	if group != 0 && a.At >= routesByGroup {

@@ -67,8 +67,8 @@ func TestConversation(t *testing.T) {
 		expectEnd(t, "closed by the other side", there)
 		expectAlive(t, back, from)
 		s := one.Stats()
-		if s.Refused != 0 || one.logs.count("refused a connection") != 0 ||
-			two.logs.count("refused a connection") != 0 {
+		if s.Refused != 0 || one.logs.count("rejected peer connection") != 0 ||
+			two.logs.count("rejected peer connection") != 0 {
 			t.Errorf("%+v\n%s%s", s, one.logs, two.logs)
 		}
 		two.Close()
@@ -83,7 +83,7 @@ func TestConversation(t *testing.T) {
 	})
 }
 
-// A program that takes no conversations says so, before the first call of Listener and after it was closed.
+// A program that not accepting peer streams says so, before the first call of Listener and after it was closed.
 func TestNoListener(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		one, two := n.start2(t)
@@ -111,7 +111,7 @@ func TestNoListener(t *testing.T) {
 		}
 		refused("after it was closed")
 		converse(t, one, two)
-		if two.logs.count("refused a connection") != 0 {
+		if two.logs.count("rejected peer connection") != 0 {
 			t.Errorf("it is no fault:\n%s", two.logs)
 		}
 	})
@@ -279,7 +279,7 @@ func TestConversationsAreBounded(t *testing.T) {
 			break
 		}
 		mustDial(two)
-		if n := one.logs.count("refused a connection"); n != 2 {
+		if n := one.logs.count("rejected peer connection"); n != 2 {
 			t.Errorf("%d refusals are logged, and two have causes that differ", n)
 		}
 	})
@@ -334,7 +334,7 @@ func TestDialInVain(t *testing.T) {
 			t.Error("it is closed already")
 		}
 		for to, want := range map[raft.NodeID]string{
-			1: "is this one", 2: "no address of member 2 is known", 4: "connection refused", 5: "no answer within 2s",
+			1: "is the local member", 2: "no address of member 2 is known", 4: "connection refused", 5: "no response within 2s",
 			6: "wrong cluster", 7: "wrong member",
 		} {
 			if _, err := one.Dial(t.Context(), to); err == nil || !strings.Contains(err.Error(), want) {

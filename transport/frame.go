@@ -96,7 +96,7 @@ func (f *frameReader) drain() (packets []wire.Packet, err error) {
 		head := f.buf[f.start:f.end]
 		payload := int64(binary.LittleEndian.Uint32(head))
 		if payload > int64(f.bytesMax) {
-			return packets, fmt.Errorf("%w: frame of %d bytes, at most %d are taken",
+			return packets, fmt.Errorf("%w: frame of %d bytes exceeds the limit of %d",
 				wire.ErrMalformed, payload, f.bytesMax)
 		}
 		n := frameHeadBytes + int(payload)
@@ -146,7 +146,8 @@ func (f *frameReader) large(n int) ([]wire.Packet, error) {
 // their bytes are decoded from a copy.
 func decodeFrame(packets []wire.Packet, frame []byte, owned bool) ([]wire.Packet, error) {
 	if sum, want := frameSum(frame), binary.LittleEndian.Uint32(frame[4:]); sum != want {
-		return packets, fmt.Errorf("%w: frame with checksum %08x, its bytes have %08x", wire.ErrMalformed, want, sum)
+		return packets, fmt.Errorf("%w: frame checksum mismatch: stored %08x, computed %08x",
+			wire.ErrMalformed, want, sum)
 	}
 	b := frame[frameHeadBytes:]
 	packets = slices.Grow(packets, countPackets(b))

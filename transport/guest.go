@@ -40,11 +40,11 @@ func (t *Transport) sender(h wire.Hello) (*peer, error) {
 	t.receiving[p.id].users++
 	t.mu.Unlock()
 	if !met {
-		t.config.Logger.Info("a member that is not in the configuration has said hello",
+		t.config.Logger.Info("accepted connection from a member that is not in the configuration",
 			"member-id", h.From.Hex(), "address", h.Address)
 	}
 	if crowded {
-		t.log.warn("too many members that are not in the configuration; the one that was silent longest gave way",
+		t.log.warn("too many connections from members that are not in the configuration; closed the longest idle",
 			"limit", guestsMax)
 	}
 	return p, nil

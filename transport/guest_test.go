@@ -185,7 +185,7 @@ func TestGuestsAreBounded(t *testing.T) {
 		if p := m.peer(t, 2); guests != guestsMax || p.Guest {
 			t.Errorf("%d guests; n2 is %+v", guests, p)
 		}
-		if c := m.logs.count("too many members"); c != 1 {
+		if c := m.logs.count("too many connections from members"); c != 1 {
 			t.Errorf("%d log lines", c)
 		}
 		synctest.Wait() // until the connections of those that gave way have gone

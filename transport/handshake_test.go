@@ -43,12 +43,12 @@ func TestHelloIsRefused(t *testing.T) {
 		reason  string
 	}{
 		{"other cluster", hello(right, func(h *wire.Hello) { h.ClusterID = 0xbad }), wire.WrongCluster,
-			"member 2 here is of cluster ba15a, member 1 of cluster bad; members of two clusters never talk"},
+			"cluster ID mismatch: member 2 is in cluster ba15a, member 1 in cluster bad"},
 		{"other member", hello(right, func(h *wire.Hello) { h.To = 4 }), wire.WrongMember, "this is member 2, not 4"},
 		{"unknown sender", hello(right, func(h *wire.Hello) { h.From = 9 }), wire.UnknownSender,
 			"n9 was removed; erase"},
-		{"own id", hello(right, func(h *wire.Hello) { h.From = 2 }), wire.UnknownSender, "no two can have one id"},
-		{"nobody", hello(right, func(h *wire.Hello) { h.From = 0 }), wire.UnknownSender, "ids start at 1"},
+		{"own id", hello(right, func(h *wire.Hello) { h.From = 2 }), wire.UnknownSender, "duplicate member ID"},
+		{"nobody", hello(right, func(h *wire.Hello) { h.From = 0 }), wire.UnknownSender, "IDs start at 1"},
 		{"wiped", hello(right, func(h *wire.Hello) { h.From, h.Incarnation = 3, 8 }), wire.WrongIncarnation,
 			"n3 has lost its data folder"},
 		{"later version", laterVersion, wire.WrongVersion, "2, this member speaks 1"},
@@ -99,7 +99,7 @@ func TestRefusedDialerTriesOn(t *testing.T) {
 	eventually(t, "the refusal is known", func() bool {
 		err := b.peer(t, 1).LastErr
 		return err != nil && strings.Contains(err.Error(),
-			"refused, unknown sender: no connections are taken from this member: n2 is not known here")
+			"rejected, unknown sender: connections from this member are rejected: n2 is not known here")
 	})
 	eventually(t, "three attempts", func() bool { return b.peer(t, 1).Breaks >= 3 })
 	b.waitUnreachable(t, 1)
@@ -142,10 +142,10 @@ func TestNoAnswer(t *testing.T) {
 	f, _ := l.take()
 	m.waitUnreachable(t, 2)
 	f.waitClosed()
-	if err := m.peer(t, 2).LastErr; fmt.Sprint(err) != "no answer to the hello within 100ms" {
+	if err := m.peer(t, 2).LastErr; fmt.Sprint(err) != "no handshake response within 100ms" {
 		t.Errorf("cause %v", err)
 	}
-	for m.logs.count("it closed the connection instead of answering the hello") == 0 { // one may have timed out before
+	for m.logs.count("it closed the connection during the handshake") == 0 { // one may have timed out before
 		f, _ = l.take()
 		f.Close()
 		m.waitUnreachable(t, 2)

@@ -127,7 +127,7 @@ func (t *Transport) serve(accepted *stranger) {
 		l.malformed.Add(1)
 	}
 	if errors.Is(err, wire.ErrMalformed) && t.ctx.Err() == nil {
-		t.log.warn("closed the connection from a peer that sends what cannot be",
+		t.log.warn("closed connection from a peer that sent invalid data",
 			"member-id", p.id.Hex(), "from", hostOf(conn), "cause", err)
 	}
 }
@@ -142,7 +142,7 @@ func hostOf(conn net.Conn) string {
 
 // errSaidNothing is the end of a connection on which nothing came. Those who look whether the port is open, as load
 // balancers do, make such connections all the time.
-var errSaidNothing = errors.New("it has connected, and said nothing")
+var errSaidNothing = errors.New("it connected but sent no handshake")
 
 // turnedAway counts and logs that conn was not let in.
 func (t *Transport) turnedAway(conn net.Conn, why error) {
@@ -150,7 +150,7 @@ func (t *Transport) turnedAway(conn net.Conn, why error) {
 		return // closed here, because it gave way or all is closed, and that is told already; or it wanted no more
 	}
 	t.refused.Add(1)
-	t.refusals.warn("refused a connection", "from", hostOf(conn), "cause", why)
+	t.refusals.warn("rejected peer connection", "from", hostOf(conn), "cause", why)
 }
 
 // greet returns the connection to speak on, and the dialler's hello, if that is let in.

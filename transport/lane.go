@@ -216,13 +216,13 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 
 // Why a connection ended.
 var (
-	errSilent    = errors.New("no sign of life for too long")
-	errHungUp    = errors.New("the peer closed it")
+	errSilent    = errors.New("idle timeout")
+	errHungUp    = errors.New("closed by the peer")
 	errMoved     = errors.New("the peer was removed, or its address changed")
 	errRestarted = errors.New("the peer has restarted")
-	errNowhere   = errors.New("it takes any port, and has not said yet which one it has")
-	errIdle      = errors.New("there was nothing to send")  // no failure
-	errFlushed   = errors.New("the last of it was written") // the peer leaves
+	errNowhere   = errors.New("it listens on an ephemeral port and has not advertised it yet")
+	errIdle      = errors.New("nothing to send")   // no failure
+	errFlushed   = errors.New("all data was sent") // the peer leaves
 )
 
 // greet makes conn the lane's connection: it says hello and takes the answer, in the time that ctx leaves.
@@ -249,9 +249,9 @@ func (l *lane) greet(ctx context.Context, conn net.Conn, address string, moves i
 	a, err := wire.ReadAnswer(conn)
 	switch {
 	case isTimeout(err):
-		return fmt.Errorf("no answer to the hello within %v", c.HandshakeTimeout)
+		return fmt.Errorf("no handshake response within %v", c.HandshakeTimeout)
 	case errors.Is(err, io.EOF):
-		return errors.New("it closed the connection instead of answering the hello")
+		return errors.New("it closed the connection during the handshake")
 	case err != nil:
 		return err
 	}
@@ -359,7 +359,8 @@ func (l *lane) failed(lived time.Duration, err error) {
 	}
 	if l.class == wire.Bulk {
 		// Whether the peer is alive is the main lane's to say, and the sender of a snapshot misses the answers.
-		p.t.log.warn("no connection for snapshots to peer", "member-id", p.id.Hex(), "address", address, "cause", err)
+		p.t.log.warn("failed to open snapshot connection to peer",
+			"member-id", p.id.Hex(), "address", address, "cause", err)
 		return
 	}
 	switch {

@@ -35,9 +35,9 @@ type acceptQueues struct {
 const waitingMax = 64
 
 var (
-	errNoListener  = errors.New("the program of this member takes no conversations, or not yet")
-	errWaitingFull = fmt.Errorf("%d conversations wait for the program of this member to accept them, "+
-		"which is the most there can be", waitingMax)
+	errNoListener  = errors.New("the application on this member is not accepting peer streams")
+	errWaitingFull = fmt.Errorf("accept backlog is full: %d peer streams are waiting for the application on "+
+		"this member", waitingMax)
 )
 
 // Listener returns the listener for conversations that peers begin with Dial. They are refused before the first call of
@@ -112,7 +112,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		case <-l.t.ctx.Done():
 		}
 	}
-	return nil, fmt.Errorf("transport: no more conversations are accepted: %w", net.ErrClosed)
+	return nil, fmt.Errorf("transport: peer stream listener is closed: %w", net.ErrClosed)
 }
 
 // Close ends the conversations that wait, unless another listener can accept them. Those that were accepted go on.

@@ -49,7 +49,7 @@ func (c *TLS) Check() error {
 	case len(c.Accept.Certificates) == 0 && c.Accept.GetCertificate == nil && c.Accept.GetConfigForClient == nil:
 		return errors.New("TLS.Accept has no certificate")
 	case len(c.Dial.Certificates) == 0 && c.Dial.GetClientCertificate == nil:
-		return errors.New("TLS.Dial has no certificate; other members would refuse this one")
+		return errors.New("TLS.Dial has no certificate; other members would reject this one")
 	}
 	if c.Accept.GetConfigForClient == nil {
 		if _, err := accepting(c.Accept); err != nil {
@@ -74,7 +74,7 @@ func accepting(c *tls.Config) (*tls.Config, error) {
 	}
 	if c.ClientCAs == nil {
 		// crypto/tls would take every certificate of a CA that the operating system knows.
-		return nil, errors.New("TLS.Accept has neither ClientCAs nor RootCAs, which say whose certificates are taken")
+		return nil, errors.New("TLS.Accept has neither ClientCAs nor RootCAs; set one to the trusted CAs")
 	}
 	return c, nil
 }
@@ -94,10 +94,10 @@ func dialling(c *tls.Config, address string) (*tls.Config, error) {
 	}
 	switch {
 	case c.InsecureSkipVerify && verify == nil && c.VerifyPeerCertificate == nil:
-		return nil, errors.New("TLS.Dial has InsecureSkipVerify and verifies nothing itself: " +
-			"this member would speak with anybody")
+		return nil, errors.New("TLS.Dial sets InsecureSkipVerify and has no verification callback: this member would " +
+			"trust any peer")
 	case !c.InsecureSkipVerify && c.RootCAs == nil:
-		return nil, errors.New("TLS.Dial has no RootCAs, which say whose certificates are taken")
+		return nil, errors.New("TLS.Dial has no RootCAs; set it to the trusted CAs")
 	}
 	return c, nil
 }
@@ -159,10 +159,10 @@ func (c *TLS) dial(
 		err = conn.awaitCertified()
 	}
 	if !stop() {
-		err = errors.New("no TLS handshake in time")
+		err = errors.New("TLS handshake timed out")
 	}
 	if isGone(err) {
-		err = errors.New("it ended the handshake; perhaps it speaks without TLS")
+		err = errors.New("it aborted the TLS handshake; it may not have TLS enabled")
 	}
 	if err != nil {
 		raw.Close()
@@ -177,7 +177,7 @@ func (c *secureConn) awaitCertified() error {
 		return err
 	}
 	if b[0] != certified {
-		return fmt.Errorf("it speaks another protocol, which begins with %#x", b[0])
+		return fmt.Errorf("it uses an unknown protocol that starts with %#x", b[0])
 	}
 	return nil
 }
@@ -221,24 +221,25 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 }
 
 // errNoTLS is wrapped by the error of a handshake that has failed.
-var errNoTLS = errors.New("no TLS with it")
+var errNoTLS = errors.New("TLS handshake failed")
 
 // What a connection ends for if one side speaks TLS and the other does not.
 var (
-	errClear = errors.New("it speaks without TLS, and this member takes only TLS: both need TLS, or neither")
-	errTLS   = errors.New("it speaks TLS, and this member does not: both need TLS, or neither")
+	errClear = errors.New("it does not use TLS, but this member requires it: enable TLS on both or neither")
+	errTLS   = errors.New("it uses TLS, but this member does not: enable TLS on both or neither")
 )
 
 // plainTLS gives the same cause the same text, whenever it is found, and says which side has found it.
 func plainTLS(err error) error {
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "remote error" {
-		return fmt.Errorf("it refuses this member: %w", op.Err)
+		return fmt.Errorf("it rejected this member: %w", op.Err)
 	}
 	if r := (tls.RecordHeaderError{}); errors.As(err, &r) {
-		return errors.New("it speaks without TLS")
+		return errors.New("it does not use TLS")
 	}
 	if c := (x509.CertificateInvalidError{}); errors.As(err, &c) && c.Reason == x509.Expired {
-		return fmt.Errorf("its certificate is good from %v to %v, and not now", c.Cert.NotBefore, c.Cert.NotAfter)
+		return fmt.Errorf("its certificate is expired or not yet valid: it is valid from %v to %v",
+			c.Cert.NotBefore, c.Cert.NotAfter)
 	}
 	return plain(err)
 }
@@ -277,7 +278,7 @@ func (t *Transport) verify(conn net.Conn, member raft.NodeID) error {
 		return nil
 	}
 	if err := t.config.TLS.VerifyMember(member, c.ConnectionState().PeerCertificates[0]); err != nil {
-		return fmt.Errorf("its certificate is not that of member %x: %w", uint64(member), err)
+		return fmt.Errorf("its certificate is not valid for member %x: %w", uint64(member), err)
 	}
 	return nil
 }

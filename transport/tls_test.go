@@ -74,7 +74,7 @@ func TestTLS(t *testing.T) {
 			if _, err := both.Ask(t.Context(), a.Addr(), ""); err != nil {
 				t.Error(err)
 			}
-			if n := a.logs.count("trying without"); n > 0 {
+			if n := a.logs.count("falling back to plaintext"); n > 0 {
 				t.Errorf("there was a connection without TLS")
 			}
 			if n := a.Refused() + b.Refused(); n > 0 {
@@ -110,17 +110,17 @@ func TestTLSRefuses(t *testing.T) {
 		told     string // to member 2
 	}{
 		{"another cluster's certificate", good(), trusting(secured(t, papers.NewCA(t)), good()),
-			"no TLS with it: tls: failed to verify certificate: x509: certificate signed by unknown authority",
-			"it refuses this member: tls: "},
-		{"no certificate", good(), without(good()), "no TLS with it: tls: client didn't provide a certificate",
-			"it refuses this member: tls: certificate required"},
-		{"no TLS", good(), nil, "it speaks without TLS, and this member takes only TLS",
-			"refused, wrong version: it speaks TLS, and this member does not"},
-		{"no TLS here", nil, good(), "it speaks TLS, and this member does not",
-			"no TLS with it: it ended the handshake; perhaps it speaks without TLS"},
+			"TLS handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority",
+			"it rejected this member: tls: "},
+		{"no certificate", good(), without(good()), "TLS handshake failed: tls: client didn't provide a certificate",
+			"it rejected this member: tls: certificate required"},
+		{"no TLS", good(), nil, "it does not use TLS, but this member requires it",
+			"rejected, wrong version: it uses TLS, but this member does not"},
+		{"no TLS here", nil, good(), "it uses TLS, but this member does not",
+			"TLS handshake failed: it aborted the TLS handshake; it may not have TLS enabled"},
 		{"another member's certificate", named(secured(t, ca, "n1")), secured(t, ca, "n3"),
-			"member 2 of cluster ba15a: unknown sender: its certificate is not that of member 2: x509: ",
-			"unknown sender: its certificate is not that of member 2"},
+			"member 2 of cluster ba15a: unknown sender: its certificate is not valid for member 2: x509: ",
+			"unknown sender: its certificate is not valid for member 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, b := secure2(t, c.one, c.two)
@@ -163,10 +163,10 @@ func TestTLSOfAnotherMember(t *testing.T) {
 	ca := papers.NewCA(t)
 	a, b := secure2(t, secured(t, ca, "n3"), named(secured(t, ca, "n2")))
 	b.waitUnreachable(t, 1)
-	if cause := b.peer(t, 1).LastErr; cause == nil || !strings.Contains(cause.Error(), "not that of member 1") {
+	if cause := b.peer(t, 1).LastErr; cause == nil || !strings.Contains(cause.Error(), "not valid for member 1") {
 		t.Errorf("the cause is %v", cause)
 	}
-	if _, err := b.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "not that of member 1") {
+	if _, err := b.Dial(t.Context(), 1); err == nil || !strings.Contains(err.Error(), "not valid for member 1") {
 		t.Errorf("a conversation ends with %v", err)
 	}
 	if b.peer(t, 1).Connected || len(a.Stats().Peers) != 1 {
@@ -187,7 +187,7 @@ func TestTLSCheck(t *testing.T) {
 		"TLS.Dial has no certificate":   {Accept: good, Dial: change(func(c *tls.Config) { c.Certificates = nil })},
 		"TLS.Accept has neither":        {Accept: change(func(c *tls.Config) { c.RootCAs = nil }), Dial: good},
 		"TLS.Dial has no RootCAs":       {Accept: good, Dial: change(func(c *tls.Config) { c.RootCAs = nil })},
-		"would speak with anybody": {
+		"would trust any peer": {
 			Accept: good, Dial: change(func(c *tls.Config) { c.InsecureSkipVerify = true }),
 		},
 	} {
@@ -273,7 +273,7 @@ func TestTLSOrClear(t *testing.T) {
 			if a.peer(t, 2).TLS || b.peer(t, 1).TLS {
 				t.Error("there is a connection with TLS")
 			}
-			if a.logs.count("trying without")+b.logs.count("trying without") == 0 {
+			if a.logs.count("falling back to plaintext")+b.logs.count("falling back to plaintext") == 0 {
 				t.Error("nobody is told")
 			}
 			b.Listener()

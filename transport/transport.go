@@ -175,7 +175,7 @@ const (
 // withDefaults returns c with its zero fields filled in, or an error that names the field that is wrong.
 func (c Config) withDefaults() (Config, error) {
 	if c.ID == 0 {
-		return c, errors.New("transport: Config.ID is zero, which names nobody")
+		return c, errors.New("transport: Config.ID is zero; IDs start at 1")
 	}
 	if c.Listen == "" {
 		return c, errors.New("transport: Config.Listen is empty; give host:port")
@@ -199,7 +199,7 @@ func (c Config) withDefaults() (Config, error) {
 			c.HandshakeTimeout, c.IdleTimeout)
 	}
 	if err := CheckAdvertise(c.Advertise); c.Advertise != "" && err != nil {
-		return c, fmt.Errorf("transport: Config.Advertise is no address for peers: %w", err)
+		return c, fmt.Errorf("transport: Config.Advertise is not a valid peer address: %w", err)
 	}
 	if err := c.TLS.Check(); err != nil {
 		return c, fmt.Errorf("transport: Config.%w", err)
@@ -239,7 +239,7 @@ func CheckAdvertise(address string) error {
 		return fmt.Errorf("address %q lacks its host or its port", address)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
-		return fmt.Errorf("address %q stands for all of this machine's; give the one that peers can dial", address)
+		return fmt.Errorf("address %q is a wildcard address; use one that peers can dial", address)
 	}
 	return nil
 }
@@ -274,7 +274,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		receiving: map[raft.NodeID]*turns{},
 	}
 	t.net = n.secured(c.TLS, func(address string, why error) {
-		t.log.warn("TLS does not work with a member; trying without", "address", address, "cause", why)
+		t.log.warn("TLS connection to peer failed; falling back to plaintext", "address", address, "cause", why)
 	})
 	if c.Advertise == "" {
 		t.config.Advertise = c.advertised(t.Addr())
@@ -345,7 +345,7 @@ func (t *Transport) Send(to raft.NodeID, p wire.Packet) {
 	case nowhere:
 		t.droppedUnknown.Add(1)
 	case tooLarge:
-		t.log.warn("packet to peer is larger than a frame can be; raise FrameBytesMax on all members",
+		t.log.warn("packet to peer exceeds the maximum frame size; raise FrameBytesMax on all members",
 			"member-id", to.Hex(), "packet", fmt.Sprintf("%T", p.Message), "frameBytesMax", t.config.FrameBytesMax)
 	}
 }

@@ -17,7 +17,7 @@ type Meeting struct {
 	Ask func(about string) (wire.Answer, error)
 }
 
-var errNoAddress = errors.New("it does not say where it is reached")
+var errNoAddress = errors.New("it did not advertise an address")
 
 // vet asks Config.Vet about the peer at an address.
 func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, called bool) error {

@@ -42,19 +42,19 @@ type Range struct {
 
 func (r Range) String() string {
 	if r.First == 0 {
-		return fmt.Sprintf("group %d term, vote or beginning", r.Group)
+		return fmt.Sprintf("term, vote or first index of group %d", r.Group)
 	}
 	return fmt.Sprintf("group %d entries %d..%d", r.Group, r.First, r.Last)
 }
 
 // The advice is part of the error, because whoever reads it may be alone with it at night.
-const corruptAdvice = "these bytes were durable, so this is damage and no interrupted write; " +
-	"this member must not vote with this log: keep the folder for inspection, " +
-	"restore it from a copy that was made after this member last ran, or leave the member down; " +
-	"an empty folder under the same member id can lose acknowledged writes"
+const corruptAdvice = "these bytes were durable, so this is corruption and not a torn write; this member must not " +
+	"vote with this log: keep the data directory for inspection, restore it from a copy made after this member last " +
+	"ran, or leave the member down; starting with an empty directory under the same member ID can lose " +
+	"acknowledged writes"
 
 func (e *CorruptError) Error() string {
-	lost := "which groups and entries it held cannot be told"
+	lost := "the affected groups and entries are unknown"
 	if len(e.Lost) > 0 {
 		rs := make([]string, len(e.Lost))
 		for i, r := range e.Lost {

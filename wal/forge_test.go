@@ -38,29 +38,29 @@ func TestForgedRecordsAreRefused(t *testing.T) {
 		records [][]byte
 		want    string
 	}{
-		{"gap", [][]byte{entry(1, 9, 77)}, "group 1 goes on with entry 77, and its log is 1..10"},
-		{"index zero of a new group", [][]byte{entry(9, 1, 2)}, "group 9 goes on with entry 2, and its log is 1..0"},
+		{"gap", [][]byte{entry(1, 9, 77)}, "group 1 continues with entry 77, but its log is 1..10"},
+		{"index zero of a new group", [][]byte{entry(9, 1, 2)}, "group 9 continues with entry 2, but its log is 1..0"},
 		{"term falls", [][]byte{state(2, 1)}, "group 2 goes from term 3 back to 1"},
 		{"beginning behind a gap", [][]byte{begin(12, 1, false)},
-			"group 1 forgets what is before entry 12, and its log is 1..10"},
+			"group 1 is compacted before entry 12, but its log is 1..10"},
 		{"beginning goes back", [][]byte{begin(5, 1, false), begin(4, 1, false)},
-			"group 1 begins with entry 4, and its log is 5..10"},
+			"group 1 starts at entry 4, but its log is 5..10"},
 		{"reset goes back", [][]byte{begin(5, 1, false), begin(4, 1, true)},
-			"group 1 begins with entry 4, and its log is 5..10"},
+			"group 1 starts at entry 4, but its log is 5..10"},
 		{"beginning of another term", [][]byte{state(1, 2), begin(5, 2, false)},
-			"group 1 begins behind entry 4 of term 2, and has it of term 1"},
+			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
 		{"other base", [][]byte{state(1, 2), begin(5, 1, false), begin(5, 2, true)},
-			"group 1 begins behind entry 4 of term 2, and has it of term 1"},
+			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
 		{"snapshot of a later term", [][]byte{begin(50, 2, true)}, "group 1 begins behind term 2 in term 1"},
 		{"N6 gap behind a snapshot", [][]byte{begin(50, 1, true), entry(1, 1, 51)},
-			"group 1 goes on with entry 51, and its log is 50..49"},
+			"group 1 continues with entry 51, but its log is 50..49"},
 		{"R10 entry before the beginning", [][]byte{begin(5, 1, false), entry(1, 1, 4)},
-			"group 1 goes on with entry 4, and its log is 5..10"},
+			"group 1 continues with entry 4, but its log is 5..10"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)
 			s.forge(t, c.records...)
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "makes no sense: "+c.want) {
+			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 		})
@@ -83,18 +83,18 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 		{"D7 term forgotten", [][]byte{group(1, 0, 1, 0, 7), group(2, 3, 1, 0, 14)},
 			"group 1 is restated as {CurrentTerm:0", "entries 1..7"},
 		{"entries forgotten", [][]byte{group(1, 1, 1, 0, 6), group(2, 3, 1, 0, 14)}, "group 1 is restated as",
-			"group 1 goes on with entry 8"},
+			"group 1 continues with entry 8"},
 		{"beginning forgotten", [][]byte{group(1, 1, 2, 1, 7), group(2, 3, 1, 0, 14)}, "group 1 is restated as",
 			"group 1 entries 2..7"},
 		{"group forgotten", [][]byte{group(1, 1, 1, 0, 7)}, "it restates 1 groups of 2",
-			"group 2 goes on with entry 15"},
+			"group 2 continues with entry 15"},
 		{"group invented", [][]byte{group(1, 1, 1, 0, 7), group(2, 3, 1, 0, 14), group(3, 1, 1, 0, 0)},
-			"group 3 is restated, and there was none", "entries 1..7"},
-		{"group twice", [][]byte{group(1, 1, 1, 0, 7), group(1, 1, 1, 0, 7)}, "group 1 is restated behind group 1",
-			"group 1 is restated behind group 1"},
+			"group 3 is in a checkpoint, but does not exist", "entries 1..7"},
+		{"group twice", [][]byte{group(1, 1, 1, 0, 7), group(1, 1, 1, 0, 7)}, "group 1 follows group 1 in a checkpoint",
+			"group 1 follows group 1 in a checkpoint"},
 		{"another kind", [][]byte{wire.AppendStateRecord(nil, 1, stateOf(1)), group(2, 3, 1, 0, 14)},
 			"kind 2 restates nothing", "kind 2 restates nothing"},
-		{"nothing", nil, "it restates 0 groups of 2", "group 1 goes on with entry 8"},
+		{"nothing", nil, "its checkpoint has 0 of 2 groups", "group 1 continues with entry 8"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)
@@ -127,7 +127,7 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 func TestRestatementElsewhereIsRefused(t *testing.T) {
 	s := newSample(t)
 	s.forge(t, wire.AppendGroupRecord(nil, &wire.Record{Group: 1, HardState: stateOf(1), First: 1, Last: 10}))
-	if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "kind 6 stands where none can be") {
+	if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "unexpected record of kind 6") {
 		t.Errorf("error is %v", ce)
 	}
 }
@@ -148,16 +148,16 @@ func TestForgedMovesAreRefused(t *testing.T) {
 	}{
 		{"a record", [][]byte{moved(3, 3, 3)}, ""},
 		{"what is left of a record", [][]byte{begin, moved(4, 3)}, ""},
-		{"behind the end", [][]byte{moved(21, 3)}, "group 2 moves entries 21..21, and its log is 1..20"},
-		{"over the end", [][]byte{moved(19, 3, 3, 3)}, "group 2 moves entries 19..21, and its log is 1..20"},
-		{"before the beginning", [][]byte{begin, moved(3, 3, 3)}, "group 2 moves entries 3..4, and its log is 4..20"},
+		{"behind the end", [][]byte{moved(21, 3)}, "group 2 moves entries 21..21, but its log is 1..20"},
+		{"over the end", [][]byte{moved(19, 3, 3, 3)}, "group 2 moves entries 19..21, but its log is 1..20"},
+		{"before the beginning", [][]byte{begin, moved(3, 3, 3)}, "group 2 moves entries 3..4, but its log is 4..20"},
 		{"part of a record", [][]byte{moved(3, 3)},
-			"group 2 moves entries 3..3, and those of the record there are 3..4"},
+			"group 2 moves entries 3..3, but the record holds 3..4"},
 		{"the end of a record", [][]byte{moved(4, 3)},
-			"group 2 moves entries 4..4, and those of the record there are 3..4"},
+			"group 2 moves entries 4..4, but the record holds 3..4"},
 		{"two records", [][]byte{moved(3, 3, 3, 3, 3)},
-			"group 2 moves entries 3..6, and those of the record there are 3..4"},
-		{"other entries", [][]byte{moved(3, 3, 4)}, "group 2 moves entry 4 of term 4, and has it of term 3"},
+			"group 2 moves entries 3..6, but the record holds 3..4"},
+		{"other entries", [][]byte{moved(3, 3, 4)}, "group 2 moves entry 4 of term 4, but that entry has term 3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)
@@ -166,7 +166,7 @@ func TestForgedMovesAreRefused(t *testing.T) {
 				mustOpen(t, s.disk, small)
 				return
 			}
-			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "makes no sense: "+c.want) {
+			if ce := refused(t, s.disk); !strings.Contains(ce.Error(), "is inconsistent: "+c.want) {
 				t.Errorf("%q is not in the error: %v", c.want, ce)
 			}
 		})
@@ -180,11 +180,11 @@ func TestForgedMovesIntoAHole(t *testing.T) {
 		want        string
 	}{
 		{1, 14, ""},
-		{1, 7, "the segments before it are missing, and were still needed; " +
+		{1, 7, "earlier segments are missing and still needed; " +
 			"it held group 1 entries 1..7, group 2 entries 8..14"},
 		{3, 7, "it held group 1 entries 1..7, group 2 entries 1..2, group 2 entries 8..14"},
 		{8, 14, "it held group 1 entries 1..7, group 2 entries 1..7"},
-		{14, 15, "group 2 moves entries 14..15, and those of the record there are 1..14"},
+		{14, 15, "group 2 moves entries 14..15, but the record holds 1..14"},
 	} {
 		s := newSample(t)
 		records := [][]byte{

@@ -92,32 +92,33 @@ func (g *group) check(rec *wire.Record) error {
 		return g.checkBegin(rec)
 	case wire.RecordEntries:
 		if first := rec.Entries[0].Index; first < g.first || first > g.last+1 {
-			return fmt.Errorf("group %d goes on with entry %d, and its log is %d..%d", g.id, first, g.first, g.last)
+			return fmt.Errorf("group %d continues with entry %d, but its log is %d..%d", g.id, first, g.first, g.last)
 		}
 		return nil
 	case wire.RecordMoved:
 		return g.checkMoved(rec.Entries)
 	case wire.RecordRemoved:
 		if g.isNothing() {
-			return fmt.Errorf("group %d is removed, and there was none", g.id)
+			return fmt.Errorf("group %d is removed, but does not exist", g.id)
 		}
 		return nil
 	}
-	return fmt.Errorf("a record of kind %d stands where none can be", rec.Kind)
+	return fmt.Errorf("unexpected record of kind %d", rec.Kind)
 }
 
 func (g *group) checkBegin(rec *wire.Record) error {
 	switch {
 	case rec.First < g.first:
-		return fmt.Errorf("group %d begins with entry %d, and its log is %d..%d", g.id, rec.First, g.first, g.last)
+		return fmt.Errorf("group %d starts at entry %d, but its log is %d..%d", g.id, rec.First, g.first, g.last)
 	case rec.First > g.last+1 && !rec.Reset:
-		return fmt.Errorf("group %d forgets what is before entry %d, and its log is %d..%d",
+		return fmt.Errorf("group %d is compacted before entry %d, but its log is %d..%d",
 			g.id, rec.First, g.first, g.last)
 	case rec.BaseTerm > g.hardState.CurrentTerm:
-		return fmt.Errorf("group %d begins behind term %d in term %d", g.id, rec.BaseTerm, g.hardState.CurrentTerm)
+		return fmt.Errorf("group %d starts after an entry of term %d, but is in term %d",
+			g.id, rec.BaseTerm, g.hardState.CurrentTerm)
 	case rec.First == g.first || !rec.Reset:
 		if t := g.term(rec.First - 1); t != rec.BaseTerm && t != 0 {
-			return fmt.Errorf("group %d begins behind entry %d of term %d, and has it of term %d",
+			return fmt.Errorf("group %d starts after entry %d of term %d, but that entry has term %d",
 				g.id, rec.First-1, rec.BaseTerm, t)
 		}
 	}
@@ -128,17 +129,17 @@ func (g *group) checkBegin(rec *wire.Record) error {
 func (g *group) checkMoved(es []raft.Entry) error {
 	first, last := es[0].Index, es[len(es)-1].Index
 	if first < g.first || last > g.last {
-		return fmt.Errorf("group %d moves entries %d..%d, and its log is %d..%d", g.id, first, last, g.first, g.last)
+		return fmt.Errorf("group %d moves entries %d..%d, but its log is %d..%d", g.id, first, last, g.first, g.last)
 	}
 	k := g.find(first)
 	from, to := max(g.spans[k].first, g.first), g.end(k)
 	if last > to || !g.spans[k].isHole() && (first != from || last != to) {
-		return fmt.Errorf("group %d moves entries %d..%d, and those of the record there are %d..%d",
+		return fmt.Errorf("group %d moves entries %d..%d, but the record holds %d..%d",
 			g.id, first, last, from, to)
 	}
 	for i := range es {
 		if t := g.term(es[i].Index); t != es[i].Term && t != 0 {
-			return fmt.Errorf("group %d moves entry %d of term %d, and has it of term %d",
+			return fmt.Errorf("group %d moves entry %d of term %d, but that entry has term %d",
 				g.id, es[i].Index, es[i].Term, t)
 		}
 	}
@@ -381,7 +382,7 @@ func (g *group) settleStaged() {
 // they are found in this segment or a later one.
 func (l *Log) restoreGroup(rec *wire.Record) error {
 	if rec.Kind != wire.RecordGroup {
-		return fmt.Errorf("a record of kind %d restates nothing", rec.Kind)
+		return fmt.Errorf("unexpected record of kind %d in a checkpoint", rec.Kind)
 	}
 	g := l.group(rec.Group)
 	g.hardState, g.first, g.baseTerm, g.last = rec.HardState, rec.First, rec.BaseTerm, rec.Last
@@ -397,11 +398,11 @@ func (l *Log) checkRestated(rec *wire.Record) error {
 	g := l.groups[rec.Group]
 	switch {
 	case rec.Kind != wire.RecordGroup:
-		return fmt.Errorf("a record of kind %d restates nothing", rec.Kind)
+		return fmt.Errorf("unexpected record of kind %d in a checkpoint", rec.Kind)
 	case g == nil:
-		return fmt.Errorf("group %d is restated, and there was none", rec.Group)
+		return fmt.Errorf("group %d is in a checkpoint, but does not exist", rec.Group)
 	case rec.HardState != g.hardState || rec.First != g.first || rec.BaseTerm != g.baseTerm || rec.Last != g.last:
-		return fmt.Errorf("group %d is restated as %+v, %d..%d behind term %d, and was %+v, %d..%d behind term %d",
+		return fmt.Errorf("group %d has %+v, %d..%d after term %d in a checkpoint, but had %+v, %d..%d after term %d",
 			g.id, rec.HardState, rec.First, rec.Last, rec.BaseTerm, g.hardState, g.first, g.last, g.baseTerm)
 	}
 	return nil

@@ -106,18 +106,18 @@ func (p piece) read(l *Log) ([]raft.Entry, error) {
 	if _, err := p.segment.file.ReadAt(b, int64(p.offset)); err != nil {
 		return nil, fmt.Errorf("read group %d from entry %d: %w", p.group, p.first, err)
 	}
-	reason := "its checksum fails"
+	reason := "checksum mismatch"
 	if crc32.Checksum(b, castagnoli) == p.crc {
 		r, rest, err := wire.DecodeRecord(b)
 		if err == nil && len(rest) == 0 && len(r.Entries) > 0 && r.Group == p.group && r.Entries[0].Index == p.first {
 			return r.Entries, nil
 		}
-		reason = "it is not the record that was written there"
+		reason = "the record differs from the one written at this offset"
 	}
 	return nil, &CorruptError{
 		File:   l.path(segmentName(p.segment.seq)),
 		Offset: int64(p.offset),
-		Reason: "a record was read back: " + reason,
+		Reason: "failed to read back a record: " + reason,
 		Lost:   []Range{{Group: p.group, First: p.first, Last: p.last}},
 	}
 }

@@ -32,7 +32,7 @@ func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 	if lost := l.missing(); err == nil && len(lost) > 0 {
 		err = &CorruptError{
 			File:   l.path(segmentName(l.firstSeq)),
-			Reason: "the segments before it are missing, and were still needed", Lost: lost,
+			Reason: "earlier segments are missing and still needed", Lost: lost,
 		}
 	}
 	if err != nil {

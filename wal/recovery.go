@@ -108,7 +108,7 @@ func (r *recovery) readHeader(f *found) error {
 		return fmt.Errorf("wal: %w", err)
 	}
 	if size > fileBytesMax {
-		return r.corrupt(f, 0, fmt.Sprintf("the file has %d bytes, more than any segment", size))
+		return r.corrupt(f, 0, fmt.Sprintf("the file has %d bytes, more than the maximum segment size", size))
 	}
 	f.size = size
 	b := make([]byte, min(blockBytes, size))
@@ -123,10 +123,10 @@ func (r *recovery) readHeader(f *found) error {
 	case err != nil:
 		return fmt.Errorf("wal: %s: %w", name, err)
 	case f.header.id != l.id:
-		return fmt.Errorf("wal: %s is of log %x, and this one is %x: the folder is another member's",
+		return fmt.Errorf("wal: %s belongs to log %x, not %x: this is another member's data directory",
 			name, f.header.id, l.id)
 	case f.header.seq != f.seq:
-		return r.corrupt(f, 0, fmt.Sprintf("it is %s under another name", segmentName(f.header.seq)))
+		return r.corrupt(f, 0, fmt.Sprintf("the file is a renamed copy of %s", segmentName(f.header.seq)))
 	case f.header.size != uint64(size):
 		return r.corrupt(f, 0, fmt.Sprintf("the file has %d bytes instead of %d", size, f.header.size))
 	}
@@ -150,20 +150,20 @@ func (r *recovery) judgeHeaders(files []*found) error {
 			used = i + 1
 		}
 		if i > 0 && f.seq != files[i-1].seq+1 {
-			return r.corrupt(f, 0, fmt.Sprintf("the segment before it, %s, is missing", segmentName(f.seq-1)))
+			return r.corrupt(f, 0, fmt.Sprintf("the previous segment, %s, is missing", segmentName(f.seq-1)))
 		}
 	}
 	for i, f := range files {
 		switch {
 		case f.valid && (f.header.firstLSN == 0 || f.header.firstLSN == 1 && f.header.prevCRC != 0):
-			return r.corrupt(f, 0, fmt.Sprintf("its header passes its checksum and makes no sense: "+
-				"there is nothing before frame 1, and it continues frame %d, of checksum %x",
+			return r.corrupt(f, 0, fmt.Sprintf("the header has a valid checksum but is inconsistent: it starts at "+
+				"frame 1, yet continues frame %d with checksum %x",
 				f.header.firstLSN-1, f.header.prevCRC))
 		case f.valid:
 		case i == 0:
-			return r.corrupt(f, 0, "its header is not valid, though the log's oldest segment has one")
+			return r.corrupt(f, 0, "invalid header in the oldest segment")
 		case i < len(files)-1:
-			return r.corrupt(f, 0, "its header is not valid, though there is a later segment")
+			return r.corrupt(f, 0, "invalid header, although a later segment exists")
 		}
 	}
 	if used > 0 {
@@ -234,7 +234,7 @@ func (r *recovery) readSegment(i int) error {
 	if !last {
 		next := r.segments[i+1]
 		if next.header.firstLSN != r.lsn || next.header.prevCRC != r.crc {
-			return r.corrupt(next, 0, fmt.Sprintf("it continues frame %d, and %s ends with another frame %d",
+			return r.corrupt(next, 0, fmt.Sprintf("it continues frame %d, but %s ends with a different frame %d",
 				next.header.firstLSN-1, segmentName(f.seq), r.lsn-1))
 		}
 		return r.settle() // a segment is started when all before it is durable
@@ -271,10 +271,11 @@ func (r *recovery) judgeEnd(i int, at int64) error {
 	}
 	if i == 0 && at == blockBytes && r.lsn > 1 {
 		return r.damaged(f, at,
-			fmt.Sprintf("there is no valid frame %d, though the segments before it are gone, which it restates", r.lsn))
+			fmt.Sprintf("there is no valid frame %d, though it is the checkpoint of segments that were removed", r.lsn))
 	}
 	if f.header.syncedLSN > r.lsn {
-		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though the segment was made with it", r.lsn))
+		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though the segment was created with it",
+			r.lsn))
 	}
 	if p, later := r.nextFrame(f, at, r.lsn); p >= 0 {
 		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, "+
@@ -306,7 +307,7 @@ func (r *recovery) judgeSpare() (reusable bool, err error) {
 	}
 	if p, fr := r.nextFrame(f, blockBytes, 0); p >= 0 {
 		return false, r.damaged(f, 0,
-			fmt.Sprintf("its header is not valid, though frame %d at offset %d was written after it", fr.lsn, p))
+			fmt.Sprintf("invalid header, although frame %d at offset %d was written after it", fr.lsn, p))
 	}
 	return f.size >= segmentBytesMin && f.size%blockBytes == 0, nil
 }
@@ -327,31 +328,33 @@ func (r *recovery) settle() error {
 			return fmt.Errorf("wal: %s at offset %d: %w: %w", r.path(h.in), h.at, ErrUnsupported, err)
 		}
 		if err != nil {
-			return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d passes its checksum and cannot be read: %v", h.lsn, err))
+			return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d has a valid checksum but cannot be decoded: %v",
+				h.lsn, err))
 		}
 		at := h.offset + frameHeaderBytes + int64(len(h.payload)-len(rest))
 		switch {
 		case !h.restates:
 			err = r.log.restore(&rec, h.seq, at, record[:len(record)-len(left)])
 		case n > 0 && rec.Group <= group:
-			err = fmt.Errorf("group %d is restated behind group %d", rec.Group, group)
+			err = fmt.Errorf("group %d follows group %d in a checkpoint", rec.Group, group)
 		case h.in == r.segments[0]:
 			err = r.log.restoreGroup(&rec)
 		default:
 			err = r.log.checkRestated(&rec)
 		}
 		if err != nil {
-			return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d passes its checksum and makes no sense: %v", h.lsn, err))
+			return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d has a valid checksum but is inconsistent: %v",
+				h.lsn, err))
 		}
 		group, rest = rec.Group, left
 	}
 	if h.restates && h.records != r.log.groupCount() {
-		return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d passes its checksum and makes no sense: "+
-			"it restates %d groups of %d", h.lsn, h.records, r.log.groupCount()))
+		return r.corrupt(h.in, h.at, fmt.Sprintf("frame %d has a valid checksum but is inconsistent: its checkpoint "+
+			"has %d of %d groups", h.lsn, h.records, r.log.groupCount()))
 	}
 	if len(rest) > 0 {
 		return r.corrupt(h.in, h.at,
-			fmt.Sprintf("frame %d passes its checksum and has %d bytes behind its records", h.lsn, len(rest)))
+			fmt.Sprintf("frame %d has a valid checksum but %d trailing bytes", h.lsn, len(rest)))
 	}
 	return nil
 }

@@ -45,12 +45,12 @@ func (r *recovery) resume(reusable bool) error {
 	if lost := l.missing(); len(lost) > 0 {
 		oldest := l.path(segmentName(l.firstSeq))
 		return &CorruptError{
-			File: oldest, Reason: "the segments before it are missing, and were still needed", Lost: lost,
+			File: oldest, Reason: "earlier segments are missing and still needed", Lost: lost,
 		}
 	}
 	cut.syncedLSN = l.lsn
 	if err := r.makeSegment(s, cut, frames, reusable); err != nil {
-		return fmt.Errorf("wal: make %s: %w", l.path(segmentName(seq)), err)
+		return fmt.Errorf("wal: create %s: %w", l.path(segmentName(seq)), err)
 	}
 	l.tail, l.offset = s, blockBytes+int64(len(frames))
 	l.stats.Syncs++

@@ -295,25 +295,25 @@ func TestD2_DamageIsRefused(t *testing.T) {
 			"no valid frame 10, though frame 10 at offset 16384"},
 		{"D12 an older frame read instead", edit(2, func(b []byte) { copy(block(b, 2), block(b, 1)) }),
 			"no valid frame 9"},
-		{"a header of zeros", edit(2, func(b []byte) { clear(block(b, 0)) }), "header is not valid, though frame 8"},
+		{"a header of zeros", edit(2, func(b []byte) { clear(block(b, 0)) }), "invalid header, although frame 8"},
 		{"the first header of zeros", edit(1, func(b []byte) { clear(block(b, 0)) }),
-			"header is not valid, though the log's oldest segment"},
+			"invalid header in the oldest segment"},
 		{"a header of zeros before a prepared segment", func(t *testing.T, s *sample) {
 			if err := s.log.Prepare(); err != nil {
 				t.Fatal(err)
 			}
 			edit(2, func(b []byte) { clear(b) })(t, s)
-		}, "header is not valid, though there is a later segment"},
+		}, "invalid header, although a later segment exists"},
 		{"a segment that is too short", resize(2, 3*blockBytes), "12288 bytes instead of 32768"},
-		{"an empty segment", resize(1, 0), "header is not valid"},
+		{"an empty segment", resize(1, 0), "invalid header"},
 		{"a segment that is too long", resize(1, 9*blockBytes), "36864 bytes instead of 32768"},
 		{"a missing first segment", func(t *testing.T, s *sample) { s.disk.Remove(segmentPath(1)) },
-			"the segments before it are missing, and were still needed; " +
+			"earlier segments are missing and still needed; " +
 				"it held group 1 entries 1..7, group 2 entries 1..14"},
 		{"a missing first segment, and a restating frame of zeros", func(t *testing.T, s *sample) {
 			s.disk.Remove(segmentPath(1))
 			edit(2, func(b []byte) { clear(b[blockBytes:]) })(t, s)
-		}, "no valid frame 8, though the segments before it are gone, which it restates"},
+		}, "no valid frame 8, though it is the checkpoint of segments that were removed"},
 		{"a restating frame of zeros", edit(2, func(b []byte) { clear(block(b, 1)) }), "no valid frame 8"},
 		{"a missing segment", func(t *testing.T, s *sample) {
 			s.log.Prepare()
@@ -339,7 +339,7 @@ func TestD2_DamageIsRefused(t *testing.T) {
 				other.append(t, i+20)
 			}
 			rewrite(t, s.disk, segmentPath(1), contentsOf(t, other.disk, segmentPath(1)))
-		}, "it continues frame 7, and wal-0000000000000001 ends with another frame 7"},
+		}, "it continues frame 7, but wal-0000000000000001 ends with a different frame 7"},
 		{"segments of another history before one that has begun", func(t *testing.T, s *sample) {
 			other := &sample{disk: memfs.New(), models: []model{{}}}
 			other.log = mustOpen(t, other.disk, small)
@@ -352,7 +352,7 @@ func TestD2_DamageIsRefused(t *testing.T) {
 			for _, seq := range []int{1, 2} {
 				rewrite(t, s.disk, segmentPath(seq), contentsOf(t, other.disk, segmentPath(seq)))
 			}
-		}, "it continues frame 14, and wal-0000000000000002 ends with another frame 14"},
+		}, "it continues frame 14, but wal-0000000000000002 ends with a different frame 14"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newSample(t)

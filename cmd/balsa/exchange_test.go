@@ -195,7 +195,7 @@ func TestProcessCertificates(t *testing.T) {
 	e.papers[0].write("server.key", ended.Key)
 	e.papers[0].write("server.crt", ended.Cert)
 	await(t, "the log to have the certificate that has ended", func() bool {
-		return strings.Contains(e.members[0].log.String(), "the certificate has ended on")
+		return strings.Contains(e.members[0].log.String(), "the certificate expired on")
 	})
 	time.Sleep(rereadTime / 4)
 	close(done)

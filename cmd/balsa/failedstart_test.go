@@ -159,7 +159,7 @@ func (s *stopped) start(t *testing.T, change func(*server.Config)) error {
 	case <-time.After(patience):
 		t.Fatal("the member is not ready")
 	}
-	if err != nil && !strings.Contains(fmt.Sprint(err, srv.Err()), "is damaged") {
+	if err != nil && !strings.Contains(fmt.Sprint(err, srv.Err()), "is corrupt") {
 		t.Errorf("the member has started, and fails with %v", err)
 	}
 	return nil
@@ -266,7 +266,7 @@ func TestStartWithWrongSettings(t *testing.T) {
 	b, err := os.ReadFile(names[len(names)-1])
 	b[len(b)/2] ^= 1
 	noError(t, errors.Join(err, os.WriteFile(names[len(names)-1], b, 0o600)))
-	if err := corrupt.start(t, nil); err == nil || !strings.Contains(err.Error(), "block's checksum") {
+	if err := corrupt.start(t, nil); err == nil || !strings.Contains(err.Error(), "block checksum") {
 		t.Errorf("with a corrupt snapshot: %v", err)
 	}
 	noError(t, errors.Join(s.start(t, nil), old.start(t, nil)))

@@ -110,7 +110,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 		t.Errorf("the new cluster has %q", got)
 	}
 	await(t, "the old member to be told", func() bool {
-		return strings.Contains(away.log.String(), "went on without the others")
+		return strings.Contains(away.log.String(), "was forced into a new cluster")
 	})
 
 	survivor.kill()

@@ -369,7 +369,7 @@ func TestProcessLost(t *testing.T) {
 	beside := *last
 	beside.args = append(append([]string{}, last.args...), "--initial-cluster-token", "another")
 	if code := beside.end(t); code != exitInput ||
-		!strings.Contains(beside.log.String(), "these settings begin another one") {
+		!strings.Contains(beside.log.String(), "these settings bootstrap a different one") {
 		t.Errorf("beginning another cluster it ended with %d: %s", code, beside.log)
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {

@@ -48,7 +48,7 @@ func TestRecordALeadersDeath(t *testing.T) {
 	c.processes[leader].kill()
 	l.awaitMore(t, 20)
 	l.stop()
-	awaitTold("It has the votes of a majority", (leader+1)%3, (leader+2)%3)
+	awaitTold("It has the votes of a quorum", (leader+1)%3, (leader+2)%3)
 	for _, p := range c.processes {
 		p.kill()
 	}

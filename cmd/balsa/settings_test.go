@@ -289,11 +289,11 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--initial-cluster a=http://a:1,b=http://a:1",
 			want: "--initial-cluster gives http://a:1 to a and to b: each member needs a URL of its own"},
 		{args: "--initial-cluster a=http://a:1",
-			want: `--initial-cluster does not name this member, "default": add default=http://localhost:2380, or say ` +
-				`with --name which one this is`},
+			want: `--initial-cluster does not name this member, "default": add default=http://localhost:2380, or set ` +
+				`--name to one of its members`},
 		{args: "--initial-cluster default=http://a:1",
-			want: "--initial-cluster says that default is reached at http://a:1, --initial-advertise-peer-urls says " +
-				"at http://localhost:2380: they must agree"},
+			want: "--initial-cluster lists default at http://a:1, but --initial-advertise-peer-urls is " +
+				"http://localhost:2380: they must agree"},
 		{args: "--initial-cluster-state old", want: `--initial-cluster-state "old" must be new or existing`},
 		{args: "--max-txn-ops 0", want: "--max-txn-ops and --max-request-bytes must not be 0"},
 		{args: "--max-txn-ops many", want: `--max-txn-ops "many" is no number between 0 and 1048576`},

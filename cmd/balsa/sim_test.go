@@ -100,7 +100,7 @@ func TestSimInput(t *testing.T) {
 		{"sim replay x", "no number"},
 		{"sim replay 1 --from x", "usage: balsa sim replay SEED"},
 		{"sim replay --from testdata/none.jsonl", "no such file"},
-		{"sim replay --from sim.go", "no trace of Balsa"},
+		{"sim replay --from sim.go", "not a Balsa trace"},
 		{"sim replay 1 --only loss", "numbers alone"},
 	} {
 		if got := try(t, "", strings.Fields(test.args)...); got.code != exitInput ||

@@ -63,7 +63,7 @@ func TestSnapshot(t *testing.T) {
 		founding := append(p.args[:len(p.args):len(p.args)], "--initial-cluster", strings.Join(initial, ","))
 		if i == 2 {
 			got := try(t, "", founding...)
-			if got.code != exitInput || !strings.Contains(got.err, "to add this server to that cluster use --join") {
+			if got.code != exitInput || !strings.Contains(got.err, "to add this server to that cluster, use --join") {
 				t.Errorf("a first member without the backup: %+v", got)
 			}
 			p.args = append(p.args, "--join", "http://"+all[0].client)
@@ -171,10 +171,10 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 		{file + " --name x --initial-cluster y=http://127.0.0.1:2380", exitInput,
 			"--initial-cluster does not name this member"},
 		{file + " --join http://127.0.0.1:2379 --initial-advertise-peer-urls http://127.0.0.1:2380", exitInput,
-			"gets its data from there"},
-		{junk, exitError, "no etcd database"},
+			"gets its data from the cluster"},
+		{junk, exitError, "not an etcd database"},
 		{filepath.Join(dir, "none"), exitError, "no such file"},
-		{dir, exitError, "no data folder"},
+		{dir, exitError, "not a Balsa or etcd data directory"},
 		{filepath.Join(dir, "dev", "n1"), exitError, "its server is running"},
 		{"", exitInput, "usage: balsa snapshot restore"},
 	} {

@@ -92,7 +92,7 @@ func TestTLSSettings(t *testing.T) {
 			warn: "http://localhost:2379 is answered without TLS"},
 		{name: "another's key", args: on + " --key-file DIR/b.key", fail: "does not match"},
 		{name: "no key", args: "--listen-client-urls https://localhost:1 --cert-file DIR/a.crt",
-			fail: "one is of no use without the other"},
+			fail: "set both or neither"},
 		{name: "no file", args: on + " --trusted-ca-file DIR/none", fail: "DIR/none: no such file"},
 		{name: "probes", args: "--listen-metrics-urls https://localhost:1",
 			fail: "https://localhost:1 needs a certificate: name it with --cert-file"},

@@ -326,7 +326,7 @@ func TestFailure(t *testing.T) {
 	b.await(`location.hash.includes("replay") && document.querySelectorAll("#rules li").length > 3`)
 	b.js(`document.getElementById("printed").value = "-seed=6 -colour=red"`)
 	b.press("Play it")
-	b.await(said + `.includes("there is no such flag")`)
+	b.await(said + `.includes("unknown flag")`)
 
 	const trace = `{"format":"balsa-trace","version":1,"seed":6,"servers":[1,2],"members":[1,2],"knobs":""}
 {"t":0,"kind":"start","node":1,"incarnation":1}

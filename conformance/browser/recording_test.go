@@ -59,7 +59,7 @@ func TestRealIncident(t *testing.T) {
 		return 0
 	}
 	c.members[whoTells("leads in term")].Process.Kill()
-	next := whoTells("It has the votes of a majority")
+	next := whoTells("It has the votes of a quorum")
 	recorders[next].Process.Signal(os.Interrupt)
 	recorders[next].Wait()
 

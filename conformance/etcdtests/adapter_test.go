@@ -66,8 +66,8 @@ var etcdsWords = []struct {
 	said *regexp.Regexp
 	word string
 }{
-	{regexp.MustCompile("it refuses this member: tls: "), "remote error: tls: bad certificate"},
-	{regexp.MustCompile("refused a connection.*, and not for one of "), "client certificate authentication failed"},
+	{regexp.MustCompile("it rejected this member: tls: "), "remote error: tls: bad certificate"},
+	{regexp.MustCompile("rejected peer connection.*, not for one of "), "client certificate authentication failed"},
 	{regexp.MustCompile("https://.* needs a certificate: name it with --cert-file"),
 		"client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"},
 }

@@ -25,7 +25,7 @@ func Given(s recording.Step) string {
 	switch in := s.Input.(type) {
 	case nil:
 		if s.Missed > 0 {
-			return fmt.Sprintf("%d steps are missing: the recorder was too slow. %s", s.Missed, State(s.Status))
+			return fmt.Sprintf("%d steps were dropped: the recorder was too slow. %s", s.Missed, State(s.Status))
 		}
 		return State(s.Status)
 	case recording.Clock, recording.Effects:
@@ -39,45 +39,45 @@ func Given(s recording.Step) string {
 		for _, p := range in.Proposals {
 			size += len(p.Data)
 		}
-		return fmt.Sprintf("It is given %s of %d bytes.", commands(len(in.Proposals)), size)
+		return fmt.Sprintf("It receives %s of %d bytes.", commands(len(in.Proposals)), size)
 	case recording.Persisted:
-		return fmt.Sprintf("Save %d is on its disk.", in.Seq)
+		return fmt.Sprintf("Save %d is durable.", in.Seq)
 	case recording.Applied:
-		return fmt.Sprintf("Its state machine has executed the entries up to %d.", in.Index)
+		return fmt.Sprintf("Its state machine has applied the entries up to %d.", in.Index)
 	case recording.Loaded:
 		return fmt.Sprintf("It has read %s from its disk.", entries(in.Entries))
 	case recording.ReadIndex:
-		return fmt.Sprintf("Read %d begins.", in.ID)
+		return fmt.Sprintf("Read %d starts.", in.ID)
 	case recording.ReadLease:
-		return fmt.Sprintf("Read %d begins, which a lease may answer.", in.ID)
+		return fmt.Sprintf("Lease read %d starts.", in.ID)
 	case recording.Unreachable:
-		return fmt.Sprintf("Member %x cannot be reached.", in.Peer)
+		return fmt.Sprintf("Member %x is unreachable.", in.Peer)
 	case recording.ChangeMembers:
-		return fmt.Sprintf("It is asked to change the members to %s.", members(in.Change.Members))
+		return fmt.Sprintf("It is asked to change the membership to %s.", members(in.Change.Members))
 	case recording.Introduce:
-		return fmt.Sprintf("Member %x shows its data folder.", in.Peer)
+		return fmt.Sprintf("Member %x identifies its data directory.", in.Peer)
 	case recording.TransferLeadership:
-		return "It is asked to hand the lead over."
+		return "It is asked to transfer leadership."
 	case recording.Compact:
-		return fmt.Sprintf("It may forget its log up to entry %d.", in.Index)
+		return fmt.Sprintf("It may compact its log up to entry %d.", in.Index)
 	case recording.SnapshotSent:
-		return fmt.Sprintf("No more of the snapshot is sent to member %x.", in.To)
+		return fmt.Sprintf("The snapshot transfer to member %x ends.", in.To)
 	case recording.LimitUncommitted:
-		return fmt.Sprintf("It may hold %d bytes that are not committed.", in.Bytes)
+		return fmt.Sprintf("Its limit of uncommitted entries is %d bytes.", in.Bytes)
 	case recording.Slept:
-		return "Its clock may have stood still."
+		return "Its clock may have been paused."
 	case recording.MaySleep:
-		return "No call waits, so it may sleep."
+		return "No request is pending, so it may quiesce."
 	case recording.Wake:
 		return "It is woken."
 	case recording.ReportMachine:
 		if in.Report.LacksState {
 			return "Its state machine has lost its state."
 		}
-		return fmt.Sprintf("The state machine of member %x knows command version %d.",
+		return fmt.Sprintf("The state machine of member %x supports command version %d.",
 			in.Report.ID, in.Report.CommandVersion)
 	}
-	return fmt.Sprintf("It is given %T.", s.Input)
+	return fmt.Sprintf("It receives %T.", s.Input)
 }
 
 // State says what a member is.
@@ -99,7 +99,7 @@ func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 		say("It panics.")
 	}
 	if o.Err != nil {
-		say("It refuses: %v.", o.Err)
+		say("It rejects the request: %v.", o.Err)
 	}
 	e := o.Effects
 	if e == nil {
@@ -112,7 +112,7 @@ func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 		say("The members are %s.", members(e.Configuration.Members))
 	}
 	if s := e.Save; s != nil {
-		say("It begins save %d: term %d, %s.", s.Seq, s.HardState.CurrentTerm, entries(s.Entries))
+		say("It starts save %d: term %d, %s.", s.Seq, s.HardState.CurrentTerm, entries(s.Entries))
 	}
 	if o.Commit > committed {
 		say("It knows that the entries up to %d are committed.", o.Commit)
@@ -121,28 +121,28 @@ func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 		say("It sends member %x %s.", m.To, message(m.Message))
 	}
 	if len(e.Apply) > 0 {
-		say("It gives %s to its state machine.", entries(e.Apply))
+		say("It passes %s to its state machine.", entries(e.Apply))
 	}
 	for _, l := range e.Load {
 		say("It asks its disk for the entries from %d on.", l.From)
 	}
 	for _, r := range e.Reads {
-		say("The reads %v may be answered once entry %d is executed.", r.IDs, r.Index)
+		say("The reads %v may be served once entry %d is applied.", r.IDs, r.Index)
 	}
 	if len(e.Aborted) > 0 {
-		say("The reads %v must begin again.", e.Aborted)
+		say("The reads %v must be retried.", e.Aborted)
 	}
 	for _, r := range e.Refused {
-		say("It gives %s back: %v.", commands(len(r.IDs)), r.Reason)
+		say("It rejects %s: %v.", commands(len(r.IDs)), r.Reason)
 	}
 	for _, c := range e.Changes {
-		say("The change of the members %s.", either(c.Err == nil, "has begun", fmt.Sprint("is refused: ", c.Err)))
+		say("The membership change %s.", either(c.Err == nil, "has started", fmt.Sprint("is rejected: ", c.Err)))
 	}
 	if e.Stranger != 0 {
 		say("Member %x does not know it as a member.", e.Stranger)
 	}
 	if e.Vouch.ID != 0 {
-		say("It learns which data folder member %x has.", e.Vouch.ID)
+		say("It learns the data directory of member %x.", e.Vouch.ID)
 	}
 	return all
 }
@@ -150,19 +150,19 @@ func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 func event(e raft.Event) string {
 	switch e.Kind {
 	case raft.EventFollower:
-		return fmt.Sprintf("It follows %s in term %d.", either(e.Node == 0, "nobody", "member "+e.Node.Hex()), e.Term)
+		return fmt.Sprintf("It follows %s in term %d.", either(e.Node == 0, "no leader", "member "+e.Node.Hex()), e.Term)
 	case raft.EventPreCandidate:
-		return fmt.Sprintf("It hears no leader, and asks whether it could win term %d.", e.Term)
+		return fmt.Sprintf("It has not heard from a leader, and starts a pre-vote for term %d.", e.Term)
 	case raft.EventCandidate:
-		return fmt.Sprintf("It stands for election in term %d.", e.Term)
+		return fmt.Sprintf("It starts an election for term %d.", e.Term)
 	case raft.EventLeader:
-		return fmt.Sprintf("It has the votes of a majority, and leads term %d.", e.Term)
+		return fmt.Sprintf("It has the votes of a quorum, and leads term %d.", e.Term)
 	case raft.EventTruncated:
-		return fmt.Sprintf("It takes back its entries from %d on: the leader has others.", e.Index)
+		return fmt.Sprintf("It truncates its log from entry %d: the leader has different entries.", e.Index)
 	case raft.EventProbing:
-		return fmt.Sprintf("It looks where the log of member %x agrees with its own, at entry %d.", e.Node, e.Index)
+		return fmt.Sprintf("It probes the log of member %x at entry %d.", e.Node, e.Index)
 	case raft.EventConfiguration:
-		return fmt.Sprintf("It goes by the members in entry %d.", e.Index)
+		return fmt.Sprintf("It uses the configuration in entry %d.", e.Index)
 	case raft.EventSnapshotNeeded, raft.EventLostLog:
 		return "Member " + e.Text() + "."
 	}
@@ -175,34 +175,34 @@ func message(m raft.Message) string {
 		return fmt.Sprintf("a request for a %s in term %d, with a log up to entry %d of term %d",
 			either(m.PreVote, "pre-vote", "vote"), m.Term, m.LastLogIndex, m.LastLogTerm)
 	case raft.RequestVoteReply:
-		return fmt.Sprintf("%s %s in term %d", either(m.VoteGranted, "its", "a refusal of its"),
+		return fmt.Sprintf("%s %s in term %d", either(m.VoteGranted, "its", "a rejection of its"),
 			either(m.PreVote, "pre-vote", "vote"), m.Term)
 	case raft.AppendEntries:
-		return fmt.Sprintf("%s in term %d, with the commit at %d",
+		return fmt.Sprintf("%s in term %d, with commit index %d",
 			either(len(m.Entries) == 0, "a heartbeat", entries(m.Entries)), m.Term, m.LeaderCommit)
 	case raft.AppendEntriesReply:
 		if m.Success {
-			return fmt.Sprintf("word that it has the entries up to %d", m.MatchIndex)
+			return fmt.Sprintf("an acknowledgement of the entries up to %d", m.MatchIndex)
 		}
-		return fmt.Sprintf("a refusal of what follows entry %d, in term %d", m.PrevLogIndex, m.Term)
+		return fmt.Sprintf("a rejection of the entries after %d, in term %d", m.PrevLogIndex, m.Term)
 	case raft.TimeoutNow:
-		return "a request to take over"
+		return "a request to take over leadership"
 	case raft.InstallSnapshot:
 		return fmt.Sprintf("a snapshot up to entry %d", m.LastIncludedIndex)
 	case raft.ForwardProposals:
 		return commands(len(m.Commands)) + " for the log"
 	case raft.ForwardReply:
-		return "word that its commands are " + either(m.Reason == 0, "taken", "refused: "+m.Reason.String())
+		return "a response that its commands are " + either(m.Reason == 0, "accepted", "rejected: "+m.Reason.String())
 	case raft.ReadIndex:
-		return "the question for which entry reads must wait"
+		return "a read index request"
 	case raft.ReadIndexReply:
-		return fmt.Sprintf("word that reads must wait for entry %d", m.Index)
+		return fmt.Sprintf("the read index %d", m.Index)
 	case raft.ForwardChange:
-		return "a request to change the members to " + members(m.Change.Members)
+		return "a request to change the membership to " + members(m.Change.Members)
 	case raft.ForwardChangeReply:
-		return "word that the change of the members " + either(m.Reason == 0, "has begun", "is refused")
+		return "a response that the membership change " + either(m.Reason == 0, "has started", "is rejected")
 	case raft.Awake:
-		return "word that it is awake"
+		return "a wake-up message"
 	}
 	return fmt.Sprintf("a %T", m)
 }

@@ -228,7 +228,7 @@ func (s *store) splitBlock(at int) error {
 		return err
 	}
 	if n != whole.keys {
-		return fmt.Errorf("there are %d keys from %.100q on, and not %d", n, whole.first, whole.keys)
+		return fmt.Errorf("key count mismatch: found %d keys from %.100q on, expected %d", n, whole.first, whole.keys)
 	}
 	c.blocks = slices.Replace(c.blocks, at, at+1, parts...)
 	w := writer{b: s.db.NewBatch()}

@@ -99,11 +99,11 @@ func Open(o Options) (kv.Disk, error) {
 		return nil, fmt.Errorf("disk: %s is in use: %w", o.Dir, vfs.ErrLocked)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("disk: open %s: %w", o.Dir, err)
+		return nil, &openError{o.Dir, err}
 	}
 	s, err := f.openCurrent()
 	if err != nil {
-		return nil, fmt.Errorf("disk: open %s: %w", o.Dir, err)
+		return nil, &openError{o.Dir, err}
 	}
 	return s, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	errDamaged = errors.New("damaged")
+	errDamaged = errors.New("corrupt")
 	errOpening = errors.New("no compactions while the store is opened")
 	errClosed  = errors.New("closed")
 )
@@ -21,11 +21,23 @@ type damage struct{ where, what string }
 func (d *damage) Unwrap() error { return errDamaged }
 
 func (d *damage) Error() string {
-	return fmt.Sprintf("disk: %s is damaged: %s. %s", d.where, d.what, advice)
+	return fmt.Sprintf("disk: %s is corrupt: %s. %s", d.where, d.what, advice)
 }
 
-const advice = "If the other members have a quorum, move the directory of the store away and restart this member: it " +
+const advice = "If the other members have a quorum, move the store's directory away and restart this member: it " +
 	"gets the keys from the leader. Otherwise keep the files, and restore a backup"
+
+// openError is an error of Open. It has the package's prefix once, even if the cause has it too.
+type openError struct {
+	dir   string
+	cause error
+}
+
+func (e *openError) Unwrap() error { return e.cause }
+
+func (e *openError) Error() string {
+	return fmt.Sprintf("disk: open %s: %s", e.dir, strings.TrimPrefix(e.cause.Error(), "disk: "))
+}
 
 // firstLine is an error of Pebble without its stack trace.
 type firstLine struct{ error }

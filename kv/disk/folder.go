@@ -187,7 +187,7 @@ func (f *folder) removeOthers() error {
 			continue
 		}
 		if f.current == 0 && f.hasKeys(number) {
-			return &damage{f.Dir, fmt.Sprintf("%s has keys, and the file %q is missing", name, currentFile)}
+			return &damage{f.Dir, fmt.Sprintf("%s has keys, but the file %q is missing", name, currentFile)}
 		}
 		if err := f.remove(number); err != nil {
 			return err
@@ -226,7 +226,7 @@ func (f *folder) readCurrent() (uint64, error) {
 	}
 	number, err := parseCurrent(b[:n])
 	if errors.Is(err, errDamaged) {
-		return 0, &damage{name, fmt.Sprintf("%x is not what names a store", b[:n])}
+		return 0, &damage{name, fmt.Sprintf("invalid store identifier %x", b[:n])}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)

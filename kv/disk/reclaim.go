@@ -55,7 +55,7 @@ func (s *store) reclaim() {
 			return
 		}
 		if s.merged.Store(trimmed); err != nil && s.stopped() == nil {
-			s.logger.Warn("the store's files could not be merged, and take more room than they need", "error", err)
+			s.logger.Warn("failed to compact the store's files; disk space was not reclaimed", "error", err)
 		}
 	}()
 }
@@ -76,7 +76,7 @@ func (s *store) isWorthMerging(trimmed, live int64) bool {
 // mergeFits reports whether a piece of a merge leaves room on the disk.
 func mergeFits(free, live int64) bool { return free > min(live, pieceBytes)+reclaimLeast/2 }
 
-var errNoRoomToMerge = errors.New("no room")
+var errNoRoomToMerge = errors.New("not enough free space")
 
 // mergeAll merges all files, which have so many bytes of versions. Without room for all of these it takes one file of
 // the lowest level at a time: a merge removes what it has read only at its end.

@@ -93,7 +93,7 @@ func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[
 		name = path.Join(dir, name)
 		switch info, err := files.Stat(name); {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil, &damage{name, "it is missing, and listed in " + manifest}
+			return nil, &damage{name, "it is missing, but listed in " + manifest}
 		case err != nil:
 			return nil, err
 		case uint64(info.Size()) != blob.Physical.Size:

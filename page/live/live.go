@@ -81,7 +81,7 @@ func Handler(calls http.Handler, o Options) http.Handler {
 func onlyJSON(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
-			http.Error(w, "Calls of this page are application/json.", http.StatusUnsupportedMediaType)
+			http.Error(w, "Requests of this page must be application/json.", http.StatusUnsupportedMediaType)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -95,7 +95,7 @@ func (o Options) withSecret(h http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Balsa-Page-Secret")), []byte(o.Secret)) != 1 {
-			http.Error(w, "This page needs the secret of its link.", http.StatusForbidden)
+			http.Error(w, "This page needs the secret in its link.", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -114,7 +114,7 @@ func (o Options) guard(h http.Handler) http.Handler {
 			return
 		}
 		if err := foreign.Check(r); err != nil {
-			http.Error(w, "Pages of other sites cannot make the calls of this one.", http.StatusForbidden)
+			http.Error(w, "Cross-site requests are not allowed.", http.StatusForbidden)
 			return
 		}
 		w.Header().Set("Content-Security-Policy", policy)

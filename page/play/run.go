@@ -37,7 +37,7 @@ type Deed struct {
 func (r Run) open(trace io.Writer) (source, error) {
 	if r.Calm {
 		if r.Members < 1 {
-			return nil, errors.New("a cluster has one member at least")
+			return nil, errors.New("a cluster needs at least one member")
 		}
 		return guided.BeginCalm(plan.Options{Seed: r.Seed, Members: r.Members, Trace: trace})
 	}
@@ -70,13 +70,13 @@ func Parse(text string) (r Run, err error) {
 				value = word
 			}
 			if r.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
-				return r, fmt.Errorf("%q is no seed", value)
+				return r, fmt.Errorf("%q is not a seed", value)
 			}
 			found = true
 		}
 	}
 	if !found {
-		return r, errors.New("there is no seed in it: write -seed=6, or what the failing run has printed")
+		return r, errors.New("no seed given: write -seed=6, or paste what the failing run printed")
 	}
 	if _, err = options(flags); err != nil {
 		return r, err
@@ -110,7 +110,7 @@ func options(flags []string) (o plan.Options, err error) {
 		case "add":
 			o.Add, err = plan.ParseAdded(value)
 		default:
-			err = errors.New("there is no such flag")
+			err = errors.New("unknown flag")
 		}
 		if err != nil {
 			return o, fmt.Errorf("%s: %w", flag, err)

@@ -32,7 +32,7 @@ func openFiles(path string, bytes int64, room func(int64) error) (*files, error)
 		return &files{file: os.Stdout}, nil
 	}
 	if bytes < BytesMin {
-		return nil, fmt.Errorf("audit: %d bytes are too few for a log: give it %d or more", bytes, BytesMin)
+		return nil, fmt.Errorf("audit: a size of %d bytes is too small for the log: use at least %d", bytes, BytesMin)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)

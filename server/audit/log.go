@@ -174,7 +174,7 @@ func (l *Log) write(batch []byte, lines int64) {
 		switch {
 		case err == nil:
 			if failed && len(batch) == 0 {
-				l.config.Logger.Info("the audit log is written again", "file", l.config.File)
+				l.config.Logger.Info("audit log writes resumed", "file", l.config.File)
 			}
 			continue
 		case errors.Is(err, syscall.EPIPE): // its reader may never return, so the lines do not wait
@@ -186,13 +186,13 @@ func (l *Log) write(batch []byte, lines int64) {
 			return
 		case !failed:
 			failed = true
-			l.config.Logger.Warn("the audit log cannot be written; calls go on, and lines that find no place in "+
-				"memory will be missing", "file", l.config.File, "error", err)
+			l.config.Logger.Warn("failed to write the audit log; requests are still served, and lines are dropped "+
+				"once the buffer is full", "file", l.config.File, "error", err)
 		}
 		select {
 		case <-time.After(againAfter):
 		case <-l.closing:
-			l.config.Logger.Error("the end of the audit log could not be written", "file", l.config.File,
+			l.config.Logger.Error("failed to flush the audit log", "file", l.config.File,
 				"missing", l.giveUp(batch, lines), "error", err)
 			return
 		}

@@ -104,8 +104,7 @@ func (c cluster) peerAddresses(ctx context.Context) (all []string) {
 type unreachable struct{ failures []string }
 
 func (e *unreachable) Error() string {
-	return fmt.Sprintf("cannot reach %s "+
-		"(--join must name servers of the cluster that are running, where they answer clients)",
+	return fmt.Sprintf("cannot reach %s (--join needs the client URLs of running members)",
 		strings.Join(e.failures, "; "))
 }
 

@@ -91,7 +91,7 @@ func (c Config) Check() error {
 		if len(c.PeerURLs) > 0 {
 			example = c.PeerURLs[0]
 		}
-		return fmt.Errorf("does not name this member, %q: add %s=%s, or say with --name which one this is",
+		return fmt.Errorf("does not name this member, %q: add %s=%s, or set --name to one of its members",
 			c.Server.Name, c.Server.Name, example)
 	}
 	listed := c.InitialCluster[i].PeerURLs
@@ -100,12 +100,12 @@ func (c Config) Check() error {
 	case len(c.PeerURLs) == 0 || sameURLs(listed, c.PeerURLs):
 		return nil
 	case len(listed) > len(c.PeerURLs) && !slices.ContainsFunc(c.PeerURLs, isUnlisted):
-		return fmt.Errorf("gives the name %q to %s, and this member is reached at %s alone: "+
-			"each member needs a --name of its own",
+		return fmt.Errorf("gives the name %q to %s, but this member advertises only %s: each member needs a "+
+			"unique --name",
 			c.Server.Name, strings.Join(listed, " and "), strings.Join(c.PeerURLs, ","))
 	}
 	sorted := func(urls []string) string { return strings.Join(slices.Sorted(slices.Values(urls)), ",") }
-	return fmt.Errorf("says that %s is reached at %s, --initial-advertise-peer-urls says at %s: they must agree",
+	return fmt.Errorf("lists %s at %s, but --initial-advertise-peer-urls is %s: they must agree",
 		c.Server.Name, sorted(listed), sorted(c.PeerURLs))
 }
 
@@ -144,8 +144,8 @@ func (c Config) Members() (members []server.Member, self uint64) {
 // Restore makes is then opened with the same Config.
 func (c Config) Founder() (balsa.Config, error) {
 	if len(c.Join) > 0 || c.Existing {
-		return balsa.Config{}, invalid("a server that joins a cluster gets its data from there, " +
-			"and none are restored for it")
+		return balsa.Config{}, invalid("a joining server gets its data from the cluster, so it cannot also restore " +
+			"a backup")
 	}
 	if err := c.Check(); err != nil {
 		return balsa.Config{}, invalid("the initial cluster %v", err)

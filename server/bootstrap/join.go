@@ -45,7 +45,7 @@ func (s *starter) patiently(ctx context.Context, try func(context.Context) error
 		}
 		if said != err.Error() {
 			said = err.Error()
-			s.log.Warn("cannot join yet, trying again", "cause", said)
+			s.log.Warn("cannot join yet; retrying", "cause", said)
 		}
 		select {
 		case <-time.After(joinPause):
@@ -63,14 +63,14 @@ func (s *starter) joinByClient(ctx context.Context) error {
 		return s.mayWait(ctx, err)
 	}
 	if !all.IsBalsa { // to etcd this server would be a voter that is down
-		return invalid("--join %s names a cluster of etcd, which Balsa cannot join: "+
-			"begin a cluster of Balsa with --initial-cluster", strings.Join(s.Join, ","))
+		return invalid("--join %s is an etcd cluster, which Balsa cannot join: bootstrap a Balsa cluster with "+
+			"--initial-cluster", strings.Join(s.Join, ","))
 	}
 	if m := all.at(s.PeerURLs); m != nil {
 		if m.Name != "" {
 			return s.lostFolder(m.ID)
 		}
-		s.log.Info("this server is a member already, and starts for the first time", "member-id", hex(m.ID))
+		s.log.Info("this server is already a member; starting it for the first time", "member-id", hex(m.ID))
 		s.belongTo(all.Cluster, m.ID)
 		return nil
 	}
@@ -104,14 +104,14 @@ func (s *starter) checkJoined(ctx context.Context, folder, id uint64) error {
 	all, err := s.toJoin(askTimeout).members(ctx)
 	switch {
 	case err != nil:
-		s.log.Info("the cluster that was joined could not be asked; going on with the data folder",
+		s.log.Info("failed to query the cluster to join; starting from the data directory",
 			"cause", err.Error())
 	case s.wasOf(all.Cluster):
-		s.log.Warn("--join names the cluster that this data folder belonged to before it became a new one; going " +
-			"on with the data folder")
+		s.log.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
+			"one; starting from the data directory")
 	case all.Cluster != folder:
-		return invalid("%s belongs to cluster %x, and --join names cluster %x: choose another folder with "+
-			"--data-dir, or delete this one if nothing in it is needed",
+		return invalid("%s belongs to cluster %x, but --join names cluster %x: choose another directory with "+
+			"--data-dir, or delete this one if its data is not needed",
 			s.Server.Dir, folder, all.Cluster)
 	case !all.has(id):
 		return s.removed(id, all.ClientURLs(id))
@@ -131,8 +131,8 @@ func (s *starter) wasOf(cluster uint64) bool {
 func (s *starter) joinByPeers(ctx context.Context) error {
 	others := s.others()
 	if len(others) == 0 {
-		return invalid("--initial-cluster-state existing needs --initial-cluster " +
-			"with the members that there are, or use --join")
+		return invalid("--initial-cluster-state existing needs --initial-cluster with the current members; or " +
+			"use --join")
 	}
 	answers := s.ask(ctx, others, joinCallTimeout)
 	if ctx.Err() != nil {
@@ -144,14 +144,14 @@ func (s *starter) joinByPeers(ctx context.Context) error {
 		if a.err != nil {
 			failures = append(failures, a.err.Error())
 		} else if a.place.Cluster != best.place.Cluster {
-			return invalid("--initial-cluster names members of two clusters: %s is of %x, %s of %x",
+			return invalid("--initial-cluster names members of two clusters: %s is in %x, %s in %x",
 				best.peer, best.place.Cluster, a.peer, a.place.Cluster)
 		}
 	}
 	switch {
 	case !ok:
 		slices.Sort(failures)
-		text := "no other member of --initial-cluster can be asked: %s"
+		text := "no other member of --initial-cluster is reachable: %s"
 		return &waitError{failure(Unreachable, text, strings.Join(failures, "; ")), joinPatience}
 	case best.place.Member == 0:
 		missing := invalid("cluster %x has no member at %s: add it with \"balsa members add\" or "+
@@ -161,7 +161,7 @@ func (s *starter) joinByPeers(ctx context.Context) error {
 	case best.place.Incarnation != 0:
 		return s.lostFolder(uint64(best.place.Member))
 	}
-	s.log.Info("this server is a member, and starts for the first time",
+	s.log.Info("this server is already a member; starting it for the first time",
 		"member-id", hex(uint64(best.place.Member)), "cluster-id", hex(best.place.Cluster))
 	s.belongTo(best.place.Cluster, uint64(best.place.Member))
 	return nil
@@ -171,14 +171,12 @@ func (s *starter) joinByPeers(ctx context.Context) error {
 func (s *starter) lostFolder(id uint64) *Error {
 	again := "with --join " + s.endpoints(nil) + " or --initial-cluster-state existing"
 	if len(s.Join) > 0 {
-		again = "as now"
+		again = "with the same flags"
 	}
-	return failure(FolderLost, "the data folder %s is empty, "+
-		"and the cluster knows the member at %s, %s (%x), with another one.\n"+
-		"If that was lost, put a new member in its place:\n"+
-		"  balsa members replace %x %s --endpoints %s\nthen delete %s, and start this server again %s.\n"+
-		"If it was not, name it with --data-dir. If another server uses this URL, give this one its own with "+
-		"--initial-advertise-peer-urls",
+	return failure(FolderLost, "the data directory %s is empty, but the cluster knows the member at %s, %s (%x), "+
+		"with a different one.\nIf that directory was lost, replace the member:\n  balsa members replace %x %s "+
+		"--endpoints %s\nthen delete %s, and start this server again %s.\nOtherwise point --data-dir at it. If "+
+		"another server uses this URL, give this one its own with --initial-advertise-peer-urls",
 		s.Server.Dir, s.firstURL(), s.Server.Name, id, id, s.firstURL(), s.endpoints(nil), s.Server.Dir, again)
 }
 
@@ -194,13 +192,13 @@ func (s *starter) firstURL() string {
 // member may have its URL by now.
 func (s *starter) notAMember(another uint64) *Error {
 	if another == 0 {
-		return failure(Removed, "the cluster of --initial-cluster exists already, and has no member at %s: "+
-			"this server was removed, or never was one. To add it as a new member start it with --join %s",
+		return failure(Removed, "the cluster of --initial-cluster already exists and has no member at %s: this "+
+			"server was removed or never added. To add it as a new member, start it with --join %s",
 			strings.Join(s.PeerURLs, ","), s.endpoints(nil))
 	}
-	return failure(Removed, "the cluster of --initial-cluster exists already, "+
-		"and a new member, %x, has taken this server's place at %s. "+
-		"If this server is to be that one, start it with --join %s or --initial-cluster-state existing",
+	return failure(Removed, "the cluster of --initial-cluster already exists, and a new member, %x, has replaced "+
+		"this server at %s. To run this server as that member, start it with --join %s or --initial-cluster-state "+
+		"existing",
 		another, strings.Join(s.PeerURLs, ","), s.endpoints(nil))
 }
 
@@ -217,8 +215,7 @@ func (s *starter) endpoints(others []string) string {
 
 // removed is the error of a server that is no longer a member.
 func (s *starter) removed(id uint64, others []string) *Error {
-	return failure(Removed, "this server, %s (%x), was removed from the cluster, "+
-		"and its data folder is of no use any more. "+
-		"To bring it back as a new member, delete %s and start it with --join %s",
+	return failure(Removed, "this server, %s (%x), was removed from the cluster, and its data directory can no "+
+		"longer be used. To add it back as a new member, delete %s and start it with --join %s",
 		s.Server.Name, id, s.Server.Dir, s.endpoints(others))
 }

@@ -44,7 +44,7 @@ func TestJoinEtcd(t *testing.T) {
 	defer s.Stop()
 	c := testConfig(t, "n1")
 	c.Join = []string{l.Addr().String()}
-	expectError(t, c, Invalid, "names a cluster of etcd")
+	expectError(t, c, Invalid, "is an etcd cluster")
 }
 
 // TestJoinInVain: when it has tried long enough, the server returns the reason itself.

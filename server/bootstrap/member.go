@@ -118,7 +118,7 @@ func (m *Member) findSelf(ctx context.Context, peer string) (balsa.Place, error)
 	case self.Member != 0:
 		return m.start.Server.PeerTLS.FindMember(ctx, peer, balsa.NodeID(m.start.Server.ID))
 	case len(m.start.PeerURLs) == 0:
-		return self, errors.New("it can only be asked about an address, and this server was given none")
+		return self, errors.New("the query needs a peer address, and this server has none")
 	}
 	return m.start.Server.PeerTLS.FindPlace(ctx, peer, addressOf(m.start.PeerURLs[0]))
 }

@@ -41,9 +41,9 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	if s.again && running.Status().LastIndex == 0 {
-		s.log.Warn("there is nothing in the data folder yet, and this member waits for the cluster that the folder "+
-			"was made for. If that will never begin, because its first members were given other addresses, stop "+
-			"this server, delete the folder, and start it again", "data-dir", s.Server.Dir)
+		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
+			"bootstrap. If the initial members were given other addresses, that will never happen: stop this server, "+
+			"delete the directory, and start it again", "data-dir", s.Server.Dir)
 	}
 	return newMember(s, running), nil
 }
@@ -57,7 +57,7 @@ func (s *starter) findPlace(ctx context.Context) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case len(s.PeerURLs) == 0:
-		return invalid("%s is no data folder yet, and the other members have to be told where they reach this one: "+
+		return invalid("%s is not a data directory yet, and a new member needs an address to advertise to its peers: "+
 			"set Config.PeerURLs", s.Server.Dir)
 	}
 	if err := s.lookFirst(); err != nil {
@@ -120,8 +120,8 @@ func (s *starter) goOn(ctx context.Context, folder, id uint64) error {
 			return nil
 		}
 	}
-	s.log.Info("the data folder says which member this is; "+
-		"what is given of the cluster is where to look for the others",
+	s.log.Info("the data directory determines this member's identity; the cluster flags are used only to find "+
+		"its peers",
 		"member-id", hex(id), "cluster-id", hex(folder))
 	s.belongTo(folder, id)
 	return nil
@@ -148,14 +148,15 @@ func (s *starter) begin(ctx context.Context) error {
 	case !ok: // most likely they have not started yet
 		return nil
 	case known.place.Cluster != s.Server.Cluster() && known.place.Version == 0:
-		return invalid("the member at %s was started with other members or another token, and its cluster has not "+
-			"begun: give all first members the same --initial-cluster, letter by letter, and the same "+
-			"--initial-cluster-token", known.peer)
+		return invalid("the member at %s was started with a different member list or token, and its cluster has not "+
+			"bootstrapped: give all initial members exactly the same --initial-cluster and --initial-cluster-token",
+			known.peer)
 	case known.place.Cluster != s.Server.Cluster():
-		return invalid("the member at %s is of cluster %x already, and these settings begin another one: to add "+
-			"this server to that cluster use --join, or add it with \"balsa members add\" and set "+
-			"--initial-cluster-state existing; to begin a new one, give all its members the same --initial-cluster "+
-			"and --initial-cluster-token, and empty data folders", known.peer, known.place.Cluster)
+		return invalid("the member at %s already belongs to cluster %x, but these settings bootstrap a different "+
+			"one: to add this server to that cluster, use --join, or add it with \"balsa members add\" and set "+
+			"--initial-cluster-state existing; to bootstrap a new one, give all its members the same "+
+			"--initial-cluster and --initial-cluster-token, and empty data directories",
+			known.peer, known.place.Cluster)
 	case known.place.Incarnation != 0:
 		return s.lostFolder(uint64(known.place.Member))
 	case known.place.Version > 0 && uint64(known.place.Member) != self:

@@ -124,7 +124,7 @@ func TestReplacedServerIsRefused(t *testing.T) {
 		}
 		text := "has no member at " + cs[2].PeerURLs[0]
 		if sameURL {
-			text = "has taken this server's place"
+			text = "has replaced this server"
 		}
 		expectError(t, cs[2], Removed, text)
 		isFree(t, cs[2].Server.ListenClients[0])
@@ -187,7 +187,7 @@ func TestOtherFounders(t *testing.T) {
 	cs := founders(t, "a", "b", "c")
 	start(t, cs[0])
 	cs[1].Token = "another"
-	expectError(t, cs[1], Invalid, "was started with other members or another token")
+	expectError(t, cs[1], Invalid, "was started with a different member list or token")
 }
 
 // TestFolderDecides: after the first start, the settings for the cluster's beginning do not matter, not even

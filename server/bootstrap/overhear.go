@@ -28,7 +28,7 @@ func (s *starter) overhear(ctx context.Context) error {
 	if err != nil {
 		return nil // server.Open will report this
 	}
-	s.log.Info("about to begin a new cluster; listening first whether there is one that has lost this member",
+	s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
 		"for", overhearTime.String())
 	ctx, cancel := context.WithTimeout(ctx, overhearTime)
 	defer cancel()

@@ -42,7 +42,7 @@ func TestMembersWithTLS(t *testing.T) {
 	if err := os.RemoveAll(one.Server.Dir); err != nil {
 		t.Fatal(err)
 	}
-	expectError(t, one, FolderLost, "is empty, and the cluster knows the member at https://")
+	expectError(t, one, FolderLost, "is empty, but the cluster knows the member at https://")
 }
 
 // TestServerChangesToTLS: a server whose URLs begin with https from now on is the same member as before.

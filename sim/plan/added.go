@@ -39,8 +39,8 @@ func ParseAdded(text string) (all []Added, err error) {
 	for _, word := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' }) {
 		a, ok := parseAdded(word)
 		if !ok {
-			return nil, fmt.Errorf("sim: %q is no fault that can be added:"+
-				" write power.n2@2.5s for one that strikes n2 after 2.5 s; there are %s",
+			return nil, fmt.Errorf("sim: %q is not a fault that can be added: write power.n2@2.5s for one that hits "+
+				"n2 after 2.5 s; the faults are %s",
 				word, strings.Join(Addable(), ", "))
 		}
 		all = append(all, a)
@@ -63,7 +63,7 @@ func parseAdded(word string) (a Added, ok bool) {
 
 func checkAdded(all []Added) error {
 	if len(all) > addedMax {
-		return fmt.Errorf("sim: %d faults are to be added, more than %d", len(all), addedMax)
+		return fmt.Errorf("sim: %d added faults exceed the limit of %d", len(all), addedMax)
 	}
 	for _, a := range all {
 		if a.Member < 1 || a.Member > AddedMemberMax || a.At < 0 || !slices.Contains(Addable(), a.Fault.String()) {

@@ -63,10 +63,9 @@ func ParseDecisions(text string) (Decisions, error) {
 	var o Decisions
 	for _, word := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' }) {
 		if !o.add(word) {
-			return Decisions{}, fmt.Errorf("sim: %q is no decision of a run: name a fault (%s),"+
-				" loss.append or loss.but.append (or duplicate, delay; or other messages: %s),"+
-				" what can be simpler (%s), f7 or f7-9, a7 or a7-9, c2, c2.5 or c2.5-8,"+
-				" m1/2.append.7 or m1/2.append.7-9, or calls",
+			return Decisions{}, fmt.Errorf("sim: %q is not a decision of a run: name a fault (%s), loss.append or "+
+				"loss.but.append (or duplicate, delay; or other messages: %s), a simplification (%s), f7 or f7-9, a7 "+
+				"or a7-9, c2, c2.5 or c2.5-8, m1/2.append.7 or m1/2.append.7-9, or calls",
 				word, strings.Join(AllFaults.names(), ", "), strings.Join(messageNames[:], ", "),
 				strings.Join(append(allSimple.each(), simpleAll), ", "))
 		}

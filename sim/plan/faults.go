@@ -99,39 +99,38 @@ var KindsOfFaults = [...]struct {
 	// not draw it keep their runs.
 	source uint64
 }{
-	{"power", "a member loses power, at any moment:" +
-		" of what was not synced each sector, size and name is there or not", ofKnobs},
-	{"kill", "a member's process ends, at any moment; its disk keeps all that was written", ofKnobs},
-	{"blackout", "all lose power at the same time", ofKnobs},
-	{"partition", "the members come apart into two sets", ofKnobs},
-	{"cut", "single directions of links are cut", ofKnobs},
-	{"pause", "a process stands still for a while, or its machine does, with the clock", ofKnobs},
+	{"power", "a member loses power at any moment: each unsynced sector, file size and name may or may not survive",
+		ofKnobs},
+	{"kill", "a member's process is killed at any moment; its disk keeps everything that was written", ofKnobs},
+	{"blackout", "all members lose power at the same time", ofKnobs},
+	{"partition", "the network is partitioned into two sets of members", ofKnobs},
+	{"cut", "links are cut in one direction", ofKnobs},
+	{"pause", "a process is paused for a while, or its host is, including the clock", ofKnobs},
 	{"slow-disk", "a member's disk is slow for a while", ofKnobs},
-	{"disk-error", "an operation on a member's disk fails, and what it was to do may be done or not", ofKnobs},
-	{"slow-machine", "a member's state machine takes long to execute commands", ofKnobs},
-	{"rumour", "a member is told that another one cannot be reached, and that is not so", ofKnobs},
+	{"disk-error", "a disk operation fails with an I/O error, and may or may not have taken effect", ofKnobs},
+	{"slow-machine", "a member's state machine is slow to apply commands", ofKnobs},
+	{"rumour", "a member gets a false report that another one is unreachable", ofKnobs},
 	{"loss", "messages are lost", ofKnobs},
-	{"duplicate", "messages arrive twice, perhaps long after each other", ofKnobs},
-	{"delay", "messages arrive late", ofKnobs},
-	{"reorder", "messages overtake each other", ofKnobs},
-	{"transfer", "the lead is handed over, or that is tried", ofKnobs},
+	{"duplicate", "messages are duplicated, possibly with a long delay", ofKnobs},
+	{"delay", "messages are delayed", ofKnobs},
+	{"reorder", "messages are reordered", ofKnobs},
+	{"transfer", "a leadership transfer is attempted", ofKnobs},
 	{"members", "members are added, removed, promoted and demoted", ofKnobs},
-	{"wipe", "a member loses its data folder, and has to be replaced", ofKnobs},
-	{"stall", "a member's writes and syncs have no answer for seconds", ofKnobs},
-	{"clock", "clocks go faster or slower, within what the others are told", ofKnobs},
-	{"usurp", "a leader is kept from learning that it leads no longer", ofKnobs},
-	{"bridge", "two halves do not hear each other, and one member hears both", ofKnobs},
-	{"ring", "members hear those beside them in a ring alone", ofKnobs},
-	{"swizzle", "a member's links are cut one after the other, and mended in another order", ofKnobs},
-	{"flap", "a member's links come and go many times within an election timeout", ofKnobs},
-	{"slow-link", "a member's links take up to an election timeout for a while", ofKnobs},
+	{"wipe", "a member loses its data directory and has to be replaced", ofKnobs},
+	{"stall", "a member's writes and fsyncs stall for seconds", ofKnobs},
+	{"clock", "clocks drift, within the configured bound", ofKnobs},
+	{"usurp", "a deposed leader is kept from learning of the new term", ofKnobs},
+	{"bridge", "two halves are partitioned from each other, and one member reaches both", ofKnobs},
+	{"ring", "members reach only their neighbors in a ring", ofKnobs},
+	{"swizzle", "a member's links are cut one after the other, and healed in a different order", ofKnobs},
+	{"flap", "a member's links flap many times within an election timeout", ofKnobs},
+	{"slow-link", "a member's links have a latency of up to an election timeout for a while", ofKnobs},
 	{"jump", "a member's clock jumps forward", ofKnobs},
-	{"recycle", "a member is replaced under its own id," +
-		" and its old folder is started in place of the new one", ofKnobs},
-	{"tear", "with power: sectors of what was not synced may be there in part", ofDisks},
-	{"read-error", "a read of a member's disk fails", ofDisks},
-	{"full", "a member's disk has little room, or none", ofDisks},
-	{"rot", "bytes on a member's disk that were synced change", ofDisks},
+	{"recycle", "a member is replaced under its own ID, and then started on its old data directory", ofKnobs},
+	{"tear", "with power: unsynced sectors may be partially written", ofDisks},
+	{"read-error", "a read from a member's disk fails", ofDisks},
+	{"full", "a member's disk is full or nearly full", ofDisks},
+	{"rot", "synced bytes on a member's disk are corrupted", ofDisks},
 }
 
 // FaultKinds is how many kinds of faults there are.
@@ -179,13 +178,13 @@ func ParseFaults(text string) (f Faults, err error) {
 		case name == noFault:
 			one = FaultNone
 		case !ok:
-			return 0, fmt.Errorf("sim: there is no fault %q: there are %s, all and none",
+			return 0, fmt.Errorf("sim: unknown fault %q: the faults are %s, all and none",
 				name, strings.Join(AllFaults.names(), ", "))
 		}
 		f |= one
 	}
 	if f.Has(FaultNone) && f != FaultNone {
-		return 0, fmt.Errorf("sim: the faults %q: none goes with nothing else", text)
+		return 0, fmt.Errorf("sim: the faults %q: none cannot be combined with others", text)
 	}
 	return f, nil
 }

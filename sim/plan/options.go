@@ -65,7 +65,7 @@ func (o Options) Check() error {
 		return fmt.Errorf("sim: Options.Workload is %q: there are %s", o.Workload, strings.Join(Workloads, ", "))
 	}
 	if o.Only.faults != 0 || o.Only.calls || o.Only.simple != 0 || len(o.Only.messageFaults) > 0 {
-		return fmt.Errorf("sim: Options.Only is %v: it can have decisions with numbers alone", o.Only)
+		return fmt.Errorf("sim: Options.Only is %v: it accepts only numbered decisions", o.Only)
 	}
 	return checkAdded(o.Add)
 }

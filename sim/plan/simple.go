@@ -15,8 +15,8 @@ var simples = []struct {
 	name, meaning string
 	make          func(k *Knobs)
 }{
-	{"bursts", "clients hand in one write at a time", func(k *Knobs) { k.BurstMax = 1 }},
-	{"values", "commands are as short as can be", func(k *Knobs) { k.ValueBytes = 0 }},
+	{"bursts", "clients submit one write at a time", func(k *Knobs) { k.BurstMax = 1 }},
+	{"values", "commands are as short as possible", func(k *Knobs) { k.ValueBytes = 0 }},
 	{"keys", "there is one register", func(k *Knobs) { k.Keys = 1 }},
 	{"reads", "clients only write", func(k *Knobs) { k.ReadPart = 0 }},
 	{"sessions", "no client has a session", func(k *Knobs) { k.SessionClients = 0 }},
@@ -24,25 +24,25 @@ var simples = []struct {
 	{"snapshots", "no log is long enough for a snapshot", func(k *Knobs) {
 		k.Compaction, k.Padding = host.CompactionOptions{}, 0
 	}},
-	{"journals", "no machine keeps its state by itself", func(k *Knobs) { k.Keeps = false }},
-	{"limits", "limits of batches, queues and files are as by default", (*Knobs).withoutLimits},
-	{"latency", "messages are quick, unless one is late on purpose", func(k *Knobs) {
+	{"journals", "no state machine persists its own state", func(k *Knobs) { k.Keeps = false }},
+	{"limits", "batch, queue and file limits have their defaults", (*Knobs).withoutLimits},
+	{"latency", "messages are fast, unless delayed by a fault", func(k *Knobs) {
 		k.Latency = 5 * time.Millisecond
 	}},
-	{"lateness", "late messages are a little late, and no copies are", func(k *Knobs) {
+	{"lateness", "message delays are short, and duplicates are not delayed", func(k *Knobs) {
 		k.LateMax, k.LateCopies = min(k.LateMax, k.ElectionTimeout()/4), 0
 	}},
-	{"elections", "election timeouts are as long as by default", func(k *Knobs) { k.Raft.ElectionTicks = 10 }},
-	{"leases", "reads are linearizable and ask a majority", func(k *Knobs) {
+	{"elections", "election timeouts have their default", func(k *Knobs) { k.Raft.ElectionTicks = 10 }},
+	{"leases", "reads are linearizable and confirmed by a quorum", func(k *Knobs) {
 		k.Leases = Leases{Weights: [Levels]int{1}}
 	}},
-	{"priorities", "no member is to lead rather than another", func(k *Knobs) {
+	{"priorities", "no member is preferred as leader", func(k *Knobs) {
 		for i := range k.Raft.Configuration.Members {
 			k.Raft.Configuration.Members[i].Priority = 0
 		}
 	}},
-	{"spares", "there are no servers but the members", func(k *Knobs) { k.Spares = 0 }},
-	{"drift", "all clocks go equally fast, and are not set back", func(k *Knobs) {
+	{"spares", "there are no spare servers", func(k *Knobs) { k.Spares = 0 }},
+	{"drift", "clocks do not drift and are not set back", func(k *Knobs) {
 		k.Drift, k.SetBack = 0, false
 	}},
 }

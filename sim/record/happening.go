@@ -88,9 +88,9 @@ func (h *Happening) String() string {
 	case TraceLinks:
 		return "links cut: " + describeLinks(h.Links)
 	case TraceRest:
-		return fmt.Sprintf("n%d's machine continues from a snapshot at %d", h.Node, h.Index)
+		return fmt.Sprintf("n%d's state machine is restored from a snapshot at %d", h.Node, h.Index)
 	case TraceMended:
-		return "everything is mended"
+		return "all faults are healed"
 	case TraceBegin:
 		return fmt.Sprintf("%s asks n%d %s", clientName(h.Call.Client), h.Node, demand(h.op))
 	case TraceEnd:

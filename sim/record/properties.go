@@ -12,7 +12,7 @@ type property struct {
 var Properties = map[string]property{
 	// What figure 3.2 promises, and what it rests on.
 	"Election Safety": {
-		"A term has at most one leader, and it leads by the votes of a majority.",
+		"A term has at most one leader, elected by a quorum.",
 		"thesis figure 3.2, §3.4", aboutElection,
 	},
 	"Leader Append-Only": {
@@ -20,124 +20,121 @@ var Properties = map[string]property{
 		"thesis figure 3.2, §3.5", aboutEntry,
 	},
 	"Log Matching": {
-		"If two logs have an entry of the same index and term, they are the same up to that entry.",
+		"If two logs have an entry with the same index and term, they are identical up to that entry.",
 		"thesis figure 3.2, §3.5", aboutEntry,
 	},
 	"Leader Completeness": {
-		"What was committed in a term is in the logs of the leaders of all later terms.",
+		"An entry committed in a term is in the logs of the leaders of all later terms.",
 		"thesis figure 3.2, §3.6", aboutEntry | aboutElection,
 	},
 	"State Machine Safety": {
-		"No two machines execute different commands at one index, none executes what is not committed, and" +
-			" all are in the same state after it.",
+		"No two state machines apply different commands at one index, none applies an uncommitted entry, and all " +
+			"have the same state after it.",
 		"thesis figure 3.2, §3.6.3", aboutEntry,
 	},
 	"Vote Once": {
-		"A member votes at most once in a term, also when it restarts meanwhile.",
+		"A member votes at most once in a term, even across restarts.",
 		"thesis figure 3.1, §3.4 and §3.8", aboutElection,
 	},
 	"Vote of a Member": {
-		"Who votes, for another or for itself, is a member by a configuration in its own log that may be in" +
-			" force, with the data folder that it has.",
+		"A server votes, for another or for itself, only if a configuration in its own log that may be in effect " +
+			"lists it with its current data directory.",
 		"thesis §4.2.1, and raft/doc.go, Disks that are lost", aboutElection,
 	},
 	"Durable First": {
-		"What a member says must be on its disk before it says so: terms, votes, acknowledged entries," +
-			" snapshots. A crash must not take it back.",
+		"Terms, votes, acknowledged entries and snapshots are durable before a member reports them. A crash must not " +
+			"lose them.",
 		"thesis §3.8, §10.2.1", aboutEntryOrElection,
 	},
 	"Committed Is Durable": {
-		"An entry is committed when a majority has it on disk, and by an entry of the leader's own term; a" +
-			" crash leaves it there.",
+		"An entry is committed only once a quorum has it on disk, and only through an entry of the leader's own " +
+			"term; it survives crashes.",
 		"thesis §3.6.2 and figure 3.7, §10.2.1", aboutEntry,
 	},
 	"Commit Monotone": {
-		"A member's commitIndex never falls while it runs.",
+		"A member's commitIndex never decreases while it runs.",
 		"thesis figure 3.1", aboutEntry,
 	},
 	"Applied Once": {
-		"A machine executes the entries in the order of the log, each once.",
+		"A state machine applies the entries in log order, each once.",
 		"thesis §3.5", aboutEntry,
 	},
 
 	// Crashes, disks and snapshots.
 	"Recovery": {
-		"A member that restarts has what was durable when it died, and perhaps what was being written.",
+		"A restarted member has everything that was durable when it crashed, and possibly writes that were in flight.",
 		"thesis §3.8", aboutDisk,
 	},
 	"Fail Stop": {
-		"A member whose disk has failed to write stops and says nothing more; one whose disk works does not" +
-			" stop.",
+		"A member stops and sends nothing more after a failed disk write; a member whose disk works does not stop.",
 		"docs/adr/0005", aboutDisk | aboutEntry,
 	},
 	"Compaction": {
-		"A log begins behind an entry only where a durable snapshot reaches to it, and what was dropped was" +
-			" committed.",
+		"A log is compacted only up to an entry that a durable snapshot covers, and only committed entries are " +
+			"dropped.",
 		"thesis §5.1", aboutDisk | aboutEntry,
 	},
 	"Snapshot Durable": {
-		"A snapshot that counts is whole on the disk, survives crashes, and is never replaced by an older" +
-			" one.",
+		"A completed snapshot is entirely on disk, survives crashes, and is never replaced by an older one.",
 		"thesis §5.1.3", aboutDisk,
 	},
 	"Snapshot State": {
-		"A snapshot is of a committed entry, and has the state, sessions and members that all have after it.",
+		"A snapshot is taken at a committed entry, and has the state, sessions and membership that all members have " +
+			"after it.",
 		"thesis §5.1, figure 5.2", aboutDisk | aboutEntry,
 	},
 	"Promise": {
-		"Who has promised a leader to vote for nobody else for a while does not, over a restart, too.",
+		"A member that has promised a leader not to vote for others for a while keeps that promise, even across a " +
+			"restart.",
 		"thesis §6.4.1", aboutElection,
 	},
 	"Rot": {
-		"Bytes that were synced and are others when they are read back are noticed: nobody goes on as if they" +
-			" were sound, and the error says what is damaged.",
+		"Corruption of synced bytes is detected when they are read: no member uses them, and the error says what is " +
+			"corrupt.",
 		"PAR, FAST '18; packages wal and snapshot", aboutDisk,
 	},
 	"Machine Durable": {
-		"A machine that keeps its state itself has it on disk before a snapshot of it counts.",
+		"A durable state machine has its state on disk before a snapshot of it counts as complete.",
 		"durable.go", aboutDisk,
 	},
 	"Identity": {
-		"A member is told to stop because its folder is another one, or because it was removed, only if that" +
-			" is so.",
+		"A member is told to stop for a wrong data directory, or because it was removed, only if that is true.",
 		"host/identity.go", aboutMembers,
 	},
 	"Vouch": {
-		"A voter says with which folder it knows its leader only by what is committed.",
+		"A voter vouches for its leader's data directory only on the basis of committed entries.",
 		"raft/vouch.go", aboutMembers,
 	},
 
 	"Room": {
-		"A member's folders hold what it knows of, what it takes for alive is so, and of the rest there is no" +
-			" more than bounds say.",
+		"A member's directories hold the files it tracks, the files it considers live exist, and leftover files stay " +
+			"within bounds.",
 		"packages wal and snapshot; docs/reference/limits.md", aboutDisk,
 	},
 
 	// Members.
 	"Members": {
-		"Changes of the members follow one another: each is decided on what the last one made, and is done" +
-			" when it is committed.",
+		"Membership changes are serialized: each is based on the result of the previous one, and completes when it " +
+			"is committed.",
 		"thesis §4.1, §4.3", aboutMembers,
 	},
 	"Transfer": {
-		"Who says to have handed the lead over does not lead any more.",
+		"A member that reports a successful leadership transfer is no longer the leader.",
 		"thesis §3.10", aboutElection,
 	},
 
 	// Clients.
 	"Linearizable": {
-		"Each call takes effect at one moment between its beginning and its end, so a read sees the last" +
-			" write before it.",
+		"Each call takes effect at one instant between its start and its end, so a read sees the last write before it.",
 		"Herlihy and Wing 1990; thesis §6.3", aboutHistory,
 	},
 	"Read Freshness": {
-		"A read reflects what its level promises: everything committed before it began, or what its age or" +
-			" index allow, or all that its member has ever shown.",
+		"A read reflects what its consistency level promises: everything committed before it started, or what its " +
+			"maximum age or minimum index allows, or everything its member has ever returned.",
 		"thesis §6.4", aboutHistory | aboutEntry,
 	},
 	"Outcome": {
-		"A proposal that is said to be applied is where its outcome says; one that is refused never takes" +
-			" effect.",
+		"A proposal reported as applied is at the reported index; a rejected one never takes effect.",
 		"docs/reference/limits.md; host.ErrNotCommitted", aboutHistory | aboutEntry,
 	},
 	"Exactly Once": {
@@ -145,29 +142,29 @@ var Properties = map[string]property{
 		"thesis §6.3", aboutHistory | aboutEntry,
 	},
 	"Session": {
-		"A command of a session takes effect once, however often it is tried, and every try is given the same" +
-			" answer.",
+		"A session's command takes effect once, however many times it is retried, and every attempt gets the same " +
+			"response.",
 		"thesis §6.3", aboutHistory | aboutEntry,
 	},
 
 	// Progress, and the program's own promises.
 	"Liveness": {
-		"Once nothing is wrong any more, or only what a majority can do without, a leader is elected and" +
-			" stays, every call ends, and members catch up.",
+		"Once the faults are healed, or affect only a minority, a stable leader is elected, every call completes, " +
+			"and members catch up.",
 		"thesis §3.9, chapter 9", aboutWaiting,
 	},
 	"Quota": {
-		"A leader that cannot commit what it has takes no more than its quota.",
+		"A leader that cannot commit accepts no more than its limit of uncommitted bytes.",
 		"raft.Config.UncommittedBytesMax, docs/reference/limits.md", aboutEntry,
 	},
 	"Backup": {
-		"A backup has all that was committed when it was asked for. A new cluster that begins with it has that, too," +
-			" and executes nothing of it again.",
+		"A backup has everything that was committed when it was requested. A cluster restored from it has that too, " +
+			"and applies none of it again.",
 		"host/backup.go", aboutEntry,
 	},
 	"Assertion": {
-		"The program's own assertions hold, and correct members never send what others have to ignore or" +
-			" cannot read.",
+		"The code's own assertions hold, and correct members never send messages that others must ignore or " +
+			"cannot decode.",
 		"raft/invariant.go, internal/must", aboutMembers,
 	},
 
@@ -177,46 +174,45 @@ var Properties = map[string]property{
 		"sim.Machine", aboutMembers,
 	},
 	"Model": {
-		"A machine answers as the model does.",
+		"A state machine replies as the model does.",
 		"sim.Machine", aboutEntry,
 	},
 	"No Panic": {
-		"A machine does not panic.",
+		"A state machine does not panic.",
 		"sim.Machine", aboutEntry,
 	},
 	"No Error": {
-		"A machine returns no error when nothing is wrong with its disk.",
+		"A state machine returns no error while its disk is healthy.",
 		"sim.Machine", aboutEntry,
 	},
 	"Same Answers": {
-		"All machines answer the same command with the same answer: machines are deterministic.",
+		"All state machines give the same reply to the same command: they are deterministic.",
 		"thesis §2.1", aboutEntry,
 	},
 	"Same State": {
-		"All machines that have executed the same commands show the same state.",
+		"All state machines that have applied the same commands have the same state.",
 		"thesis §2.1", aboutEntry,
 	},
 	"Same Bytes": {
-		"Machines in the same state write the same snapshot, if they say that they do.",
+		"State machines in the same state write the same snapshot, if they claim to.",
 		"sim.Machine.SameBytes", aboutEntry,
 	},
 	"Durable": {
-		"A machine that keeps its state says of no command that it is kept before it was given to it and" +
-			" synced.",
+		"A durable state machine reports no command as applied that it was not given, and loses none that it synced.",
 		"balsa.Durable", aboutDisk,
 	},
 
 	"Companion": {
-		"What a companion has found does not hold.",
+		"The checks of the companions pass.",
 		"sim.Companion", aboutMembers,
 	},
 
 	Undecided: {
-		"The run was broken off before anything could be said.",
+		"The run was aborted before it reached a verdict.",
 		"sim/internal/shrink", aboutMembers,
 	},
 	PlantedProperty: {
-		"A disk does not fail: for tests of the simulator itself.",
+		"No disk fails: a property for tests of the simulator itself.",
 		"sim/shrink_test.go", aboutDisk,
 	},
 }

@@ -96,17 +96,15 @@ func (s *story) repeats(stream, text string) bool {
 }
 
 // notation explains the words of a story, at its front.
-const notation = "n1 is member 1, t3 is term 3, 36:t3 is entry 36 of term 3, [36:t3..40:t3] are entries.\n" +
-	"n2 <- n1 is a message that arrives. AppendEntries t3 after 35:t1 [36:t3] commit 29 has PrevLogIndex" +
-	" 35 and PrevLogTerm 1.\n" +
-	"\"n2 L t3 log 4..36(t3) commit 29 ...\" is a member: Leader, Follower, Candidate or Pre-candidate;" +
-	" its term; its log's first and last\n" +
-	"entries, the term of the last; its commitIndex; then of each peer: m its matchIndex, n its" +
-	" nextIndex, probe: not known to match.\n" +
-	"2=17 puts value 17 in register 2; each value is written once. Times are simulated seconds.\n"
+const notation = "n1 is member 1, t3 is term 3, 36:t3 is entry 36 of term 3, [36:t3..40:t3] are entries.\nn2 <- n1 " +
+	"is a message that arrives. AppendEntries t3 after 35:t1 [36:t3] commit 29 has PrevLogIndex 35 and PrevLogTerm " +
+	"1.\n\"n2 L t3 log 4..36(t3) commit 29 ...\" is a member: Leader, Follower, Candidate or Pre-candidate; its " +
+	"term; its log's first and last\nentries, the term of the last; its commitIndex; then for each peer: m its " +
+	"matchIndex, n its nextIndex, probe: not known to match.\n2=17 puts value 17 in register 2; each value is " +
+	"written once. Times are simulated seconds.\n"
 
-const notationShort = "Left out: what repeats, as heartbeats. Calls that are refused are one line." +
-	" --all tells all; --trace writes all as data.\n"
+const notationShort = "Repeated events such as heartbeats are omitted, and rejected calls take one line. --all " +
+	"prints everything; --trace writes it as data.\n"
 
 // storyMax is how many lines are told. A cluster that gets nowhere for minutes says little in many lines, so those
 // in the middle are left out.
@@ -128,7 +126,7 @@ func (r *Recorder) TellStory(replay, dashes string) {
 	if !r.Story.all {
 		b.WriteString(notationShort)
 		if lines = fold(lines); len(lines) > storyMax {
-			text := fmt.Sprintf("... %d lines are left out here: --all", len(lines)-storyMax)
+			text := fmt.Sprintf("... %d lines omitted: use --all", len(lines)-storyMax)
 			gap := told{at: lines[storyMax/3].at, text: text}
 			lines = slices.Concat(lines[:storyMax/3], []told{gap}, lines[len(lines)-storyMax*2/3:])
 		}

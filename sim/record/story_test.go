@@ -85,7 +85,7 @@ func TestStoryEnds(t *testing.T) {
 	}
 	w.TellStory("seed ", "-")
 	first, last := "line 0\n", fmt.Sprintf("line %d\n", 3*storyMax-1)
-	gap := fmt.Sprintf("... %d lines are left out", 2*storyMax)
+	gap := fmt.Sprintf("... %d lines omitted", 2*storyMax)
 	if n := strings.Count(b.String(), "\n"); n > storyMax+20 || !strings.Contains(b.String(), first) ||
 		!strings.Contains(b.String(), last) || !strings.Contains(b.String(), gap) {
 		t.Errorf("%d lines are told", n)

@@ -83,15 +83,15 @@ func (d *Diary) reigns() (all []reign) {
 		h := &d.all[i]
 		switch {
 		case h.Kind == TraceDeath:
-			over(h, "died")
+			over(h, "crashed")
 		case h.Kind == TraceEvent && h.Event.Kind == raft.EventLeader:
-			over(h, "led the next")
+			over(h, "led a later term")
 			all = append(all, reign{term: h.Term, leader: h.Node, from: h.At})
 			now[h.Node] = len(all)
 		case h.Kind == TraceEvent && h.Event.Kind == raft.EventQuorumLost:
-			over(h, "heard no majority")
+			over(h, "lost its quorum")
 		case h.Kind == TraceEvent && isNoLeader(h.Event.Kind):
-			over(h, fmt.Sprintf("term %d came", h.Term))
+			over(h, fmt.Sprintf("term %d started", h.Term))
 		}
 	}
 	return all
@@ -118,9 +118,9 @@ const reignsShown = 8
 func (d *Diary) leaders() string {
 	var b strings.Builder
 	all := d.reigns()
-	fmt.Fprintf(&b, "who led (of%s)\n", nodes(d.started()))
+	fmt.Fprintf(&b, "leaders (of%s)\n", nodes(d.started()))
 	if len(all) == 0 {
-		b.WriteString("  nobody\n")
+		b.WriteString("  none\n")
 	}
 	if len(all) > reignsShown {
 		fmt.Fprintf(&b, "  %d earlier ones\n", len(all)-reignsShown)
@@ -165,7 +165,7 @@ func (d *Diary) faults() string {
 			struck = append(struck, h)
 		}
 	}
-	b.WriteString("what went wrong\n")
+	b.WriteString("faults\n")
 	if len(struck) > faultsShown {
 		fmt.Fprintf(&b, "  %d earlier faults\n", len(struck)-faultsShown)
 		struck = struck[len(struck)-faultsShown:]
@@ -178,7 +178,7 @@ func (d *Diary) faults() string {
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		words, total = append(words, fmt.Sprintf("%d %s", lost[name], name)), total+lost[name]
 	}
-	text := fmt.Sprintf("members died %d times; of %d messages %d were lost", deaths, sent, total)
+	text := fmt.Sprintf("members crashed %d times; of %d messages %d were lost", deaths, sent, total)
 	if total > 0 {
 		text += ": " + strings.Join(words, ", ")
 	}

@@ -291,10 +291,10 @@ func ReadTrace(from io.Reader, f func(TraceLine) error) (TraceHeader, error) {
 		return h, fmt.Errorf("sim: the trace has no header: %w", cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 	}
 	if err := json.Unmarshal(lines.Bytes(), &h); err != nil || h.Format != traceFormat {
-		return h, fmt.Errorf("sim: this is no trace of Balsa: it begins with %.60q", lines.Bytes())
+		return h, fmt.Errorf("sim: not a Balsa trace: it starts with %.60q", lines.Bytes())
 	}
 	if h.Version != TraceVersion {
-		return h, fmt.Errorf("sim: the trace has version %d, and this program reads version %d",
+		return h, fmt.Errorf("sim: the trace has version %d, but this binary reads version %d",
 			h.Version, TraceVersion)
 	}
 	n := 2

@@ -15,8 +15,8 @@ func TestReadTraceErrors(t *testing.T) {
 		f        error
 	}{
 		{"", "no header", nil},
-		{"{}\n", "no trace of Balsa", nil},
-		{"hello\n", "no trace of Balsa", nil},
+		{"{}\n", "not a Balsa trace", nil},
+		{"hello\n", "not a Balsa trace", nil},
 		{`{"format":"balsa-trace","version":2}`, "version 2", nil},
 		{header + "x\n", "line 2", nil},
 		{header + `{"t":1,"kind":"start","later":[1]}` + "\n" + `{"t":"x"}`, "line 3", nil},
