@@ -104,7 +104,7 @@ func TestLearnerThatFailsIsNotPromoted(t *testing.T) {
 		"member 2 has not restored its state yet": {
 			&volatileSum{}, &volatileSum{restoreTime: 10 * time.Second, restoreErr: errors.New("disk full")},
 		},
-		"member 2 knows command version 1 and the cluster uses 2": {&newerSum{}, &volatileSum{}},
+		"member 2 supports command version 1, but the cluster uses 2": {&newerSum{}, &volatileSum{}},
 	} {
 		withGrown(t, func(t *testing.T, g *grown) {
 			first := g.openCompacting(1, machines[0])

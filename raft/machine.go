@@ -105,9 +105,11 @@ func (r *Raft) announceApplied(before Index) {
 func (r *Raft) tooOld(m Member, p *peer) string {
 	switch known, inUse := p.machine.version, r.machine.versionInUse; {
 	case known != 0 && known < inUse:
-		return fmt.Sprintf("knows command version %d and the cluster uses %d (upgrade it, or remove it)", known, inUse)
+		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
+			known, inUse)
 	case known == 0 && inUse > 1 && m.Incarnation != 0 && !r.hears(p):
-		return fmt.Sprintf("is not heard (if it does not know command version %d, upgrade it or remove it)", inUse)
+		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
+			inUse)
 	}
 	return ""
 }

@@ -55,7 +55,7 @@ type ChangeError struct {
 	Unreachable []NodeID // with ChangeUnreachable
 }
 
-func (e *ChangeError) Error() string { return "raft: the members are not changed: " + e.Detail }
+func (e *ChangeError) Error() string { return "raft: membership change rejected: " + e.Detail }
 
 // ChangeMembers makes the configuration what c wants, or asks the leader to. It does not wait until new voters
 // have caught up as learners.
@@ -81,7 +81,7 @@ func (r *Raft) ChangeMembers(c Change) error {
 
 func (r *Raft) onForwardChange(from NodeID, m ForwardChange) {
 	r.updateTerm(m.Term)
-	e := &ChangeError{ID: m.Change.ID, Reason: ChangeNotLeader, Detail: "the server that was asked does not lead"}
+	e := &ChangeError{ID: m.Change.ID, Reason: ChangeNotLeader, Detail: "the server that was asked is not the leader"}
 	if r.role == Leader && m.Term == r.currentTerm {
 		e = r.beginForwarded(m.Change)
 	}
@@ -131,17 +131,17 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	}
 	switch {
 	case c.ID == 0:
-		return refuse(ChangeInvalid, "it has no id")
+		return refuse(ChangeInvalid, "it has no ID")
 	case now.Change == c.ID:
 		return nil // the change has begun before
 	case c.Base != now.Change:
-		return refuse(ChangeStale, "another change was made since it was decided; look at the members again")
+		return refuse(ChangeStale, "the membership has changed since this change was planned; read the members again")
 	case r.commitIndex < r.proposals.termFirst:
 		// Before that, this change could stand beside one of an earlier term, whose leader may yet commit it:
 		// neither leader would know of the other's.
 		return refuse(ChangeBusy, "the leader has just been elected")
 	case r.transfer.to != 0:
-		return refuse(ChangeBusy, "the lead is being handed over")
+		return refuse(ChangeBusy, "leadership is being transferred")
 	}
 	if now.Joint() {
 		if now.Index <= r.commitIndex {
@@ -161,7 +161,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 			return refuse(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", names(silent))
 		}
 		e := refuse(ChangeUnreachable,
-			"without %s, which the leader does not hear, the new voters are no majority", names(silent))
+			"without %s, which the leader cannot reach, the new voters have no quorum", names(silent))
 		e.Unreachable = silent
 		return e
 	}
@@ -185,7 +185,7 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 	seen := map[NodeID]bool{}
 	for _, want := range change.Members {
 		if seen[want.ID] {
-			return next, fmt.Errorf("member %x is named twice", want.ID)
+			return next, fmt.Errorf("member %x is listed twice", want.ID)
 		}
 		seen[want.ID] = true
 		if want.Suffrage == NonMember {
@@ -202,7 +202,7 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 		}
 	}
 	if !slices.ContainsFunc(next.Members, func(m Member) bool { return m.Target == Voter }) {
-		return next, fmt.Errorf("nobody would be left to vote")
+		return next, fmt.Errorf("no voters would be left")
 	}
 	return next, next.validate()
 }
@@ -367,9 +367,9 @@ func (r *Raft) behind(m Member) string {
 	case r.tooOld(m, p) != "": // first: it has most likely stopped because of that
 		return r.tooOld(m, p)
 	case !r.hears(p):
-		return "is not heard"
+		return "is not responding"
 	case m.Incarnation == 0:
-		return "has not shown its data folder" // without it, the loss of the folder would go unnoticed
+		return "has not identified its data directory" // without it, the loss of the folder would go unnoticed
 	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // without that entry it does not vote: see mayVote
 		return "is catching up"
 	}
@@ -420,14 +420,14 @@ func (r *Raft) ChangeWaits() string {
 	case r.role != Leader:
 		return "for the leader"
 	case r.transfer.to != 0:
-		return fmt.Sprintf("for member %x to take over the lead", r.transfer.to)
+		return fmt.Sprintf("for member %x to take over leadership", r.transfer.to)
 	}
 	if settled := max(c.Index, r.proposals.termFirst); r.commitIndex < settled {
 		behind := c.ids(func(m Member) bool { return c.IsVoter(m.ID) && r.reached(m.ID) < settled })
 		if c.Joint() {
-			return "for majorities of the old and of the new voters; it is not yet on " + names(behind)
+			return "for quorums of the old and of the new voters; it is not yet on " + names(behind)
 		}
-		return "for a majority of the voters; it is not yet on " + names(behind)
+		return "for a quorum of the voters; it is not yet on " + names(behind)
 	}
 	var waits []string
 	for _, m := range c.Members {
@@ -441,7 +441,7 @@ func (r *Raft) ChangeWaits() string {
 		}
 	}
 	if silent := r.silentVoters(c.Configuration); len(silent) > 0 && !c.Forced {
-		waits = append(waits, names(silent)+" are not heard")
+		waits = append(waits, names(silent)+" are not responding")
 	}
 	if len(waits) == 0 && r.dropsLastState(c.Configuration) {
 		return "for one of the new voters to have the state, which only members that are leaving have"
