@@ -159,7 +159,7 @@ func (c *cluster) open(width int64, change func(path string, answer []byte) []by
 	}
 	b := openAt(c.t, width, live.Handler(calls, live.Options{Edit: true}), "/")
 	b.do(chromedp.Navigate(b.url))
-	b.await(says("verdict", "All 3 members are well"))
+	b.await(says("verdict", "All 3 members are healthy"))
 	return b
 }
 
@@ -212,8 +212,8 @@ func TestLive(t *testing.T) {
 	slow = false
 
 	c.members[2].Process.Kill()
-	b.await(says("members", "no answer"))
-	b.await(`document.title.startsWith("⚠ m3 does not answer")`)
+	b.await(says("members", "no response"))
+	b.await(`document.title.startsWith("⚠ m3 is not responding")`)
 	b.await(says("facts", "leads, in term"))
 	c.put("still", "here")
 }
@@ -303,7 +303,7 @@ func TestEditByKeyboard(t *testing.T) {
 	c.put("greeting", "from elsewhere")
 	b.js(`document.querySelector("#key textarea").value = "mine"`)
 	b.press("Save")
-	b.await(says("key", "Somebody has changed this key meanwhile"))
+	b.await(says("key", "Another client has changed this key"))
 	b.press("Cancel")
 	b.await(says("key", "from elsewhere"))
 }

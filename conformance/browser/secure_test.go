@@ -51,7 +51,7 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(says("found", "You may not read") + ` && !` + says("list", "mode"))
 	b.js(`location.hash = "in=app/&key=app/mode"`)
 	b.press("Older")
-	b.await(says("key", "It begins there"))
+	b.await(says("key", "The history starts there"))
 	b.press("Sign out")
 	const signedOut = `document.title.includes("Please sign in")`
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {

@@ -41,8 +41,8 @@ function ofCluster(c, act) {
 		...buttons,
 		paragraph(
 			buttons.length
-				? "Or choose something in the picture."
-				: "Choose a member, a link or a message in the picture.",
+				? "Or select something in the picture."
+				: "Select a member, a link or a message in the picture.",
 		),
 	];
 }
@@ -53,33 +53,33 @@ function ofMember(c, m, act, bar) {
 	if (!m.up) {
 		return [
 			name,
-			deed("Start", "start", "its process starts again, with what is on its disk"),
+			deed("Start", "start", "its process restarts from its disk"),
 			isMember(c, m.id)
-				? deed("Remove", "remove", "it is to be a member no more")
+				? deed("Remove", "remove", "it is removed from the cluster")
 				: deed("Add", "add", "it becomes a member, with an empty disk"),
 		];
 	}
 	const some = [
 		name,
-		deed("Kill", "kill", "its process ends; its disk keeps all that was written"),
-		m.paused ? deed("Go on", "resume", "its process goes on") : deed("Pause", "pause", "its process stands still"),
+		deed("Kill", "kill", "its process is killed; its disk keeps all writes"),
+		m.paused ? deed("Resume", "resume", "its process resumes") : deed("Pause", "pause", "its process is paused"),
 		isAlone(c, m.id)
-			? deed("Reconnect", "join", "all hear it again")
-			: deed("Cut off", "isolate", "nobody hears it, and it hears nobody"),
+			? deed("Reconnect", "join", "all its links are restored")
+			: deed("Isolate", "isolate", "it is partitioned from all other members"),
 		deed("Write", "write", "a client asks it to write"),
-		deed("Read", "read", "a client asks it for the last value that was written"),
+		deed("Read", "read", "a client asks it for a linearizable read"),
 	];
 	const rest = [
-		deed("Cut power", "power", "what was not synced is lost"),
+		deed("Cut power", "power", "unsynced writes are lost"),
 		m.stalled
-			? deed("Free disk", "unstall", "its disk answers again")
-			: deed("Stall disk", "stall", "its disk does not answer"),
-		deed("Peek", "peek", "a client asks for the value that it has, which may be old"),
-		deed("Make leader", "lead", "the leader is asked to hand over to it"),
+			? deed("Free disk", "unstall", "its disk responds again")
+			: deed("Stall disk", "stall", "its disk stops responding"),
+		deed("Peek", "peek", "a client reads its local value, which may be stale"),
+		deed("Make leader", "lead", "the leader transfers leadership to it"),
 		deed("Wipe disk", "wipe", "it starts with an empty disk"),
-		deed("Remove", "remove", "it is to be a member no more"),
+		deed("Remove", "remove", "it is removed from the cluster"),
 	];
-	const toggle = button(more ? "Less" : "More", "other things that can be done", () => {
+	const toggle = button(more ? "Less" : "More", "more actions", () => {
 		more = !more;
 		drawActs(bar, c, m.id, "", act);
 		bar.querySelector("[aria-expanded]").focus();

@@ -36,13 +36,13 @@ async function open() {
 		if (at.has("replay")) {
 			begin(
 				new Simulated({ ...call("parse", at.get("replay")), deeds }),
-				"A run of the simulator, as its seed has it.",
+				"A simulator run, replayed from its seed.",
 			);
 		} else if (story) {
 			begin(new Simulated({ calm: true, seed: story.seed, members: story.members, story }), story.asks);
 		} else if (at.has("members")) {
 			const run = { calm: true, seed: Number(at.get("seed")), members: Number(at.get("members")), deeds };
-			begin(new Simulated(run), "This cluster is yours. Nothing goes wrong in it unless you see to that.");
+			begin(new Simulated(run), "This cluster is yours. It has no faults until you inject them.");
 		} else {
 			location.replace("#story=election");
 		}
@@ -159,7 +159,7 @@ function pass(ms) {
 	if (!reading) now = until;
 	if (film.atEnd && (film.run.over || film.isFull)) {
 		playing = false;
-		if (film.isFull) say("The run is too long to be kept. Go back, or begin another.");
+		if (film.isFull) say("The run is too long to keep. Go back, or start another.");
 	}
 }
 
@@ -245,7 +245,7 @@ function choose(kind, thing) {
 function whyNot() {
 	const { recorded, began } = film.run.header;
 	if (recorded) return `A real cluster as n${recorded} saw it, from ${began} on. The others were not recorded.`;
-	if (!film.run.act) return "This is a recording: one can look, and not act.";
+	if (!film.run.act) return "This is a recording: it is read-only.";
 	return film.run.over && film.atEnd ? "The run is over. Go back to act." : "";
 }
 

@@ -26,7 +26,7 @@ export function drawLamps(panel, failed) {
 	const lamps = { ...rules.lamps };
 	if (broken) lamps[broken] ??= failed.text;
 	const explanation = panel.querySelector("p");
-	explanation.textContent = "Checked after every step. Point at one to see what it says.";
+	explanation.textContent = "Checked after every step. Hover over one for its definition.";
 	list.replaceChildren(
 		...Object.entries(lamps).map(([name, says]) => {
 			const holds = name === broken ? "does not hold" : "holds";

@@ -66,21 +66,21 @@ function ofLine(line, c) {
 			return ofRule(rules.others.mismatch, { node: message.from, peer: message.to }, c);
 		}
 		case "start":
-			return line.incarnation > 1 ? { text: `${n} starts again, with what is on its disk.`, main: true } : null;
+			return line.incarnation > 1 ? { text: `${n} restarts from its disk.`, main: true } : null;
 		case "death":
 			return { text: `${n} ${line.text}.`, main: true };
 		case "note":
 			return { text: line.text, main: true };
 		case "fault":
-			return { text: `A fault strikes ${n}: ${line.what}.` };
+			return { text: `Fault on ${n}: ${line.what}.` };
 		case "restore":
-			return { text: `${n}'s machine goes on from a snapshot at entry ${line.index}.` };
+			return { text: `${n}'s state machine is restored from a snapshot at entry ${line.index}.` };
 		case "mended":
-			return { text: "Everything is mended. Now the cluster must recover.", main: true };
+			return { text: "All faults are healed. Now the cluster must recover.", main: true };
 		case "failed":
 			return { text: `${line.what} does not hold: ${line.text}`, kind: "wrong", main: true };
 		case "done":
-			return { text: "The run is over, and everything held.", main: true };
+			return { text: "The run is over, and all properties held.", main: true };
 		case "call":
 			if (isSession(line.call)) return { text: `A client asks ${n} for a session, or to end it.` };
 			return { text: `A client asks ${n} to ${line.call.write ? `write ${line.call.value}` : "read"}.` };
@@ -97,7 +97,7 @@ function answer(n, { call, index }) {
 	if (!call.write) {
 		return call.outcome === "applied"
 			? `${n} answers the read: ${call.value ?? "nothing was written"}.`
-			: `${n} gives the read no answer.`;
+			: `${n} does not answer the read.`;
 	}
 	switch (call.outcome) {
 		case "applied":
@@ -105,7 +105,7 @@ function answer(n, { call, index }) {
 		case "refused":
 			return `${n} tells its client that ${call.value} was not written, and will not be.`;
 	}
-	return `Nobody knows yet whether ${call.value} will be written: its client is told so.`;
+	return `The client is told that the outcome of writing ${call.value} is unknown.`;
 }
 
 function ofRule(rule, line, c) {
@@ -121,10 +121,10 @@ function why({ node, peer, term }, c) {
 	const m = c.members[node];
 	const candidate = c.members[peer];
 	if (m.term === term && m.vote) return m.vote === node ? "it votes for itself" : `it has voted for n${m.vote}`;
-	if (m.leader && m.leader !== peer) return `it hears n${m.leader}, who leads`;
+	if (m.leader && m.leader !== peer) return `it is in contact with leader n${m.leader}`;
 	if (m.term >= term) return `it is in term ${m.term} already`;
-	if (candidate.unseen) return "its own log has more, or it has heard a leader not long ago";
+	if (candidate.unseen) return "its log is more up to date, or it heard from a leader recently";
 	if (m.lastTerm > candidate.lastTerm || (m.lastTerm === candidate.lastTerm && m.last > candidate.last))
-		return "its own log has more";
-	return "it has heard a leader not long ago";
+		return "its log is more up to date";
+	return "it heard from a leader recently";
 }

@@ -12,7 +12,7 @@ let simulator;
 export function load() {
 	simulator ??= (async () => {
 		const packed = await fetch("/static/play.wasm.gz");
-		if (!packed.ok) throw new Error(`the simulator is not there: ${packed.status}`);
+		if (!packed.ok) throw new Error(`failed to load the simulator: ${packed.status}`);
 		const bytes = new Response(packed.body.pipeThrough(new DecompressionStream("gzip"))).arrayBuffer();
 		await import("/static/wasm_exec.js");
 		const go = new Go();
@@ -71,7 +71,7 @@ export class Recorded {
 			.map((line) => JSON.parse(line));
 		this.header = lines.shift();
 		if (this.header?.format !== "balsa-trace" || this.header.version !== 1) {
-			throw new Error("this is no trace of balsa sim, or one of another version");
+			throw new Error("this is not a trace of balsa sim, or it is from another version");
 		}
 		this.moments = lines.map((line) => ({ step: 0, t: (line.t ?? 0) / 1e6, lines: [line] }));
 		this.at = 0;

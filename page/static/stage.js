@@ -106,8 +106,8 @@ function drawLink(e, { a, b }, places, cut) {
 	set(e, {
 		class: cut ? "link cut" : "link",
 		"aria-label": cut
-			? `n${a} and n${b} do not hear each other: mend the link`
-			: `cut the link of n${a} and n${b}`,
+			? `n${a} and n${b} are partitioned: restore the link`
+			: `cut the link between n${a} and n${b}`,
 	});
 	set(e.lastChild, { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 + 5 });
 	text(e.lastChild, cut ? "✕" : "");
@@ -127,11 +127,11 @@ export function label(m) {
 		case "AppendEntries":
 			return [places.length > 1 ? `entries ${places[0]}–${places.at(-1)}` : `entry ${places[0]}`, "entries"];
 		case "AppendEntriesReply":
-			return ["does not fit", "no"];
+			return ["log mismatch", "no"];
 		case "InstallSnapshot":
 			return ["snapshot", "entries"];
 		case "InstallSnapshotReply":
-			return ["has that", "yes"];
+			return ["ack", "yes"];
 		case "ForwardProposals":
 			return ["a write", "entries"];
 		case "ReadIndex":
@@ -148,7 +148,7 @@ const labelWidth = (words) => words.length * 6.6 + 14;
 
 function newMessage(m) {
 	if (isBeat(m)) {
-		const name = m.what === "AppendEntries" ? "heartbeat" : "its answer";
+		const name = m.what === "AppendEntries" ? "heartbeat" : "heartbeat response";
 		return make(
 			"g",
 			{ class: "message beat", "aria-label": `${name}, n${m.from} to n${m.to}: lose it` },
@@ -197,7 +197,7 @@ function newMember() {
 	);
 }
 
-const roles = { leader: "leads", follower: "follows", candidate: "stands", "pre-candidate": "asks" };
+const roles = { leader: "leads", follower: "follows", candidate: "candidate", "pre-candidate": "pre-vote" };
 
 // roleOf says in a word what a server does.
 function roleOf(c, m) {
@@ -211,7 +211,7 @@ function roleOf(c, m) {
 function drawMember(e, m, place, c, now, selected) {
 	const role = roleOf(c, m);
 	const isWaitedFor = Object.values(c.calls).some((call) => call.node === m.id);
-	const troubles = [m.name, m.paused && "paused", m.stalled && "disk stuck", isWaitedFor && "a client waits"]
+	const troubles = [m.name, m.paused && "paused", m.stalled && "disk stalled", isWaitedFor && "a client waits"]
 		.filter(Boolean)
 		.join(", ");
 	set(e, {

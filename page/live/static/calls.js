@@ -86,7 +86,7 @@ async function* stream(method, ...requests) {
 	try {
 		for (let rest = ""; ;) {
 			const { value, done } = await reader.read();
-			if (done) throw new Refusal("the answer was cut off");
+			if (done) throw new Refusal("the response was truncated");
 			const lines = (rest + value).split("\n");
 			rest = lines.pop();
 			for (const line of lines) {

@@ -141,7 +141,7 @@ export class Cluster {
 		const whole = last.network + last.disk;
 		const part = (x) => (Number.isFinite(whole) && whole > 0 ? (agreed.ms * x) / whole : 0);
 		return [
-			{ kind: "line", words: "its turn", long: "its turn to go into the log", ms: ms("gather") },
+			{ kind: "line", words: "queue", long: "the queue for the log", ms: ms("gather") },
 			{ kind: "network", words: "network", long: `the network to ${last.m.name}`, ms: part(last.network) },
 			{
 				kind: "disk",
@@ -149,7 +149,7 @@ export class Cluster {
 				long: `the disk of ${last.m.name}`,
 				ms: agreed.ms - part(last.network),
 			},
-			{ kind: "apply", words: "store", long: "the store, which carries it out", ms: ms("apply") },
+			{ kind: "apply", words: "store", long: "the store, which applies it", ms: ms("apply") },
 		];
 	}
 
@@ -164,13 +164,13 @@ export class Cluster {
 			add(
 				`Nothing can be written at ${this.asked.name}`, // it may be cut off from a majority that goes on
 				left < this.majority
-					? `${left} of ${this.voters.length} members answer, and it takes ${this.majority}`
-					: "no member leads now",
+					? `${left} of ${this.voters.length} members respond, and a quorum is ${this.majority}`
+					: "there is no leader",
 			);
 		}
-		for (const m of silent) add(`${m.name} does not answer`, m.silent);
+		for (const m of silent) add(`${m.name} is not responding`, m.silent);
 		if (silent.length && this.leader && left === this.majority && this.voters.length > 1) {
-			add("If one more fails, nothing can be written");
+			add("One more failure would lose quorum");
 		}
 		for (const { member_id, type } of this.now.alarms) {
 			add(
@@ -183,20 +183,20 @@ export class Cluster {
 			if (disk?.slow) {
 				add(
 					`${m.name}’s disk is slow`,
-					`${time(disk.ms)} a write${disk.usual ? `, and ${time(disk.usual)} elsewhere` : ""}`,
+					`${time(disk.ms)} per write${disk.usual ? `, and ${time(disk.usual)} elsewhere` : ""}`,
 				);
 			}
-			for (const words of m.troubles ?? []) add(`${m.name} has a trouble`, words.replace(/^balsa: /, ""));
+			for (const words of m.troubles ?? []) add(`${m.name} reports a problem`, words.replace(/^balsa: /, ""));
 			if (this.leader && this.behind(m)) add(`${m.name} is behind`, `it lacks ${number(this.behind(m))} entries`);
 		}
-		if (this.leader?.pending) add("The members are being changed", `that waits: ${this.leader.pending}`);
+		if (this.leader?.pending) add("A membership change is in progress", `it waits: ${this.leader.pending}`);
 		return all;
 	}
 }
 
 const alarms = {
-	NOSPACE: ["is full", "what makes the data grow is refused; compact the history, or delete keys"],
-	CORRUPT: ["has other data than the others", "so nothing is changed any more"],
+	NOSPACE: ["is full", "writes that add data are rejected; compact the history, or delete keys"],
+	CORRUPT: ["has corrupt data", "it differs from the other members, so writes are rejected"],
 };
 
 const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 2, useGrouping: false });

@@ -12,10 +12,10 @@ export function compare(before, now) {
 	const lines = changes(linesOf(before), linesOf(now));
 	const near = lines.map((l, i) => lines.slice(Math.max(0, i - 2), i + 3).some((x) => x.mark !== " "));
 	const shown = lines.filter((_, i) => near[i]);
-	if (!shown.length) return element("p", {}, "Both are the same.");
+	if (!shown.length) return element("p", {}, "The two revisions are identical.");
 	return element(
 		"pre",
-		{ class: "compare", tabindex: "0", role: "group", "aria-label": "What has changed" },
+		{ class: "compare", tabindex: "0", role: "group", "aria-label": "Changes" },
 		...shown
 			.slice(0, linesMax)
 			.map(({ mark, line }) =>

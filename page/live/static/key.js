@@ -10,8 +10,8 @@ const stepsMax = 10; // revisions that are looked up at a time
 const versionsMax = 200; // revisions that are listed
 const lettersMax = 20000; // of a value that are shown at a time: a browser takes long to lay out a long line
 const followMax = 50; // changes of the open key that are looked up unasked, each second
-const begins = "It begins there.";
-const compacted = "What is older was compacted.";
+const begins = "The history starts there.";
+const compacted = "Older history was compacted.";
 const nothing = new Uint8Array(0);
 
 let open = null; // the key that is shown, with what is known of it
@@ -96,7 +96,7 @@ async function lookBack(key, versions, { now, since = 0, search = true, steps = 
 		} catch (e) {
 			if (e.compacted) return compacted;
 			// After an error the search of all history would begin again each second.
-			if (e instanceof DOMException && !since) return "What is older was not found in time.";
+			if (e instanceof DOMException && !since) return "The search for older revisions timed out.";
 			throw e;
 		}
 		if (!earlier || last !== versions.at(-1)) break; // "Older" may be pressed twice
@@ -144,7 +144,7 @@ async function draw(mine) {
 			element("p", { class: "facts" }, factsOf(mine, version, value)),
 			neverSeen(mine) ? null : history(mine, version, other),
 			...(!value || (other && !before)
-				? [element("p", {}, "This revision is not there any more.")]
+				? [element("p", {}, "This revision no longer exists.")]
 				: other
 					? [compare(before, value)]
 					: version.gone
@@ -162,9 +162,9 @@ const neverSeen = (mine) => mine.versions.every((v) => v.gone);
 function factsOf(mine, version, value) {
 	if (neverSeen(mine)) return `There is no such key.${mine.end === begins ? "" : ` ${mine.end}`}`;
 	if (version.gone) return `Deleted at revision ${version.revision}${version.orBefore ? " or before" : ""}.`;
-	const facts = [`revision ${version.revision}`, `version ${version.version}`, `made at revision ${version.created}`];
+	const facts = [`revision ${version.revision}`, `version ${version.version}`, `created at rev. ${version.created}`];
 	if (value) facts.unshift(size(value.length));
-	if (version.lease) facts.push(`ends with lease ${version.lease}`);
+	if (version.lease) facts.push(`attached to lease ${version.lease}`);
 	return facts.join(" · ");
 }
 
@@ -257,7 +257,7 @@ function shown(value) {
 		`Show more of its ${size(value.length)}`,
 	);
 	more.hidden = at >= length;
-	return [readable ? null : element("p", { class: "facts" }, "These bytes are no text."), view, more].filter(Boolean);
+	return [readable ? null : element("p", { class: "facts" }, "This value is binary."), view, more].filter(Boolean);
 }
 
 function tools(mine, version, value) {
@@ -273,13 +273,13 @@ function tools(mine, version, value) {
 				// A text area changes some characters, as the ends of lines of Windows.
 				if (!isText(words) || area.value !== words) {
 					wrong.textContent =
-						"This value has bytes that would not stay as they are in a text. Change it with a program.";
+						"A text editor would alter some bytes of this value. Change it with a client instead.";
 					return;
 				}
 				write(mine, version, area);
 			},
 		},
-		neverSeen(mine) ? "Make it" : version.gone ? "Make it again" : "Edit",
+		neverSeen(mine) ? "Create" : version.gone ? "Recreate" : "Edit",
 	);
 	const erase = element(
 		"button",
@@ -295,7 +295,7 @@ function tools(mine, version, value) {
 					return;
 				}
 				erase.dataset.sure = "yes";
-				erase.textContent = "Delete it for everybody?";
+				erase.textContent = "Really delete it?";
 			},
 			blur: () => {
 				delete erase.dataset.sure;
@@ -325,7 +325,7 @@ function write(mine, version, area) {
 		element(
 			"p",
 			{ id: "meanwhile", class: "wrong", hidden: true },
-			"Somebody has changed this key meanwhile. What you write here cannot be saved over that.",
+			"Another client has changed this key. Your edit cannot be saved over that change.",
 		),
 		area,
 		wrong,
@@ -340,15 +340,15 @@ function write(mine, version, area) {
 }
 
 // attempt makes a change, and says why if it cannot be made.
-async function attempt(wrong, change, done, conflict = "Somebody has changed this key meanwhile. Look at it first.") {
+async function attempt(wrong, change, done, conflict = "Another client has changed this key. Review it first.") {
 	try {
 		if (await change()) done();
 		else wrong.textContent = conflict;
 	} catch (e) {
 		const refused = e.status >= 400 && e.status < 500;
 		wrong.textContent = refused
-			? `That was refused: ${e.message}.`
-			: `Nobody can say whether that was done: ${e.message}. Look at the key again.`;
+			? `The request was rejected: ${e.message}.`
+			: `The outcome is unknown: ${e.message}. Check the key again.`;
 	}
 }
 
@@ -367,7 +367,7 @@ export function newKey(prefix, made) {
 				wrong,
 				() => put(key, 0, encode(area.value)),
 				() => made(key),
-				"There is such a key already.",
+				"This key already exists.",
 			);
 	};
 	$("key").hidden = false;
@@ -375,7 +375,7 @@ export function newKey(prefix, made) {
 		element(
 			"form",
 			{ class: "new", submit: save },
-			element("h2", {}, "A new key"),
+			element("h2", {}, "New key"),
 			element("label", {}, "Key ", name),
 			element("label", {}, "Value ", area),
 			wrong,

@@ -132,7 +132,7 @@ async function read(from, again = false) {
 		}
 		text(
 			$("found"),
-			forbidden ? "You may not read these keys. Say what yours begin with." : `No answer: ${e.message}.`,
+			forbidden ? "You may not read these keys. Enter a prefix that you may read." : `No response: ${e.message}.`,
 		);
 		if (forbidden) tell($("found").textContent);
 	}
@@ -180,7 +180,7 @@ async function find(page, stale) {
 		}
 		seen += answer.kvs.length;
 		at = answer.more ? join(answer.kvs.at(-1).key, new Uint8Array(1)) : null;
-		if (at && !stale()) text($("found"), `Looked at ${number(seen)} of ${number(page.count)} keys …`);
+		if (at && !stale()) text($("found"), `Searched ${number(seen)} of ${number(page.count)} keys …`);
 	}
 }
 
@@ -239,7 +239,7 @@ function draw() {
 			? `${n}${list.next ? " and more" : ""} of ${number(list.count)} keys`
 			: list.count === 0
 				? prefix.length
-					? "No key begins like that."
+					? "No key has this prefix."
 					: "There are no keys yet."
 				: list.from
 					? `${number(list.count)} keys from here on`

@@ -58,7 +58,7 @@ function showMain(yes) {
 function askWho() {
 	drawVerdict("Please sign in", "Please sign in.", false);
 	text($("facts"), "");
-	text($("why-login"), "This cluster has users. Who are you?");
+	text($("why-login"), "This cluster has authentication enabled.");
 	showMain(false);
 	$("sign-out").hidden = true;
 	$("user").focus();
@@ -67,7 +67,7 @@ function askWho() {
 
 function askLink() {
 	drawVerdict("This page needs its whole link", "This page needs its whole link.", false);
-	text($("facts"), "balsa dev --tls prints a new one at each start. It is also in certs/page.txt of its folder.");
+	text($("facts"), "balsa dev --tls prints a new one at each start. It is also in its directory, in certs/page.txt.");
 	$("login").hidden = document.querySelector("main").hidden = true;
 }
 
@@ -78,7 +78,7 @@ $("login").addEventListener("submit", async (event) => {
 		$("sign-out").hidden = false;
 	} catch (e) {
 		if (!e.link && !/authentication is not enabled/.test(e.message)) {
-			text($("why-login"), `That did not work: ${e.message}.`);
+			text($("why-login"), `Sign-in failed: ${e.message}.`);
 			$("password").select();
 			return;
 		}

@@ -8,7 +8,7 @@ const cards = new Map(); // by the member's id
 export function drawCluster(cluster) {
 	const troubles = cluster.troubles,
 		n = cluster.members.length;
-	const well = n === 1 ? "The member is well" : `All ${n} members are well`;
+	const well = n === 1 ? "The member is healthy" : `All ${n} members are healthy`;
 	drawVerdict(troubles[0]?.words ?? well, troubles[0]?.all ?? `${well}.`, troubles.length > 0);
 	drawFacts(cluster);
 	drawTroubles(troubles.slice(1).map((t) => t.all));
@@ -45,7 +45,7 @@ function drawFacts(cluster) {
 		leader ? `${leader.name} leads, in term ${term}` : `Term ${term}`,
 		`${number(asked.keys)} ${asked.keys === 1 ? "key" : "keys"}`,
 		size(asked.store_bytes),
-		!leader || !rate ? "no writes now" : rate < 1.5 ? "few writes" : `${number(rate)} writes a second`,
+		!leader || !rate ? "no writes now" : rate < 1.5 ? "few writes" : `${number(rate)} writes per second`,
 	];
 	text($("facts"), facts.join(" · "));
 }
@@ -78,7 +78,7 @@ function newCard() {
 function roleOf(m, leads) {
 	if (leads) return "leads";
 	if (m.older) return "older version";
-	if (m.silent) return "no answer";
+	if (m.silent) return "no response";
 	if (m.learner) return "learns";
 	return m.leader && m.leader !== "0" ? "follows" : "sees no leader";
 }
@@ -107,7 +107,7 @@ function drawCard(card, m, cluster) {
 	const disk = cluster.disk(m);
 	set(
 		card.Disk,
-		disk ? `${disk.slow ? "slow, " : ""}${time(disk.ms)} a write${disk.now ? "" : " on average"}` : "–",
+		disk ? `${disk.slow ? "slow, " : ""}${time(disk.ms)} per write${disk.now ? "" : " on average"}` : "–",
 		disk && share(disk.ms),
 		Boolean(disk?.slow),
 	);
@@ -160,14 +160,14 @@ function drawSteps(steps, leader) {
 // drawLost says that the server of this page does not answer, and where others are.
 export function drawLost(cluster, since, why) {
 	const name = cluster.now ? cluster.asked?.name : null;
-	const words = `${name ? `${name}, which serves this page,` : "The server of this page"} does not answer`;
+	const words = `${name ? `${name}, which serves this page,` : "The server of this page"} is not responding`;
 	drawVerdict(words, why ? `${words}: ${why}.` : `${words}.`, true);
 	$("cluster").classList.add("old");
 	text(
 		$("facts"),
 		cluster.now
-			? `What follows is ${Math.round(since / 1000)} s old. This page goes on as soon as there is an answer.`
-			: "This page goes on as soon as there is one.",
+			? `The data below is ${Math.round(since / 1000)} s old. This page resumes as soon as the server responds.`
+			: "This page resumes as soon as it responds.",
 	);
 	const others = (cluster.now?.members ?? [])
 		.filter((m) => m !== cluster.asked && !m.silent)
@@ -180,7 +180,7 @@ export function drawLost(cluster, since, why) {
 	if ($("troubles").dataset.lost) return;
 	$("troubles").dataset.lost = "yes";
 	$("troubles").replaceChildren(
-		...others.map(({ m, url }) => element("li", {}, element("a", { href: url }, `Look at ${m.name}’s page`))),
+		...others.map(({ m, url }) => element("li", {}, element("a", { href: url }, `Open ${m.name}’s page`))),
 	);
 }
 
