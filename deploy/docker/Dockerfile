@@ -1,7 +1,7 @@
-# An image with only the program, of about 20 MB. In the folder of the repository:
+# An image with only the binary, about 20 MB. From the repository root:
 #
 #   docker build -t balsa -f deploy/docker/Dockerfile .
-#   docker run -p 127.0.0.1:2379:2379 -v balsa:/var/lib/balsa balsa     # a cluster of one, to try it
+#   docker run -p 127.0.0.1:2379:2379 -v balsa:/var/lib/balsa balsa     # a single-member cluster, to try it
 #
 # compose.yml, beside this file, starts three members.
 
@@ -16,7 +16,7 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w ${VERSION:+-X main.version=
 
 FROM scratch
 COPY --from=build /out/balsa /usr/local/bin/balsa
-# A new volume gets the owner and the mode of this folder. A folder of the host does not: give it to 65532 first.
+# A new volume gets the owner and mode of this directory. A bind mount does not: chown it to 65532 first.
 COPY --from=build --chown=65532:65532 /out/lib /var/lib
 USER 65532:65532
 WORKDIR /var/lib/balsa

@@ -1,4 +1,4 @@
-# While nodes are drained, only one member at a time may be down. The other two are a majority of three.
+# While nodes are drained, only one member at a time may be down. The other two are a quorum.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,5 +1,5 @@
 # Three members in Kubernetes. Build the image (deploy/docker/Dockerfile), push it to a registry that your nodes can
-# reach, name it here, and then, from the folder of the repository:
+# reach, name it here, and then, from the repository root:
 #
 #   kubectl apply -k deploy/kubernetes
 #   kubectl rollout status statefulset/balsa

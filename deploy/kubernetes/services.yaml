@@ -1,4 +1,4 @@
-# Clients use this service. It leads to any member that is ready.
+# Clients use this service. It routes to any member that is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,19 +1,19 @@
-# These are the members. What to do with them later:
+# The members. Common operations:
 #
-# Once the cluster runs, put --join=http://balsa:2379 in the place of --initial-cluster below, and apply that: pods are
-# restarted one by one. From then on new members can join, and so can members that take the place of lost ones.
+# Once the cluster runs, replace --initial-cluster below with --join=http://balsa:2379, and apply that: pods are
+# restarted one by one. From then on new members can join, and so can replacements for lost ones.
 #
 # For more members, after that: kubectl scale statefulset balsa --replicas=5
 #
 # For fewer members, first remove those with the highest numbers from the cluster, one by one. Then delete their
-# volumes. Otherwise their pods will be refused if you want more members again:
+# volumes. Otherwise their pods will be rejected if you scale up again:
 #
 #   kubectl exec balsa-0 -- balsa members remove balsa-4
 #   kubectl exec balsa-0 -- balsa members remove balsa-3
 #   kubectl scale statefulset balsa --replicas=3
 #   kubectl delete pvc data-balsa-4 data-balsa-3
 #
-# If a volume is lost, its pod ends with exit code 21. With --join it comes back by itself, with a new volume, after:
+# If a volume is lost, its pod exits with code 21. With --join it comes back by itself, with a new volume, after:
 #
 #   kubectl exec balsa-0 -- balsa members replace balsa-1 http://balsa-1.balsa-peers:2380
 apiVersion: apps/v1
@@ -24,7 +24,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: balsa-peers
-  # A member is ready only when a majority runs. If pods were started one after another, the first would wait forever.
+  # A member is ready only with a quorum. If pods were started one after another, the first would wait forever.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: balsa}
@@ -45,7 +45,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
-          # Two members on one node are lost together, and with them the majority. "preferred" instead of "required"
+          # Two members on one node are lost together, and with them the quorum. "preferred" instead of "required"
           # lets a cluster with fewer than three nodes run them all the same.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
@@ -72,7 +72,7 @@ spec:
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
-          # A member has an hour until it answers for the first time: reading a large log takes long.
+          # A member has an hour to respond for the first time: replaying a large WAL takes a while.
           startupProbe:
             httpGet: {path: /livez, port: client}
             periodSeconds: 5
@@ -88,9 +88,9 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            # The data are on disk. This is for what was used lately, and for requests and answers under way.
+            # The data is on disk. This memory is for caches, and for requests and responses in flight.
             # The member reads the limit from its cgroup, sizes its caches by it, and rejects requests that do not fit.
-            # Without a limit it would plan with all memory of the node. Raise both values together.
+            # Without a limit it would assume all of the node's memory. Raise both values together.
             requests: {cpu: 250m, memory: 512Mi}
             limits: {memory: 512Mi}
           securityContext:

@@ -1,5 +1,5 @@
-# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in conformance/alerts play the
-# faults that each alert is for.
+# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in conformance/alerts inject
+# the fault behind each alert.
 groups:
   - name: balsa
     rules:
@@ -10,11 +10,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Writes wait for one of their steps.
+          summary: A stage of the write path has high latency.
           description: >-
-            Cluster {{ $labels.job }}: at {{ $labels.instance }} writes wait {{ $value | humanizeDuration }} for the
-            step "{{ $labels.step }}". gather: a busy disk, or no leader. disk: the leader's own disk. majority: the
-            other members, of which the dashboard shows who lags. apply: the processors.
+            Cluster {{ $labels.job }}: on {{ $labels.instance }} the p99 latency of the step "{{ $labels.step }}" is
+            {{ $value | humanizeDuration }}. gather: a busy disk, or no leader. disk: the leader's own disk. majority:
+            the followers; see the dashboard's replication lag. apply: the CPU.
       - alert: BalsaMemberLags
         expr: |
           min_over_time((max by (job, To) (balsa_peer_entries_behind))[10m:1m]) > 1000
@@ -22,10 +22,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member does not keep up.
+          summary: A member has high replication lag.
           description: >-
             Cluster {{ $labels.job }}: member {{ $labels.To }} has been {{ $value }} entries or more behind the leader
-            for a quarter of an hour. "balsa members" says which one it is.
+            for 15 minutes. "balsa members" shows its name.
       - alert: BalsaMemberUnreachable
         expr: |
           max by (job, Remote) (etcd_network_active_peers) == 0
@@ -33,10 +33,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: No member reaches one of them.
+          summary: A member is unreachable from all its peers.
           description: >-
             Cluster {{ $labels.job }}: no other member has a connection to member {{ $labels.Remote }}. Its process may
-            work all the same: look at the network between them. "balsa members" says which one it is.
+            still be running: check the network between them. "balsa members" shows its name.
       - alert: BalsaCertificateEndsSoon
         expr: |
           max by (job, instance, side) (balsa_certificate_ends_soon) == 1
@@ -44,10 +44,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A certificate was not renewed in time.
+          summary: A certificate expires soon.
           description: >-
-            Cluster {{ $labels.job }}: the certificate of {{ $labels.instance }} for its {{ $labels.side }}s ends soon.
-            Exchange its files; the server reads them without a restart. "balsa certs FILE" says when it ends.
+            Cluster {{ $labels.job }}: the certificate of {{ $labels.instance }} for its {{ $labels.side }}s expires
+            soon. Replace its files; the server reloads them without a restart. "balsa certs FILE" shows the expiry.
       - alert: BalsaClientsNotLetIn
         expr: |
           sum by (job, instance) (increase(balsa_client_strangers_total[5m])) > 10
@@ -55,7 +55,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Clients are not let in.
+          summary: Client connections are being rejected.
           description: >-
-            Cluster {{ $labels.job }}: {{ $labels.instance }} has turned away {{ $value | humanize }} connections in
-            five minutes, without TLS or without a good certificate. Its log says from where, and why.
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has rejected {{ $value | humanize }} connections in
+            five minutes, for lack of TLS or of a valid certificate. Its log has the addresses and the reasons.

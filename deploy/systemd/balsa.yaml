@@ -1,22 +1,22 @@
-# These are the settings of one member: /etc/balsa/balsa.yaml. Each flag of "balsa server" can stand here under its own
+# These are the settings of one member: /etc/balsa/balsa.yaml. Each flag of "balsa server" can be set here under its own
 # name; "balsa server --help" lists them. If a name is misspelt, the member does not start, and says so.
 
-# These differ from machine to machine. The address is the one at which the other machines reach this one.
+# These differ from host to host. The address is the one at which the other hosts reach this one.
 name: n1
 listen-client-urls: http://10.0.0.1:2379,http://127.0.0.1:2379
 advertise-client-urls: http://10.0.0.1:2379
 listen-peer-urls: http://10.0.0.1:2380
 initial-advertise-peer-urls: http://10.0.0.1:2380
 
-# These are all members of a new cluster, the same on each machine. Once the cluster runs, the list need not be kept up
+# These are all members of a new cluster, the same on each host. Once the cluster runs, the list need not be kept up
 # to date.
 initial-cluster: n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380
 
-# A server that joins a running cluster, or takes the place of a member whose disk was lost, has this setting instead of
-# initial-cluster. It names some members, at the addresses where they answer clients.
+# A server that joins a running cluster, or replaces a member whose disk was lost, has this setting instead of
+# initial-cluster. It names some members, by their client URLs.
 # join: http://10.0.0.1:2379,http://10.0.0.2:2379
 
-# Without TLS, anybody who reaches these ports can read and write everything. So let a firewall open 2379 only to
+# Without TLS, any client that reaches these ports can read and write everything. So let a firewall open 2379 only to
 # clients, and 2380 only to members; or write https:// in all URLs, with certificates that "balsa certs init" makes:
 # client-transport-security:
 #   cert-file: /etc/balsa/n1.crt
