@@ -172,7 +172,8 @@ func files(t *testing.T, dir string) string {
 // TestReadRefuses: Read refuses a folder without data, a path without a folder, and a folder that is in use.
 func TestReadRefuses(t *testing.T) {
 	dir := t.TempDir()
-	if _, _, err := backup.Read(dir, backup.Options{}); err == nil || !strings.Contains(err.Error(), "not a Balsa or etcd data directory") {
+	if _, _, err := backup.Read(dir, backup.Options{}); err == nil ||
+		!strings.Contains(err.Error(), "not a Balsa or etcd data directory") {
 		t.Errorf("an empty folder: %v", err)
 	}
 	if _, _, err := backup.Read(filepath.Join(dir, "none"), backup.Options{}); !errors.Is(err, syscall.ENOENT) {

@@ -273,7 +273,8 @@ func TestDurablePlanted(t *testing.T) {
 		plant             func(p *plantedKept)
 	}{
 		{"state and place in two files", "crashes", "Members would diverge", func(p *plantedKept) { p.apart = true }},
-		{"state and place in two files", "operations", "Members would diverge", func(p *plantedKept) { p.apart = true }},
+		{"state and place in two files", "operations", "Members would diverge",
+			func(p *plantedKept) { p.apart = true }},
 		{"a Sync that does nothing", "crashes", "was synced after", func(p *plantedKept) { p.unsynced = true }},
 		{"a Sync that does nothing", "syncs", "was synced after", func(p *plantedKept) { p.unsynced = true }},
 		{"a place that is ahead", "crashes in a batch", "Members would diverge",

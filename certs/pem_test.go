@@ -68,8 +68,8 @@ func TestFilesWithABrokenBlock(t *testing.T) {
 	}{
 		{"crl", "is truncated", [][]byte{list, list[:99]}},
 		{"a.crt", "is truncated", [][]byte{pair.Cert, ca.Cert[:99]}},
-		{"ca.crt", "line 1 is cut off", [][]byte{ca.Cert[:99], []byte("\n"), ca.Cert}},
-		{"ca.crt", "line 1 is cut off", [][]byte{ca.Cert[:99], ca.Cert}},
+		{"ca.crt", "line 1 is truncated", [][]byte{ca.Cert[:99], []byte("\n"), ca.Cert}},
+		{"ca.crt", "line 1 is truncated", [][]byte{ca.Cert[:99], ca.Cert}},
 		{"ca.crt", "line 1 is truncated or corrupt", [][]byte{ca.Cert[:99], []byte("?"), ca.Cert[99:], ca.Cert}},
 		{"a.key", "is encrypted", [][]byte{pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY"})}},
 	} {

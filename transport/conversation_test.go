@@ -334,7 +334,8 @@ func TestDialInVain(t *testing.T) {
 			t.Error("it is closed already")
 		}
 		for to, want := range map[raft.NodeID]string{
-			1: "is the local member", 2: "no address of member 2 is known", 4: "connection refused", 5: "no response within 2s",
+			1: "is the local member", 2: "no address of member 2 is known", 4: "connection refused",
+			5: "no response within 2s",
 			6: "wrong cluster", 7: "wrong member",
 		} {
 			if _, err := one.Dial(t.Context(), to); err == nil || !strings.Contains(err.Error(), want) {

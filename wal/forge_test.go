@@ -51,7 +51,7 @@ func TestForgedRecordsAreRefused(t *testing.T) {
 			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
 		{"other base", [][]byte{state(1, 2), begin(5, 1, false), begin(5, 2, true)},
 			"group 1 starts after entry 4 of term 2, but that entry has term 1"},
-		{"snapshot of a later term", [][]byte{begin(50, 2, true)}, "group 1 begins behind term 2 in term 1"},
+		{"snapshot of a later term", [][]byte{begin(50, 2, true)}, "group 1 starts after an entry of term 2, but is in term 1"},
 		{"N6 gap behind a snapshot", [][]byte{begin(50, 1, true), entry(1, 1, 51)},
 			"group 1 continues with entry 51, but its log is 50..49"},
 		{"R10 entry before the beginning", [][]byte{begin(5, 1, false), entry(1, 1, 4)},
@@ -81,19 +81,19 @@ func TestForgedRestatementsAreRefused(t *testing.T) {
 		want, wanted string // with the segment before it, and without
 	}{
 		{"D7 term forgotten", [][]byte{group(1, 0, 1, 0, 7), group(2, 3, 1, 0, 14)},
-			"group 1 is restated as {CurrentTerm:0", "entries 1..7"},
-		{"entries forgotten", [][]byte{group(1, 1, 1, 0, 6), group(2, 3, 1, 0, 14)}, "group 1 is restated as",
+			"group 1 has {CurrentTerm:0", "entries 1..7"},
+		{"entries forgotten", [][]byte{group(1, 1, 1, 0, 6), group(2, 3, 1, 0, 14)}, "in a checkpoint, but had",
 			"group 1 continues with entry 8"},
-		{"beginning forgotten", [][]byte{group(1, 1, 2, 1, 7), group(2, 3, 1, 0, 14)}, "group 1 is restated as",
+		{"beginning forgotten", [][]byte{group(1, 1, 2, 1, 7), group(2, 3, 1, 0, 14)}, "in a checkpoint, but had",
 			"group 1 entries 2..7"},
-		{"group forgotten", [][]byte{group(1, 1, 1, 0, 7)}, "it restates 1 groups of 2",
+		{"group forgotten", [][]byte{group(1, 1, 1, 0, 7)}, "its checkpoint has 1 of 2 groups",
 			"group 2 continues with entry 15"},
 		{"group invented", [][]byte{group(1, 1, 1, 0, 7), group(2, 3, 1, 0, 14), group(3, 1, 1, 0, 0)},
 			"group 3 is in a checkpoint, but does not exist", "entries 1..7"},
 		{"group twice", [][]byte{group(1, 1, 1, 0, 7), group(1, 1, 1, 0, 7)}, "group 1 follows group 1 in a checkpoint",
 			"group 1 follows group 1 in a checkpoint"},
 		{"another kind", [][]byte{wire.AppendStateRecord(nil, 1, stateOf(1)), group(2, 3, 1, 0, 14)},
-			"kind 2 restates nothing", "kind 2 restates nothing"},
+			"kind 2 in a checkpoint", "kind 2 in a checkpoint"},
 		{"nothing", nil, "its checkpoint has 0 of 2 groups", "group 1 continues with entry 8"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

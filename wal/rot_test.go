@@ -323,7 +323,7 @@ func TestD2_DamageIsRefused(t *testing.T) {
 			s.disk.Rename(segmentPath(1), "x")
 			s.disk.Rename(segmentPath(2), segmentPath(1))
 			s.disk.Rename("x", segmentPath(2))
-		}, "it is wal-0000000000000002 under another name"},
+		}, "a renamed copy of wal-0000000000000002"},
 		{"a segment of an older copy", func(t *testing.T, s *sample) {
 			old := newSample(t).disk
 			b := contentsOf(t, old, segmentPath(1))

@@ -150,7 +150,8 @@ func Decided(o recording.Outcome, committed raft.Index) (all []string) {
 func event(e raft.Event) string {
 	switch e.Kind {
 	case raft.EventFollower:
-		return fmt.Sprintf("It follows %s in term %d.", either(e.Node == 0, "no leader", "member "+e.Node.Hex()), e.Term)
+		return fmt.Sprintf("It follows %s in term %d.",
+			either(e.Node == 0, "no leader", "member "+e.Node.Hex()), e.Term)
 	case raft.EventPreCandidate:
 		return fmt.Sprintf("It has not heard from a leader, and starts a pre-vote for term %d.", e.Term)
 	case raft.EventCandidate:
