@@ -16,7 +16,7 @@ type Node interface {
 	Metrics(to trace.Sink)
 }
 
-// Collector is a prometheus.Collector for any number of nodes. It asks them when Prometheus does.
+// Collector is a prometheus.Collector for any number of nodes. It reads their metrics on each scrape.
 type Collector struct {
 	metrics   []described
 	durations []prometheus.Collector
@@ -57,7 +57,7 @@ func New() *Collector {
 	return c
 }
 
-// Add has the collector tell of a node, until Remove.
+// Add exports a node's metrics, until Remove.
 func (c *Collector) Add(n Node) {
 	member := n.Status().ID.Hex()
 	c.mu.Lock()
@@ -65,7 +65,7 @@ func (c *Collector) Add(n Node) {
 	c.nodes = append(c.nodes, added{n, member})
 }
 
-// Remove takes back Add: call it when the node is closed.
+// Remove undoes Add. Call it when the node is closed.
 func (c *Collector) Remove(n Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -76,7 +76,7 @@ type toPeer struct {
 	peer balsa.NodeID
 }
 
-// Meter returns what balsa.Config.Meter is to be for a member, the same at each start.
+// Meter returns the value for a member's balsa.Config.Meter. It returns the same one for each restart.
 func (c *Collector) Meter(member balsa.NodeID) trace.Meter {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// Cluster is a cluster in a test, whose members run in this process: each has its own machine, a disk in memory, and a
-// host on a network in memory. M is the type of the machine.
+// Cluster is an in-process cluster for a test. Each member has its own state machine, an in-memory disk, and a host on
+// an in-memory network. M is the type of the state machine.
 //
-// Its methods, and those of its members, are for the test's own goroutine. When something does not happen in time they
-// fail the test, and say what each member does. Other goroutines may call Member.Node and Member.Machine meanwhile.
+// Call its methods, and those of its members, only from the test's goroutine. If one of them times out, it fails the
+// test and prints each member's status. Other goroutines may call Member.Node and Member.Machine concurrently.
 type Cluster[M balsa.StateMachine[C, R], C, R any] struct {
-	// Network is between the members. Its hosts have the names "member1", "member2" and so on.
+	// Network connects the members. Its hosts are named "member1", "member2" and so on.
 	Network *memnet.Network
 
 	t       testing.TB
@@ -25,13 +25,13 @@ type Cluster[M balsa.StateMachine[C, R], C, R any] struct {
 	members []*Member[M, C, R]
 }
 
-// NewCluster starts a cluster with members 1 to n, and ends it with the test. create returns a new machine. It is
-// called at each start of a member.
+// NewCluster starts a cluster with members 1 to n, and stops it when the test ends. create returns a new state machine.
+// It is called each time a member starts.
 //
-// The cluster works as any other, so a test may run in a bubble of testing/synctest or not. In a bubble, time costs
-// nothing.
+// The cluster is an ordinary one, so the test may run inside or outside a testing/synctest bubble. Inside one, timeouts
+// take no real time.
 //
-// Each change is called with each member's Config at each start, and may change it.
+// Each change is called with a member's Config each time the member starts, and may modify it.
 func NewCluster[M balsa.StateMachine[C, R], C, R any](
 	t testing.TB, n int, create func() M, change ...func(*balsa.Config),
 ) *Cluster[M, C, R] {
@@ -39,9 +39,9 @@ func NewCluster[M balsa.StateMachine[C, R], C, R any](
 	return NewDurableCluster(t, n, func(balsa.Config) (M, error) { return create(), nil }, change...)
 }
 
-// NewDurableCluster is NewCluster for machines that keep their state themselves. open opens the machine of the member
-// with that Config: a machine that keeps its files on Config.FS, outside of Config.Dir, loses what it has not
-// synced when its member is killed. If a machine has a method Close() error, it is closed after its member has ended.
+// NewDurableCluster is NewCluster for state machines that persist their own state. open opens the state machine of the
+// member with that Config. A state machine that keeps its files on Config.FS, outside Config.Dir, loses its unsynced
+// writes when its member is killed. If it has a method Close() error, that is called after its member has stopped.
 func NewDurableCluster[M balsa.StateMachine[C, R], C, R any](
 	t testing.TB, n int, open func(balsa.Config) (M, error), change ...func(*balsa.Config),
 ) *Cluster[M, C, R] {
@@ -72,12 +72,12 @@ func (c *Cluster[M, C, R]) end() {
 	}
 }
 
-// Members returns all members, whether they run or not.
+// Members returns all members, running or not.
 func (c *Cluster[M, C, R]) Members() []*Member[M, C, R] {
 	return append([]*Member[M, C, R](nil), c.members...)
 }
 
-// Member returns the member with that ID; the first has 1.
+// Member returns the member with that ID. IDs start at 1.
 func (c *Cluster[M, C, R]) Member(id balsa.NodeID) *Member[M, C, R] {
 	if id == 0 || int(id) > len(c.members) {
 		c.t.Helper()
@@ -86,7 +86,7 @@ func (c *Cluster[M, C, R]) Member(id balsa.NodeID) *Member[M, C, R] {
 	return c.members[id-1]
 }
 
-// Leader returns the member that leads, and that a majority follows. It waits until there is one.
+// Leader returns the leader that a quorum follows. It waits until there is one.
 func (c *Cluster[M, C, R]) Leader() *Member[M, C, R] {
 	c.t.Helper()
 	var leader *Member[M, C, R]
@@ -118,7 +118,7 @@ func (c *Cluster[M, C, R]) leader() (leader *Member[M, C, R]) {
 	return leader
 }
 
-// Follower returns a member that runs, is not cut off and does not lead. It waits until one leads.
+// Follower returns a running member that is neither partitioned nor the leader. It waits until there is a leader.
 func (c *Cluster[M, C, R]) Follower() *Member[M, C, R] {
 	c.t.Helper()
 	leader := c.Leader()
@@ -131,7 +131,7 @@ func (c *Cluster[M, C, R]) Follower() *Member[M, C, R] {
 	return nil
 }
 
-// CatchUp waits until each member that runs has executed all commands that were answered before.
+// CatchUp waits until every running member has applied all commands acknowledged so far.
 func (c *Cluster[M, C, R]) CatchUp() {
 	c.t.Helper()
 	var all balsa.Index

@@ -9,33 +9,31 @@
 //			balsatest.Options[int, int]{})
 //	}
 //
-// Whatever breaks the contract goes wrong late otherwise, and on one member only: the order of a map gets into an
-// answer; a snapshot lacks a field, or changes while it is written; Restore leaves something of the old state, or
-// takes half a snapshot for a whole one; a crash separates a state from its place in the log.
+// Without these tests, a violation of the contract shows up late, and on only one member. Typical ones: map iteration
+// order leaks into a reply; a snapshot omits a field, or changes while it is written; Restore keeps part of the old
+// state, or accepts a truncated snapshot; a crash leaves the state inconsistent with its applied index.
 //
-// NewCluster starts a whole cluster in a test, whose members can be stopped, killed, cut off and started again:
+// NewCluster starts a whole cluster in a test. Its members can be stopped, killed, partitioned and restarted:
 //
 //	c := balsatest.NewCluster(t, 3, newCounter)
 //	c.Leader().Kill()
 //	c.Leader().Propose(1) // another member leads now
 //
-// In a bubble of testing/synctest no time is lost with that.
+// Inside a testing/synctest bubble, the failover takes no real time.
 //
-// # How machines are compared
+// # How state machines are compared
 //
-// Random commands make a history, and several machines execute it. The tests give the commands in batches of every
-// kind, replace machines by others that were restored from their snapshots, and let machines crash and go on.
-// Whatever has happened to a machine, it must answer each command in the same way. So the tests see of the state
-// only what commands answer: a command without a Reply has the zero result, and tests little. Options.State adds what
-// the machine's readers see.
+// Several state machines apply the same history of random commands. The tests vary the batching, replace state machines
+// with ones restored from their snapshots, and crash and restart them. Whatever happened to a state machine, it must
+// give the same reply to each command. The tests therefore see only the state that replies reveal: a command without a
+// Reply has the zero result, and tests little. Options.State adds the state that readers see.
 //
-// A machine that has a method Close() error is closed when it is not needed any more. Histories depend only on
-// Options.Seed, so a test that has failed fails again.
+// A state machine that has a method Close() error is closed when it is no longer needed. Histories depend only on
+// Options.Seed, so failures are reproducible.
 //
-// # What it does not do
+// # Limits
 //
-// StateMachine and Durable run no cluster: NewCluster and sim.Test do. They do not test that commands do the right
-// thing, only that they do the same everywhere. They flip no bits in snapshots: Balsa's checksums find those before
-// Restore sees them. Run the tests with the race detector too: it sees whether a snapshot and Apply use the same
-// memory at the same time.
+// StateMachine and Durable do not run a cluster: NewCluster and sim.Test do. They test that commands are deterministic,
+// not that they are correct. They do not corrupt snapshots, because Balsa's checksums detect that before Restore is
+// called. Run the tests with the race detector too: it finds data races between a snapshot and Apply.
 package balsatest

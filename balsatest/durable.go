@@ -11,31 +11,31 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// Disk is a disk for tests, on which a Durable machine keeps its state. Open and Crash are required; the other
-// fields may be nil.
+// Disk is a test disk on which a Durable state machine stores its state. Open and Crash are required; the other fields
+// may be nil.
 type Disk[C, R any] struct {
-	// Open opens the machine that is on the disk, or a new one if there is none.
+	// Open opens the state machine on the disk, or a new one if the disk is empty.
 	Open func() (balsa.StateMachine[C, R], error)
-	// Crash is a power failure or, if a test can have no more than that, the end of the process: what was not
-	// synced may be lost. The open machine is neither called again nor closed. If one of its methods is running,
-	// that method ends with a panic.
+	// Crash simulates a power failure or, if the test cannot do that, a process crash: unsynced writes may be lost. The
+	// open state machine is neither called again nor closed. If one of its methods is running, that method ends with a
+	// panic.
 	Crash func()
-	// FailAt makes the disk's n-th operation from now on fail, counted from 1, and all operations after it, until
-	// Crash. The function that it returns reports whether there were n operations. Without FailAt, the tests do
-	// not let the disk fail at each of its operations, which is where a state and its place come apart.
+	// FailAt makes the disk's n-th operation from now on fail, counted from 1, and all later ones, until Crash. The
+	// returned function reports whether the n-th operation was reached. Without FailAt the tests cannot inject a
+	// failure at each disk operation, which is how they find a state that is inconsistent with its applied index.
 	FailAt func(n int) (failed func() bool)
-	// Room leaves room for so many bytes more on the disk; a negative number is room without limit. It holds until
-	// the next call of Room, also after a crash. What finds no room fails with an error that is syscall.ENOSPC.
-	// Zero leaves no room for names either: then nothing can be created, renamed or synced. Only sim.Test uses it.
-	// Without Room the disk is never full.
+	// Room sets the disk's free space in bytes; a negative number means unlimited. The limit holds until the next call
+	// of Room, even across a crash. An operation that does not fit fails with an error that wraps syscall.ENOSPC. Zero
+	// leaves no space for directory entries either, so nothing can be created, renamed or synced. Only sim.Test uses
+	// it. Without Room the disk is never full.
 	Room func(bytes int64)
-	// Rot damages some bytes that were synced, and says which, or returns nothing if there are none. Only sim.Test
-	// uses it: see sim.Machine.FindsRot.
+	// Rot corrupts some synced bytes and describes which, or returns "" if there are none. Only sim.Test uses it: see
+	// sim.Machine.FindsRot.
 	Rot func(r *rand.Rand) (what string)
 }
 
-// Durable tests whether machines keep to the contract of balsa.Durable. disk returns an empty disk, another one at
-// every call. command and o are as for StateMachine, which tests the rest of what such a machine must do.
+// Durable tests that a state machine meets the contract of balsa.Durable. disk returns a new, empty disk on every call.
+// command and o are as for StateMachine, which tests the rest of the contract.
 func Durable[C, R any](t *testing.T, disk func() Disk[C, R], command func(*rand.Rand) C, o Options[C, R]) {
 	for _, c := range durableChecks(disk) {
 		t.Run(c.name, func(t *testing.T) {

@@ -47,21 +47,21 @@ func newMember[M balsa.StateMachine[C, R], C, R any](c *Cluster[M, C, R], id bal
 
 func (m *Member[M, C, R]) name() string { return fmt.Sprint("member", m.ID) }
 
-// Node returns the member's node. After the member has ended it is the one that it had, whose calls fail.
+// Node returns the member's node. After the member has stopped, it returns the last node, whose calls fail.
 func (m *Member[M, C, R]) Node() *balsa.Node[C, R] {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.node
 }
 
-// Machine returns the member's machine. Each start makes a new one.
+// Machine returns the member's state machine. Each start creates a new one.
 func (m *Member[M, C, R]) Machine() M {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.machine
 }
 
-// Start starts the member, if it does not run, with what is on its disk.
+// Start starts the member from its disk, unless it is running.
 func (m *Member[M, C, R]) Start() {
 	m.cluster.t.Helper()
 	if m.state == running {
@@ -119,7 +119,7 @@ func (m *Member[M, C, R]) Stop() {
 	}
 }
 
-// Kill ends the member as a loss of power does: what it has not synced is lost, and the others are not told.
+// Kill simulates a power failure: the member's unsynced writes are lost, and its peers are not notified.
 func (m *Member[M, C, R]) Kill() {
 	if m.state != running {
 		return
@@ -142,10 +142,10 @@ func end(machine any) error {
 	return nil
 }
 
-// CutOff cuts the member off from all others, both ways, until Heal. It runs on.
+// CutOff partitions the member from all others, in both directions, until Heal. The member keeps running.
 func (m *Member[M, C, R]) CutOff() { m.link(memnet.Link{Down: true}) }
 
-// Heal mends all links between the member and the others, also those that the test has changed itself.
+// Heal restores all links between the member and the others, including links that the test changed directly.
 func (m *Member[M, C, R]) Heal() { m.link(memnet.Link{}) }
 
 func (m *Member[M, C, R]) link(l memnet.Link) {
@@ -157,8 +157,7 @@ func (m *Member[M, C, R]) link(l memnet.Link) {
 	}
 }
 
-// Propose has the cluster execute a command, and returns its result, once this member has executed it. It fails the
-// test if that does not happen in time.
+// Propose proposes a command, and returns its result once this member has applied it. It fails the test on a timeout.
 func (m *Member[M, C, R]) Propose(command C) R {
 	m.cluster.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), clusterPatience)

@@ -8,13 +8,12 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// StateMachine tests whether machines keep to the contract of balsa.StateMachine. The zero value of o is good.
+// StateMachine tests that a state machine meets the contract of balsa.StateMachine. The zero value of o is valid.
 //
-// create returns a machine that has executed nothing. It is called hundreds of times, and returns another machine
-// each time.
+// create returns a new, empty state machine. It is called hundreds of times.
 //
-// command makes a random command. It should make commands of every kind that there is, over few enough keys that
-// commands meet. It must depend on nothing but the generator that it is given.
+// command generates a random command. It should generate every kind of command, over few enough keys that commands
+// conflict. It must depend only on the generator that it is given.
 func StateMachine[C, R any](
 	t *testing.T, create func() balsa.StateMachine[C, R], command func(*rand.Rand) C, o Options[C, R],
 ) {

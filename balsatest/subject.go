@@ -13,16 +13,16 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// Options adjust the tests. The zero value is good.
+// Options configure the tests. The zero value is valid.
 type Options[C, R any] struct {
-	// Equal compares the results of one command on two machines. By default it is reflect.DeepEqual.
+	// Equal compares the results of one command on two state machines. The default is reflect.DeepEqual.
 	Equal func(a, b R) bool
-	// State returns a copy of what readers can see of a machine's state. The tests compare it by
-	// reflect.DeepEqual. By default they compare only results.
+	// State returns a copy of the state that readers can see. The tests compare it with reflect.DeepEqual. By default
+	// they compare only results.
 	State func(balsa.StateMachine[C, R]) any
-	// SameBytes says that machines of equal state write snapshots of equal bytes. Then the tests demand it.
+	// SameBytes declares that state machines with equal state write byte-identical snapshots. The tests then check it.
 	SameBytes bool
-	// Commands is how many commands the longest history has. Zero is 200.
+	// Commands is the length of the longest history. Zero means 200.
 	Commands int
 	// Seed chooses the histories. The same seed gives the same histories.
 	Seed uint64

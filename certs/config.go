@@ -7,38 +7,39 @@ import (
 	"log/slog"
 )
 
-// Config names the files, all of them in PEM, and says what is demanded of the other side. Every field may be empty.
+// Config names the PEM files, and sets the requirements for the peer's certificate. All fields are optional.
 type Config struct {
-	// Cert and Key are this program's certificate, with those between it and the CA, and its private key. Without them
-	// nothing can be accepted, and whoever is dialled is shown no certificate.
+	// Cert and Key are the local certificate, followed by its intermediates, and its private key. Without them no
+	// connection can be accepted, and no client certificate is presented when dialing.
 	Cert, Key string
-	// SelfSigned is what a certificate is made for if there is no Cert. No file has it: it is made anew at each start,
-	// and before it ends. Nobody can verify it.
+	// SelfSigned describes a self-signed certificate to use if Cert is empty. It is kept only in memory, and is
+	// regenerated at each start and before it expires. Peers cannot verify it.
 	SelfSigned *Request
-	// DialCert and DialKey are shown to whoever is dialled; by default Cert and Key.
+	// DialCert and DialKey are the client certificate and its key. The default is Cert and Key.
 	DialCert, DialKey string
-	// CA has the certificates of the CAs that are trusted; by default those that the operating system trusts. Who
-	// connects to this program needs a certificate of theirs if CA is set.
+	// CA holds the certificates of the trusted CAs. The default is the system's trust store. If CA is set, clients must
+	// present a certificate that one of them signed (mTLS).
 	CA string
-	// CRL has the certificates that the CAs have revoked, in PEM or DER.
+	// CRL is the CAs' certificate revocation list, in PEM or DER.
 	CRL string
 
-	// DemandCert demands a certificate of those who connect even without CA.
+	// DemandCert requires a client certificate even if CA is empty.
 	DemandCert bool
-	// CommonNames and HostNames are names, of which the certificate on the other side must have one, whoever has
-	// dialled. Only one of the two lists may be set. HostNames may also have IP addresses.
+	// CommonNames and HostNames are allowlists: the peer's certificate must have one of the names, whichever side
+	// dialed. Set at most one of the two. HostNames may include IP addresses.
 	CommonNames, HostNames []string
-	// Members refuses those who connect with a certificate for clients alone, as "balsa certs init" makes them for
-	// clients. Without it every client with a certificate of the members' CA can be a member.
+	// Members rejects client-only certificates, such as those that "balsa certs init" issues for clients. Without it,
+	// any client with a certificate from the members' CA can act as a member.
 	Members bool
-	// TrustAnybody takes every certificate, whoever has signed it. All is encrypted, but nobody knows for whom.
+	// TrustAnybody accepts any certificate, regardless of its signer. Connections are encrypted but not authenticated.
 	TrustAnybody bool
 
-	// MinVersion and MaxVersion are versions as in crypto/tls; by default at least 1.2. CipherSuites are for 1.2 alone.
+	// MinVersion and MaxVersion are TLS versions as in crypto/tls. The default minimum is 1.2. CipherSuites apply only
+	// to 1.2.
 	MinVersion, MaxVersion uint16
 	CipherSuites           []uint16
 
-	// Logger is told of files that have changed; by default it is slog.Default.
+	// Logger logs reloads of changed files. The default is slog.Default.
 	Logger *slog.Logger
 }
 

@@ -6,16 +6,15 @@
 //	...
 //	config.TLS = &balsa.TLS{Accept: files.Accept(), Dial: files.Dial("")}
 //
-// With these files both sides of a connection show their certificates, and each wants one that a CA of ca.crt has
-// signed. With Members that must not be one for clients alone. The configurations serve everything else that speaks
-// TLS, too: tls.NewListener, a server or client of HTTP.
+// This configures mutual TLS (mTLS): each side presents its certificate, and requires one signed by a CA in ca.crt.
+// With Members, a client-only certificate is rejected. The configurations also work for any other use of TLS, such as
+// tls.NewListener or an HTTP server or client.
 //
-// # Files that change
+// # Certificate rotation
 //
-// At most once a second a handshake looks whether a file has changed. There is no goroutine, and nothing to close. A
-// link that is moved, such as the folder of a Kubernetes secret, counts as a change.
+// At most once per second, a handshake checks whether a file has changed. There is no goroutine, and nothing to close.
+// Repointing a symbolic link, as Kubernetes does for a mounted secret, counts as a change.
 //
-// Whatever cannot be used changes nothing: a key without its certificate, half a file, a file that is gone. The pair,
-// the CAs and the list that were read before stay in use, and the log says so once. Connections that are open stay
-// open, whatever the files say.
+// Invalid files are ignored: a key without its certificate, a partially written file, a missing file. The previous key
+// pair, CAs and CRL stay in use, and the failure is logged once. Open connections are never closed because of a reload.
 package certs

@@ -15,8 +15,7 @@ import (
 // lookInterval is how often handshakes look for changed files, at most.
 const lookInterval = time.Second
 
-// Files are certificates and lists that are read from files, and read again when those change. It is safe for
-// concurrent use.
+// Files holds certificates, CAs and a CRL, and reloads them when their files change. It is safe for concurrent use.
 type Files struct {
 	config Config
 	now    func() time.Time
@@ -41,7 +40,7 @@ type contents struct {
 	accept         *tls.Config
 }
 
-// Load reads the files. An error names the file that cannot be used.
+// Load reads the files. An error names the invalid file.
 func Load(config Config) (*Files, error) {
 	if err := config.check(); err != nil {
 		return nil, err
@@ -74,11 +73,9 @@ func (f *Files) parsePair(files [][]byte) (*tls.Certificate, error) {
 	return pair, err
 }
 
-// Accept returns a configuration for a listener. It follows the files for as long as it is used. protocols are those
-// of ALPN.
+// Accept returns a configuration for a listener. It picks up changes to the files. protocols are the ALPN protocols.
 //
-// What a caller changes in the configuration has no effect: each connection gets the one that GetConfigForClient
-// returns.
+// Modifying the configuration has no effect: each connection uses the one that GetConfigForClient returns.
 func (f *Files) Accept(protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: f.config.minVersion(), // for programs that check it: see above
@@ -95,11 +92,11 @@ func (f *Files) Accept(protocols ...string) *tls.Config {
 	}
 }
 
-// Dial returns a configuration to dial host with, a name or an IP address that the certificate there must have. It
-// follows the files for as long as it is used.
+// Dial returns a configuration for dialing host, a name or IP address that the server's certificate must have. It picks
+// up changes to the files.
 //
-// If host is empty, ServerName is demanded, whatever it is set to for a connection. crypto/tls does not tell of it if
-// it is an IP address, and nothing is connected then. balsa.TLS does, so Dial("") is right there.
+// If host is empty, the certificate is verified against each connection's ServerName. crypto/tls does not report a
+// ServerName that is an IP address, so such a connection fails. balsa.TLS does report it, so Dial("") is correct there.
 func (f *Files) Dial(host string) *tls.Config {
 	return &tls.Config{
 		MinVersion: f.config.minVersion(), MaxVersion: f.config.MaxVersion, CipherSuites: f.config.CipherSuites,
@@ -120,7 +117,7 @@ func (f *Files) Dial(host string) *tls.Config {
 	}
 }
 
-// Certificate returns the certificate that is shown to those who connect, or nil if there is none.
+// Certificate returns the server certificate, or nil if there is none.
 func (f *Files) Certificate() *x509.Certificate {
 	if now := f.current(); now.pair != nil {
 		return now.pair.Leaf
@@ -128,8 +125,7 @@ func (f *Files) Certificate() *x509.Certificate {
 	return nil
 }
 
-// Certificates returns the certificates of this program, which are one or two: what it shows to those who connect, and
-// to whoever it dials.
+// Certificates returns the one or two local certificates: the server certificate and the client certificate.
 func (f *Files) Certificates() (all []*x509.Certificate) {
 	now := f.current()
 	for _, pair := range []*tls.Certificate{now.pair, now.dialPair} {

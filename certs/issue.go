@@ -15,18 +15,18 @@ import (
 	"time"
 )
 
-// CA signs certificates.
+// CA is a certificate authority.
 type CA struct {
-	PEM  // its own
+	PEM  // the CA's own certificate and key
 	cert *x509.Certificate
 	key  crypto.PrivateKey
 }
 
-// PEM is a certificate and its private key, as files have them.
+// PEM is a PEM-encoded certificate and its private key.
 type PEM struct{ Cert, Key []byte }
 
-// Request says what a certificate is for. It is good for both sides of a connection, or for clients alone if it has no
-// hosts.
+// Request describes a certificate to issue. The certificate is valid for both server and client authentication, or only
+// for client authentication if there are no hosts.
 type Request struct {
 	CommonName string
 	Hosts      []string // names and IP addresses
@@ -36,7 +36,7 @@ type Request struct {
 // clockSkew is how far the clock of another machine may be behind the one on which a certificate is made.
 const clockSkew = 5 * time.Minute
 
-// NewCA makes a new CA.
+// NewCA creates a CA.
 func NewCA(name string, valid time.Duration) (*CA, error) {
 	template := newTemplate(Request{CommonName: name, Valid: valid}, time.Now())
 	template.IsCA, template.KeyUsage = true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
@@ -47,7 +47,7 @@ func NewCA(name string, valid time.Duration) (*CA, error) {
 	return newCA(files, key)
 }
 
-// LoadCA reads a CA that was made before.
+// LoadCA reads an existing CA.
 func LoadCA(cert, key string) (*CA, error) {
 	certPEM, err := os.ReadFile(cert)
 	keyPEM, err2 := os.ReadFile(key)
@@ -70,7 +70,7 @@ func newCA(files PEM, key crypto.PrivateKey) (*CA, error) {
 	return &CA{files, cert, key}, err
 }
 
-// Issue makes a key, and signs a certificate for it. The certificate ends no later than the CA's own.
+// Issue generates a key and signs a certificate for it. The certificate expires no later than the CA's.
 func (ca *CA) Issue(r Request) (PEM, error) {
 	template := newTemplate(r, time.Now())
 	if template.NotAfter.After(ca.cert.NotAfter) {

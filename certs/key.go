@@ -9,7 +9,7 @@ import (
 
 var errPassword = errors.New(`the key is encrypted: decrypt it with "openssl pkey -in KEY -out NEW"`)
 
-// ParsePEM returns the blocks in the content of a file, which it reads as Load does. A key with a password is an error.
+// ParsePEM returns the PEM blocks in a file's content, parsed as Load does. An encrypted key is an error.
 func ParsePEM(file []byte) ([]*pem.Block, error) {
 	blocks, err := parsePEM(file)
 	if slices.ContainsFunc(blocks, hasPassword) {

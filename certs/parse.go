@@ -10,7 +10,7 @@ import (
 
 var errNoCertificate = errors.New("no PEM certificate found")
 
-// Read returns the certificates in a file of PEM, which it reads as Load does. A file with keys alone has none.
+// Read returns the certificates in a PEM file, parsed as Load does. It returns none for a file that has only keys.
 func Read(path string) ([]*x509.Certificate, error) {
 	file, err := readFile(path)
 	if err != nil {

@@ -17,8 +17,8 @@ const (
 
 var errPanicked = errors.New("the member's Raft core panicked")
 
-// Core is a raft.Raft that can be recorded. Without a tape an input costs one comparison more. Its owner calls one
-// method at a time, and does not move it after Init.
+// Core is a raft.Raft that can be recorded. Without a tape, the overhead is one comparison per input. It is not safe
+// for concurrent use, and must not be moved after Init.
 type Core struct {
 	*raft.Raft
 	tapes []*Tape // Invariant: nil if there is none.
@@ -49,7 +49,7 @@ func (c *Core) draw(n uint64) uint64 {
 	return n
 }
 
-// Record notes on t the core's state, and all inputs until t ends.
+// Record writes the core's state to t, followed by all inputs until t ends.
 func (c *Core) Record(t *Tape) {
 	if c.dropEnded(); len(c.tapes) == tapesMax {
 		t.End(ErrBusy)
@@ -60,7 +60,7 @@ func (c *Core) Record(t *Tape) {
 	c.tapes = append(c.tapes, t)
 }
 
-// EndTapes ends all recordings, because the core gets no more inputs.
+// EndTapes ends all recordings. Call it when the core will get no more inputs.
 func (c *Core) EndTapes(why error) {
 	for _, t := range c.tapes {
 		t.End(why)

@@ -6,21 +6,21 @@ import (
 )
 
 var (
-	// ErrFormat is wrapped if a file is no recording, or one that this version cannot replay.
+	// ErrFormat reports a file that is not a recording, or that this version cannot replay.
 	ErrFormat = errors.New("not a recording that this binary can replay")
-	// ErrDamaged is wrapped if bytes of a recording are not those that were written. The steps before them are good.
+	// ErrDamaged reports a corrupt recording. The steps before the corruption are valid.
 	ErrDamaged = errors.New("the recording is corrupt")
-	// ErrCut is wrapped if a recording lacks its end. The steps that it has are good.
+	// ErrCut reports a truncated recording. The steps that it has are valid.
 	ErrCut = errors.New("the recording is truncated")
-	// ErrBusy ends a tape if the core has as many as it takes. Try again when another recording has ended.
+	// ErrBusy ends a tape if the core already has the maximum number of tapes. Retry when another recording has ended.
 	ErrBusy = errors.New("too many recordings of this member are running")
 )
 
-// DivergedError says that the replay has not done what the member did. Either the code is another, or something
-// other than its inputs has changed the member's core.
+// DivergedError reports that the replay differs from what the member did. Either the code is different, or something
+// other than its inputs changed the member's core.
 type DivergedError struct {
 	Step     Step    // with the outcome that was recorded
-	Replayed Outcome // what the replay has made of it
+	Replayed Outcome // the outcome in the replay
 	Detail   string  // the first difference
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A recording is only appended to, so a crash of its writer leaves a beginning of it:
+// A recording is append-only, so a crash of its writer leaves a prefix of it:
 //
 //	recording = "BALSAREC" | version u8 | ( image | steps ... ) ... | end
 //	frame     = kind u8 | length u32 | body | CRC-32C of all before it in the frame u32

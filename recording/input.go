@@ -39,7 +39,7 @@ type (
 	ReportMachine      struct{ Report raft.MachineReport }
 )
 
-// inputs and messages are recorded by their places in these lists. What is new comes last.
+// inputs and messages are recorded by their positions in these lists. Append new ones at the end.
 var (
 	inputs = []any{
 		Clock{}, Tick{}, Effects{}, Receive{}, Propose{}, Persisted{}, Applied{}, Loaded{}, ReadIndex{}, ReadLease{},
@@ -54,9 +54,10 @@ var (
 	}
 )
 
-// Outcome is what a core has made of an input.
+// Outcome is the result of an input.
 type Outcome struct {
-	// Drawn is what the core has asked for meanwhile, in order: random numbers, and the answers of a raft.Silence.
+	// Drawn holds the values that the core requested during the call, in order: random numbers, and the results of a
+	// raft.Silence.
 	Drawn    []uint64
 	Err      error         // only its text is recorded
 	Term     raft.Term     // of Propose

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// PartsInFile is into how many parts a file's size is best divided, for Options.PartBytes.
+	// PartsInFile is the recommended number of parts per file. Divide the file's size by it to get Options.PartBytes.
 	PartsInFile = 8
 	// endBytes is the room that a file keeps for its last frame.
 	endBytes = 512
@@ -18,18 +18,18 @@ const (
 	syncEvery = time.Second
 )
 
-// Kept says what a file holds.
+// Kept describes the file that Keep wrote.
 type Kept struct {
 	Bytes   int64
 	Dropped bool   // older parts were dropped
 	Ended   string // why the recording has ended
 }
 
-// Keep writes the recording that comes from r to a new file, which only its owner can read. When the file would get
-// larger than bytesMax, its older half is dropped, in whole parts. begun is called when the file has the first image.
+// Keep writes the recording from r to a new file that only its owner can read. When the file would exceed bytesMax, its
+// older half is dropped, in whole parts. begun is called once the file has the first image.
 //
-// If r fails before that, there is no file. If r fails later, as when the member dies, that is the recording's end, and
-// no error.
+// If r fails before that, no file is left. If r fails later, as when the member crashes, the recording ends there
+// without an error.
 func Keep(path string, bytesMax int64, r io.Reader, begun func()) (Kept, error) {
 	frames, err := newFrameReader(r)
 	if err != nil {

@@ -11,21 +11,21 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Step is an input, and what has come of it.
+// Step is an input and its outcome.
 type Step struct {
-	Number uint64    // since the recording began, from 1 on
+	Number uint64    // counted from 1, since the recording started
 	Time   time.Time // by the member's clock
-	// Input is nil where the replay takes the member's state from an image: at the beginning, and after steps that were
-	// missed. Number is then that of the step before.
+	// Input is nil where the replay loads the member's state from an image: at the start, and after dropped steps.
+	// Number is then that of the previous step.
 	Input  Input
 	Missed uint64
-	Values []string // the beginnings of the first commands that Input brings
+	Values []string // prefixes of the first commands in Input
 	Outcome
-	Panic  string      // what the replay has panicked with, if the member has panicked, too
+	Panic  string      // the replay's panic, if the member panicked too
 	Status raft.Status // after the step
 }
 
-// Replay takes the decisions of a recording again.
+// Replay re-executes a recording step by step.
 type Replay struct {
 	Program  string // the member's version, known after the first step
 	NoValues bool
@@ -41,7 +41,7 @@ type Replay struct {
 	drawn  []uint64 // by the core, in this step
 }
 
-// NewReplay begins to read a recording.
+// NewReplay starts to read a recording.
 func NewReplay(r io.Reader) (*Replay, error) {
 	frames, err := newFrameReader(r)
 	if err != nil {
@@ -50,8 +50,8 @@ func NewReplay(r io.Reader) (*Replay, error) {
 	return &Replay{frames: frames}, nil
 }
 
-// Next takes the next step. After the last one of a whole recording it returns io.EOF. Other errors wrap ErrFormat,
-// ErrDamaged or ErrCut, or are a *DivergedError or the reader's. The replay is over after any of them.
+// Next replays the next step. After the last step of a complete recording it returns io.EOF. Other errors wrap
+// ErrFormat, ErrDamaged or ErrCut, or are a *DivergedError or the reader's error. Any error ends the replay.
 func (p *Replay) Next() (Step, error) {
 	for len(p.d.b) == 0 {
 		f, err := p.frames.next()

@@ -24,17 +24,17 @@ const (
 	gatherTime = 5 * time.Millisecond
 )
 
-// Options say what a recording holds.
+// Options configure what a recording holds.
 type Options struct {
 	// NoValues keeps only the sizes of commands. Otherwise the first KiB of each is kept, too.
 	NoValues bool
-	// PartBytes is after how many bytes of steps a new part begins. Zero is 8 MiB. A part has at least as many bytes
-	// of steps as its image has, or the core would do little else than make images.
+	// PartBytes is the number of bytes of steps after which a new part starts. Zero means 8 MiB. A part's steps are at
+	// least as large as its image, or the core would spend most of its time making images.
 	PartBytes int
 }
 
-// Tape is one recording on its way out of a member. If its writer is too slow, it misses steps, and goes on with a new
-// part when there is room again.
+// Tape buffers one recording between a member and a writer. If the writer is too slow, the tape drops steps, and
+// resumes with a new part when the buffer has space again.
 type Tape struct {
 	// Owned by the core's goroutine.
 	options Options
@@ -63,8 +63,8 @@ func NewTape(o Options) *Tape {
 	return t
 }
 
-// Copy writes the recording to w until ctx or the tape ends, and returns why. Unless w has failed, or the recording has
-// never begun, w then has a whole recording.
+// Copy writes the recording to w until ctx or the tape ends, and returns the reason. Unless w failed or the recording
+// never started, w then holds a complete recording.
 func (t *Tape) Copy(ctx context.Context, w io.Writer) error {
 	defer context.AfterFunc(ctx, func() { t.End(context.Cause(ctx)) })()
 	for b, begun := []byte(preamble), false; ; time.Sleep(gatherTime) {
@@ -88,7 +88,7 @@ func (t *Tape) Copy(ctx context.Context, w io.Writer) error {
 	}
 }
 
-// End ends the tape. Any goroutine may call it, and the first reason counts.
+// End ends the tape. Any goroutine may call it, and the first reason wins.
 func (t *Tape) End(why error) {
 	t.why.CompareAndSwap(nil, &why)
 	t.poke()

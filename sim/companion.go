@@ -15,20 +15,19 @@ import (
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
-// Companion is a program's own code beside its machine: what it does on each member with a clock, by proposals and
-// reads, and by asking the same code on other members. Its clients are part of it, too. See Machine.Beside.
+// Companion is application code that runs alongside the state machine on each member. It can use a clock, propose,
+// read, and send requests to its counterparts on other members. It includes its clients. See Machine.Beside.
 type Companion[C, R any] interface {
-	// Start is called when a member's process has started. All that is to happen there later it leaves with the
-	// process.
+	// Start is called when a member's process has started. It schedules all later work through the process.
 	Start(p *Process[C, R])
-	// Lacks is called again and again once nothing goes wrong any more. It says what has to happen yet, and an
-	// empty text when nothing has: from then on nothing of the companion is called. What is lacking for ten
-	// minutes is a failure.
+	// Lacks is polled once all faults are healed. It describes what the companion is still waiting for, or returns ""
+	// when it is done, after which the companion is not called again. The run fails if it is not done within ten
+	// minutes.
 	Lacks() string
 }
 
-// Cluster is what a companion sees from outside: with it clients do what they do, at true time, and a checker
-// judges. Whatever is called later is called one after the other, at the same moments in every run of a seed.
+// Cluster is a companion's view from outside the members, for its clients and checkers, in true simulated time.
+// Scheduled functions run one at a time, and at the same moments in every run of a seed.
 type Cluster[C, R any] struct {
 	trial     *trial[C, R]
 	rand      *rand.Rand
@@ -38,20 +37,20 @@ type Cluster[C, R any] struct {
 	over      bool
 }
 
-// Now is the time since the run began.
+// Now is the time since the run started.
 func (c *Cluster[C, R]) Now() time.Duration { return c.trial.w.Now }
 
-// Rand is what all random decisions must come from.
+// Rand must be the source of all random decisions.
 func (c *Cluster[C, R]) Rand() *rand.Rand { return c.rand }
 
-// ClockDrift is by how much the clocks of two members differ in speed at most, as in balsa.Config.ClockDrift. They
-// can jump, too.
+// ClockDrift is the maximum difference in rate between two members' clocks, as in balsa.Config.ClockDrift. Clocks can
+// also jump.
 func (c *Cluster[C, R]) ClockDrift() float64 {
 	drift := float64(c.trial.w.Knobs.Drift)
 	return (1000+drift)/(1000-drift) - 1
 }
 
-// After calls f after a while.
+// After calls f after the given duration.
 func (c *Cluster[C, R]) After(d time.Duration, f func()) {
 	w := c.trial.w
 	w.With(c.rand, func() {
@@ -63,8 +62,8 @@ func (c *Cluster[C, R]) After(d time.Duration, f func()) {
 	})
 }
 
-// Process returns the process that runs on a member, from 1 on; nil: there is none. Clients reach it as if by its
-// network: give After of the process what it is to do for them.
+// Process returns a member's running process, or nil if it is down. IDs start at 1. To simulate a client's request,
+// pass the handler to the process's After.
 func (c *Cluster[C, R]) Process(id balsa.NodeID) *Process[C, R] {
 	if p := c.processes[id]; p != nil && p.lives() {
 		return p
@@ -72,10 +71,10 @@ func (c *Cluster[C, R]) Process(id balsa.NodeID) *Process[C, R] {
 	return nil
 }
 
-// Members is how many members there can be: their ids are 1 to that.
+// Members is the maximum number of members: their IDs are 1 to that number.
 func (c *Cluster[C, R]) Members() int { return len(c.trial.w.Members) }
 
-// Fail says that something does not hold, and ends the run.
+// Fail reports a violation and ends the run.
 func (c *Cluster[C, R]) Fail(format string, args ...any) {
 	c.trial.w.Fail("Companion", format, args...)
 }
@@ -83,8 +82,8 @@ func (c *Cluster[C, R]) Fail(format string, args ...any) {
 // Tell adds a line to the story of the run, which -v shows with -sim.seed.
 func (c *Cluster[C, R]) Tell(format string, args ...any) { c.trial.w.Tell(format, args...) }
 
-// Process is one process of a member, as a companion sees it. A function that was given to it is called while the
-// process runs, and never once it has died.
+// Process is one process of a member, as a companion sees it. Functions passed to it are called only while the process
+// runs, never after it has crashed.
 type Process[C, R any] struct {
 	cluster     *Cluster[C, R]
 	m           *cluster.Member
@@ -92,19 +91,19 @@ type Process[C, R any] struct {
 	answer      func(question []byte, reply func(answer []byte))
 }
 
-// ID is the member's id.
+// ID is the member's ID.
 func (p *Process[C, R]) ID() balsa.NodeID { return p.m.ID }
 
-// Machine is the machine that executes the member's commands. It may be read.
+// Machine is the member's state machine. It may be read.
 func (p *Process[C, R]) Machine() balsa.StateMachine[C, R] {
 	return p.m.Machine.Embedded.(*visitor[C, R]).machine
 }
 
-// Clock is what the member's clock shows. It never falls. It goes faster or slower than others, stands still while
-// the machine is suspended, and may jump.
+// Clock reads the member's monotonic clock. It drifts against other clocks, stops while the host is suspended, and may
+// jump forward.
 func (p *Process[C, R]) Clock() time.Duration { return p.m.Clock() }
 
-// Leader returns the leader that the member knows, or 0, and the term that it is in.
+// Leader returns the leader that the member knows, or 0, and the member's term.
 func (p *Process[C, R]) Leader() (balsa.NodeID, balsa.Term) {
 	s := p.m.Group.Status()
 	return s.Leader, s.Term
@@ -115,7 +114,7 @@ func (p *Process[C, R]) lives() bool {
 	return runs && !p.cluster.over && p.cluster.trial.w.Failure == nil
 }
 
-// After calls f when a while has passed by the member's clock, or later.
+// After calls f once at least the given duration has passed on the member's clock.
 func (p *Process[C, R]) After(d time.Duration, f func()) { p.at(p.m.Clock()+d, f) }
 
 func (p *Process[C, R]) at(due time.Duration, f func()) {
@@ -141,7 +140,7 @@ func (p *Process[C, R]) then(f func()) func() {
 	}
 }
 
-// Propose is balsa.Node.Propose, except that it gives up after some time.
+// Propose is balsa.Node.Propose with a timeout.
 func (p *Process[C, R]) Propose(command C, then func(R, error)) { p.propose(nil, command, then) }
 
 // Pipeline is a balsa.Pipeline of a process.
@@ -153,7 +152,7 @@ type Pipeline[C, R any] struct {
 // Pipeline is balsa.Node.Pipeline.
 func (p *Process[C, R]) Pipeline() *Pipeline[C, R] { return &Pipeline[C, R]{process: p} }
 
-// Propose is balsa.Pipeline.Propose. It takes any number of commands, and gives each of them up after some time.
+// Propose is balsa.Pipeline.Propose. It accepts any number of commands, each with a timeout.
 func (l *Pipeline[C, R]) Propose(command C, then func(R, error)) {
 	l.process.propose(&l.order, command, then)
 }
@@ -183,7 +182,7 @@ func (p *Process[C, R]) propose(o *host.Order, command C, then func(R, error)) {
 
 var errNotRead = errors.New("the read has not been confirmed")
 
-// Read is balsa.Node.Read of the level Linearizable, except that it gives up after some time.
+// Read is a Linearizable balsa.Node.Read with a timeout.
 func (p *Process[C, R]) Read(then func(error)) {
 	w := p.cluster.trial.w
 	w.With(p.cluster.rand, func() {
@@ -201,11 +200,11 @@ func (p *Process[C, R]) Read(then func(error)) {
 	})
 }
 
-// Answer has f answer what other members ask this process.
+// Answer sets f as the handler of other members' requests to this process.
 func (p *Process[C, R]) Answer(f func(question []byte, reply func(answer []byte))) { p.answer = f }
 
-// Ask asks the companion on another member, over the members' network. If the question or the answer is lost, then
-// is never called.
+// Ask sends a request to the companion on another member, over the members' network. If the request or the response is
+// lost, then is never called.
 func (p *Process[C, R]) Ask(to balsa.NodeID, question []byte, then func(answer []byte)) {
 	other := p.cluster.trial.w.Member(to)
 	p.cluster.talk(p.m, other, func() {

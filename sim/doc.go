@@ -1,18 +1,18 @@
 // Package sim is a deterministic simulator: it runs a whole cluster in one goroutine, and one seed determines the run.
 // This package is stable.
 //
-// The members run package host's own code: each is opened on a disk in memory, joined to a group, and stepped part
-// by part. The simulator takes the place of everything around them: the clock, the network, the disks, the
-// clients, and the order in which anything happens.
+// The members run the real code of package host: each is opened on an in-memory disk, joins a group, and is stepped one
+// component at a time. The simulator replaces everything around them: the clock, the network, the disks, the clients,
+// and the scheduler.
 //
-// For some time anything may go wrong. Members crash at any moment, even in the middle of a write. Disks, links
-// and processes are slow or broken for a while. After every step the simulator checks what must never happen. At
-// the end it mends everything, and checks that the cluster goes on.
+// For a while the simulator injects faults. Members crash at any moment, even in the middle of a write. Disks, links
+// and processes become slow or fail. The simulator checks the safety properties after every step. At the end it heals
+// all faults and checks liveness.
 //
-// The same seed gives the same run. So a failure is one number, and every bug begins as one:
+// The same seed gives the same run, so one number reproduces a failure:
 //
 //	go test ./sim -seeds=1000             # many runs
-//	go test ./sim -run Seeds -seed=42 -v  # one again, told step by step
+//	go test ./sim -run Seeds -seed=42 -v  # replay one, step by step
 //
 // # Many groups
 //
@@ -21,90 +21,87 @@
 //
 //	go test ./sim -run Seeds -workload=groups -seeds=1000
 //
-// # Your own machine
+// # Testing your own state machine
 //
-// Test does all this with the state machine of a program that embeds Balsa, in that program's tests. It compares
-// the members' machines by their answers to commands, because that is what their clients see, and all that Balsa
-// needs of them. Equal machines may write different snapshots: the order of a map may differ, or the version of a
-// compressor. So bytes are compared only if Machine.SameBytes says that they can be. What is in a state and in no
-// answer, Machine.State can show. At the end of a run all members are given some more commands, so that what the
-// run has left in them shows.
+// Test runs the simulator with an application's state machine, in that application's tests. It compares the members'
+// state machines by their replies to commands, because that is what clients see, and all that Balsa requires. Equal
+// state machines may write different snapshots, because of map iteration order or a compressor's version. So bytes are
+// compared only if Machine.SameBytes is set. Machine.State exposes state that no reply reveals. At the end of a run all
+// members apply some more commands, to reveal any divergence that the run has caused.
 //
-// Much of a program is beside its machine: code that has to do with time, or with who leads. Machine.Beside runs
-// such code on each member, with the member's clock and with questions to other members. It also runs the
-// program's clients, which say what must hold.
+// Much application code lives outside the state machine, because it depends on time or on leadership. Machine.Beside
+// runs such code on each member, with the member's clock and with requests to other members. It also runs the
+// application's clients, which check its invariants.
 //
-// Package balsatest tests a machine by itself, and its fields have the same names. It needs fewer commands to find
-// what is simple, and it stops machines at every operation of their disk, which Test does not. Test finds what
-// takes a cluster: commands in batches of any size, snapshots in the middle of everything, clocks that differ.
+// Package balsatest tests a state machine in isolation, and its fields have the same names. It finds simple bugs with
+// fewer commands, and it injects a failure at every disk operation, which Test does not. Test finds bugs that need a
+// cluster: batches of any size, snapshots at any moment, clock drift.
 //
 // # What is checked
 //
-// All the time, over all processes that a member ever has:
+// Continuously, across all restarts of each member:
 //
 //   - A term has one leader, and a member votes once in a term.
-//   - A member says nothing that depends on its disk before that is durable.
+//   - A member sends nothing that depends on its disk before that is durable.
 //   - Where the index and the term of two entries are equal, the entries are equal, and so are the entries before
 //     them.
-//   - What is committed is durable on a majority, was committed by an entry of the leader's own term, and is in the
+//   - A committed entry is durable on a quorum, was committed through an entry of the leader's own term, and is in the
 //     log of every later leader.
-//   - Machines execute each index once, and are in the same state after it.
-//   - After a crash a disk holds what was acknowledged. A member whose disk has failed stops for good.
-//   - A log begins after entry i only where a durable snapshot reaches to i. What is at or before the newest
-//     durable snapshot counts as held.
-//   - Every snapshot that is taken or received is in the state that all machines are in at its index. So is every
-//     machine that continues from one.
-//   - A backup of a running member has all that was committed when it was asked for. A cluster that begins with it,
-//     in spite of crashes, has the same state, and executes no command again that is in it.
-//   - A machine that keeps its state itself goes on from there, executes nothing twice, and is synced before a
-//     snapshot of it counts.
-//   - A transfer of the lead ends within bounded time, and succeeds where nothing is wrong.
-//   - A leader is heard at its intervals, whatever its disk does. If its disk is stuck, it hands over within two
-//     election timeouts, to a member that then serves clients, and without a storm of elections.
-//   - A leader that cannot commit takes no more commands than its quota.
+//   - State machines apply each index once, and have the same state after it.
+//   - After a crash a disk holds everything that was acknowledged. A member whose disk has failed stops permanently.
+//   - A log is compacted up to entry i only if a durable snapshot covers i. Entries that the newest durable snapshot
+//     covers count as stored.
+//   - Every snapshot, taken or received, has the state that all state machines have at its index. So does every state
+//     machine that is restored from one.
+//   - A backup of a running member has everything that was committed when it was requested. A cluster restored from it
+//     has the same state, despite crashes, and does not apply its commands again.
+//   - A durable state machine resumes from its applied index, applies nothing twice, and is synced before a snapshot of
+//     it counts as complete.
+//   - A leadership transfer ends within bounded time, and succeeds in the absence of faults.
+//   - A leader sends heartbeats on time, whatever its disk does. If its disk stalls, it transfers leadership within two
+//     election timeouts, to a member that then serves clients, and without an election storm.
+//   - A leader that cannot commit accepts no more commands than its limit of uncommitted bytes.
 //
 // For clients:
 //
-//   - A proposal that is said to be applied is at the place that its outcome says. One that is refused never takes
-//     effect, and none takes effect twice.
-//   - A read reflects what its level promises. Linearizable and lease reads: everything that was committed before
-//     the read began. AtLeast: the entry that it names. AtMostOld: everything up to its age ago, by the member's
-//     clock. Local: no less than an earlier local read on that member. Monotonic: no less than the member has shown
-//     or answered in any of its lives.
+//   - A proposal reported as applied is at the reported index. A rejected one never takes effect, and none takes effect
+//     twice.
+//   - A read reflects what its consistency level promises. Linearizable and lease reads: everything committed before
+//     the read started. AtLeast: the entry that it names. AtMostOld: everything older than its maximum age, by the
+//     member's clock. Local: no less than an earlier local read on that member. Monotonic: no less than the member has
+//     ever returned, across restarts.
 //
-// While a network stays apart, in any shape:
+// During a lasting partition of any shape:
 //
-//   - A leader stays if a majority hears it and it hears that majority. A leader without such a majority resigns.
-//   - A member that has such a majority is elected if the logs let anybody be elected, and clients are served
-//     there.
+//   - A leader stays in office if it can exchange messages with a quorum. Otherwise it steps down.
+//   - A member with such a quorum is elected if the logs allow any election, and serves clients.
 //
-// At the end, when everything is mended:
+// At the end, when all faults are healed:
 //
-//   - A leader is elected and stays, every call ends, and all members reach the same state.
-//   - Logs are compacted as the options say. A lost chunk holds a snapshot up for no longer than it takes to send
-//     it again.
+//   - A stable leader is elected, every call completes, and all members reach the same state.
+//   - Logs are compacted as configured. A lost chunk delays a snapshot only for as long as it takes to resend it.
 //
-// Package record has a sentence for each of these properties, as failures name them (record.Properties).
+// record.Properties defines each of these properties, under the name that failures use.
 //
-// # The rooms
+// # Package layout
 //
-// The simulator is made of packages. Each imports only those above it in this list:
+// Each of the simulator's packages imports only those above it in this list:
 //
-//	internal/loop      time, sources of randomness, and the hash of all that has happened
-//	plan               what a seed decides, and the names by which people leave parts of it out
-//	record             what a run leaves behind: violations, counts, coverage, trace, story
-//	internal/cluster   members of host's own code on simulated clocks, disks and links
-//	internal/check     what is known of all members together, and the properties
-//	internal/operator  members are added, removed, replaced and mended
+//	internal/loop      time, sources of randomness, and the hash of all events
+//	plan               what a seed determines, and the names by which parts of it are omitted
+//	record             the output of a run: violations, counts, coverage, trace, story
+//	internal/cluster   members that run package host on simulated clocks, disks and links
+//	internal/check     the global view of all members, and the properties
+//	internal/operator  members are added, removed, replaced and repaired
 //	internal/client    clients, sessions and reads
-//	internal/fault     what goes wrong: a table of faults
-//	internal/scene     short plays on a mended cluster: a table of scenes
+//	internal/fault     fault injection: a table of faults
+//	internal/scene     scripted scenarios on a healed cluster: a table of scenes
 //	internal/groups    further groups on the same hosts, with their own clients, operator and checks
-//	internal/hand      what people do to a run by hand, between two of its steps
+//	internal/hand      manual actions on a run, between two of its steps
 //	internal/shrink    smaller runs that fail in the same way
-//	internal/whole     a run from its beginning to its end
-//	guided             a run that goes on step by step
+//	internal/whole     a run from start to end
+//	guided             a run that advances step by step
 //	sim                Run, Test and Shrink
 //
-// Begin to read at internal/whole. Each package's text says how something is added to it.
+// Start reading at internal/whole. Each package's comment says how to extend it.
 package sim

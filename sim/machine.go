@@ -18,87 +18,83 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Machine is a state machine of a program that embeds Balsa, for Test. Command is needed, and either New or Disk.
-// The other fields have more checked. Fields that package balsatest also has mean the same here.
+// Machine describes an application's state machine for Test. Command is required, and either New or Disk. The other
+// fields enable more checks. Fields that package balsatest also has mean the same here.
 type Machine[C, R any] struct {
-	// New returns a machine that has executed nothing. It returns another one at every call: each start of each
-	// member has one.
+	// New returns a new, empty state machine. It is called each time a member starts.
 	New func() balsa.StateMachine[C, R]
-	// Command makes a random command. It makes commands of every kind, over so few keys that they meet. What it
-	// makes depends on the generator that it is given, and on nothing else.
+	// Command generates a random command. It should generate every kind of command, over few enough keys that commands
+	// conflict. It must depend only on the generator that it is given.
 	Command func(*rand.Rand) C
 
-	// Model returns a function that says how each command must be answered. That function is given all commands
-	// once, in the order of the log. Without a Model, Test only checks that all members give the same answers, not
-	// that these are right.
+	// Model returns a reference implementation: a function that gives the expected reply to each command. It receives
+	// every command once, in log order. Without a Model, Test checks only that all members give the same replies, not
+	// that these are correct.
 	Model func() func(balsa.Entry[C, R]) R
-	// Equal compares two answers to one command; reflect.DeepEqual by default.
+	// Equal compares two replies to one command. The default is reflect.DeepEqual.
 	Equal func(a, b R) bool
-	// State returns a copy of what readers can see of a machine's state. Test compares it by reflect.DeepEqual. By
-	// default only answers are compared.
+	// State returns a copy of the state that readers can see. Test compares it with reflect.DeepEqual. By default only
+	// replies are compared.
 	State func(balsa.StateMachine[C, R]) any
-	// SameBytes says that machines of equal state write snapshots of equal bytes. Then Test checks that. Balsa
-	// does not need it.
+	// SameBytes declares that state machines with equal state write byte-identical snapshots. Test then checks it.
+	// Balsa does not require it.
 	SameBytes bool
-	// Disk takes the place of New for a machine that is a balsa.Durable. It returns an empty disk, another one at
-	// every call. Each member has one disk. When a member dies, Disk.Crash is called, and at its next start
-	// Disk.Open.
+	// Disk replaces New for a state machine that implements balsa.Durable. It returns a new, empty disk on every call.
+	// Each member has one disk. Disk.Crash is called when the member crashes, and Disk.Open when it restarts.
 	//
-	// If the disk has a Disk.Room, as those of Memory do, it is full at times. Whatever was called then, Disk.Open
-	// included, the machine must return an error that wraps the disk's, syscall.ENOSPC. Its member stops, and is
-	// started again until there is room. A machine that ignores the error promises what is not on its disk.
+	// If the disk has a Disk.Room, as those of Memory do, it is sometimes full. Whichever method hits that, Disk.Open
+	// included, must return an error that wraps the disk's syscall.ENOSPC. The member stops, and is restarted until
+	// there is free space. A state machine that ignores the error claims durability for data that is not on disk.
 	Disk func() balsatest.Disk[C, R]
-	// FindsRot says that machines notice when they read bytes from their Disk that are not what they wrote, by
-	// checksums for example. Then Test damages bytes that were synced, with Disk.Rot.
+	// FindsRot declares that the state machine detects corruption of its Disk, with checksums for example. Test then
+	// corrupts synced bytes with Disk.Rot.
 	//
-	// A machine that notices may return any error, from Disk.Open or later. It is given an empty disk at the next
-	// start. Or it goes on from an earlier place up to which everything is sound, although it was synced later.
-	// The member's snapshot and log then bring it forward. Other answers, another state or a panic are failures.
-	// State may return an error if it cannot be read.
+	// A state machine that detects corruption may return any error, from Disk.Open or later, and gets an empty disk at
+	// the next start. Alternatively it may resume from an earlier index up to which its data is intact, even if it was
+	// synced later. It then catches up from the member's snapshot and log. Different replies, a different state or a
+	// panic are failures. State may return an error if the state cannot be read.
 	FindsRot bool
-	// DiskErrors has a Disk fail at times, by Disk.FailAt, from any operation of Apply, Sync or Restore on. The machine
-	// may return any error then. Its member dies after the call, so this is a crash at any moment, too.
+	// DiskErrors injects I/O errors with Disk.FailAt, starting at any operation of Apply, Sync or Restore. The state
+	// machine may then return any error. Its member crashes after the call, so this also tests a crash at any moment.
 	DiskErrors bool
-	// Beside returns what runs beside the machines, and its clients: code that has to do with time and with who
-	// leads. It is called at the beginning of each run. None by default.
+	// Beside returns the application code that runs alongside the state machines, and its clients: code that depends on
+	// time or on leadership. It is called at the start of each run. The default is none.
 	Beside func(*Cluster[C, R]) Companion[C, R]
-	// RealTime says that machines see the computer's clock. By default they see the simulator's. So a machine that
-	// depends on time.Now differs from the others by the time between their executions of a command, and does so
-	// in every run of a seed.
+	// RealTime lets state machines see the real clock. By default they see the simulator's, so a state machine that
+	// depends on time.Now diverges by the time between the members' applications of a command, and does so in every run
+	// of a seed.
 	//
-	// On the simulator's clock, the rules of testing/synctest hold: a machine's goroutines should end with its
-	// Close method, and what they wait for must have been made by the machine. Machines on a Disk always see the
-	// computer's clock.
+	// On the simulator's clock the rules of testing/synctest apply: a state machine's goroutines should exit when it is
+	// closed, and may block only on objects that it created. State machines on a Disk always see the real clock.
 	RealTime bool
 }
 
-// Test runs clusters whose members execute the machine, with everything going wrong that package sim can bring
-// about. It fails t if a member answers a command otherwise than another machine or the model does; if a machine
-// differs from what its snapshot was taken of; if a machine panics or returns an error; or if anything else that
-// package sim checks does not hold. See the example.
+// Test runs clusters of the given state machine under every fault that package sim can inject. It fails t if a member's
+// reply differs from another member's or the model's; if a restored state machine differs from the snapshot's source;
+// if a state machine panics or returns an error; or if any other property that package sim checks is violated. See the
+// example.
 //
-// It runs the seeds from o.Seed on, or from 1. It ends after 50 seeds, or after two seconds if it has run at least
-// 15. These flags of go test change that. They exist only in programs that go test has built, and only for
-// packages that use sim:
+// It runs consecutive seeds, starting at o.Seed or at 1. It stops after 50 seeds, or after two seconds if it has run at
+// least 15. These go test flags change that. They exist only in test binaries of packages that use sim:
 //
 //	-sim.seed=7     seed 7 and no other; with -v, step by step
-//	-sim.seeds=500  so many seeds, however long it takes
-//	-sim.shrink=1m  how long to look for a smaller run that fails in the same way; 2s by default, 0 for not at all
+//	-sim.seeds=500  this many seeds, however long it takes
+//	-sim.shrink=1m  how long to shrink a failing run; 2s by default, 0 disables shrinking
 //
-// A failure begins with a summary on one screen, which docs/internals/reading-a-failure.md explains. It is of a smaller
-// run if there is one. Then comes a line that runs that again, with flags that leave out what the failure does not
-// need (-sim.members, -sim.duration, -sim.faults, -sim.without, -sim.only, -sim.add).
+// A failure starts with a one-screen summary, which docs/internals/reading-a-failure.md explains. It describes the
+// shrunk run, if there is one. A command line that reproduces the run follows, with flags that omit what the failure
+// does not need (-sim.members, -sim.duration, -sim.faults, -sim.without, -sim.only, -sim.add).
 //
-// The same seed is the same run as long as the machine and Command are not changed, and depend on nothing but what
-// they are given. A machine that depends on something else may pass sometimes, so -sim.seed runs the seed up to
-// ten times. A machine that has a method Close() error is closed at the end of the run.
+// A seed reproduces its run as long as the state machine and Command are unchanged and deterministic. A
+// nondeterministic state machine may sometimes pass, so -sim.seed runs the seed up to ten times. A state machine that
+// has a method Close() error is closed at the end of the run.
 //
-// The machines execute what is proposed, with sessions and without. Beside them each member has a table of
-// registers, whose writes and reads at all levels are checked (see the package's text). Together, the two make
-// what clients see linearizable: an answer is what the commands before it in the log lead to, and no command comes
-// before one that already had its answer when it was called.
+// Commands are proposed both with and without sessions. Each member also has a table of registers, whose writes and
+// reads are checked at all consistency levels (see the package comment). Together these checks show that clients see a
+// linearizable history: each reply follows from the commands before it in the log, and no command is ordered before one
+// that had completed when it was called.
 //
-// Large states make slow runs. Machines should begin empty, and commands should be small.
+// Large states make runs slow. State machines should start empty, and commands should be small.
 func Test[C, R any](t *testing.T, m Machine[C, R], o Options) {
 	t.Helper()
 	if err := find(t, m, o, *flags); err != nil {

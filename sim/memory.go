@@ -14,12 +14,11 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// Memory returns disks in memory, for Machine.Disk and for balsatest.Durable. The function open opens the machine
-// that is on a disk, or makes a new one if there is none.
+// Memory returns in-memory disks, for Machine.Disk and for balsatest.Durable. The function open opens the state machine
+// on a disk, or creates a new one if the disk is empty.
 //
-// A crash keeps any part of what was not synced: each sector of 512 bytes, each size and each name, or some bytes
-// of a sector. What it keeps depends on nothing but what was done to the disk before. So a run that fails, fails
-// again.
+// A crash keeps an arbitrary subset of the unsynced state: each 512-byte sector, file size and name, or part of a
+// sector. The subset depends only on the disk's earlier operations, so failures are reproducible.
 func Memory[C, R any](open func(disk vfs.FS) (balsa.StateMachine[C, R], error)) func() balsatest.Disk[C, R] {
 	return func() balsatest.Disk[C, R] {
 		d := &memory{fs: memfs.New()}

@@ -11,20 +11,20 @@ import (
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
-// Run runs one cluster and checks it. If a property does not hold, the error is a *Violation, and the report is of
-// the run so far.
+// Run simulates one cluster and checks it. If a property is violated, the error is a *Violation, and the report covers
+// the run up to that point.
 func Run(o Options) (*Report, error) {
 	r, _, err := run(o, plan.Attempt{}, nil)
 	return r, err
 }
 
-// Shrink makes a failing run smaller. It runs o, which must fail, and then tries runs with less, for about as long
-// as limit. It returns the smallest that fails for the same reason.
+// Shrink minimizes a failing run. It runs o, which must fail, and then tries smaller runs for about limit. It returns
+// the smallest that fails for the same reason.
 //
-// It leaves out kinds of faults, clients, time, members, single faults and single turns of clients, and makes
-// simple what can be (delta debugging: Zeller and Hildebrandt, 2002). The smallest run may have another seed: with
-// the same options, some seeds fail sooner. If progress is not nil, it is called with the size of each smaller
-// run. Shrink returns an error if o does not fail.
+// It removes kinds of faults, clients, time, members, individual faults and client turns, and applies simplifications
+// (delta debugging: Zeller and Hildebrandt, 2002). The smallest run may have a different seed, because with the same
+// options some seeds fail sooner. If progress is not nil, it is called with the size of each smaller run. Shrink
+// returns an error if o does not fail.
 func Shrink(o Options, limit time.Duration, progress func(Size)) (*Shrunk, error) {
 	try := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, nil) }
 	return shrink.Search(o, limit, progress, try, runtime.GOMAXPROCS(0))

@@ -1,16 +1,15 @@
 // Package trace breaks down the latency of a write: the steps it takes through the members of a cluster, and the
 // duration of each. This package is stable.
 //
-// A member that is given a Tracer tells it of each step, with the places in the log that it is about; one that is
-// not given one does nothing for it. A Recorder is a Tracer that keeps what it is told with the time. Ways puts
-// together what the recorders of all members have kept, with the calls that were made, and finds for each write
-// which steps it waited for: the leader's disk and the followers work at the same time, and of those that lead to
-// a majority only the slowest one counts.
+// A member with a Tracer reports each step to it, with the log indexes involved. Without a Tracer there is no overhead.
+// A Recorder is a Tracer that stores these reports with timestamps. Ways joins the records of all members with the
+// calls that were made, and finds each write's critical path: the leader's disk and the followers work in parallel, and
+// of those needed for a quorum only the slowest counts.
 //
 //	recorders -> []Hop --+
 //	                     +-> Ways -> []Way -> Summarize -> Summary
 //	callers  -> []Call --+
 //
-// The times of all members are compared with each other, so they must come from one clock: the members are in one
-// process, or in a simulation.
+// Timestamps are compared across members, so they must come from one clock: the members must run in one process, or in
+// a simulation.
 package trace

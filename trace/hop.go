@@ -6,38 +6,38 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Step is a place on the way of a write. ARCHITECTURE.md tells that way.
+// Step is a point on the write path. ARCHITECTURE.md describes that path.
 type Step uint8
 
-// The steps inside a member. Those without places in the log are about what the member's next step says that has them.
+// The steps inside a member. A step without indexes refers to the entries of the member's next step that has them.
 const (
-	// Taken: the shard has taken what had come in. Without places.
+	// Taken: the shard has dequeued its input. No indexes.
 	Taken Step = iota + 1
-	// Stepped: the core has been given it. Without places.
+	// Stepped: the Raft core has processed the input. No indexes.
 	Stepped
-	// HandedOut: the log's writer and the connections to the peers are about to be given entries First to Last.
+	// HandedOut: entries First to Last are about to be passed to the WAL writer and the peer connections.
 	HandedOut
-	// Begun: the log's writer begins to write First to Last.
+	// Begun: the WAL writer starts to write First to Last.
 	Begun
-	// Written: the log's file has them, but may have them in memory only. Without places.
+	// Written: the entries are in the WAL file, but not yet synced. No indexes.
 	Written
 	// Synced: First to Last are durable on this member.
 	Synced
-	// Matched: this member's core knows that all up to Last is durable here.
+	// Matched: this member's Raft core knows that all entries up to Last are durable here.
 	Matched
-	// Sent: the connection to Peer begins to write First to Last.
+	// Sent: the connection to Peer starts to write First to Last.
 	Sent
-	// Received: First to Last have come from Peer.
+	// Received: First to Last have arrived from Peer.
 	Received
-	// Acknowledged: the connection to Peer begins to write that all up to Last is durable here.
+	// Acknowledged: the connection to Peer starts to write the acknowledgement of all entries up to Last.
 	Acknowledged
-	// Heard: Peer has said that all up to Last is durable there.
+	// Heard: Peer's acknowledgement of all entries up to Last has arrived.
 	Heard
-	// Committed: the core knows that First to Last are.
+	// Committed: the Raft core knows that First to Last are committed.
 	Committed
-	// Applying: the state machine is about to execute First to Last.
+	// Applying: the state machine is about to apply First to Last.
 	Applying
-	// Applied: it has.
+	// Applied: the state machine has applied them.
 	Applied
 
 	stepCount
@@ -51,19 +51,19 @@ func (s Step) String() string {
 		"sent", "received", "acknowledged", "heard", "committed", "applying", "applied"}[s]
 }
 
-// Hop says that entries have come to a step.
+// Hop records that entries have reached a step.
 type Hop struct {
-	At         time.Duration // since a moment that is the same for all members; set by the Tracer
+	At         time.Duration // since an epoch that all members share; set by the Tracer
 	Step       Step
 	Group      raft.GroupID
 	Node, Peer raft.NodeID
-	// First and Last are both zero for steps without places. First alone is zero for steps that are about all up
-	// to Last.
+	// First and Last are both zero for steps without indexes. Only First is zero for steps that cover all entries up to
+	// Last.
 	First, Last raft.Index
 }
 
-// Tracer is told of each hop of a member, by the part of it that makes the hop, at that moment. It must not block
-// or call the member.
+// Tracer receives each hop of a member, synchronously, from the component that makes it. It must not block or call the
+// member.
 type Tracer interface {
 	Hop(h Hop)
 }

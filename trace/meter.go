@@ -6,49 +6,49 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Part is a part of a member's work whose time can be measured.
+// Part is a stage of a member's work whose latency is measured.
 type Part uint8
 
-// What a write waits for, one after the other: Gathering, Agreeing and Executing.
+// A write waits for Gathering, Agreeing and Executing, in that order.
 const (
-	// Gathering: a command waited on the member that it was given to until it went into the log, or to the leader: for
-	// others to go with it, for a busy disk, or for a leader. Of those that go together it is told of the first.
+	// Gathering: the time from a command's submission until it was appended to the log or forwarded to the leader. It
+	// waits for batching, a busy disk, or a leader. Only the first command of a batch is measured.
 	Gathering Part = iota + 1
-	// Agreeing: entries waited on the leader until a majority had them on disk.
+	// Agreeing: the time that entries waited on the leader until a quorum had them on disk.
 	Agreeing
-	// Executing: committed entries waited for the state machine, and it executed them.
+	// Executing: the time that committed entries waited for the state machine, plus the time to apply them.
 	Executing
 
-	// Storing: entries were made durable on the leader, with the wait until its disk was done with those before them.
+	// Storing: the time to make entries durable on the leader, including the wait for earlier writes.
 	Storing
-	// Acknowledging: the leader waited until Peer had entries on disk. Where that takes long and a Ping of Peer
-	// does not, Peer's disk is slow, or its processors are busy.
+	// Acknowledging: the time that the leader waited until Peer had entries on disk. If it is high while Peer's Ping is
+	// not, Peer's disk is slow or its CPUs are busy.
 	Acknowledging
-	// Ping: Peer answered a ping, which was sent after everything that waited for it. All members ping each other.
+	// Ping: the round-trip time of a ping to Peer, which is queued behind other messages. All members ping each other.
 	Ping
 
-	// Writing: the log's file took a batch, which it may have in memory only.
+	// Writing: the time to write a batch to the WAL, without the fsync.
 	Writing
-	// Syncing: the disk made a batch durable, after Writing.
+	// Syncing: the time of the fsync after Writing.
 	Syncing
-	// Saving is both.
+	// Saving: Writing plus Syncing.
 	Saving
-	// Stalling: this member did nothing for so long, though it leads and had heartbeats to send: its processors
-	// are busy, or the machine stood still.
+	// Stalling: the time for which this member, as leader, made no progress although heartbeats were due. Its CPUs were
+	// busy, or the host was paused.
 	Stalling
 
-	// Snapshotting: a snapshot of the state machine was written, with the rests that others are left.
+	// Snapshotting: the time to write a snapshot of the state machine, including pauses that yield to other work.
 	Snapshotting
-	// Sending: Peer was sent a snapshot, and has it.
+	// Sending: the time to send a complete snapshot to Peer.
 	Sending
-	// SendingFailed: Peer was being sent a snapshot, which has ended before Peer had it.
+	// SendingFailed: a snapshot transfer to Peer ended before it was complete.
 	SendingFailed
-	// Receiving: this member was sent a snapshot by Peer, and has it.
+	// Receiving: the time to receive a complete snapshot from Peer.
 	Receiving
-	// ReceivingFailed: this member could not store what it was being sent of a snapshot by Peer.
+	// ReceivingFailed: this member failed to store a snapshot that Peer was sending.
 	ReceivingFailed
 
-	// Parts is the first that is none.
+	// Parts is one more than the last valid Part.
 	Parts
 )
 
@@ -61,15 +61,14 @@ func (p Part) String() string {
 		"snapshotting", "sending", "sending failed", "receiving", "receiving failed"}[p]
 }
 
-// Meter is told how long the parts of a member's work take.
+// Meter receives the latencies of a member's work.
 //
-// Entries that go on together count once, and while Agreeing, Storing or Acknowledging is measured, later entries
-// are not: so a Meter costs next to nothing, and hears how long a write waits, not how many do. A single caller
-// that makes one write after the other has each of them measured.
+// The measurements are samples: a batch counts once, and while Agreeing, Storing or Acknowledging is being measured,
+// later entries are not. A Meter therefore costs almost nothing, and shows latency, not throughput. A single caller
+// that writes sequentially has every write measured.
 //
-// Took is called by the part of the member that does the work, at the same time as others. It must not block or
-// call the member.
+// Took is called concurrently, by the components that do the work. It must not block or call the member.
 type Meter interface {
-	// Took says that part took so long. peer is zero but for the parts that name one.
+	// Took reports the duration of part. peer is zero unless the part involves a peer.
 	Took(part Part, peer raft.NodeID, took time.Duration)
 }

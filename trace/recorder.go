@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Recorder is a Tracer that keeps up to so many hops, and then none.
+// Recorder is a Tracer that stores hops up to a fixed capacity, and drops the rest.
 type Recorder struct {
 	start time.Time
 
@@ -15,7 +15,7 @@ type Recorder struct {
 	lost int // that there was no room for
 }
 
-// NewRecorder returns a recorder whose times count from start. Use one for each member: they are told at the same time.
+// NewRecorder returns a recorder whose times count from start. Use one per member, because members report concurrently.
 func NewRecorder(start time.Time, hopsMax int) *Recorder {
 	return &Recorder{start: start, max: hopsMax}
 }
@@ -32,7 +32,7 @@ func (r *Recorder) Hop(h Hop) {
 	r.hops = append(r.hops, h)
 }
 
-// Take returns what was kept since the last Take, and how many hops there was no room for.
+// Take returns the hops stored since the last Take, and the number that were dropped.
 func (r *Recorder) Take() (hops []Hop, lost int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

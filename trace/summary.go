@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Summary is what many ways say together.
+// Summary aggregates the latencies of many writes.
 type Summary struct {
 	Ways     int
-	P50, P99 time.Duration // of the whole way
+	P50, P99 time.Duration // end to end
 	Legs     [LegCount]LegSummary
-	// DiskShare is the share of the writes that were committed when the leader's disk had them.
+	// DiskShare is the fraction of writes whose commit waited for the leader's disk.
 	DiskShare float64
 }
 
-// LegSummary is about one leg of many ways.
+// LegSummary aggregates one leg over many writes.
 type LegSummary struct {
 	P50, P99 time.Duration
-	// Share of all the time that callers waited. The shares of all legs come to one.
+	// Share is the leg's fraction of the callers' total wait. The shares of all legs sum to one.
 	Share float64
 }
 
-// Summarize puts ways together. The shares of the legs of a branch count only where it was what the write waited for.
+// Summarize aggregates ways. The legs of a branch count toward the shares only where it was on the critical path.
 func Summarize(ways []Way) Summary {
 	s := Summary{Ways: len(ways)}
 	if len(ways) == 0 {

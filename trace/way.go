@@ -8,10 +8,10 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Leg is a part of a write's way, named after the step that it ends with.
+// Leg is a segment of the write path, named after the step that ends it.
 type Leg int
 
-// The legs, in their order. Those of the leader's disk and those of a follower begin at the same moment.
+// The legs, in order. Those of the leader's disk and those of a follower start at the same moment.
 const (
 	LegTaken Leg = iota
 	LegStepped
@@ -39,16 +39,15 @@ const (
 	LegCount
 )
 
-// Way is how one write went: how long each leg of it was.
+// Way is the latency breakdown of one write: the duration of each leg.
 type Way struct {
 	Call
 	Legs [LegCount]time.Duration
-	// Disk says that the write was committed when the leader's disk had it, and not when a follower had answered:
-	// the majority waited for it.
+	// Disk reports that the leader's disk, not a follower's acknowledgement, completed the write's quorum.
 	Disk bool
 }
 
-// Waited reports whether the write's caller waited for the leg, and not for what went on at the same time.
+// Waited reports whether the leg was on the write's critical path.
 func (w *Way) Waited(l Leg) bool {
 	switch {
 	case l >= LegBegun && l <= LegMatched:
@@ -59,8 +58,8 @@ func (w *Way) Waited(l Leg) bool {
 	return true
 }
 
-// Ways finds the ways of calls that were made of the leader. The follower of a way is the one that answered last
-// of those that the majority took. Calls whose hops are not all there are left out.
+// Ways computes the latency breakdown of calls made on the leader. A way's follower is the last one needed for the
+// quorum. Calls with missing hops are omitted.
 func Ways(leader raft.NodeID, voters int, hops []Hop, calls []Call) (ways []Way) {
 	spans := spansOf(hops)
 	for _, call := range calls {

@@ -14,7 +14,7 @@ func OS() FS { return osFS{} }
 
 type osFS struct{}
 
-// Files hold what clients stored, so only their owner may read them.
+// Files hold client data, so only their owner may read them.
 const (
 	filePerm = 0o600
 	dirPerm  = 0o700

@@ -6,17 +6,17 @@
 //	a, b := net.Host("a"), net.Host("b")
 //	l, err := b.Listen(ctx, "tcp", "b:80")       // a Host listens and dials as net.ListenConfig and net.Dialer do
 //	conn, err := a.DialContext(ctx, "tcp", "b:80")
-//	net.OneWay("a", "b", memnet.Link{Down: true}) // b hears nothing of a any more, and a still hears b
+//	net.OneWay("a", "b", memnet.Link{Down: true}) // nothing from a reaches b, but b still reaches a
 //	net.BothWays("a", "b", memnet.Link{Delay: 20 * time.Millisecond})
 //
-// Connections behave as those of TCP do:
+// Connections behave like TCP connections:
 //
-//   - Bytes arrive whole and in order, or the connection ends. While a link is down what was sent waits, and arrives
-//     once the link is mended, unless somebody has given up the connection.
-//   - A bounded number of bytes is under way. When there are more, Write waits.
-//   - A connection that is closed with bytes that were not read is reset, and the other end loses what it has not read.
-//   - Where nobody listens a connection is refused. Where a link is down, or a host has crashed, the dialler gets no
-//     answer until its context ends.
+//   - Bytes arrive intact and in order, or the connection ends. While a link is down, sent data is queued. It arrives
+//     once the link is healed, unless either side has abandoned the connection.
+//   - The number of bytes in flight is bounded. Beyond that, Write blocks.
+//   - Closing a connection that has unread data resets it, and the other end loses the data that it has not read.
+//   - A connection to an address without a listener is refused. If the link is down or the host has crashed, the dial
+//     blocks until its context ends.
 //
-// It does not lose, reorder or change single bytes, and knows no UDP.
+// The network does not drop, reorder or corrupt individual bytes, and does not support UDP.
 package memnet

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Host is a computer on a network, as its programs see it.
+// Host is a host on a Network.
 type Host struct {
 	net       *Network
 	name      string
@@ -57,7 +57,7 @@ func (h *Host) any() int {
 	}
 }
 
-// Listen listens at an address, host:port. The host is h's name, or none; port 0 is any that is free.
+// Listen listens on an address, host:port. The host must be h's name or empty. Port 0 picks a free port.
 func (h *Host) Listen(ctx context.Context, network, at string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -164,9 +164,9 @@ func noAnswer(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Crash ends h as a loss of power does. Its programs can neither speak nor hear any more, and nobody is told: the other
-// ends of its connections stay open. What was under way is lost. From then on Network.Host returns another host with
-// that name, as after a start.
+// Crash simulates a power failure of h. It can no longer send or receive, and its peers are not notified: their ends of
+// its connections stay open. Data in flight is lost. From then on Network.Host returns a new host with that name, as
+// after a reboot.
 func (h *Host) Crash() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

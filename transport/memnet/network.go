@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Network is a network. It is safe for concurrent use.
+// Network is an in-memory network. It is safe for concurrent use.
 type Network struct {
 	mu      sync.Mutex // guards everything here, and all hosts, listeners and connections
 	changed sync.Cond  // signalled when a link, a host or a listener has changed
@@ -18,11 +18,11 @@ type Network struct {
 // way is from one host to another.
 type way struct{ from, to string }
 
-// Link is what one host's packets meet on their way to another one. The zero Link is a good one.
+// Link is the condition of the path from one host to another. The zero Link is healthy.
 type Link struct {
 	// Down: nothing arrives.
 	Down bool
-	// Delay is how long it takes to arrive.
+	// Delay is the one-way latency.
 	Delay time.Duration
 }
 
@@ -38,7 +38,7 @@ func New() *Network {
 	return n
 }
 
-// Host returns the host with that name, which it makes if there is none, or if it has crashed.
+// Host returns the host with that name. It creates one if there is none, or if the last one has crashed.
 func (n *Network) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -51,14 +51,14 @@ func (n *Network) Host(name string) *Host {
 	return h
 }
 
-// OneWay makes the link from one host to another what l says. The way back stays as it is.
+// OneWay sets the link from one host to another to l. The reverse direction is unchanged.
 func (n *Network) OneWay(from, to string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.set(way{from, to}, l)
 }
 
-// BothWays makes the links between two hosts what l says.
+// BothWays sets the links in both directions between two hosts to l.
 func (n *Network) BothWays(a, b string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -8,15 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/must"
 )
 
-// CrashConfig says what of the unsynced state a crash keeps.
+// CrashConfig determines how much of the unsynced state survives a crash.
 type CrashConfig struct {
-	// Probability is that of each unsynced sector, size and name to survive: 0 loses all of it, 1 keeps all of it.
+	// Probability is the probability that each unsynced sector, size and name survives: 0 loses all, 1 keeps all.
 	Probability float64
-	// Tear is the probability of an unsynced sector that survives to do so in part only: some of its bytes, up to
-	// some place or from there on, are those that were there before. The disk need not write a sector in one
-	// piece.
+	// Tear is the probability that a surviving unsynced sector is torn: a prefix or a suffix of it keeps the old bytes.
+	// A disk need not write a sector atomically.
 	Tear float64
-	// Rand decides. It may be nil if Probability is 0 or 1 and Tear is 0.
+	// Rand is the source of randomness. It may be nil if Probability is 0 or 1 and Tear is 0.
 	Rand *rand.Rand
 }
 
@@ -61,8 +60,8 @@ func differ(a, b *sector) (first, end int) {
 	return first, end
 }
 
-// Crash is CrashClone for processes that still run, as in a test. Whatever they do on d from now on fails with
-// ErrCrashed, so the clone has all that they were ever told is durable.
+// Crash is CrashClone for code that keeps running, as in a test. All later operations on d fail with ErrCrashed, so the
+// clone has everything that was ever reported as durable.
 func (d *FS) Crash(c CrashConfig) *FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,8 +69,8 @@ func (d *FS) Crash(c CrashConfig) *FS {
 	return d.crashCloneLocked(c)
 }
 
-// CrashClone returns a possible state of the disk after the machine lost power now, without hook and locks. d goes on
-// as it is.
+// CrashClone returns a possible state of the disk after a power failure now. The clone has no hook and no locks. d is
+// not affected.
 func (d *FS) CrashClone(c CrashConfig) *FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,8 +105,8 @@ func (d *FS) crashCloneLocked(c CrashConfig) *FS {
 	return clone
 }
 
-// KillClone returns the disk as the next process finds it after this one died: nothing is lost, nothing has become
-// durable, and the locks are free. It has no hook. d goes on as it is.
+// KillClone returns the disk as the next process finds it after this one was killed: nothing is lost, nothing has
+// become durable, and the locks are released. The clone has no hook. d is not affected.
 func (d *FS) KillClone() *FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()

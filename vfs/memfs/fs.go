@@ -314,7 +314,7 @@ func (d *FS) roomLocked() int64 {
 	return max(room, 0)
 }
 
-// Flip inverts the bits of mask in one stored byte, in the programs' view and on the platter: rot, for tests.
+// Flip inverts the bits of mask in one stored byte, in both the visible and the durable state, to simulate corruption.
 func (d *FS) Flip(name string, offset int64, mask byte) error {
 	name = path.Clean(name)
 	d.mu.Lock()
@@ -331,7 +331,7 @@ func (d *FS) Flip(name string, offset int64, mask byte) error {
 	return nil
 }
 
-// String lists the files with their sizes, a line each: names and contents that a crash may lose are marked with *.
+// String lists the files with their sizes, one per line. Names and contents that a crash may lose are marked with *.
 func (d *FS) String() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

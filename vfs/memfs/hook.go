@@ -32,16 +32,16 @@ var opNames = [...]string{
 
 func (o Op) String() string { return opNames[o] }
 
-// Hook is called before every operation, with the name that it is about (a rename's old one, and of an open file
-// the one that it has now). An error fails the operation, which then has no effect, except that a Sync that fails
-// gives up what it was to sync. A hook may use the disk, but each use calls it again.
+// Hook is called before every operation, with the file's name (the old name for a rename, the current name for an open
+// file). An error fails the operation, which then has no effect, except that a failed Sync abandons the data it was to
+// sync. A hook may use the disk, but each use calls the hook again.
 type Hook func(op Op, name string) error
 
 var (
-	// ErrCrashed is what operations fail with on a machine that has lost power.
+	// ErrCrashed is the error of operations on a disk that has lost power.
 	ErrCrashed = errors.New("the machine has crashed")
-	// ErrPretend makes an operation report success without doing anything, when a hook returns it: a disk that
-	// loses a write, or that does not flush its cache. Not for Create, Open and ReadAt.
+	// ErrPretend, when a hook returns it, makes an operation report success without doing anything. It simulates a lost
+	// write, or a disk that does not flush its cache. It is not valid for Create, Open and ReadAt.
 	ErrPretend = errors.New("pretend")
 )
 
@@ -52,8 +52,8 @@ func (d *FS) SetHook(f Hook) {
 	d.hook = f
 }
 
-// Fault is a hook that fails the N-th operation, counted from 1, with Err, and if it is Final all later ones. To try a
-// program at each of its operations, run it with N = 1, 2, ... until Fired returns false.
+// Fault is a hook that fails the N-th operation, counted from 1, with Err, and all later ones too if Final is set. To
+// inject a failure at each operation of some code, run it with N = 1, 2, ... until Fired returns false.
 type Fault struct {
 	N     int
 	Err   error
@@ -64,7 +64,7 @@ type Fault struct {
 	count int
 }
 
-// Hook is to be set with SetHook.
+// Hook is the function to pass to SetHook.
 func (f *Fault) Hook(op Op, name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,7 +78,7 @@ func (f *Fault) Hook(op Op, name string) error {
 	return nil
 }
 
-// Fired reports whether there were N operations.
+// Fired reports whether the N-th operation was reached.
 func (f *Fault) Fired() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
