@@ -1,11 +1,11 @@
-// Command counter is the smallest complete program with Balsa: three members that count together. Any of them can be
-// killed at any moment, or all of them at once: what was answered stays counted.
+// Command counter is the smallest complete Balsa application: a counter replicated on three members. Kill any of them
+// at any moment, or all at once: no acknowledged addition is lost.
 //
 //	go run ./examples/counter        # all three in one process, for a first look
 //	curl -d add=5 127.0.0.1:8001     # prints the new count
-//	curl 127.0.0.1:8002              # prints the count; any member can be asked for anything
+//	curl 127.0.0.1:8002              # prints the count; any member serves any request
 //
-// In earnest each member is a process, on a server of its own. All of them are given the same flags but for -id:
+// In production each member is a process on its own server. All get the same flags, except for -id:
 //
 //	go run ./examples/counter -id 1  # and -id 2 and -id 3 in two other terminals
 package main
@@ -33,7 +33,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// counter is replicated: a command is a number to add, its result the new count.
+// counter is the replicated state machine: a command is a number to add, and its result is the new count.
 type counter struct{ count atomic.Int64 } // requests read it while Apply adds
 
 func (c *counter) Apply(batch iter.Seq[balsa.Entry[int64, int64]]) error {
@@ -44,7 +44,7 @@ func (c *counter) Apply(batch iter.Seq[balsa.Entry[int64, int64]]) error {
 }
 
 func (c *counter) Snapshot() (func(io.Writer) error, error) {
-	count := c.count.Load() // now: Apply goes on while it is written
+	count := c.count.Load() // capture it now: Apply continues while the snapshot is written
 	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, count) }, nil
 }
 
@@ -55,17 +55,17 @@ func (c *counter) Restore(r io.Reader) error {
 	return err
 }
 
-const patience = 5 * time.Second // for one request: without a majority of the members, none succeeds
+const patience = 5 * time.Second // per request: without a quorum, none succeeds
 
 func main() {
 	id := flag.Int("id", 0, "the `number` of this member, from 1 (default: all members run in this process)")
-	dir := flag.String("dir", "counter-data", "the `folder` of the data; each member has its own in it")
+	dir := flag.String("dir", "counter-data", "the data `directory`; each member uses a subdirectory")
 	peers := flag.String("peers", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003",
-		"the `addresses` at which the members reach each other, in the order of their numbers")
+		"the members' peer `addresses`, in the order of their numbers")
 	listen := flag.String("listen", "",
-		"the `address` on which this member listens for the others (default: its own in -peers)")
+		"the `address` on which this member listens for peers (default: its own in -peers)")
 	clients := flag.String("clients", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003",
-		"the `addresses` at which the members answer HTTP, in the same order")
+		"the members' HTTP `addresses`, in the same order")
 	flag.Parse()
 	var members []balsa.Member
 	for i, address := range strings.Split(*peers, ",") {
@@ -73,11 +73,11 @@ func main() {
 	}
 	addresses := strings.Split(*clients, ",")
 	if flag.NArg() > 0 || *id < 0 || *id > len(members) || len(addresses) != len(members) {
-		log.Fatalf("-id must be 1 to %d, and -peers and -clients of one length; see -help", len(members))
+		log.Fatalf("-id must be 1 to %d, and -peers and -clients equally long; see -help", len(members))
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait for a clean end
+	context.AfterFunc(ctx, stop) // a second Ctrl-C skips the graceful shutdown
 	var running sync.WaitGroup
 	for i, m := range members {
 		if *id != 0 && *id != i+1 {
@@ -110,11 +110,11 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	select {
 	case err := <-failed:
 		return err
-	case <-node.Done(): // it has stopped by itself: its disk has failed, for example
+	case <-node.Done(): // the node failed, for example on a disk error
 		return node.Err()
 	case <-ctx.Done():
 	}
-	// First the requests that are here get their answers. Then the member hands over the lead, if it has it.
+	// First drain the requests in flight. Then the member transfers leadership, if it is the leader.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), node.Close())
@@ -125,7 +125,7 @@ func handler(node *balsa.Node[int64, int64], c *counter) http.Handler {
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
-		// After this, the count has all that was answered before, by any member.
+		// After this linearizable read, the count includes every addition that any member has acknowledged.
 		if _, err := node.Read(ctx, balsa.Linearizable); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
@@ -142,7 +142,7 @@ func handler(node *balsa.Node[int64, int64], c *counter) http.Handler {
 		defer cancel()
 		switch count, err := node.Propose(ctx, n); {
 		case errors.Is(err, balsa.ErrUnknownOutcome):
-			http.Error(w, "it may be added or not, read the count: "+err.Error(), http.StatusGatewayTimeout)
+			http.Error(w, "outcome unknown, read the count: "+err.Error(), http.StatusGatewayTimeout)
 		case err != nil:
 			http.Error(w, "it was not added: "+err.Error(), http.StatusServiceUnavailable)
 		default:

@@ -7,12 +7,12 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// keepTime makes the queue's clock go, while this member leads.
+// keepTime advances the queue's clock while this member is the leader.
 //
-// Leases must end at the same command on all members, and the members' own clocks differ. So the queue has a clock of
-// its own, which goes by commands: a tick is one second. It is proposed a second after this member has seen the time
-// that it adds to, and has no effect if that is not the time any more. So no two ticks come within a second, whoever
-// leads and however often one is repeated, and no lease ends early. While there is no leader, time stands still.
+// Leases must expire at the same command on all members, but the members' clocks differ. So the queue has a logical
+// clock that commands advance: a tick is one second. A tick is proposed one second after this member saw the time that
+// it increments, and has no effect if that time has changed. So ticks are at least a second apart, across leader
+// changes and retries, and no lease expires early. Without a leader, the clock stops.
 func keepTime(ctx context.Context, node *balsa.Node[command, result], q *queue) {
 	for {
 		now := q.time()
@@ -21,10 +21,10 @@ func keepTime(ctx context.Context, node *balsa.Node[command, result], q *queue) 
 		case <-ctx.Done():
 			return
 		}
-		// Without a job that is taken nobody needs the time, and the log rests.
+		// The clock matters only while a job is taken. An idle queue writes nothing to the log.
 		_, taken := q.count()
 		if s := node.Status(); taken > 0 && s.Leader == s.ID {
-			node.Propose(ctx, command{Do: tick, Clock: now}) // after an error the next round does it
+			node.Propose(ctx, command{Do: tick, Clock: now}) // after an error, the next round retries
 		}
 	}
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// What clients can ask for. A queue that is full of the longest jobs takes 160 MB of memory, and more than that again
-// while a snapshot is written.
+// Limits on requests. A queue full of the largest jobs takes 160 MB of memory, and more than twice that while a
+// snapshot is written.
 const (
-	jobsLimit     = 10_000   // that wait or are taken
-	finishedLimit = 100_000  // whose keys are known
-	textLimit     = 16 << 10 // bytes of a job: what is larger is stored elsewhere, and the job says where
+	jobsLimit     = 10_000   // waiting or taken
+	finishedLimit = 100_000  // whose keys are remembered
+	textLimit     = 16 << 10 // bytes per job: store larger payloads elsewhere, and put a reference in the job
 	keyLimit      = 200      // bytes
 	leaseLimit    = 3600     // seconds
 	waitLimit     = 60       // seconds for which a worker waits for a job
 )
 
-// patience is how long a command may take. Without a majority of the members, none succeeds.
+// patience is the timeout of a command. Without a quorum, none succeeds.
 const patience = 5 * time.Second
 
-// api answers HTTP. Each member has one, and any can be asked for anything.
+// api serves HTTP. Each member has one, and any member accepts any request.
 type api struct {
 	node  *balsa.Node[command, result]
 	queue *queue
-	// leaving is closed when the member is about to stop, and workers should wait elsewhere.
+	// leaving is closed when the member is about to stop, so that waiting workers move to another member.
 	leaving <-chan struct{}
 }
 
@@ -62,19 +62,19 @@ func (a *api) put(w http.ResponseWriter, r *http.Request) {
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		http.Error(w, fmt.Sprintf("a job can have %d bytes", textLimit), http.StatusRequestEntityTooLarge)
+		http.Error(w, fmt.Sprintf("a job can have at most %d bytes", textLimit), http.StatusRequestEntityTooLarge)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	case len(key) > keyLimit:
-		http.Error(w, fmt.Sprintf("a key can have %d bytes", keyLimit), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("a key can have at most %d bytes", keyLimit), http.StatusBadRequest)
 	case !utf8.ValidString(key) || !utf8.Valid(text):
-		http.Error(w, "a job and its key must be text in UTF-8", http.StatusBadRequest) // commands are stored as JSON
+		http.Error(w, "a job and its key must be valid UTF-8", http.StatusBadRequest) // commands are stored as JSON
 	default:
 		a.answer(w, r, command{Do: put, Key: key, Text: string(text), Limit: jobsLimit})
 	}
 }
 
-// withLease answers a worker that has a job, or had it.
+// withLease serves a worker that holds a job, or held it.
 func (a *api) withLease(do action) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		lease, err := number(r, "lease", 0, 1, math.MaxInt)
@@ -89,7 +89,7 @@ func (a *api) withLease(do action) http.HandlerFunc {
 	}
 }
 
-// take gives a worker a job. If there is none, the worker waits, and costs nothing meanwhile.
+// take gives a worker a job. If there is none, the worker waits, without writing to the log.
 func (a *api) take(w http.ResponseWriter, r *http.Request) {
 	seconds, err := number(r, "seconds", 30, 1, leaseLimit)
 	wait, err2 := number(r, "wait", 20, 0, waitLimit)
@@ -101,7 +101,7 @@ func (a *api) take(w http.ResponseWriter, r *http.Request) {
 	if !a.catchUp(w, r) {
 		return
 	}
-	defer a.queue.wake() // whatever becomes of this worker: if jobs are left, the next one looks for them
+	defer a.queue.wake() // however this request ends: if jobs are left, the next worker looks for them
 	for {
 		if waiting, _ := a.queue.count(); waiting > 0 {
 			got, ok := a.propose(w, r, command{Do: take, Seconds: seconds})
@@ -121,13 +121,13 @@ func (a *api) take(w http.ResponseWriter, r *http.Request) {
 		case <-a.leaving:
 			w.WriteHeader(http.StatusNoContent)
 			return
-		case <-r.Context().Done(): // the worker has gone
+		case <-r.Context().Done(): // the worker disconnected
 			return
 		}
 	}
 }
 
-// answer proposes a command and tells the client its outcome.
+// answer proposes a command and sends the client its outcome.
 func (a *api) answer(w http.ResponseWriter, r *http.Request, c command) {
 	got, ok := a.propose(w, r, c)
 	if !ok {
@@ -142,13 +142,13 @@ func (a *api) answer(w http.ResponseWriter, r *http.Request, c command) {
 		http.Error(w, fmt.Sprintf("there are %d jobs already: try again later", jobsLimit),
 			http.StatusServiceUnavailable)
 	case over:
-		http.Error(w, "the lease has ended: another worker gets the job, or has it, or has finished it",
+		http.Error(w, "the lease has expired: the job was requeued, or another worker holds it or has finished it",
 			http.StatusConflict)
 	}
 }
 
-// propose has the cluster execute a command. If that fails it answers the client. Then the command may have been
-// executed or not, and the client need not know, because it can repeat the request.
+// propose proposes a command. On failure it responds to the client. The command may or may not have been applied then,
+// which does not matter: every request is idempotent, so the client retries.
 func (a *api) propose(w http.ResponseWriter, r *http.Request, c command) (result, bool) {
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
@@ -156,7 +156,7 @@ func (a *api) propose(w http.ResponseWriter, r *http.Request, c command) (result
 	return got.Value, succeeded(w, err)
 }
 
-// catchUp waits until this member has all that was answered before, by any member.
+// catchUp waits until this member has applied everything that any member has acknowledged.
 func (a *api) catchUp(w http.ResponseWriter, r *http.Request) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
@@ -166,7 +166,7 @@ func (a *api) catchUp(w http.ResponseWriter, r *http.Request) bool {
 
 func succeeded(w http.ResponseWriter, err error) bool {
 	if err != nil {
-		http.Error(w, "repeat the request, nothing is done twice: "+err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, "retry, the request is idempotent: "+err.Error(), http.StatusServiceUnavailable)
 	}
 	return err == nil
 }
@@ -191,5 +191,5 @@ func number(r *http.Request, name string, byDefault, least, most int) (int, erro
 
 func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(v) // an error says that the client has gone
+	json.NewEncoder(w).Encode(v) // an error means that the client disconnected
 }

@@ -139,7 +139,7 @@ func TestRequests(t *testing.T) {
 			{"POST", "/take", "wait=0", 204, ""},
 			{"POST", "/jobs/a/renew", "lease=1&seconds=60", 200, "done"},
 			{"POST", "/jobs/a/return", "lease=1", 200, "done"},
-			{"POST", "/jobs/a/finish", "lease=1", 409, "the lease has ended"},
+			{"POST", "/jobs/a/finish", "lease=1", 409, "the lease has expired"},
 			{"POST", "/take", "", 200, `{"key":"a","lease":2,"text":"resize"}`},
 			{"POST", "/jobs/a/finish", "lease=2", 200, "done"},
 			{"POST", "/jobs/a/finish", "lease=2", 200, "done before"},

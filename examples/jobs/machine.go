@@ -12,53 +12,53 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// queue is replicated: each member has one, and all are equal, because all execute the same commands in the same order.
-// So a command depends on nothing but itself and the queue. It cannot look at a clock: see keepTime.
+// queue is the replicated state machine. All members' copies are equal, because they apply the same commands in the
+// same order. So a command may depend only on itself and the queue. It cannot read a clock: see keepTime.
 type queue struct {
 	mu sync.Mutex // requests read the state while Apply changes it
 	state
 
-	// ready has a value when a worker that waits at this member should look for a job.
+	// ready has a value when a worker waiting on this member should look for a job.
 	ready chan struct{}
 }
 
-// state is what snapshots have.
+// state is the content of a snapshot.
 type state struct {
 	Waiting []job       // in the order in which workers get them
 	Taken   map[int]use // by lease
-	Leases  int         // how many there ever were: the newest has this number, and no number comes twice
+	Leases  int         // leases granted so far: the newest has this number, and no number is reused
 	Clock   int         // seconds, counted while jobs are taken
 
-	// Known has the key of each job: with 0, or once it is finished, with the lease under which that was done. So a
-	// request that is repeated puts no second job.
+	// Known maps each job's key to 0 or, once the job is finished, to the lease that finished it. So a retried request
+	// does not add a second job.
 	Known    map[string]int
-	Finished []string // the keys of finished jobs that are still known, oldest first
+	Finished []string // the keys of finished jobs that are still remembered, oldest first
 }
 
 type job struct{ Key, Text string }
 
-// use is a job that a worker has.
+// use is a job that a worker holds.
 type use struct {
 	Job  job
-	Ends int // the lease, by the queue's clock
+	Ends int // when the lease expires, by the queue's clock
 }
 
-// command is a change of the queue. Each can be repeated by a client that does not know whether it was executed:
-// nothing is done twice. A job that was taken, and whose worker never heard of it, comes back when the lease has ended.
+// command is a change to the queue. Every command is idempotent, so a client can retry when the outcome is unknown. If
+// a job was taken but the response was lost, the job is requeued when its lease expires.
 type command struct {
 	Do      action
 	Key     string `json:",omitempty"` // of the job; not for take and tick
 	Text    string `json:",omitempty"` // put: the job
-	Lease   int    `json:",omitempty"` // renew, finish, giveBack: the one that the worker has
-	Seconds int    `json:",omitempty"` // take, renew: how long the lease lasts
+	Lease   int    `json:",omitempty"` // renew, finish, giveBack: the worker's lease
+	Seconds int    `json:",omitempty"` // take, renew: the lease's TTL
 	Clock   int    `json:",omitempty"` // tick: the time that has passed
 
-	// Limit is how many jobs there may be (put), or how many finished ones stay known (finish). It is not a constant of
-	// the machine: while members are upgraded one by one, old and new programs with different limits must do the same.
+	// Limit is the maximum number of jobs (put), or of remembered finished jobs (finish). It is not a constant of the
+	// state machine: during a rolling upgrade, old and new binaries with different limits must behave the same.
 	Limit int `json:",omitempty"`
 }
 
-// action says what a command does. The log has these numbers, so they never change.
+// action says what a command does. These numbers are stored in the log, so they must never change.
 type action int
 
 const (
@@ -66,11 +66,11 @@ const (
 	take     action = 2 // a worker wants one
 	renew    action = 3 // it needs more time
 	finish   action = 4 // it is done
-	giveBack action = 5 // another worker is to do it
+	giveBack action = 5 // requeue it for another worker
 	tick     action = 6 // a second has passed
 )
 
-// result is the answer to a command.
+// result is the reply to a command.
 type result struct {
 	Outcome outcome
 	Job     job // of take
@@ -81,10 +81,10 @@ type outcome int
 
 const (
 	done   outcome = iota
-	before         // it was done before: the request was repeated
+	before         // already done: the request was a retry
 	full
-	none // no job waits
-	over // the worker's lease has ended, so the job is not its own any more
+	none // no job is waiting
+	over // the worker's lease has expired, so it no longer holds the job
 )
 
 func newQueue() *queue {
@@ -122,8 +122,8 @@ func (s *state) execute(c command) (result, error) {
 	case tick:
 		return s.tick(c), nil
 	}
-	// To skip what a newer program has proposed would make this member's queue another one.
-	return result{}, fmt.Errorf("this program is too old for action %d", c.Do)
+	// Skipping a command from a newer binary would make this member's queue diverge.
+	return result{}, fmt.Errorf("this binary is too old for action %d", c.Do)
 }
 
 func (s *state) put(c command) result {
@@ -148,10 +148,10 @@ func (s *state) take(c command) result {
 	return result{Job: j, Lease: s.Leases}
 }
 
-// end returns when a lease ends that lasts so long. The next tick may come at once, so that one does not count.
+// end returns the expiry time of a lease with the given TTL. The next tick may come at once, so it does not count.
 func (s *state) end(seconds int) int { return s.Clock + seconds + 1 }
 
-// holds reports whether the worker that sends the command has the job.
+// holds reports whether the worker that sent the command holds the job.
 func (s *state) holds(c command) bool {
 	u, taken := s.Taken[c.Lease]
 	return taken && u.Job.Key == c.Key
@@ -189,19 +189,19 @@ func (s *state) giveBack(c command) result {
 	return result{}
 }
 
-// free lets a job that is taken wait again. It waits after all others: a job that kills its workers holds up nobody.
+// free requeues a taken job. It goes to the back, so a job that crashes its workers does not block the others.
 func (s *state) free(lease int) {
 	s.Waiting = append(s.Waiting, s.Taken[lease].Job)
 	delete(s.Taken, lease)
 }
 
-// tick lets a second pass, unless another command has let the same second pass already.
+// tick advances the clock by a second, unless another command has already done so for the same second.
 func (s *state) tick(c command) result {
 	if c.Clock != s.Clock {
 		return result{Outcome: before}
 	}
 	s.Clock++
-	for _, lease := range slices.Sorted(maps.Keys(s.Taken)) { // the order of a map differs from member to member
+	for _, lease := range slices.Sorted(maps.Keys(s.Taken)) { // map iteration order differs between members
 		if s.Taken[lease].Ends <= s.Clock {
 			s.free(lease)
 		}
@@ -209,7 +209,7 @@ func (s *state) tick(c command) result {
 	return result{}
 }
 
-// removeFirst takes the first element out of a slice. It leaves no copy there, which would keep the memory in use.
+// removeFirst removes the first element of a slice. It clears the slot, which would otherwise keep the memory alive.
 func removeFirst[T any](s *[]T) T {
 	first := (*s)[0]
 	clear((*s)[:1])
@@ -218,14 +218,14 @@ func removeFirst[T any](s *[]T) T {
 }
 
 func (q *queue) Snapshot() (func(io.Writer) error, error) {
-	s := q.state // Apply goes on while this is written, so all that it changes is copied
+	s := q.state // Apply continues while the snapshot is written, so copy everything that it modifies
 	s.Waiting, s.Finished = slices.Clone(s.Waiting), slices.Clone(s.Finished)
 	s.Taken, s.Known = maps.Clone(s.Taken), maps.Clone(s.Known)
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(s) }, nil
 }
 
 func (q *queue) Restore(r io.Reader) error {
-	var s state // nothing of the old state may stay
+	var s state // none of the old state may remain
 	if err := json.NewDecoder(r).Decode(&s); err != nil {
 		return err
 	}
@@ -236,22 +236,22 @@ func (q *queue) Restore(r io.Reader) error {
 	return nil
 }
 
-// wake lets one of the workers that wait at this member look for a job.
+// wake lets one of the workers waiting on this member look for a job.
 func (q *queue) wake() {
 	select {
 	case q.ready <- struct{}{}:
-	default: // one is woken already
+	default: // a wake-up is already pending
 	}
 }
 
-// count returns how many jobs wait, and how many are taken.
+// count returns the numbers of waiting and of taken jobs.
 func (q *queue) count() (waiting, taken int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.Waiting), len(q.Taken)
 }
 
-// time returns what the queue's clock shows.
+// time returns the time on the queue's clock.
 func (q *queue) time() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()

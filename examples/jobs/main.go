@@ -1,5 +1,5 @@
-// Command jobs is a queue of jobs on three members. Clients put jobs, workers take them, and each request can go to any
-// member:
+// Command jobs is a job queue replicated on three members. Clients put jobs, workers take them, and any request can go
+// to any member:
 //
 //	go run ./examples/jobs     # all three members in one process, for a first look
 //	curl -X PUT -d 'resize cat.jpg' 127.0.0.1:8001/jobs/cat    # a job; its key is cat
@@ -8,17 +8,17 @@
 //	curl -d lease=1 127.0.0.1:8001/jobs/cat/finish             # or return: then another worker gets it
 //	curl 127.0.0.1:8002/jobs                                   # how many wait, and how many are taken
 //
-// In earnest each member is a process, on a server of its own. All of them are given the same flags but for -id:
+// In production each member is a process on its own server. All get the same flags, except for -id:
 //
 //	go run ./examples/jobs -id 1    # and -id 2 and -id 3 in two other terminals
 //
-// A worker has a job for as many seconds as it asks for, 30 by default. They begin a little before it is answered. If
-// it neither finishes nor renews the job in that time, another worker gets it. So a job can be begun twice, but only
-// the worker with the newest lease can finish it. While there is no job, take waits for 20 seconds, or as wait=0 to
-// wait=60 says, and then answers 204.
+// A worker leases a job for as many seconds as it asks for, 30 by default. The lease starts shortly before the
+// response. If the worker neither finishes nor renews the job in that time, another worker gets it. So a job can be
+// started twice, but only the worker with the newest lease can finish it. While there is no job, take waits for 20
+// seconds, or as long as wait=0 to wait=60 says, and then responds with 204.
 //
-// After an error 5xx, or no answer, repeat the request, at any member: nothing is done twice. The key of a job that is
-// finished is remembered until 100,000 others are, and means a new job after that.
+// After a 5xx error or a timeout, retry on any member: requests are idempotent. The key of a finished job is remembered
+// until 100,000 more jobs have finished, and names a new job after that.
 package main
 
 import (
@@ -41,11 +41,11 @@ import (
 
 func main() {
 	id := flag.Int("id", 0, "the `number` of this member, from 1 (default: all members run in this process)")
-	dir := flag.String("dir", "jobs-data", "the `folder` of the data; each member has its own in it")
+	dir := flag.String("dir", "jobs-data", "the data `directory`; each member uses a subdirectory")
 	peers := flag.String("peers", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003",
-		"the `addresses` at which the members reach each other, in the order of their numbers")
+		"the members' peer `addresses`, in the order of their numbers")
 	clients := flag.String("clients", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003",
-		"the `addresses` at which the members answer HTTP, in the same order")
+		"the members' HTTP `addresses`, in the same order")
 	flag.Parse()
 	var members []balsa.Member
 	for i, address := range strings.Split(*peers, ",") {
@@ -53,11 +53,11 @@ func main() {
 	}
 	addresses := strings.Split(*clients, ",")
 	if flag.NArg() > 0 || *id < 0 || *id > len(members) || len(addresses) != len(members) {
-		log.Fatalf("-id must be 1 to %d, and -peers and -clients of one length; see -help", len(members))
+		log.Fatalf("-id must be 1 to %d, and -peers and -clients equally long; see -help", len(members))
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C does not wait for a clean end
+	context.AfterFunc(ctx, stop) // a second Ctrl-C skips the graceful shutdown
 	var running sync.WaitGroup
 	for i, m := range members {
 		if *id != 0 && *id != i+1 {
@@ -86,7 +86,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	a := &api{node: node, queue: q, leaving: ctx.Done()}
 	server := &http.Server{
 		Addr: address, Handler: a.handler(),
-		// A request ends with it, and workers that wait for a job must have their time.
+		// This timeout ends a request, so it must exceed the time that workers wait for a job.
 		ReadTimeout: waitLimit*time.Second + 3*patience,
 	}
 	failed := make(chan error, 1)
@@ -95,11 +95,11 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	select {
 	case err := <-failed:
 		return err
-	case <-node.Done(): // it has stopped by itself: its disk has failed, for example
+	case <-node.Done(): // the node failed, for example on a disk error
 		return node.Err()
 	case <-ctx.Done():
 	}
-	// First the requests that are here get their answers. Then the member hands over the lead, if it has it.
+	// First drain the requests in flight. Then the member transfers leadership, if it is the leader.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	return errors.Join(server.Shutdown(ctx), node.Close())

@@ -10,19 +10,19 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// patience is how long a request may take. Without a majority of the members, none succeeds.
+// patience is the timeout of a request. Without a quorum, none succeeds.
 const patience = 5 * time.Second
 
-// handler answers the requests of clients at one member.
+// handler serves one member's client requests.
 func handler(node *balsa.Node[transfer, string], l *ledger) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /transfers/{id}", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
-		amount, _ := strconv.ParseInt(r.FormValue("amount"), 10, 64) // zero is refused
+		amount, _ := strconv.ParseInt(r.FormValue("amount"), 10, 64) // zero is rejected
 		t := transfer{ID: r.PathValue("id"), From: r.FormValue("from"), To: r.FormValue("to"), Amount: amount}
 		if refused, err := node.Propose(ctx, t); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable) // perhaps it is made all the same
+			http.Error(w, err.Error(), http.StatusServiceUnavailable) // the transfer may still be applied
 		} else if refused.Value != "" {
 			http.Error(w, refused.Value, http.StatusConflict)
 		}
@@ -30,7 +30,7 @@ func handler(node *balsa.Node[transfer, string], l *ledger) http.Handler {
 	mux.HandleFunc("GET /accounts", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), patience)
 		defer cancel()
-		// A transaction that begins after Read sees each transfer that any member answered before the request came.
+		// A transaction that starts after Read sees every transfer that any member acknowledged before this request.
 		_, err := node.Read(ctx, balsa.Linearizable)
 		all := map[string]int64{}
 		if err == nil {
@@ -44,7 +44,7 @@ func handler(node *balsa.Node[transfer, string], l *ledger) http.Handler {
 	})
 	mux.HandleFunc("GET /backup", func(w http.ResponseWriter, r *http.Request) {
 		if _, err := node.Backup(r.Context(), w, balsa.Linearizable); err != nil {
-			panic(http.ErrAbortHandler) // so that the client does not take a part for the whole
+			panic(http.ErrAbortHandler) // so that the client does not mistake a truncated backup for a complete one
 		}
 	})
 	return mux

@@ -127,13 +127,13 @@ func model() func(balsa.Entry[transfer, string]) string {
 		before, known := made[t.ID]
 		switch {
 		case t.ID == "" || t.From == "" || t.To == "":
-			return "a transfer has an id, from and to, of 1 to 100 bytes"
+			return "a transfer needs an id, from and to, each of 1 to 100 bytes"
 		case known && before == t:
 			return ""
 		case known:
 			return "another transfer has this id"
 		case t.Amount <= 0 || t.From == t.To:
-			return "no such amount can go from one account to another"
+			return "invalid amount or accounts"
 		case t.From != bank && has[t.From] < t.Amount:
 			return fmt.Sprintf("%s has only %d", t.From, has[t.From])
 		}

@@ -16,20 +16,20 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// transfer is a command: money goes from one account to another. Its result says why it is refused, or nothing.
+// transfer is a command that moves money between two accounts. Its result is the reason for a rejection, or empty.
 type transfer struct {
-	ID       string // chosen by the client, so that a transfer that is proposed again is not made again
+	ID       string // chosen by the client, so that a retried transfer is not applied twice
 	From, To string
 	Amount   int64
 }
 
-// bank is the account that all money comes from. It alone can owe some, so the sum of all accounts is zero.
+// bank is the account that all money comes from. Only it can go negative, so the sum of all accounts is zero.
 const bank = "bank"
 
-// The buckets of the file. The place in the log is in the same transactions as what it stands for.
+// The file's buckets. The applied index is written in the same transaction as the state that it describes.
 var accounts, transfers, place = []byte("accounts"), []byte("transfers"), []byte("place")
 
-// ledger is the state machine. Its file is the only place of its state on this member: see balsa.SoleKeeper.
+// ledger is the state machine. Its file is this member's only copy of the state: see balsa.SoleKeeper.
 type ledger struct {
 	dir string
 	db  atomic.Pointer[bbolt.DB] // Restore replaces it while requests read
@@ -48,7 +48,7 @@ func openFile(name string) (*bbolt.DB, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return nil, err
 	}
-	// Once a file outgrows its map, Apply has to wait for snapshots that are being written. The map needs no memory.
+	// Once the file outgrows its mmap, Apply must wait for snapshots in progress. A large mmap costs no memory.
 	db, err := bbolt.Open(name, 0o600, &bbolt.Options{InitialMmapSize: 1 << 30, Timeout: time.Second})
 	if err != nil {
 		return nil, err
@@ -62,16 +62,16 @@ func openFile(name string) (*bbolt.DB, error) {
 	})
 }
 
-// Apply makes a whole batch of transfers in one transaction, which bbolt syncs. Balsa could do without that: it
-// executes again what a crash takes back. But without syncs bbolt's pages reach the disk in any order, and a loss of
-// power would not take back the newest transactions, but break the file.
+// Apply applies a whole batch of transfers in one transaction, which bbolt syncs. Balsa does not need that fsync: it
+// reapplies what a crash loses. But without it bbolt's pages reach the disk in any order, and a power failure would
+// corrupt the file instead of just losing the newest transactions.
 func (l *ledger) Apply(batch iter.Seq[balsa.Entry[transfer, string]]) error {
 	return l.db.Load().Update(func(tx *bbolt.Tx) error {
 		var at []byte
 		for e := range batch {
 			refused, err := execute(tx.Bucket(accounts), tx.Bucket(transfers), e.Command)
 			if err != nil {
-				return err // of the disk: this member stops
+				return err // a disk error: this member stops
 			}
 			e.Reply(refused)
 			at = fmt.Append(nil, e.Index, " ", e.Term)
@@ -82,8 +82,8 @@ func (l *ledger) Apply(batch iter.Seq[balsa.Entry[transfer, string]]) error {
 
 func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
 	for _, name := range []string{t.ID, t.From, t.To} {
-		if name == "" || len(name) > 100 { // bbolt has limits, too, but its error would stop every member
-			return "a transfer has an id, from and to, of 1 to 100 bytes", nil
+		if name == "" || len(name) > 100 { // bbolt has limits too, but its error would stop every member
+			return "a transfer needs an id, from and to, each of 1 to 100 bytes", nil
 		}
 	}
 	from, to := balance(book.Get([]byte(t.From))), balance(book.Get([]byte(t.To)))
@@ -94,7 +94,7 @@ func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
 	case before != nil:
 		return "another transfer has this id", nil
 	case t.Amount <= 0 || t.From == t.To || from-t.Amount > from || to+t.Amount < to:
-		return "no such amount can go from one account to another", nil
+		return "invalid amount or accounts", nil
 	case t.From != bank && from < t.Amount:
 		return fmt.Sprintf("%s has only %d", t.From, from), nil
 	}
@@ -102,13 +102,13 @@ func execute(book, made *bbolt.Bucket, t transfer) (refused string, err error) {
 		book.Put([]byte(t.From), fmt.Append(nil, from-t.Amount)), book.Put([]byte(t.To), fmt.Append(nil, to+t.Amount)))
 }
 
-// balance reads what execute has written. An account that never had anything has none.
+// balance reads what execute has written. An unknown account has a balance of zero.
 func balance(text []byte) int64 {
 	n, _ := strconv.ParseInt(string(text), 10, 64)
 	return n
 }
 
-// balances returns all accounts as they are at one moment.
+// balances returns a consistent view of all accounts.
 func (l *ledger) balances() (map[string]int64, error) {
 	all := map[string]int64{}
 	return all, l.db.Load().View(func(tx *bbolt.Tx) error {
@@ -129,7 +129,7 @@ func (l *ledger) Applied() (i balsa.Index, t balsa.Term, err error) {
 	return i, t, err
 }
 
-// Sync makes the file's name durable. What is in the file is so already.
+// Sync makes the file's directory entry durable. Its contents already are.
 func (l *ledger) Sync() error {
 	dir, err := os.Open(l.dir)
 	if err != nil {
@@ -144,7 +144,7 @@ func (l *ledger) KeepsAlone() (stateBytes int64, yes bool) {
 	return stateBytes, err == nil
 }
 
-// Snapshot begins a transaction, which still sees the state as it is now while Apply goes on.
+// Snapshot starts a read transaction, which keeps seeing the current state while Apply continues.
 func (l *ledger) Snapshot() (func(io.Writer) error, error) {
 	tx, err := l.db.Load().Begin(false)
 	return func(w io.Writer) error {
@@ -153,8 +153,8 @@ func (l *ledger) Snapshot() (func(io.Writer) error, error) {
 	}, err
 }
 
-// Restore writes a new file, without any sync until it is whole, and then gives it the old one's name. A crash before
-// that leaves the old state.
+// Restore writes a new file, syncs it once it is complete, and renames it over the old one. A crash before that leaves
+// the old state.
 func (l *ledger) Restore(r io.Reader) error {
 	name := filepath.Join(l.dir, "received.db")
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

@@ -1,4 +1,4 @@
-// Command ledger is a member of three that keep accounts, each in a bbolt file. Any member takes any request:
+// Command ledger is one of three members that replicate accounts, each in a bbolt file. Any member serves any request:
 //
 //	go run ./examples/ledger -id 1    # and -id 2 and -id 3 in two other terminals
 //	curl -X PUT '127.0.0.1:8001/transfers/t1?from=bank&to=ann&amount=500'
@@ -6,7 +6,7 @@
 //	curl 127.0.0.1:8003/accounts      # {"ann":300,"bank":-500,"bob":200}
 //	curl -o backup 127.0.0.1:8001/backup
 //
-// After an error 5xx, or no answer, repeat the request, at any member: a transfer is made once.
+// After a 5xx error or a timeout, retry on any member: a transfer is applied only once.
 package main
 
 import (
@@ -27,11 +27,11 @@ import (
 
 func main() {
 	id := flag.Int("id", 0, "the `number` of this member, from 1")
-	dir := flag.String("dir", "ledger-data", "the `folder` of the data; each member has its own in it")
+	dir := flag.String("dir", "ledger-data", "the data `directory`; each member uses a subdirectory")
 	peers := flag.String("peers", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003",
-		"the `addresses` at which the members reach each other, in the order of their numbers")
+		"the members' peer `addresses`, in the order of their numbers")
 	clients := flag.String("clients", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003",
-		"the `addresses` at which the members answer HTTP, in the same order")
+		"the members' HTTP `addresses`, in the same order")
 	flag.Parse()
 	config := balsa.Config{Dir: filepath.Join(*dir, strconv.Itoa(*id)), ID: balsa.NodeID(*id)}
 	for i, address := range strings.Split(*peers, ",") {
@@ -50,7 +50,7 @@ func main() {
 
 // run runs one member until ctx ends.
 func run(ctx context.Context, config balsa.Config, address string) error {
-	l, err := open(config.Dir + "-accounts") // config.Dir is Balsa's alone
+	l, err := open(config.Dir + "-accounts") // config.Dir belongs to Balsa
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func run(ctx context.Context, config balsa.Config, address string) error {
 	select {
 	case err := <-failed:
 		return err
-	case <-node.Done(): // it has stopped by itself: its disk has failed, for example
+	case <-node.Done(): // the node failed, for example on a disk error
 		return node.Err()
 	case <-ctx.Done():
 	}

@@ -12,28 +12,28 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// shard is a range of keys with the group that has them.
+// shard is a key range and the Raft group that stores it.
 type shard struct {
 	ID       balsa.GroupID
-	From, To string // the keys from From on, and before To; without To, up to the last one
+	From, To string // the range [From, To); an empty To means no upper bound
 
-	// Parent is the shard that is being split, while this one is given the upper part of its keys: see split.go. Until
-	// that is done, the keys are the parent's. Zero: the shard has its keys.
+	// Parent is the shard being split, while this one receives the upper part of its keys: see split.go. Until then the
+	// parent owns the keys. Zero means that this shard owns them.
 	Parent balsa.GroupID `json:",omitempty"`
 
-	Hosts    []balsa.NodeID // those that have the shard; while it moves, the last one is to have it
-	Founders []balsa.NodeID // those that it began on: see balsa.GroupConfig
-	Returned []balsa.NodeID `json:",omitempty"` // founders that it has left, and then moved to again
-	Leaving  balsa.NodeID   `json:",omitempty"` // the host that it moves away from; zero: it does not move
-	Moves    int            // how many moves it has begun; so the end of an old one does not end a new one
+	Hosts    []balsa.NodeID // its replicas; during a move, the last one is the destination
+	Founders []balsa.NodeID // its initial hosts: see balsa.GroupConfig
+	Returned []balsa.NodeID `json:",omitempty"` // founders that it left and later moved back to
+	Leaving  balsa.NodeID   `json:",omitempty"` // the source host of a move; zero if it is not moving
+	Moves    int            // moves started so far, so that completing an old move cannot complete a new one
 }
 
-// isOn reports whether a host is to have the shard.
+// isOn reports whether a host should have a replica of the shard.
 func (s shard) isOn(host balsa.NodeID) bool {
 	return s.Leaving == host || slices.Contains(s.Hosts, host)
 }
 
-// serving returns the hosts that take requests for the shard. The one to which it moves does so once it has everything.
+// serving returns the hosts that serve the shard. The destination of a move does so once it has caught up.
 func (s shard) serving() []balsa.NodeID {
 	if s.Leaving == 0 {
 		return s.Hosts
@@ -41,14 +41,14 @@ func (s shard) serving() []balsa.NodeID {
 	return append(slices.Clone(s.Hosts[:len(s.Hosts)-1]), s.Leaving)
 }
 
-// plan is what all hosts agree on: who they are, and who has which keys.
+// plan is the cluster's metadata: its hosts, and the placement of its shards.
 type plan struct {
 	Hosts  []balsa.NodeID
-	Shards []shard       // by ascending From; after a shard that is being split comes its upper part
-	Last   balsa.GroupID // the newest shard's. No ID is ever used again
+	Shards []shard       // sorted by From; a shard that is being split is followed by its upper part
+	Last   balsa.GroupID // the newest shard's ID; IDs are never reused
 }
 
-// find returns the shard that has a key. Before the first host has made a plan, it has no hosts.
+// find returns the shard that owns a key. Before the first plan exists, that shard has no hosts.
 func (p plan) find(key string) (s shard) {
 	i := sort.Search(len(p.Shards), func(i int) bool { return p.Shards[i].From > key }) - 1
 	if i > 0 && p.Shards[i].Parent != 0 {
@@ -60,7 +60,7 @@ func (p plan) find(key string) (s shard) {
 	return s
 }
 
-// shard returns the shard with an ID, and the one that is given the upper part of its keys, if it is being split.
+// shard returns the shard with an ID and, if it is being split, the one that receives the upper part of its keys.
 func (p plan) shard(id balsa.GroupID) (s, upper shard) {
 	for _, other := range p.Shards {
 		switch id {
@@ -73,7 +73,7 @@ func (p plan) shard(id balsa.GroupID) (s, upper shard) {
 	return s, upper
 }
 
-// order is a command to the directory. Its result says why it is refused, or nothing.
+// order is a command to the directory. Its result is the reason for a rejection, or empty.
 type order struct {
 	Do    string // one of the constants below, which say what else is needed
 	Shard balsa.GroupID
@@ -85,42 +85,42 @@ type order struct {
 }
 
 const (
-	begin    = "begin"     // Hosts are the first ones, and get a shard with all keys
-	admit    = "admit"     // Hosts come, too
-	split    = "split"     // Shard is to be split at Key
-	hasSplit = "has split" // Shard has got all keys of its parent's upper part
-	move     = "move"      // Shard is to leave the host From, and to be on To
-	hasMoved = "has moved" // the move of Shard with the number Moves is done
+	begin    = "begin"     // Hosts are the initial hosts, and get one shard with all keys
+	admit    = "admit"     // add Hosts
+	split    = "split"     // split Shard at Key
+	hasSplit = "has split" // Shard has received all keys of its parent's upper part
+	move     = "move"      // move Shard from the host From to the host To
+	hasMoved = "has moved" // Shard's move number Moves is complete
 )
 
-// directory is the state machine that has the plan. Each host is a member of its group, and finds keys in memory.
+// directory is the state machine that holds the plan. Every host is a member of its group, so lookups are local.
 type directory struct {
 	mu      sync.Mutex
 	plan    plan
-	changed chan struct{} // closed when there is another plan
+	changed chan struct{} // closed when the plan changes
 }
 
 func newDirectory() *directory {
 	return &directory{changed: make(chan struct{})}
 }
 
-// now returns the plan, as this host knows it, and a channel that is closed once there is another one.
+// now returns this host's copy of the plan, and a channel that is closed when it changes.
 func (d *directory) now() (plan, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.plan
-	p.Shards = slices.Clone(p.Shards) // orders change them in their places
+	p.Shards = slices.Clone(p.Shards) // orders modify them in place
 	return p, d.changed
 }
 
-// find returns the shard that has a key, as this host knows it, and a channel as now does.
+// find returns the shard that owns a key in this host's copy of the plan, and a channel as now does.
 func (d *directory) find(key string) (shard, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.plan.find(key), d.changed
 }
 
-// Apply executes orders.
+// Apply applies orders.
 func (d *directory) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +141,7 @@ func (p *plan) execute(o order) (refused string) {
 			p.Hosts, p.Shards = o.Hosts, []shard{{ID: p.Last, Hosts: o.Hosts, Founders: o.Hosts}}
 		}
 	case len(p.Shards) == 0:
-		return "the first hosts have not begun yet"
+		return "the initial hosts have not bootstrapped yet"
 	case o.Do == admit:
 		for _, id := range o.Hosts {
 			if !slices.Contains(p.Hosts, id) {
@@ -155,7 +155,7 @@ func (p *plan) execute(o order) (refused string) {
 	case o.Do == move:
 		return p.move(i, o.From, o.To)
 	case o.Do == hasSplit:
-		if s := &p.Shards[i]; s.Parent != 0 { // otherwise another host has said so, too
+		if s := &p.Shards[i]; s.Parent != 0 { // otherwise this is a duplicate from another host
 			p.Shards[i-1].To, s.Parent = s.From, 0
 		}
 	case o.Do == hasMoved:
@@ -163,12 +163,12 @@ func (p *plan) execute(o order) (refused string) {
 			s.Leaving = 0
 		}
 	default:
-		return fmt.Sprintf("nobody can %q", o.Do)
+		return fmt.Sprintf("unknown order %q", o.Do)
 	}
 	return ""
 }
 
-// split begins to split a shard. The new one begins on the same hosts.
+// split starts to split a shard. The new one starts on the same hosts.
 func (p *plan) split(i int, key string) (refused string) {
 	s := p.Shards[i]
 	if key <= s.From || s.To != "" && key >= s.To {
@@ -183,7 +183,7 @@ func (p *plan) split(i int, key string) (refused string) {
 	return ""
 }
 
-// move begins to move a shard.
+// move starts to move a shard.
 func (p *plan) move(i int, from, to balsa.NodeID) (refused string) {
 	s := &p.Shards[i]
 	if !slices.Contains(p.Hosts, to) || !slices.Contains(s.Hosts, from) || slices.Contains(s.Hosts, to) {
@@ -201,13 +201,13 @@ func (p *plan) move(i int, from, to balsa.NodeID) (refused string) {
 	return ""
 }
 
-// isBusy reports whether a shard moves, is being split or is still being given its keys.
+// isBusy reports whether a shard is moving, is being split, or is still receiving its keys.
 func (p *plan) isBusy(i int) bool {
 	s, upper := p.shard(p.Shards[i].ID)
 	return s.Leaving != 0 || s.Parent != 0 || upper.ID != 0
 }
 
-// Snapshot writes the plan as it is now.
+// Snapshot writes the current plan.
 func (d *directory) Snapshot() (func(io.Writer) error, error) {
 	text, err := json.Marshal(d.plan)
 	return func(w io.Writer) error { _, err := w.Write(text); return err }, err

@@ -14,28 +14,28 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// The groups' IDs: the directory's, and from the first shard's on those of the shards.
+// Group IDs: the directory's, and the first shard's. Later shards count up from there.
 const (
 	directoryID balsa.GroupID = 1
 	firstShard  balsa.GroupID = 2
 )
 
-// host is a process of this program. It has the directory and some of the shards.
+// host is one process. It has a replica of the directory and of some of the shards.
 //
-// What is to be is in the directory, and each host compares that with what there is, again and again: settle joins and
-// leaves shards, oversee is for the host that leads the directory, and tend for those that lead a shard. So it does not
-// matter who has begun something, and was killed then.
+// The directory holds the desired state, and each host reconciles it with the actual state in a loop: settle joins and
+// leaves shards, oversee runs on the directory's leader, and tend on each shard's leader. So an operation completes
+// even if the host that started it is killed.
 type host struct {
 	*balsa.Host
 	id         balsa.NodeID
-	first      []balsa.NodeID // the hosts that there were in the beginning
-	splitBytes int            // a shard that is larger is split
+	first      []balsa.NodeID // the initial hosts
+	splitBytes int            // a larger shard is split
 	log        *slog.Logger
 
 	directory *directory
 	node      *balsa.Node[order, string] // of the directory
-	peers     *http.Client               // speaks with the other hosts
-	server    *http.Server               // answers them
+	peers     *http.Client               // sends requests to the other hosts
+	server    *http.Server               // serves their requests
 
 	ending  context.Context
 	end     context.CancelFunc
@@ -45,16 +45,16 @@ type host struct {
 	shards map[balsa.GroupID]*replica
 }
 
-// replica is this host's part in a shard.
+// replica is this host's replica of a shard.
 type replica struct {
 	id    balsa.GroupID
 	store *store
 	node  *balsa.Node[command, outcome]
-	leave func() error // ends what the host does for the shard, and closes the node
+	leave func() error // stops the host's work for the shard, and closes the node
 }
 
-// open starts a host. config has its ID, its folder and its address. first are the hosts that the cluster began with:
-// a host that is not among them waits until another one has admitted it.
+// open starts a host. config has its ID, data directory and address. first are the initial hosts: any other host waits
+// until one of the existing hosts has admitted it.
 func open(ctx context.Context, config balsa.Config, first []balsa.Member, splitBytes int) (*host, error) {
 	group := balsa.GroupConfig{ID: directoryID, Members: first}
 	if slices.ContainsFunc(first, func(m balsa.Member) bool { return m.ID == config.ID }) {
@@ -86,7 +86,7 @@ func open(ctx context.Context, config balsa.Config, first []balsa.Member, splitB
 	return h, nil
 }
 
-// Close ends what the host has begun, and then the host.
+// Close stops the host's background work, and then the host.
 func (h *host) Close() error {
 	h.end()
 	h.server.Close()
@@ -96,19 +96,19 @@ func (h *host) Close() error {
 }
 
 const (
-	// attempt is how long the host tries to do one thing before it looks again at what there is to do.
+	// attempt is the timeout of one reconciliation attempt.
 	attempt = 10 * time.Second
-	// rest is how long it waits if nothing has changed. So it notices who leads a shard now.
+	// rest is the polling interval while the plan is unchanged. Polling is how a host notices leader changes.
 	rest = time.Second
 )
 
-// repeat does something again and again until ctx ends: whenever the directory has changed, and now and then.
+// repeat calls a function until ctx ends: whenever the directory changes, and periodically.
 func (h *host) repeat(ctx context.Context, what string, do func(context.Context) error) {
 	for ctx.Err() == nil {
 		_, changed := h.directory.now()
 		trying, cancel := context.WithTimeout(ctx, attempt)
 		if err := do(trying); err != nil && ctx.Err() == nil {
-			h.log.Warn("to be tried again", "what", what, "error", err)
+			h.log.Warn("failed; retrying", "what", what, "error", err)
 		}
 		cancel()
 		select {
@@ -119,14 +119,14 @@ func (h *host) repeat(ctx context.Context, what string, do func(context.Context)
 	}
 }
 
-// newest returns the plan as it is, and not as this host has last heard.
+// newest returns the plan by a linearizable read, not this host's possibly stale copy.
 func (h *host) newest(ctx context.Context) (plan, error) {
 	_, err := h.node.Read(ctx, balsa.Linearizable)
 	p, _ := h.directory.now()
 	return p, err
 }
 
-// order has the directory execute an order, once, however often it has to be tried.
+// order applies an order to the directory exactly once, however many retries that takes.
 func (h *host) order(ctx context.Context, o order) error {
 	session, err := h.node.NewSession(ctx)
 	if err != nil {
@@ -140,10 +140,10 @@ func (h *host) order(ctx context.Context, o order) error {
 	return err
 }
 
-// errRefused is wrapped by the error of an order that makes no sense, or not now.
+// errRefused is wrapped by the error of an order that is invalid, or not possible now.
 var errRefused = errors.New("refused")
 
-// settle joins the shards that are to be on this host, and deletes the others.
+// settle joins the shards that belong on this host, and deletes the others.
 func (h *host) settle(ctx context.Context) error {
 	p, err := h.newest(ctx)
 	if err != nil {
@@ -162,7 +162,7 @@ func (h *host) settle(ctx context.Context) error {
 	return err
 }
 
-// join makes this host a member of a shard's group, if it is none yet.
+// join makes this host a member of a shard's group, unless it already is one.
 func (h *host) join(ctx context.Context, s shard) error {
 	if r := h.shard(s.ID); r != nil {
 		switch err := r.node.Err(); {
@@ -171,7 +171,7 @@ func (h *host) join(ctx context.Context, s shard) error {
 		case !errors.Is(err, balsa.ErrRemoved):
 			return fmt.Errorf("shard %d has stopped here: %w", s.ID, err)
 		}
-		// The shard had moved away, and comes back before this host has noticed. It begins anew.
+		// The shard moved away and back before this host noticed. The replica starts over.
 		if err := errors.Join(r.leave(), h.Remove(s.ID)); err != nil {
 			return err
 		}
@@ -208,22 +208,22 @@ func (h *host) join(ctx context.Context, s shard) error {
 	return nil
 }
 
-// shard returns this host's part in a shard, or nil if it has none.
+// shard returns this host's replica of a shard, or nil if it has none.
 func (h *host) shard(id balsa.GroupID) *replica {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.shards[id]
 }
 
-// drop deletes what this host has of a shard that has moved away.
+// drop deletes this host's replica of a shard that has moved away.
 func (h *host) drop(ctx context.Context, id balsa.GroupID) error {
 	if r := h.shard(id); r != nil {
 		if err := r.leave(); err != nil {
 			return err
 		}
 	}
-	// From now on this host acknowledges nothing for the shard. Without a second look, the shard might have come back
-	// since the first one, and count on what is deleted.
+	// From now on this host acknowledges nothing for the shard. Check the plan again: the shard may have moved back
+	// since the first check, and may depend on the data that is about to be deleted.
 	p, err := h.newest(ctx)
 	if s, _ := p.shard(id); err != nil || s.isOn(h.id) {
 		return err

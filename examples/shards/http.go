@@ -14,10 +14,10 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// valueBytes is how large a value can be.
+// valueBytes is the maximum size of a value.
 const valueBytes = 1 << 20
 
-// forClients answers clients. Each host answers them all.
+// forClients serves clients. Any host serves any request.
 func (h *host) forClients() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
@@ -45,7 +45,7 @@ func (h *host) forClients() http.Handler {
 		defer cancel()
 		m := balsa.Member{ID: balsa.NodeID(number(r.PathValue("id"))), Address: r.FormValue("address")}
 		if _, _, err := net.SplitHostPort(m.Address); m.ID == 0 || err != nil {
-			http.Error(w, "a host has a number, and an address for the other hosts", http.StatusBadRequest)
+			http.Error(w, "a host needs a number and a peer address", http.StatusBadRequest)
 			return
 		}
 		if err := h.admit(ctx, m); err != nil {
@@ -55,13 +55,13 @@ func (h *host) forClients() http.Handler {
 	return mux
 }
 
-// number reads an ID. There is none with zero, so that an order with a text that is no number is refused.
+// number parses an ID. Invalid text gives zero, which is never an ID, so the order is rejected.
 func number(text string) uint64 {
 	n, _ := strconv.ParseUint(text, 10, 64)
 	return n
 }
 
-// forPeers answers the other hosts, about keys of shards that are here.
+// forPeers serves the other hosts' requests for keys of local shards.
 func (h *host) forPeers() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/shards/{id}", func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func (h *host) forPeers() http.Handler {
 	return mux
 }
 
-// serve answers a request for a key.
+// serve serves a request for a key.
 func (h *host) serve(
 	w http.ResponseWriter, r *http.Request, key string, do func(context.Context, request) ([]byte, error),
 ) {
@@ -84,7 +84,7 @@ func (h *host) serve(
 		return
 	}
 	if !utf8.ValidString(key) {
-		http.Error(w, "a key is UTF-8", http.StatusBadRequest)
+		http.Error(w, "a key must be valid UTF-8", http.StatusBadRequest)
 		return
 	}
 	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, valueBytes))
@@ -102,7 +102,7 @@ func (h *host) serve(
 	w.Write(value)
 }
 
-// serveOrder has the directory execute an order. It says that something is to happen: GET /shards shows when it has.
+// serveOrder applies an order to the directory. That only starts the operation: GET /shards shows when it is done.
 func (h *host) serveOrder(w http.ResponseWriter, r *http.Request, o order) {
 	ctx, cancel := context.WithTimeout(r.Context(), attempt)
 	defer cancel()
@@ -111,7 +111,7 @@ func (h *host) serveOrder(w http.ResponseWriter, r *http.Request, o order) {
 	}
 }
 
-// statusOf returns what an error is in HTTP, and errorOf the error that another host has meant by that.
+// statusOf maps an error to an HTTP status, and errorOf maps another host's status back to an error.
 func statusOf(err error) int {
 	switch {
 	case errors.Is(err, errNoKey):

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// request is what a client wants of a key.
+// request is a client's operation on a key.
 type request struct {
 	method string // GET, PUT or DELETE
 	key    string
@@ -25,17 +25,17 @@ type request struct {
 }
 
 var (
-	// errNotNow says that nothing has happened and nothing will: the request can be made again, here or elsewhere.
+	// errNotNow means that the request had no effect and never will, so it can be retried on any host.
 	errNotNow = errors.New("not now")
 	errNoKey  = errors.New("there is no such key")
 )
 
-// readAttempt is how long one host may take to answer a read. A write is not given up so early: if it has no answer,
-// nobody knows what has become of it.
+// readAttempt is the timeout of a read on one host. A write is not abandoned so early, because its outcome would then
+// be unknown.
 const readAttempt = 2 * time.Second
 
-// do has a request executed by a host that has the key. If the key is on its way to another shard or host, the request
-// waits. The error wraps errNoKey, errNotNow, or balsa.ErrUnknownOutcome.
+// do routes a request to a host that has the key. If the key is moving to another shard or host, the request waits. The
+// error wraps errNoKey, errNotNow, or balsa.ErrUnknownOutcome.
 func (h *host) do(ctx context.Context, r request) ([]byte, error) {
 	for {
 		s, changed := h.directory.find(r.key)
@@ -46,14 +46,14 @@ func (h *host) do(ctx context.Context, r request) ([]byte, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: no host of shard %d answers", errNotNow, s.ID)
-		case <-changed: // mostly this is what the request has waited for
+			return nil, fmt.Errorf("%w: no host of shard %d responds", errNotNow, s.ID)
+		case <-changed: // usually this is what the request was waiting for
 		case <-time.After(rest / 10):
 		}
 	}
 }
 
-// nearest returns hosts in the order in which they are asked: this one, those to which it is connected, and the others.
+// nearest returns hosts in the order in which to try them: this one, connected ones, and the rest.
 func (h *host) nearest(hosts []balsa.NodeID) []balsa.NodeID {
 	var here, near, far []balsa.NodeID
 	if slices.Contains(hosts, h.id) {
@@ -72,7 +72,7 @@ func (h *host) nearest(hosts []balsa.NodeID) []balsa.NodeID {
 	return slices.Concat(here, near, far)
 }
 
-// ask has a request executed by one host.
+// ask sends a request to one host.
 func (h *host) ask(ctx context.Context, at balsa.NodeID, shard balsa.GroupID, r request) ([]byte, error) {
 	if r.method == http.MethodGet {
 		attempt, cancel := context.WithTimeout(ctx, readAttempt)
@@ -99,12 +99,12 @@ func (h *host) ask(ctx context.Context, at balsa.NodeID, shard balsa.GroupID, r 
 	case err != nil && r.method == http.MethodGet:
 		return nil, fmt.Errorf("%w: %w", errNotNow, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: host %x was asked, and has not answered: %w", balsa.ErrUnknownOutcome, at, err)
+		return nil, fmt.Errorf("%w: host %x did not respond: %w", balsa.ErrUnknownOutcome, at, err)
 	}
 	return value, errorOf(a.StatusCode, value)
 }
 
-// execute executes a request on this host's part of a shard.
+// execute runs a request on this host's replica of a shard.
 func (h *host) execute(ctx context.Context, shard balsa.GroupID, r request) ([]byte, error) {
 	replica := h.shard(shard)
 	if replica == nil {
@@ -134,11 +134,11 @@ func (h *host) execute(ctx context.Context, shard balsa.GroupID, r request) ([]b
 	return nil, err
 }
 
-// transport returns how this host speaks HTTP with others: through the connections between members, so that nobody has
-// to know further addresses. Their names are their IDs.
+// transport returns the HTTP transport to other hosts. It uses peer streams, so no further addresses are needed. Host
+// names are IDs.
 func (h *host) transport() *http.Transport {
 	return &http.Transport{
-		// A host lets another one have 64 conversations with it.
+		// A host accepts at most 64 peer streams from each other host.
 		MaxConnsPerHost: 32, MaxIdleConnsPerHost: 32, IdleConnTimeout: time.Minute,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			name, _, _ := net.SplitHostPort(address)

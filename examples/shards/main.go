@@ -1,19 +1,19 @@
-// Command shards keeps keys and values on any number of hosts. It splits them into shards by ranges of keys, each of
-// which is a group of three hosts. Every host takes every request:
+// Command shards is a sharded key-value store on any number of hosts (multi-Raft). Each shard is a key range,
+// replicated by a Raft group of three hosts. Any host serves any request:
 //
 //	go run ./examples/shards       # three hosts in one process, for a first look
 //	curl -X PUT -d red 127.0.0.1:8001/keys/apple
 //	curl 127.0.0.1:8002/keys/apple
-//	curl 127.0.0.1:8003/shards     # who has which keys
+//	curl 127.0.0.1:8003/shards     # the placement of the shards
 //	curl -X POST '127.0.0.1:8001/shards/2/split?at=m'
 //	go run ./examples/shards -id 4 # another host, which is given some of the shards
 //	curl -X POST '127.0.0.1:8001/shards/3/move?from=1&to=4'
 //
-// In earnest each host is a server of its own. All of them are given the same flags but for -id. For a further host its
-// addresses are added to -peers and -clients; those that run need not know them.
+// In production each host is its own server. All get the same flags, except for -id. To add a host, append its
+// addresses to its -peers and -clients; running hosts need not know them.
 //
-// The answer 503 says that nothing has happened. After 504, or no answer, a write may have happened, or may yet: read
-// the key before you write it again.
+// Status 503 means that the request had no effect. After 504 or a timeout, a write may have been applied, or may still
+// be: read the key before you write it again.
 package main
 
 import (
@@ -37,13 +37,13 @@ import (
 
 func main() {
 	id := flag.Int("id", 0, "the `number` of this host, from 1 (default: the first hosts run in this process)")
-	dir := flag.String("dir", "shards-data", "the `folder` of the data; each host has its own in it")
-	first := flag.Int("first", 3, "how many `hosts` there are in the beginning; it stays the same when others come")
+	dir := flag.String("dir", "shards-data", "the data `directory`; each host uses a subdirectory")
+	first := flag.Int("first", 3, "the number of initial `hosts`; it stays the same when hosts are added")
 	peers := flag.String("peers", "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003,127.0.0.1:7004",
-		"the `addresses` at which the hosts reach each other, in the order of their numbers")
+		"the hosts' peer `addresses`, in the order of their numbers")
 	clients := flag.String("clients", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003,127.0.0.1:8004",
-		"the `addresses` at which the hosts answer HTTP, in the same order")
-	splitBytes := flag.Int("split", 16<<20, "how many `bytes` a shard can have before it is split")
+		"the hosts' HTTP `addresses`, in the same order")
+	splitBytes := flag.Int("split", 16<<20, "the size in `bytes` at which a shard is split")
 	flag.Parse()
 	var hosts []balsa.Member
 	for i, address := range strings.Split(*peers, ",") {
@@ -52,7 +52,7 @@ func main() {
 	addresses := strings.Split(*clients, ",")
 	switch n := len(hosts); {
 	case flag.NArg() > 0, *id < 0, *id > n, *first < 1, *first > n, len(addresses) != n:
-		log.Fatalf("-id and -first must be 1 to %d, and -peers and -clients of one length; see -help", n)
+		log.Fatalf("-id and -first must be 1 to %d, and -peers and -clients equally long; see -help", n)
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -88,7 +88,7 @@ func run(ctx context.Context, config balsa.Config, first []balsa.Member, splitBy
 	select {
 	case err := <-failed:
 		return err
-	case <-h.Done(): // it has stopped by itself: its disk has failed, for example
+	case <-h.Done(): // the host failed, for example on a disk error
 		return h.Err()
 	case <-ctx.Done():
 	}
@@ -97,7 +97,7 @@ func run(ctx context.Context, config balsa.Config, first []balsa.Member, splitBy
 	return errors.Join(server.Shutdown(ctx), h.Close())
 }
 
-// announce asks the other hosts to admit a further one, until one of them has. At later starts it changes nothing.
+// announce asks the other hosts to admit a new one, until one of them has. On later starts it changes nothing.
 func announce(ctx context.Context, m balsa.Member, clients []string) {
 	for ctx.Err() == nil {
 		for _, address := range clients {

@@ -10,17 +10,17 @@ import (
 
 // How a shard moves to another host.
 //
-//  1. The directory notes who is to have the shard, and which host it leaves.
+//  1. The directory records the destination host and the source host.
 //  2. The new host joins the group (settle, host.go), and waits.
-//  3. The host that leads the group changes its members. The new one is sent all data first, and then takes the old
-//     one's place in one step. Requests go on all the time.
-//  4. The directory notes that this is done. The old host deletes its data.
+//  3. The group's leader changes the membership. The new replica catches up first, and then replaces the old one in one
+//     step. Requests are served throughout.
+//  4. The directory records that the move is complete. The old host deletes its data.
 //
-// Each host goes on with the step that it finds: at its start, or when it becomes the leader. If the new host does not
-// come back, the shard stays where it was, and waits.
+// Each host resumes at the current step when it starts or becomes the leader. If the new host does not come back, the
+// shard stays where it was, and waits.
 
-// move takes steps 3 and 4. version is that of the members before the plan was read. So if another leader has finished
-// this move meanwhile, and perhaps a later one, then this change is refused, and does not undo theirs.
+// move performs steps 3 and 4. version is the membership version from before the plan was read. So if another leader
+// has since finished this move, and perhaps a later one, this change is rejected and does not undo theirs.
 func (h *host) move(ctx context.Context, r *replica, s shard, version uint64) error {
 	change := balsa.Change{Base: version}
 	for _, id := range s.Hosts {
@@ -32,8 +32,8 @@ func (h *host) move(ctx context.Context, r *replica, s shard, version uint64) er
 	return h.order(ctx, order{Do: hasMoved, Shard: s.ID, Moves: s.Moves})
 }
 
-// oversee does what is to be done for all hosts together, on the one that leads the directory: it begins with a first
-// shard, and moves shards to hosts that have few.
+// oversee runs on the directory's leader and does the cluster-wide work: it creates the first shard, and rebalances
+// shards to hosts that have few.
 func (h *host) oversee(ctx context.Context) error {
 	if h.node.Status().Leader != h.id {
 		return nil
@@ -51,10 +51,10 @@ func (h *host) oversee(ctx context.Context) error {
 	return nil
 }
 
-// admit lets another host take part. If it fails in between, the new host asks again, and what was done stays.
+// admit adds a host to the cluster. It is idempotent: if it fails midway, the new host retries.
 //
-// The host becomes a learner in the two groups that all hosts are in. The first ones decide who is a host and who has
-// which shard: there is no need to ask all of many.
+// The host becomes a learner in the two groups that include all hosts. Only the initial hosts vote on membership and
+// placement, which keeps the quorum small.
 func (h *host) admit(ctx context.Context, m balsa.Member) error {
 	m.Learner = true
 	is := func(other balsa.Member) bool { return other.ID == m.ID }
@@ -72,11 +72,11 @@ func (h *host) admit(ctx context.Context, m balsa.Member) error {
 	return h.order(ctx, order{Do: admit, Hosts: []balsa.NodeID{m.ID}})
 }
 
-// balance returns a move from the host with the most shards to the one with the fewest, if that makes them more even.
-// There is one such move at a time.
+// balance returns a move from the host with the most shards to the one with the fewest, if that evens them out. Only
+// one such move runs at a time.
 //
-// This is no part of the state machine, though it could be: all hosts would have to decide in the same way then, also
-// while some of them have a newer program that decides better.
+// This could be part of the state machine, but then all hosts would have to decide identically, even while some run a
+// newer binary with a better algorithm.
 func (p plan) balance() (o order, uneven bool) {
 	has := map[balsa.NodeID]int{}
 	for _, s := range p.Shards {

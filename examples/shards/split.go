@@ -21,23 +21,23 @@ import (
 //	4 cut                                    upper part is gone        complete
 //	5 has split ranges change, no Parent     has the lower part        has the upper part, and gets requests
 //
-// The host that leads the old group takes the steps. If it ends in between, the next leader begins again at step 2. A
-// step that was taken before changes nothing, and neither does a late command of a former leader: the upper part is
-// frozen, so both fill the new group with the same, and a complete group is not filled any more.
+// The old group's leader performs the steps. If it fails midway, the next leader starts again at step 2. The steps are
+// idempotent, and a late command of a former leader is harmless: the upper part is frozen, so both leaders copy the
+// same data, and a complete group ignores further fills.
 //
-// Writes to the upper part wait from step 2 to 5, which is as long as it takes to copy half of a shard. If the leader
-// dies meanwhile, it is an election longer. Reads of it wait from step 4 to 5. The lower part never waits.
+// Writes to the upper part wait from step 2 to 5, which is the time to copy half a shard, plus an election if the
+// leader fails meanwhile. Reads of it wait from step 4 to 5. The lower part never waits.
 //
-// No write is lost. One that was acknowledged is in the old group's log before the freeze, and so in the copy. One that
-// comes after the freeze has no effect, and is tried again: see keys.go. None is in the wrong half, and no read is old,
-// because each group itself refuses keys that it does not have. That is decided by its log, so it is true on all hosts
-// at once, however old the plan is by which a request has come. A group only ever loses keys, and no ID is used twice.
-// So this needs no number for each version of a range.
+// No write is lost. An acknowledged write precedes the freeze in the old group's log, so it is in the copy. A write
+// after the freeze has no effect, and is retried: see keys.go. No write lands in the wrong half, and no read is stale,
+// because each group rejects keys that it does not own. Its log decides that, so it holds on all hosts at once, however
+// stale the plan that routed the request. A group only ever loses keys, and IDs are never reused, so ranges need no
+// epoch number.
 
-// pieceBytes is about how much of a shard is copied in one command. The group executes nothing else meanwhile.
+// pieceBytes is roughly how much of a shard one command copies. The group applies nothing else meanwhile.
 const pieceBytes = 1 << 20
 
-// tend does what is to be done for a shard, on the host that leads it.
+// tend does a shard's pending work, on its leader.
 func (h *host) tend(ctx context.Context, r *replica) error {
 	status := r.node.Status()
 	if status.Leader != h.id {
@@ -50,9 +50,9 @@ func (h *host) tend(ctx context.Context, r *replica) error {
 	s, upper := p.shard(r.id)
 	bytes, complete := r.store.size()
 	switch {
-	case s.ID == 0 || s.Parent != 0: // the parent's leader sees to it
+	case s.ID == 0 || s.Parent != 0: // the parent's leader handles it
 		return nil
-	case s.ID == firstShard && !complete: // it begins with all keys, and nothing to copy
+	case s.ID == firstShard && !complete: // the first shard: it owns all keys, and has nothing to copy
 		_, err := r.node.Propose(ctx, command{Do: fill, Last: true})
 		return err
 	case upper.ID != 0:
@@ -67,7 +67,7 @@ func (h *host) tend(ctx context.Context, r *replica) error {
 	return nil
 }
 
-// split takes steps 2 to 5.
+// split performs steps 2 to 5.
 func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 	into := h.shard(upper.ID)
 	for ; into == nil; into = h.shard(upper.ID) { // settle is about to join it
@@ -77,7 +77,7 @@ func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 		case <-time.After(rest / 100):
 		}
 	}
-	// Nothing is frozen before the new group can take it: it needs a majority of its hosts.
+	// Freeze nothing until the new group can accept the keys, which needs a quorum.
 	if err := propose(ctx, into, command{Do: fill, Key: upper.From, To: upper.To}); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 		return err
 	case frozen.Value == notHere:
 		return fmt.Errorf("shard %d cannot freeze the keys from %q on", old.id, upper.From)
-	case frozen.Value == done: // and not gone, because step 4 was taken already
+	case frozen.Value == done: // and not gone, which means that step 4 is already done
 		for piece := range pieces(old.store.above(upper.From)) {
 			piece.Do, piece.Key, piece.To = fill, upper.From, upper.To
 			if err := propose(ctx, into, piece); err != nil {
@@ -101,7 +101,7 @@ func (h *host) split(ctx context.Context, old *replica, upper shard) error {
 	return h.order(ctx, order{Do: hasSplit, Shard: upper.ID})
 }
 
-// propose has a shard execute a command that changes nothing if it was executed before.
+// propose proposes an idempotent command to a shard.
 func propose(ctx context.Context, r *replica, c command) error {
 	for {
 		_, err := r.node.Propose(ctx, c)
@@ -111,7 +111,7 @@ func propose(ctx context.Context, r *replica, c command) error {
 	}
 }
 
-// pieces cuts pairs into commands of about pieceBytes. The last one is marked, and there is always one.
+// pieces splits pairs into commands of about pieceBytes. The last one is marked, and there is always at least one.
 func pieces(all map[string][]byte) iter.Seq[command] {
 	return func(yield func(command) bool) {
 		c, bytes := command{Pairs: map[string][]byte{}}, 0

@@ -22,13 +22,13 @@ type command struct {
 }
 
 const (
-	put    = "put"    // Key gets Value
-	remove = "remove" // Key is not there any more
+	put    = "put"    // set Key to Value
+	remove = "remove" // delete Key
 
 	// These split a shard: see split.go.
-	fill   = "fill"   // the shard gets Pairs, of the keys from Key on and before To. After the Last ones it is complete
-	freeze = "freeze" // the keys from Key on take no writes any more
-	cut    = "cut"    // and are gone
+	fill   = "fill"   // add Pairs, from the range [Key, To). The shard is complete after the Last ones
+	freeze = "freeze" // reject writes to the keys from Key on
+	cut    = "cut"    // delete those keys
 )
 
 // outcome is the result of a command.
@@ -36,8 +36,8 @@ type outcome int
 
 const (
 	done    outcome = iota
-	notHere         // nothing has happened: the shard does not have the key, or the key is frozen
-	gone            // the keys that were to be frozen belong to another shard already
+	notHere         // no effect: the shard does not own the key, or the key is frozen
+	gone            // the keys to freeze already belong to another shard
 )
 
 // store is the state machine of a shard.
@@ -46,23 +46,23 @@ type store struct {
 	pairs
 }
 
-// pairs is a shard's keys, and how far it is with being filled and split.
+// pairs is a shard's data, and its progress in being filled and split.
 type pairs struct {
 	From, To string // as in shard
-	Complete bool   // it has got all that it begins with
-	Frozen   string // the first key that takes no writes; empty: all take them
+	Complete bool   // it has received all its initial keys
+	Frozen   string // the first key that rejects writes; empty if none does
 	Values   map[string][]byte
 	Bytes    int // of all keys and values
 }
 
 func newStore() *store { return &store{pairs: pairs{Values: map[string][]byte{}}} }
 
-// has reports whether the shard has a key, be there a value or not.
+// has reports whether the shard owns a key, whether or not it has a value.
 func (p *pairs) has(key string) bool {
 	return p.Complete && key >= p.From && (p.To == "" || key < p.To)
 }
 
-// Apply executes commands.
+// Apply applies commands.
 func (s *store) Apply(batch iter.Seq[balsa.Entry[command, outcome]]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +114,7 @@ func (p *pairs) delete(key string) {
 	}
 }
 
-// get returns the value of a key. here says that this shard has the key; otherwise another one has.
+// get returns the value of a key. here reports whether this shard owns the key.
 func (s *store) get(key string) (value []byte, found, here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,14 +131,14 @@ func (s *store) above(key string) map[string][]byte {
 	return above
 }
 
-// size returns how many bytes the shard has, and whether it has got all that it begins with.
+// size returns the shard's size in bytes, and whether it has received all its initial keys.
 func (s *store) size() (bytes int, complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.Bytes, s.Complete
 }
 
-// middle returns the key before which half of the bytes are, or none if there are not two keys.
+// middle returns the key that splits the bytes in half, or none if there are fewer than two keys.
 func (s *store) middle() (middle string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +154,7 @@ func (s *store) middle() (middle string) {
 	return middle
 }
 
-// Snapshot writes the pairs as they are now. The copy has the same values: nobody changes them.
+// Snapshot writes the current pairs. The copy shares the values, which are never modified.
 func (s *store) Snapshot() (func(io.Writer) error, error) {
 	now := s.pairs
 	now.Values = maps.Clone(now.Values)
