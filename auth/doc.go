@@ -2,14 +2,14 @@
 // and write. Its rules and error texts are etcd's. This is an advanced package: use it only to work with a kv.Store
 // directly.
 //
-// A State is a value that never changes. State.Change returns the next one, and shares with it what is equal. So any
-// number of goroutines may ask a State without a lock, while the next one is being made:
+// A State is immutable. State.Change returns the next one, which shares the unchanged parts with it. So any number of
+// goroutines may read a State without a lock while the next one is being built:
 //
 //	s := auth.New()
 //	s, err := s.Change(&auth.Change{Op: auth.UserAdd, User: "ann", Hash: hash})
 //	...
 //	err = s.MayRead(auth.Caller{User: "ann", Revision: s.Revision()}, key, rangeEnd)
 //
-// The same changes make the same State on every member. The package has no clock, no randomness and no passwords: it
-// keeps their hashes, and never compares them.
+// The same changes produce the same State on every member. The package has no clock, no randomness and no passwords: it
+// stores their hashes, and never compares them.
 package auth

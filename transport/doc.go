@@ -1,14 +1,15 @@
 // Package transport carries packets between the members of one cluster over TCP. This is an advanced package: most
 // applications configure it through balsa.Config.
 //
-// It promises little, because Raft asks for little: packets of one class to a peer arrive in the order in which they
-// were sent, unless the connection breaks between them; each arrives whole or not at all, at most once; and a sender is
-// told when a peer cannot be reached. Everything else may be lost, and everything that is lost is counted.
+// It guarantees little, because Raft needs little: packets of one class to a peer arrive in order, unless the
+// connection breaks between them; each arrives whole or not at all, and at most once; and the sender is notified when a
+// peer is unreachable. Packets may be dropped, and every drop is counted.
 //
 // # Connections
 //
-// A member dials every peer and only ever writes packets there; what a peer sends comes in on the connection that the
-// peer dialled. So each direction has its own queue, its own failure and no tie-breaking when both sides dial at once.
+// A member dials every peer and only writes packets on that connection; the peer's packets arrive on the connection
+// that the peer dialed. So each direction has its own queue and fails on its own, and no tie-breaking is needed when
+// both sides dial at once.
 //
 //	dialler                               acceptor
 //	hello{cluster, from, to, ...}  ---->
@@ -16,34 +17,33 @@
 //	frame, frame, frame ...        ---->
 //	                               <----  a byte now and then: a sign of life
 //
-// A dialler that has nothing to send sends an empty frame twice a second, and an acceptor that reads something answers
-// with a byte at most ten times a second. Each side takes Config.IdleTimeout of silence for the connection's end. This
-// is what notices a peer that lost its power, which no TCP stack reports while nothing, or only little, is written.
-// The byte also says that packets are being taken: a peer whose handler is stuck for longer counts as unreachable.
+// An idle dialer sends an empty keepalive frame twice per second, and the acceptor acknowledges what it reads with one
+// byte, at most ten times per second. Each side closes the connection after Config.IdleTimeout of silence. That detects
+// a peer that lost power, which TCP does not report while little or nothing is written. The byte also shows that
+// packets are being consumed: a peer whose handler is blocked for longer counts as unreachable.
 //
 // # Members that are not in the configuration
 //
-// A member's configuration may be older than that of a member that speaks to it, and a new member has none. Raft
-// asks that both be answered. So a member that says hello in the name of the right cluster is heard, known or not.
-// A member that SetPeer did not name becomes a guest: Send reaches it at the address in its hello. Guests are few,
-// are dialled only when there is something to send, and end when there was no connection from them for
-// Config.IdleTimeout. SetPeer makes peers of them.
+// A member's configuration may be older than that of a member that contacts it, and a new member has none. Raft
+// requires that both respond. So any member whose handshake names the right cluster is accepted, known or not. A member
+// that SetPeer did not name becomes a guest: Send reaches it at the address in its handshake. Guests are limited in
+// number, are dialed only when there is something to send, and expire after Config.IdleTimeout without a connection
+// from them. SetPeer turns a guest into a peer.
 //
-// Config.Admit decides which members must not be heard, such as one whose data folder was wiped. It is asked about
-// peers and guests, when a connection is made and at each Recheck. Its reason reaches the refused member's
-// handler.
+// Config.Admit decides which members to reject, such as one whose data directory was wiped. It is called for peers and
+// guests, on each new connection and at each Recheck. Its reason is passed to the rejected member's handler.
 //
-// # Questions
+// # Queries
 //
-// A server that is to join a cluster may know only addresses of it. Before it is a member itself it may ask any
-// member (Ask) which cluster that belongs to, and which member others reach at an address.
+// A server that is about to join a cluster may know only addresses. Before it is a member, it can query any member
+// (Ask) for the cluster's ID, and for the member that is registered at an address.
 //
-// # Conversations
+// # Peer streams
 //
-// The programs of two members can speak a protocol of their own, on connections that one of them opens with Dial
-// and the other one accepts from its Listener. They are admitted as those for packets, and are the program's from
-// then on. Members of 0.1.0 would call their hello malformed, so each begins with a question that
-// those answer too:
+// The applications on two members can run their own protocol over peer streams ("conversations"): connections that one
+// opens with Dial and the other accepts from its Listener. They pass the same admission as packet connections, and then
+// belong to the application. Members of 0.1.0 would reject their handshake as malformed, so each stream starts with a
+// query that 0.1.0 also understands:
 //
 //	dialler                               acceptor
 //	question: +conversation        ---->
@@ -54,32 +54,32 @@
 //
 // # TLS
 //
-// With Config.TLS everything above happens inside of TLS, and only between members that accept each other's
-// certificates. The file tls.go has the handshake. Its goroutine is the accepted connection's own: nobody waits for it.
+// With Config.TLS all of the above runs inside TLS, and only between members that accept each other's certificates. The
+// handshake is in tls.go. It runs on the accepted connection's own goroutine, so it blocks no other connection.
 //
 // # Classes
 //
-// Chunks of snapshots, the packets with an InstallSnapshot, travel on a connection of their own, of the class
-// Bulk, and everything else on the Main one. A heartbeat after a snapshot on a slow link would come too late, and
-// the snapshot would end the term of the leader that sends it. The two differ only in this:
+// Snapshot chunks, the packets with an InstallSnapshot, use a separate connection of the class Bulk; everything else
+// uses the Main one. On a slow link a heartbeat queued behind a snapshot would arrive too late, and the snapshot would
+// cost its sender the leadership. The bulk connection differs only as follows:
 //
-//   - the bulk connection is dialled when there is a chunk to send, and closed when there was none for IdleTimeout, as
-//     both connections to a guest are;
-//   - its queue is small, and chunks that find no room are dropped: their sender repeats what is not answered;
-//   - its failures are counted and logged but not told to the handler: the main connection tells which peers are
-//     alive.
+//   - it is dialed when there is a chunk to send, and closed after IdleTimeout without one, like both connections to a
+//     guest;
+//   - its queue is small, and chunks that do not fit are dropped: their sender retransmits what is not acknowledged;
+//   - its failures are counted and logged, but not reported to the handler: the main connection determines which peers
+//     are alive.
 //
 // # Goroutines
 //
-// A peer has three for each class: one that dials and then writes, one that waits for signs of life while there is a
-// connection, and one that reads what the peer sends and calls Handler.Receive while the peer has one. A guest, and a
-// peer that was removed and to which something waits to be written, has one that waits for its end. One more accepts
-// connections. Close waits for all of them.
+// A peer has three per class: one that dials and then writes, one that reads keepalives while there is a connection,
+// and one that reads the peer's packets and calls Handler.Receive while the peer is connected. A guest, and a removed
+// peer with unsent packets, has one more that waits for it to end. One further goroutine accepts connections. Close
+// waits for all of them.
 //
-// # What it does not do
+// # Limits
 //
-// Without TLS it does not authenticate: anybody who can reach the port can ask for the cluster's id, speak as any
-// member, and have this one dial an address. Keep the port on a private network then.
+// Without TLS it does not authenticate: any client that reaches the port can query the cluster's ID, impersonate any
+// member, and make this one dial an address. In that case keep the port on a private network.
 //
-// It does not retry: the core, and the sender of a snapshot, repeat what still matters.
+// It does not retry: the Raft core and the sender of a snapshot retransmit what is still needed.
 package transport

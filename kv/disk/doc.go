@@ -1,10 +1,10 @@
 // Package disk stores the state of a kv.Store on disk, in Pebble. It implements kv.Disk. This is an advanced package:
 // use it only to work with a kv.Store directly.
 //
-// It holds each version of each key, which key changed in which revision, and what else is part of the state, as how
-// far the log has been executed. All of that changes in one kv.DiskBatch at a time. So a crash leaves whole batches,
-// from the first on, and the place in the log that belongs to the last of them. Pebble's own log is off: the replicated
-// log is executed again from that place on. While nobody reads, Pebble gets many batches at once: see backlog.go.
+// It holds every version of every key, an index of the keys changed in each revision, and the rest of the state, such
+// as the applied index. All of that changes one kv.DiskBatch at a time. So a crash leaves a prefix of whole batches,
+// with the applied index of the last of them. Pebble's own WAL is disabled: the replicated log is replayed from that
+// index. While there are no reads, many batches are passed to Pebble at once: see backlog.go.
 //
 // # Keys
 //
@@ -18,19 +18,19 @@
 //
 //	suffix   ^revision 8 | ^sub-revision 4 | numbers | n
 //
-// Numbers of a fixed length are big-endian, and ^ turns all bits, so that the newest version of a key comes first. n is
-// the length of the suffix. It takes no part in the order, nor do the numbers: what is known of a version but its
-// value. So a search for the bare key finds its newest version, one for the key with a revision finds what a read there
+// Fixed-length numbers are big-endian, and ^ inverts all bits, so that a key's newest version sorts first. n is the
+// length of the suffix. It does not affect the order, and neither do the numbers, which are a version's metadata. So a
+// seek to the bare key finds its newest version, a seek to the key with a revision finds what a read at that revision
 // sees, and neither reads the value. docs/internals/formats.md has the details.
 //
-// Each version has its event, and both are removed together. An event names the version that it has made superfluous,
-// so Trim looks for none.
+// Each version has an event, and both are removed together. An event names the version that it supersedes, so Trim need
+// not search for it.
 //
 // # Crashes
 //
-// A command that changes very much comes in several batches, each with the state from before it. Undo removes those
-// that a crash has left: see undo.go.
+// A very large command is written in several batches, each with the state from before the command. Undo rolls back
+// those that a crash has left: see undo.go.
 //
-// The folder has a store, and beside it perhaps its successor, each in a folder of its own, and a file that names the
-// one in use: see folder.go. Open verifies the store and changes no file until the first write: see verify.go.
+// The directory holds a store and possibly its successor, each in its own subdirectory, and a file that names the one
+// in use: see folder.go. Open verifies the store, and changes no file until the first write: see verify.go.
 package disk

@@ -12,25 +12,25 @@
 //	...
 //	err = member.Wait(ctx)
 //
-// # The rules
+// # Startup rules
 //
-// If there is a data folder, it decides: the server is the member to which the folder belongs. Whatever Config
-// says about the cluster and about addresses is then only where to look for the other members. So every start
-// after the first works in the same way, whatever has happened to the cluster and its addresses meanwhile.
+// An existing data directory takes precedence: the server is the member that owns it. The cluster and addresses in
+// Config are then used only to find the other members. So every start after the first works in the same way, however
+// the cluster and its addresses have changed.
 //
-// Without a data folder, it is the server's first start:
+// Without a data directory, this is the server's first start:
 //
 //	Join             the server is the member that the cluster has at this server's peer URLs, or a new one is added
 //	Existing         the server is the member that the members of InitialCluster know at this server's peer URLs
 //	otherwise        the server is one of the first members of a new cluster, InitialCluster
 //
-// With Join, the server first asks for a member at its own URLs. So a start that was interrupted after the member
-// was added goes on with that member.
+// With Join, the server first looks for an existing member at its own URLs. So a start that was interrupted after the
+// member was added resumes with that member.
 //
-// Two servers are refused. One is known to the cluster with another data folder: it has lost that folder, and so
-// has forgotten what it acknowledged. The other begins a cluster that exists already and has no place for this
-// server.
+// Two kinds of server are rejected. One is known to the cluster with a different data directory: it has lost that
+// directory, and with it what it acknowledged. The other tries to bootstrap a cluster that already exists and does not
+// include it.
 //
-// Ports and the data folder are checked first, and the cluster is changed last. So a start that fails does not
-// leave a member in the cluster that never comes.
+// Ports and the data directory are checked first, and the membership is changed last. So a failed start does not leave
+// behind a member that never runs.
 package bootstrap

@@ -1,16 +1,16 @@
 // Package plan defines what a seed determines before a simulation starts, and the names by which faults and features
 // are disabled. This is an advanced package: package sim re-exports what most tests need.
 //
-// Users of the simulator name these types by package sim, which has aliases of them.
+// Users of the simulator refer to these types through the aliases in package sim.
 //
-// Begin to read at Options, which a user sets, and at Knobs, which DrawKnobs draws for a seed. Everything that
-// goes wrong in a run, and every turn of a client, is a Decision with a name, such as f7 or c2.5. A set of them
-// (Decisions) can be left out of a run. That is how a failing run is made smaller.
+// Start reading at Options, which the user sets, and at Knobs, which DrawKnobs draws for a seed. Every fault of a run,
+// and every turn of a client, is a Decision with a name, such as f7 or c2.5. A set of them (Decisions) can be omitted
+// from a run. That is how a failing run is shrunk.
 //
-// A seed that is written down must stay the run that it is, as long as the code that it runs does not change. So
-// whatever decides something draws from a source of randomness of its own: see streams.go. What is left out then
-// changes nothing but its own consequences, and what is new changes no old run that does not have it.
+// A recorded seed must keep producing the same run as long as the code under test does not change. So each kind of
+// decision draws from its own random stream: see streams.go. Omitting a decision then changes only its own
+// consequences, and a new feature changes no old run that does not use it.
 //
-// A fault's name, meaning and source stand in the table KindsOfFaults. What it does stands in package
-// sim/internal/fault.
+// The table KindsOfFaults has each fault's name, meaning and random stream. Package sim/internal/fault implements the
+// faults.
 package plan
