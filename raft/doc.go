@@ -14,23 +14,23 @@
 //	New            a server in the state that it left on disk
 //	Receive        a message from another server has arrived
 //	Tick           a unit of time has passed
-//	Clock, Slept   for leases: what the host's clock shows; that it may have stood still
+//	Clock, Slept   for leases: what the host's clock shows; that it may have been paused
 //	Propose        commands for the log, appended here or forwarded to the leader
 //	ReadIndex      a read that must reflect everything that is committed by now
 //	ReadLease      the same, but a lease may answer it
 //	ChangeMembers  what the members are to be
-//	Introduce      which data folder a member has
+//	Introduce      which data directory a member has
 //	TransferLeadership
-//	               the leader is to hand over to another server
-//	Compact        the log up to this entry can be forgotten
+//	               the leader is to transfer leadership to another server
+//	Compact        the log up to this entry can be discarded
 //	SnapshotSent   no more of a snapshot will be sent
 //	Persisted      the saves up to this one are durable
-//	Applied        the state machine has executed the entries up to this one
-//	ReportMachine  whether the state machine has lost its state, and which version of commands it knows
+//	Applied        the state machine has applied the entries up to this one
+//	ReportMachine  whether the state machine has lost its state, and which command version it supports
 //	Loaded         the entries that a Load asked for
 //	Unreachable    the connection to this server broke
 //	MaySleep, Wake, SleepsWell
-//	               no call waits here; the hosts of others have been heard so long ago
+//	               no call is pending here; how long ago the other hosts were last heard from
 //	Effects        returns what is to be done since the last call
 //	Leader, Term, Status
 //
@@ -81,12 +81,12 @@
 //	                §6.2 leaders without a majority, §9.6 Pre-Vote
 //	replication.go  §3.5 log replication, §10.2.2 pipelining; peer.go: what a leader knows of another server
 //	commit.go       §3.6.2 committing entries of earlier terms; quorum.go: majorities, also joint ones (§4.3)
-//	membership.go   ch. 4 changes of the members, step by step
-//	members.go      which configuration is in force, and which servers vote and may be elected by it
+//	membership.go   ch. 4 membership changes, step by step
+//	members.go      which configuration is in effect, and which servers vote and may be elected by it
 //	configuration.go
 //	                what a configuration is, and its bytes
 //	firstleader.go  how a new group gets its first leader at once; sleep.go: groups that have nothing to do
-//	founded.go      what a voter tells a candidate that waits in vain; vouch.go: the leader's new data folder
+//	founded.go      what a voter tells a candidate that waits in vain; vouch.go: the leader's new directory
 //	former.go       servers whose host has removed the group, and that come back; lostlog.go: how leaders notice
 //	durable.go      §3.8 persisted state, §10.2.1 the leader's disk in parallel
 //	read.go         §6.4 linearizable reads
@@ -116,14 +116,14 @@
 //
 //	index   1  2  3  4  5  6  7  8  9
 //	n1      1  1  2  2  4  4  4  4  5     last of term 2: entry 4
-//	n2      1  1  2  2  2  2  2           refuses after 7: term 2, from 3 on
+//	n2      1  1  2  2  2  2  2           rejects after 7: term 2, from 3 on
 //	                    ^                 n1 asks after 4, and sends from 5 on
 //
 // If the leader has none, no entry of that term can stay. It retries after the entry before the first of them:
 //
 //	index   1  2  3  4  5  6  7  8  9
 //	n1      1  1  2  2  4  4  4  4  5     no entry of term 3
-//	n2      1  1  2  3  3  3  3           refuses after 7: term 3, from 4 on
+//	n2      1  1  2  3  3  3  3           rejects after 7: term 3, from 4 on
 //	                 ^                    n1 asks after 3, and sends from 4 on
 //
 // Each round trip skips at least one term of one of the two logs. Whatever a rejection says, the leader backs up by at
@@ -330,7 +330,7 @@
 // majority has promised since the round that started at t. Then the leader has a lease until t + Config.Lease, by its
 // own clock:
 //
-//	leader     t notes the time, sends ...................... t+Lease answers reads no longer
+//	leader     t notes the time, sends ...................... t+Lease stops serving reads
 //	follower      receives, answers ................................. Promise may vote again
 //
 // Suppose that another server is elected in a later term. Its majority and the majority that has promised have a server
@@ -374,13 +374,13 @@
 // Leases have a price. A crashed leader is not replaced until the promises to it have expired, even if its connections
 // break at once, and a restarted server cannot vote for the same time.
 //
-// # Quiescence (sleep)
+// # Sleep (quiescence)
 //
 // A leader whose group is idle quiesces it, or puts it to sleep: no server sends anything or needs a Tick until there
 // is new input. This is off unless the host calls [Raft.MaySleep] after each Tick at which it has no pending calls.
 //
 //	leader     quiet for long   heartbeat, may sleep ...............  asleep, when all are
-//	followers                        asleep, if all is executed: say so
+//	followers                        asleep, if all is applied: say so
 //
 // Failure detection then runs between hosts instead of servers. When a server wakes, its host says for how long it has
 // not heard from the other servers' hosts ([Silence]). The server treats that as what it would know if heartbeats had

@@ -148,7 +148,7 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 			return refuse(ChangeBusy, "a change is in progress, to %s", names(now.Voters()))
 		}
 		// The joint configuration is not committed, but an entry of this term is. So the configuration is of this
-		// term, and no other leader has gone on from it. It can be taken back: see "Taking back a joint
+		// term, and no other leader has gone on from it. It can be rolled back: see "Rolling back a joint
 		// configuration" in the package documentation.
 		now.Configuration = now.oldHalf()
 	}

@@ -11,11 +11,11 @@
 // that the peer dialed. So each direction has its own queue and fails on its own, and no tie-breaking is needed when
 // both sides dial at once.
 //
-//	dialler                               acceptor
+//	dialer                                acceptor
 //	hello{cluster, from, to, ...}  ---->
-//	                               <----  answer: accepted, or refused and why
+//	                               <----  response: accepted, or rejected and why
 //	frame, frame, frame ...        ---->
-//	                               <----  a byte now and then: a sign of life
+//	                               <----  a byte now and then: a keepalive
 //
 // An idle dialer sends an empty keepalive frame twice per second, and the acceptor acknowledges what it reads with one
 // byte, at most ten times per second. Each side closes the connection after Config.IdleTimeout of silence. That detects
@@ -45,11 +45,11 @@
 // belong to the application. Members of 0.1.0 would reject their handshake as malformed, so each stream starts with a
 // query that 0.1.0 also understands:
 //
-//	dialler                               acceptor
+//	dialer                                acceptor
 //	question: +conversation        ---->
 //	                               <----  told: I am member to; an old one: nobody, and the connection ends
 //	hello{cluster, from, to, ...}  ---->
-//	                               <----  answer: accepted, or refused and why
+//	                               <----  response: accepted, or rejected and why
 //	what the programs like         <--->
 //
 // # TLS

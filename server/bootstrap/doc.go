@@ -22,7 +22,7 @@
 //
 //	Join             the server is the member that the cluster has at this server's peer URLs, or a new one is added
 //	Existing         the server is the member that the members of InitialCluster know at this server's peer URLs
-//	otherwise        the server is one of the first members of a new cluster, InitialCluster
+//	otherwise        the server is one of the initial members of a new cluster, InitialCluster
 //
 // With Join, the server first looks for an existing member at its own URLs. So a start that was interrupted after the
 // member was added resumes with that member.
