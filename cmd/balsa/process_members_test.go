@@ -87,7 +87,7 @@ func (n *nursery) do(args ...string) string {
 		if got.code == exitOK {
 			return got.out
 		}
-		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader does not hear")
+		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader cannot reach")
 		if !again || time.Now().After(until) {
 			n.t.Fatalf("%v: %d %s", args, got.code, got.err)
 		}
@@ -382,7 +382,7 @@ func TestProcessLost(t *testing.T) {
 		if got.code == exitOK {
 			break
 		}
-		if !strings.Contains(got.err, "which the leader does not hear") || time.Now().After(until) {
+		if !strings.Contains(got.err, "which the leader cannot reach") || time.Now().After(until) {
 			t.Fatalf("%+v", got)
 		}
 	}

@@ -90,7 +90,7 @@ func TestSimInput(t *testing.T) {
 		{"sim --faults fire", "slow-disk"},
 		{"sim replay 1 --without x", "slow-disk"},
 		{"sim --without x", `"x" is no decision`},
-		{"sim --only loss", "numbers alone"},
+		{"sim --only loss", "only numbered decisions"},
 		{"sim --members 10", "Members is 10"},
 		{"sim --workload all", "writes, reads"},
 		{"sim --seeds -1", "cannot be negative"},
@@ -101,7 +101,7 @@ func TestSimInput(t *testing.T) {
 		{"sim replay 1 --from x", "usage: balsa sim replay SEED"},
 		{"sim replay --from testdata/none.jsonl", "no such file"},
 		{"sim replay --from sim.go", "not a Balsa trace"},
-		{"sim replay 1 --only loss", "numbers alone"},
+		{"sim replay 1 --only loss", "only numbered decisions"},
 	} {
 		if got := try(t, "", strings.Fields(test.args)...); got.code != exitInput ||
 			!strings.Contains(got.err, test.want) {
