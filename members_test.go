@@ -275,7 +275,7 @@ func TestUnreachableMajorityIsRefused(t *testing.T) {
 	c.stop(down)
 	c.awaitSilence(c.members[down].ID)
 	err := c.change(up, balsa.Change{Members: []balsa.Member{c.members[leader], c.members[down]}})
-	if err == nil || !strings.Contains(err.Error(), "does not hear") {
+	if err == nil || !strings.Contains(err.Error(), "cannot reach") {
 		t.Errorf("removing one of two: %v", err)
 	}
 	c.mustChange(leader, c.members[leader], c.members[up])

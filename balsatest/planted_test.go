@@ -509,7 +509,7 @@ func TestPlantedEncodings(t *testing.T) {
 	plantedEncoding(t, "hidden.amount would be lost", func(r *rand.Rand) hidden { return hidden{"k", number(r)} })
 	plantedEncoding(t, "Members would diverge", func(r *rand.Rand) forgetful { return forgetful{"k", number(r)} })
 	plantedEncoding(t, "a panic: runtime error", func(r *rand.Rand) panicking { return panicking{r.Uint32()} })
-	plantedEncoding(t, "overwrites the buffer instead of appending", func(r *rand.Rand) careless { return careless{number(r)} })
+	plantedEncoding(t, "instead of appending", func(r *rand.Rand) careless { return careless{number(r)} })
 	plantedEncoding(t, "has changed", func(r *rand.Rand) rewriting { return rewriting{number(r)} })
 	plantedEncoding(t, "cannot be decoded: not that one", func(r *rand.Rand) picky { return picky{number(r)} })
 }

@@ -32,7 +32,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 			f, _ := fs.Open("data/identity")
 			f.Truncate(0)
 		}},
-		{"the folder is another member's", func(fs *memfs.FS, _ *Config) {
+		{"another member's data directory", func(fs *memfs.FS, _ *Config) {
 			fs.Remove("data/identity") // a log without its identity is not taken for an empty log
 		}},
 		{"balsa: data/epoch: its checksum is wrong", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 10, 1) }},

@@ -251,7 +251,7 @@ func TestRestoreRefuses(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ start, want string }{
-		{"BLSh\x01", "is no snapshot"}, {"BLSk\x02", "has format 2"}, {"BLSk\x00", "has format 0"},
+		{"BLSh\x01", "is not a snapshot"}, {"BLSk\x02", "has format 2"}, {"BLSk\x00", "has format 0"},
 	} {
 		if err := refuses(t, strings.NewReader(test.start)); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%q: %v, want one with %q", test.start, err, test.want)

@@ -22,7 +22,7 @@ func TestKeyFilesOfTokens(t *testing.T) {
 		{"\ufeff" + both, ""},
 		{strings.ReplaceAll(both, "\n", "\r  "), ""},
 		{"\xff\xfe" + strings.Join(strings.Split(both, ""), "\x00") + "\x00", ""},
-		{both[:len(both)-40], "cut off"},
+		{both[:len(both)-40], "truncated"},
 		{strings.ReplaceAll(both, "PRIVATE", "ENCRYPTED PRIVATE"), "is encrypted"},
 		{"words", "no key in PEM"},
 	} {

@@ -153,7 +153,7 @@ func TestFlags(t *testing.T) {
 		t.Fatal(first)
 	}
 	if story := run(again[1], "-test.v"); !strings.Contains(story, "Same Answers does not hold") ||
-		!strings.Contains(story, "executes entry") {
+		!strings.Contains(story, "applies entry") {
 		t.Errorf("with %s there is no story: %s", again[1], story)
 	}
 }
