@@ -120,7 +120,8 @@ const (
 
 func (p Condition) String() string {
 	return [...]string{
-		"leader", "deposed", "handing over", "follower", "learner", "without a leader", "paused", "cut off", "broken",
+		"leader", "deposed", "transferring leadership",
+		"follower", "learner", "without a leader", "paused", "partitioned", "broken",
 	}[p]
 }
 
