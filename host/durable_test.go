@@ -269,8 +269,8 @@ func TestDurableElsewhere(t *testing.T) {
 		{"of another history, before the log", true, func(k *keeperState, _, _ raft.Index) {
 			k.Index, k.Term = 2, k.Term+1
 		}, "with an earlier term", 0},
-		{"without a term", true, func(k *keeperState, _, _ raft.Index) { k.Term = 0 }, "at least 1", 0},
-		{"without an entry", true, func(k *keeperState, _, _ raft.Index) { k.Index = 0 }, "at least 1", 0},
+		{"without a term", true, func(k *keeperState, _, _ raft.Index) { k.Term = 0 }, "begin at 1", 0},
+		{"without an entry", true, func(k *keeperState, _, _ raft.Index) { k.Index = 0 }, "begin at 1", 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := keeping(t, 1)

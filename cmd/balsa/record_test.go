@@ -103,8 +103,8 @@ func TestRecordAndReplayFail(t *testing.T) {
 	}{
 		{b, "replay FILE", exitError, "diverges at step 1"},
 		{b, "replay FILE", exitError, "The replay: nothing to do."},
-		{b[:100], "replay FILE", exitError, "cut short after 100 bytes"},
-		{bytes.Replace(b, []byte("raft"), []byte("daft"), 1), "replay FILE", exitError, "damaged from byte 9 on"},
+		{b[:100], "replay FILE", exitError, "truncated after 100 bytes"},
+		{bytes.Replace(b, []byte("raft"), []byte("daft"), 1), "replay FILE", exitError, "corrupt from byte 9 on"},
 		{[]byte("BALSAREC\x02"), "replay FILE", exitError, "it has version 2"},
 		{[]byte("{}"), "replay FILE --page", exitError, "not a recording"},
 		{b, "replay FILE --trace FILE", exitInput, "the recording itself"},

@@ -86,10 +86,10 @@ func TestSimInput(t *testing.T) {
 	for _, test := range []struct {
 		args, want string
 	}{
-		{"sim --faults fire", `no fault "fire"`},
+		{"sim --faults fire", `unknown fault "fire"`},
 		{"sim --faults fire", "slow-disk"},
 		{"sim replay 1 --without x", "slow-disk"},
-		{"sim --without x", `"x" is no decision`},
+		{"sim --without x", `"x" is not a decision`},
 		{"sim --only loss", "only numbered decisions"},
 		{"sim --members 10", "Members is 10"},
 		{"sim --workload all", "writes, reads"},
