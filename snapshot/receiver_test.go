@@ -180,7 +180,7 @@ func TestHostileSizes(t *testing.T) {
 		head + trailerBytes + 2*blockHeaderBytes + blockBytes, 1<<63 - 1, 1<<60 + 1,
 	} {
 		_, err := s.Receive(at(5), size)
-		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("invalid snapshot size %d bytes", size)) {
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("invalid snapshot size of %d bytes", size)) {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}

@@ -236,7 +236,7 @@ var stateNames = [states]string{
 	OldWhileLeaving: "an old directory that is started while a member leaves and does not know that this is " +
 		"committed",
 	ToldLate:          "a member that learns of its removal after it has been added again",
-	OldConnected:      "a member connected to an old directory that learns of the new one from a leader that knows little",
+	OldConnected:      "a member connected to an old directory that learns of the new one from an uninformed leader",
 	OldMajorityGoesOn: "a leader that steps down because it reaches only the new voters of a joint configuration",
 	ReadsAlone:        "a leader that its change leaves alone, and that is read from meanwhile",
 	RefusedStays:      "a late duplicate of a change that was rejected, and could start now",
