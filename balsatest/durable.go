@@ -11,31 +11,31 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// Disk is a disk for tests, on which a Durable machine keeps its state. Open and Crash are required; the other
-// fields may be nil.
+// Disk is a test disk on which a Durable state machine stores its state. Open and Crash are required; the other fields
+// may be nil.
 type Disk[C, R any] struct {
-	// Open opens the machine that is on the disk, or a new one if there is none.
+	// Open opens the state machine on the disk, or a new one if the disk is empty.
 	Open func() (balsa.StateMachine[C, R], error)
-	// Crash is a power failure or, if a test can have no more than that, the end of the process: what was not
-	// synced may be lost. The open machine is neither called again nor closed. If one of its methods is running,
-	// that method ends with a panic.
+	// Crash simulates a power failure or, if the test cannot do that, a process crash: unsynced writes may be lost. The
+	// open state machine is neither called again nor closed. If one of its methods is running, that method ends with a
+	// panic.
 	Crash func()
-	// FailAt makes the disk's n-th operation from now on fail, counted from 1, and all operations after it, until
-	// Crash. The function that it returns reports whether there were n operations. Without FailAt, the tests do
-	// not let the disk fail at each of its operations, which is where a state and its place come apart.
+	// FailAt makes the disk's n-th operation from now on fail, counted from 1, and all later ones, until Crash. The
+	// returned function reports whether the n-th operation was reached. Without FailAt the tests cannot inject a
+	// failure at each disk operation, which is how they find a state that is inconsistent with its applied index.
 	FailAt func(n int) (failed func() bool)
-	// Room leaves room for so many bytes more on the disk; a negative number is room without limit. It holds until
-	// the next call of Room, also after a crash. What finds no room fails with an error that is syscall.ENOSPC.
-	// Zero leaves no room for names either: then nothing can be created, renamed or synced. Only sim.Test uses it.
-	// Without Room the disk is never full.
+	// Room sets the disk's free space in bytes; a negative number means unlimited. The limit holds until the next call
+	// of Room, even across a crash. An operation that does not fit fails with an error that wraps syscall.ENOSPC. Zero
+	// leaves no space for directory entries either, so nothing can be created, renamed or synced. Only sim.Test uses
+	// it. Without Room the disk is never full.
 	Room func(bytes int64)
-	// Rot damages some bytes that were synced, and says which, or returns nothing if there are none. Only sim.Test
-	// uses it: see sim.Machine.FindsRot.
+	// Rot corrupts some synced bytes and describes which, or returns "" if there are none. Only sim.Test uses it: see
+	// sim.Machine.FindsRot.
 	Rot func(r *rand.Rand) (what string)
 }
 
-// Durable tests whether machines keep to the contract of balsa.Durable. disk returns an empty disk, another one at
-// every call. command and o are as for StateMachine, which tests the rest of what such a machine must do.
+// Durable tests that a state machine meets the contract of balsa.Durable. disk returns a new, empty disk on every call.
+// command and o are as for StateMachine, which tests the rest of the contract.
 func Durable[C, R any](t *testing.T, disk func() Disk[C, R], command func(*rand.Rand) C, o Options[C, R]) {
 	for _, c := range durableChecks(disk) {
 		t.Run(c.name, func(t *testing.T) {
@@ -50,7 +50,7 @@ func createOn[C, R any](disk func() Disk[C, R]) func() balsa.StateMachine[C, R] 
 	return func() balsa.StateMachine[C, R] {
 		m, err := disk().Open()
 		if err != nil {
-			failf("a machine on an empty disk cannot be opened: %v", err)
+			failf("a state machine on an empty disk cannot be opened: %v", err)
 		}
 		return m
 	}
@@ -59,7 +59,7 @@ func createOn[C, R any](disk func() Disk[C, R]) func() balsa.StateMachine[C, R] 
 func durableChecks[C, R any](disk func() Disk[C, R]) []check[C, R] {
 	on := func(f func(s *subject[C, R], disk func() Disk[C, R])) func(*subject[C, R], uint64) {
 		return func(s *subject[C, R], _ uint64) {
-			s.player("a machine that never crashes").to(s.length+tail, one)
+			s.player("a state machine that never crashes").to(s.length+tail, one)
 			f(s, disk)
 		}
 	}
@@ -102,14 +102,14 @@ func (k *keeper[C, R]) open() {
 	k.s.codec, _ = balsa.CodecsFor(k.machine)
 	var ok bool
 	if k.durable, ok = k.machine.(balsa.Durable); !ok {
-		failf("%T has not the methods of balsa.Durable", k.machine)
+		failf("%T does not implement balsa.Durable", k.machine)
 	}
 	k.at = k.place()
 	if k.fresh > 0 && (k.at == 0 || k.at == k.fresh) {
 		return // see restoreAgain
 	}
 	if k.at < k.synced {
-		failf("%s was synced after %d commands, and has kept %d", k.name, k.synced, k.at)
+		failf("%s was synced after %d commands, but kept %d", k.name, k.synced, k.at)
 	}
 	k.look()
 }
@@ -128,7 +128,7 @@ func (k *keeper[C, R]) place() int {
 			return i + 1
 		}
 	}
-	failf("%s says that it has kept the state of entry %d, term %d, and was given no such entry", k.name, index, term)
+	failf("%s reports entry %d, term %d as applied, but was never given that entry", k.name, index, term)
 	return 0
 }
 
@@ -190,9 +190,9 @@ func until(f func()) {
 // checkCrashes: after a crash the machine has the state that belongs to the place that it tells, and at least what
 // was synced.
 func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a machine that has crashed and was started again")
+	k := s.keeper(disk, "a state machine restarted after a crash")
 	if k.at != 0 {
-		failf("a machine on an empty disk says that %d commands are part of its state", k.at)
+		failf("a state machine on an empty disk reports %d commands as applied", k.at)
 	}
 	for k.at < s.length {
 		k.run(min(k.at+s.some(), s.length))
@@ -214,7 +214,7 @@ func (s *subject[C, R]) checkCrashes(disk func() Disk[C, R]) {
 // checkCrashesInABatch: a crash in the middle of a batch leaves the state of a place in the batch, or before it.
 func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 	for range 8 {
-		k := s.keeper(disk, "a machine that has crashed in the middle of a batch")
+		k := s.keeper(disk, "a state machine that crashed in the middle of a batch")
 		k.run(s.rand.IntN(s.length))
 		if s.rand.IntN(2) == 0 {
 			k.sync()
@@ -230,7 +230,7 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 				}
 				return k.decode(i)
 			})
-			failf("%s: Apply went on after a panic in its batch", k.name)
+			failf("%s: Apply continued after a panic in its batch", k.name)
 		})
 		k.reopen()
 		k.run(s.length + tail)
@@ -239,7 +239,7 @@ func (s *subject[C, R]) checkCrashesInABatch(disk func() Disk[C, R]) {
 
 // checkSyncs: Sync runs while Apply goes on, and keeps at least what had been applied when it was called.
 func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
-	k := s.keeper(disk, "a machine that was synced while Apply went on")
+	k := s.keeper(disk, "a state machine that was synced concurrently with Apply")
 	for k.at < s.length {
 		k.run(min(k.at+s.some(), s.length))
 		at := k.at
@@ -259,7 +259,7 @@ func (s *subject[C, R]) checkSyncs(disk func() Disk[C, R]) {
 // of the history.
 func (s *subject[C, R]) snapshotOn(disk func() Disk[C, R]) (b []byte, at int) {
 	at = s.length - s.rand.IntN((s.length+1)/2)
-	k := s.keeper(disk, "a machine of which a snapshot is taken").run(at)
+	k := s.keeper(disk, "a state machine that takes a snapshot").run(at)
 	return k.snapshot(), at
 }
 
@@ -277,7 +277,7 @@ func (s *subject[C, R]) away(disk func() Disk[C, R], at int, name string) *keepe
 func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 	for n := range 6 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a machine that was restored, and has crashed,")
+		k := s.away(disk, at, "a state machine that was restored and then crashed")
 		synced := make(chan error, 1)
 		go func() { synced <- k.durable.Sync() }() // of what was applied before
 		k.restore(readerOf(b), at)
@@ -287,7 +287,7 @@ func (s *subject[C, R]) checkRestored(disk func() Disk[C, R]) {
 		if n%2 == 0 {
 			k.sync().crash()
 			if k.at != at {
-				failf("%s was synced then, and says that %d commands are part of its state", k.name, k.at)
+				failf("%s was synced, but reports %d commands as applied", k.name, k.at)
 			}
 		} else {
 			k.crash()
@@ -316,7 +316,7 @@ func (k *keeper[C, R]) restoreAgain(b []byte) {
 func (s *subject[C, R]) checkCrashesInARestore(disk func() Disk[C, R]) {
 	for n := range 12 {
 		b, at := s.snapshotOn(disk)
-		k := s.away(disk, at, "a machine that has crashed while it was restored")
+		k := s.away(disk, at, "a state machine that crashed during Restore")
 		part := bytes.NewReader(b[:s.rand.IntN(len(b)+1)])
 		if n%2 == 0 {
 			until(func() {
@@ -357,7 +357,7 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 	}
 	b, at := s.snapshotOn(disk)
 	for n, failed := 1, true; failed; n++ {
-		k := s.keeper(disk, "a machine whose disk has failed from operation %d on", n)
+		k := s.keeper(disk, "a state machine whose disk failed from operation %d on", n)
 		fired := k.disk.FailAt(n)
 		k.life(b, at)
 		failed = fired()
@@ -367,7 +367,7 @@ func (s *subject[C, R]) checkOperations(disk func() Disk[C, R]) {
 		}
 		k.run(s.length + tail).sync().crash()
 		if k.at != s.length+tail {
-			failf("%s, and was then well: it was synced after %d commands, and has kept %d",
+			failf("%s, and then recovered: it was synced after %d commands, but kept %d",
 				k.name, s.length+tail, k.at)
 		}
 	}

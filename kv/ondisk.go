@@ -26,7 +26,7 @@ type onDisk struct {
 	shown shownTables // guarded by Store.mu
 
 	pending             // only the goroutine that applies uses it
-	next     []logEntry // the same; commands that were taken from the batch, and wait: see lookahead.go
+	next     []logEntry // the same; commands taken from the batch that wait: see ondisk_lookahead.go
 	cached   bool       // the same; the last batch has found all its keys in the cache
 	trimming sync.Mutex // one at a time trims the disk
 
@@ -110,7 +110,7 @@ func (d *onDisk) read(v *view, read func(DiskReader) error) {
 		}
 	})
 	if v.err != nil && v.err != errClosed {
-		v.err = d.fail(fmt.Errorf("kv: read the store's disk: %w", v.err))
+		v.err = d.fail(fmt.Errorf("kv: read from the store: %w", v.err))
 	}
 }
 

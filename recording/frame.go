@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A recording is only appended to, so a crash of its writer leaves a beginning of it:
+// A recording is append-only, so a crash of its writer leaves a prefix of it:
 //
 //	recording = "BALSAREC" | version u8 | ( image | steps ... ) ... | end
 //	frame     = kind u8 | length u32 | body | CRC-32C of all before it in the frame u32
@@ -71,7 +71,7 @@ func newFrameReader(r io.Reader) (*frameReader, error) {
 	b := fr.raw.Bytes()
 	switch n := min(len(b), len(magic)); {
 	case string(b[:n]) != magic[:n]:
-		return nil, fmt.Errorf("%w: it begins with %q", ErrFormat, b)
+		return nil, fmt.Errorf("%w: it starts with %q", ErrFormat, b)
 	case err != nil:
 		return nil, err
 	case string(b) != preamble:
@@ -97,7 +97,7 @@ func (fr *frameReader) next() (frame, error) {
 	}
 	b, end := fr.raw.Bytes(), frameHeadBytes+n
 	if checksum(b[:end]) != binary.LittleEndian.Uint32(b[end:]) {
-		return frame{}, fr.damaged(errors.New("a checksum is wrong"))
+		return frame{}, fr.damaged(errors.New("checksum mismatch"))
 	}
 	return frame{kind, b[frameHeadBytes:end]}, nil
 }

@@ -197,19 +197,19 @@ func TestButtons(t *testing.T) {
 	b.press("Peek")
 	b.await(told("By hand: peek"))
 	b.press("Stall disk")
-	b.await(is(leader, "disk stuck"))
+	b.await(is(leader, "disk stalled"))
 	b.press("Free disk")
-	b.await(`!` + is(leader, "disk stuck"))
+	b.await(`!` + is(leader, "disk stalled"))
 	b.press("Less")
 	b.js(`[...document.querySelectorAll("#acts button")].find((b) => b.innerText === "Pause").click()`)
 	b.await(is(leader, "paused"))
-	b.press("Go on")
+	b.press("Resume")
 	b.await(`!` + is(leader, "paused"))
 
 	b.play("members=3&seed=2")
 	b.await(`Boolean(document.querySelector(".member.leader"))`)
 	b.choose(leader)
-	b.press("Cut off")
+	b.press("Isolate")
 	b.await(`document.querySelectorAll(".link.cut").length === 2`)
 	b.press("Reconnect")
 	b.await(`document.querySelectorAll(".link.cut").length === 0`)
@@ -326,7 +326,7 @@ func TestFailure(t *testing.T) {
 	b.await(`location.hash.includes("replay") && document.querySelectorAll("#rules li").length > 3`)
 	b.js(`document.getElementById("printed").value = "-seed=6 -colour=red"`)
 	b.press("Play it")
-	b.await(said + `.includes("there is no such flag")`)
+	b.await(said + `.includes("unknown flag")`)
 
 	const trace = `{"format":"balsa-trace","version":1,"seed":6,"servers":[1,2],"members":[1,2],"knobs":""}
 {"t":0,"kind":"start","node":1,"incarnation":1}

@@ -89,7 +89,7 @@ func (n *testCluster) do(args ...string) string {
 		if got.code == cli.ExitOK {
 			return got.out
 		}
-		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader does not hear")
+		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader cannot reach")
 		if !again || time.Now().After(until) {
 			n.t.Fatalf("%v: %d %s", args, got.code, got.err)
 		}
@@ -369,7 +369,7 @@ func TestProcessLost(t *testing.T) {
 	beside := *last
 	beside.args = append(append([]string{}, last.args...), "--initial-cluster-token", "another")
 	if code := beside.end(t); code != cli.ExitInput ||
-		!strings.Contains(beside.log.String(), "these settings begin another one") {
+		!strings.Contains(beside.log.String(), "these settings bootstrap a different one") {
 		t.Errorf("beginning another cluster it ended with %d: %s", code, beside.log)
 	}
 	if err := os.Rename(folder+".away", folder); err != nil {
@@ -382,7 +382,7 @@ func TestProcessLost(t *testing.T) {
 		if got.code == cli.ExitOK {
 			break
 		}
-		if !strings.Contains(got.err, "which the leader does not hear") || time.Now().After(until) {
+		if !strings.Contains(got.err, "which the leader cannot reach") || time.Now().After(until) {
 			t.Fatalf("%+v", got)
 		}
 	}

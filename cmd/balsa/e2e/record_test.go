@@ -51,7 +51,7 @@ func TestRecordALeadersDeath(t *testing.T) {
 	c.processes[leader].kill()
 	l.awaitMore(t, 20)
 	l.stop()
-	awaitTold("It has the votes of a majority", (leader+1)%3, (leader+2)%3)
+	awaitTold("It has the votes of a quorum", (leader+1)%3, (leader+2)%3)
 	for _, p := range c.processes {
 		p.kill()
 	}
@@ -106,8 +106,8 @@ func TestRecordAndReplayFail(t *testing.T) {
 	}{
 		{b, "replay FILE", cli.ExitFailure, "diverges at step 1"},
 		{b, "replay FILE", cli.ExitFailure, "The replay: nothing to do."},
-		{b[:100], "replay FILE", cli.ExitFailure, "cut short after 100 bytes"},
-		{bytes.Replace(b, []byte("raft"), []byte("daft"), 1), "replay FILE", cli.ExitFailure, "damaged from byte 9 on"},
+		{b[:100], "replay FILE", cli.ExitFailure, "truncated after 100 bytes"},
+		{bytes.Replace(b, []byte("raft"), []byte("daft"), 1), "replay FILE", cli.ExitFailure, "corrupt from byte 9 on"},
 		{[]byte("BALSAREC\x02"), "replay FILE", cli.ExitFailure, "it has version 2"},
 		{[]byte("{}"), "replay FILE --page", cli.ExitFailure, "not a recording"},
 		{b, "replay FILE --trace FILE", cli.ExitInput, "the recording itself"},

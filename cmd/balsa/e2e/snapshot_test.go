@@ -67,7 +67,7 @@ func TestSnapshot(t *testing.T) {
 		if i == 2 {
 			got := try(t, "", founding...)
 			if got.code != cli.ExitInput || !strings.Contains(got.err,
-				"to add this server to that cluster use --join") {
+				"to add this server to that cluster, use --join") {
 				t.Errorf("a first member without the backup: %+v", got)
 			}
 			p.args = append(p.args, "--join", "http://"+all[0].client)
@@ -174,10 +174,10 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 		{file + " --name x --initial-cluster y=http://127.0.0.1:2380", cli.ExitInput,
 			"--initial-cluster does not name this member"},
 		{file + " --join http://127.0.0.1:2379 --initial-advertise-peer-urls http://127.0.0.1:2380", cli.ExitInput,
-			"gets its data from there"},
-		{junk, cli.ExitFailure, "no etcd database"},
+			"gets its data from the cluster"},
+		{junk, cli.ExitFailure, "not an etcd database"},
 		{filepath.Join(dir, "none"), cli.ExitFailure, "no such file"},
-		{dir, cli.ExitFailure, "no data folder"},
+		{dir, cli.ExitFailure, "not a Balsa or etcd data directory"},
 		{filepath.Join(dir, "dev", "n1"), cli.ExitFailure, "its server is running"},
 		{"", cli.ExitInput, "usage: balsa snapshot restore"},
 	} {
