@@ -80,11 +80,11 @@ func TestSimInput(t *testing.T) {
 	for _, test := range []struct {
 		args, want string
 	}{
-		{"sim --faults fire", `no fault "fire"`},
+		{"sim --faults fire", `unknown fault "fire"`},
 		{"sim --faults fire", "slow-disk"},
 		{"sim replay 1 --without x", "slow-disk"},
-		{"sim --without x", `"x" is no decision`},
-		{"sim --only loss", "numbers alone"},
+		{"sim --without x", `"x" is not a decision`},
+		{"sim --only loss", "only numbered decisions"},
 		{"sim --members 10", "Members is 10"},
 		{"sim --workload all", "writes, reads"},
 		{"sim --seeds -1", "cannot be negative"},
@@ -94,8 +94,8 @@ func TestSimInput(t *testing.T) {
 		{"sim replay x", "not a number"},
 		{"sim replay 1 --from x", "usage: balsa sim replay SEED"},
 		{"sim replay --from testdata/none.jsonl", "no such file"},
-		{"sim replay --from doc.go", "no trace of Balsa"},
-		{"sim replay 1 --only loss", "numbers alone"},
+		{"sim replay --from doc.go", "not a Balsa trace"},
+		{"sim replay 1 --only loss", "only numbered decisions"},
 	} {
 		if got := try(t, "", strings.Fields(test.args)...); got.code != cli.ExitInput ||
 			!strings.Contains(got.err, test.want) {
