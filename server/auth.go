@@ -124,7 +124,7 @@ func (s *authService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			return nil, clientError(err)
 		}
 		if password == "" {
-			s.passwords.empty.tell(s.config.Logger.Warn, "a user logged in with an empty password",
+			s.passwords.empty.Log(s.config.Logger.Warn, "a user logged in with an empty password",
 				"remote-addr", callerAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
 		if s.tokens.signer.ofCluster() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd

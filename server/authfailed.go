@@ -3,10 +3,12 @@ package server
 import (
 	"log/slog"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // failedLogins tells operators of wrong passwords.
-type failedLogins struct{ told fewLines }
+type failedLogins struct{ told ratelog.Limiter }
 
 // failedNameBytesMax is how much of a user's name is in the log. It may be as long as a request.
 const failedNameBytesMax = 100
@@ -16,5 +18,5 @@ func (f *failedLogins) tell(logger *slog.Logger, from, user string) {
 	if len(user) > failedNameBytesMax {
 		user = strings.ToValidUTF8(user[:failedNameBytesMax], "") + "..."
 	}
-	f.told.tell(logger.Info, "a login has failed: no such user, or another password", "remote-addr", from, "user", user)
+	f.told.Log(logger.Info, "a login has failed: no such user, or another password", "remote-addr", from, "user", user)
 }

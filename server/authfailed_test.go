@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // TestFailedLoginsInTheLog: it has wrong passwords alone, and no long names.
@@ -40,15 +42,15 @@ func TestManyFailedLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		logger, failed := slog.New(slog.NewTextHandler(&log, nil)), &failedLogins{}
-		for range 3 * fewLinesMax {
+		for range 3 * ratelog.Burst {
 			failed.tell(logger, "a:1", "ann")
 		}
-		time.Sleep(fewLinesPeriod)
+		time.Sleep(ratelog.Period)
 		failed.tell(logger, "a:1", "ann")
-		if got := strings.Count(log.String(), "login"); got != fewLinesMax+1 {
+		if got := strings.Count(log.String(), "login"); got != ratelog.Burst+1 {
 			t.Errorf("%d lines", got)
 		}
-		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*fewLinesMax)) {
+		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
 			t.Errorf("the log does not say how many there were:\n%s", &log)
 		}
 	})

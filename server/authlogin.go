@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"golang.org/x/crypto/bcrypt"
 )
 
@@ -22,7 +23,7 @@ type passwords struct {
 	// answer does not tell who does.
 	unknown func() []byte
 	failed  failedLogins
-	empty   fewLines // logins with an empty password
+	empty   ratelog.Limiter // logins with an empty password
 
 	secret []byte // of this process
 

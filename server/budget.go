@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -65,8 +66,6 @@ const (
 	stalledAfter = 3 * time.Second
 	// streamsShare is the part of the limit for the fixed cost of streaming calls: a third.
 	streamsShare = 3
-	// memoryLogEvery is the shortest time between two lines of the log about refused calls.
-	memoryLogEvery = 10 * time.Second
 )
 
 func newBudget(c Config) *budget {
@@ -170,7 +169,8 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	var last heap
-	var collected, logged, evicted time.Time
+	var collected, evicted time.Time
+	logged := ratelog.Limiter{Single: true}
 	pause := collectAfter
 	var told, seen int64
 	for {
@@ -196,11 +196,14 @@ func (b *budget) run(ctx context.Context, log *slog.Logger) {
 			}
 			evicted = time.Now()
 		}
-		if all > told && time.Since(logged) >= memoryLogEvery {
+		if all == told {
+			continue
+		}
+		if _, ok := logged.Allow(); ok {
 			log.Warn("rejected calls at the memory limit", "calls", all-told,
 				"limit-bytes", b.limit, "live-bytes", now.live, "held-bytes", b.Held(),
 				"room-bytes", b.Room(), "refuses", shedding(b.refuses.Load()).String())
-			told, logged = all, time.Now()
+			told = all
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -119,7 +120,7 @@ func TestSheddingEnds(t *testing.T) {
 		if err := b.mayBegin(pb.KV_Put_FullMethodName); err != nil || now.collections > 3 {
 			t.Errorf("after %d collections: %v", now.collections, err)
 		}
-		for range 2 * memoryLogEvery / time.Second {
+		for range 2 * ratelog.Period / time.Second {
 			b.explain(&memory.Error{})
 			time.Sleep(time.Second)
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -57,8 +58,7 @@ type clients struct {
 	limits  [bounds]int64 // negative: none. See also answersMax
 	logger  *slog.Logger
 	refused [bounds]atomic.Int64
-	logged  [bounds]atomic.Int64 // when the log had a refusal, in Unix nanoseconds
-	silent  [bounds]atomic.Int64 // refusals since then
+	logged  [bounds]ratelog.Limiter
 
 	mu      sync.Mutex
 	known   map[clientName]*client
@@ -82,19 +82,19 @@ type client struct {
 	paid atomic.Int64
 }
 
-const (
-	// clientsSweepMin is the least for clients.sweepAt.
-	clientsSweepMin = 1024
-	// refusalsLogEvery is the shortest time between two lines of the log about clients that were refused.
-	refusalsLogEvery = 10 * time.Second
-)
+// clientsSweepMin is the least for clients.sweepAt.
+const clientsSweepMin = 1024
 
 func newClients(c Config) *clients {
-	return &clients{
+	s := &clients{
 		limits: [bounds]int64{int64(c.MaxClientConnections), int64(c.MaxClientStreams), int64(c.MaxClientWatches),
 			int64(c.MaxClientRequestRate), c.MaxClientAnswerBytes},
 		logger: c.Logger, known: map[clientName]*client{}, sweepAt: clientsSweepMin,
 	}
+	for i := range s.logged {
+		s.logged[i].Single = true
+	}
+	return s
 }
 
 // get returns a client, with one more of what it may have only so much of. So nobody forgets it meanwhile.
@@ -224,16 +224,6 @@ func (s *clients) refuse(who clientName, of bound, limit int64) error {
 	s.refused[of].Add(1)
 	text := fmt.Sprintf("this client, %s, would have more than %d %s: see --%s",
 		who, limit, boundTexts[of].what, boundTexts[of].setting)
-	s.log(of, text)
+	s.logged[of].Log(s.logger.Warn, "a client was refused: "+text)
 	return status.Error(codes.ResourceExhausted, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+": "+text)
-}
-
-// log tells operators of a refusal, unless it has just told them of another one for the same bound.
-func (s *clients) log(of bound, text string) {
-	now, last := time.Now().UnixNano(), s.logged[of].Load()
-	if now-last < int64(refusalsLogEvery) || !s.logged[of].CompareAndSwap(last, now) {
-		s.silent[of].Add(1)
-		return
-	}
-	s.logger.Warn("a client was refused: "+text, "others-since-the-last-line", s.silent[of].Swap(0))
 }

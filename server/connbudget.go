@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // connBudget bounds the connections of all client listeners together, by file descriptors and by memory. It is safe
@@ -18,7 +20,7 @@ type connBudget struct {
 	bytesMax int64
 	start    time.Time
 	logger   *slog.Logger
-	logged   fewLines
+	logged   ratelog.Limiter
 
 	mu          sync.Mutex
 	countMax    int
@@ -147,7 +149,7 @@ func (b *connBudget) evict(keep *clientConn) bool {
 	b.mu.Unlock()
 	victim.Close()    // returns when the descriptor is free
 	runtime.Gosched() // otherwise an accept loop with a backlog evicts connections whose goroutines have not run yet
-	b.logged.tell(b.logger.Warn, "connection limit reached; closed a client connection",
+	b.logged.Log(b.logger.Warn, "connection limit reached; closed a client connection",
 		"remote-addr", victim.RemoteAddr().String(), "connections", all, "connections-of-address", held,
 		"advice", "open fewer connections, or "+advice)
 	return true

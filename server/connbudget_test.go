@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -254,7 +255,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 		}
 		return c.NetConn(), nil
 	}, s.Addrs()[0])
-	if lines := strings.Count(log.String(), "connection limit reached"); lines == 0 || lines > 10*fewLinesMax {
+	if lines := strings.Count(log.String(), "connection limit reached"); lines == 0 || lines > 10*ratelog.Burst {
 		t.Errorf("%d lines in the log", lines)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -283,15 +284,15 @@ func TestSocketLeftBehind(t *testing.T) {
 func TestManyStrangers(t *testing.T) {
 	var log strings.Builder
 	s := newStrangers(slog.New(slog.NewTextHandler(&log, nil)))
-	for range 3 * fewLinesMax {
+	for range 3 * ratelog.Burst {
 		s.refused("a:1", errNoTLS)
 	}
 	s.told.until = time.Time{}
 	s.refused("a:1", errNoTLS)
-	if got := strings.Count(log.String(), "refused"); got != fewLinesMax+1 {
+	if got := strings.Count(log.String(), "refused"); got != ratelog.Burst+1 {
 		t.Errorf("%d lines", got)
 	}
-	if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*fewLinesMax)) {
+	if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
 		t.Errorf("the log does not say how many there were:\n%s", &log)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/watch"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,7 +33,7 @@ type member struct {
 	turns   *turns
 	hashes  hashes
 	full    *fullLeases
-	drops   *fewLines // about responses that were dropped
+	drops   *ratelog.Limiter // about responses that were dropped
 	// watchMemory is what watches take of the budget.
 	watchMemory *watchMemory
 	// tokens and passwords prove who a client is.

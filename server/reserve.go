@@ -80,7 +80,7 @@ func (s *member) responseDropped(ctx context.Context, cause error) error {
 	if shortOfMemory(cause) {
 		s.budget.refused[refusedAnswer].Add(1)
 		s.tellReason(ctx, fmt.Sprintf("the write was applied, but its response exceeded the memory limit: %v", cause))
-		s.drops.tell(s.config.Logger.Warn, "dropped the response to an applied write", "error", cause,
+		s.drops.Log(s.config.Logger.Warn, "dropped the response to an applied write", "error", cause,
 			"advice", "return fewer keys from writes, or raise --memory")
 	}
 	return rpctypes.ErrGRPCTimeout

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/watch"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -117,7 +118,7 @@ func newServer(config Config, n node, st store) *Server {
 			turns:     newTurns(),
 			hashes:    newHashes(),
 			full:      &fullLeases{},
-			drops:     &fewLines{},
+			drops:     &ratelog.Limiter{},
 			tokens:    newTokens(config.signer, config.AuthTokenTTL),
 			passwords: newPasswords(config.BcryptCost),
 			requests:  &recentKeys{},

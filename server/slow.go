@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -21,8 +22,7 @@ type slowLog struct {
 	least  time.Duration // a call that takes longer is slow
 
 	mu      sync.Mutex
-	until   time.Time     // when the current period ends
-	lines   int           // how many were written in this period
+	limiter ratelog.Limiter
 	leftOut int           // how many slow calls had no line of their own
 	worst   time.Duration // the longest of those
 
@@ -33,9 +33,6 @@ type slowLog struct {
 }
 
 const (
-	// slowPeriod and slowLines: in each period, so many slow calls have a line of their own.
-	slowPeriod = 10 * time.Second
-	slowLines  = 10
 	// slowRecentMax is how many slow calls are kept for "balsa top", and slowAge for how long.
 	slowRecentMax = 64
 	slowAge       = 5 * time.Minute
@@ -212,12 +209,10 @@ func (l *slowLog) admit(s slowCall, took time.Duration) bool {
 		l.recent[l.next%slowRecentMax] = s.SlowRequest
 		l.next++
 	}
-	if now := time.Now(); l.leftOut == 0 && !now.Before(l.until) {
-		l.until, l.lines = now.Add(slowPeriod), 0
-	}
-	if l.lines < slowLines {
-		l.lines++
-		return true
+	if l.leftOut == 0 { // otherwise the summary of this window is still due
+		if _, ok := l.limiter.Allow(); ok {
+			return true
+		}
 	}
 	if l.leftOut++; l.leftOut == 1 {
 		l.flood <- struct{}{} // there is room: leftOut was 0, so run has taken the last token
@@ -234,16 +229,13 @@ func (l *slowLog) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		l.mu.Lock()
-		rest := time.Until(l.until)
-		l.mu.Unlock()
 		select {
-		case <-time.After(rest):
+		case <-time.After(time.Until(l.limiter.WindowEnd())):
 		case <-ctx.Done():
 		}
 		l.mu.Lock()
 		leftOut, worst := l.leftOut, l.worst
-		l.leftOut, l.worst, l.until = 0, 0, time.Time{}
+		l.leftOut, l.worst = 0, 0
 		l.mu.Unlock()
 		l.logger.Warn("more slow requests, which have no lines of their own",
 			"requests", leftOut, "slowest", inMilliseconds(worst))

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -117,12 +118,12 @@ func TestSlowFlood(t *testing.T) {
 				t.Errorf("want %d lines and last %s, got\n%s", lines, last, got)
 			}
 		}
-		note(slowLines)
+		note(ratelog.Burst)
 		expect(10, "slow request")
-		time.Sleep(slowPeriod)
-		note(slowLines + 15)
+		time.Sleep(ratelog.Period)
+		note(ratelog.Burst + 15)
 		expect(20, "slow request")
-		time.Sleep(slowPeriod)
+		time.Sleep(ratelog.Period)
 		expect(21, `requests=15 slowest=424ms`)
 		note(1)
 		expect(22, "slow request")

@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // strangers are connections that were not let in. Operators are told of them.
 type strangers struct {
 	logger *slog.Logger
-	told   fewLines
+	told   ratelog.Limiter
 	all    prometheus.Counter
 }
 
@@ -30,7 +31,7 @@ func (s *strangers) refused(from string, err error) {
 		return // load balancers connect to see whether somebody listens, and say nothing
 	}
 	s.all.Inc()
-	s.told.tell(s.logger.Warn, "refused a client's connection", "remote-addr", from, "error", handshakeError(err))
+	s.told.Log(s.logger.Warn, "refused a client's connection", "remote-addr", from, "error", handshakeError(err))
 }
 
 // handshakeError says what an error of a handshake means where its text does not.
@@ -51,7 +52,7 @@ func (s *strangers) httpLog() *log.Logger { return log.New(httpLog{s}, "", 0) }
 type httpLog struct{ *strangers }
 
 func (l httpLog) Write(b []byte) (int, error) {
-	l.told.tell(l.logger.Warn, "a request over HTTP has failed", "error", strings.TrimSpace(string(b)))
+	l.told.Log(l.logger.Warn, "a request over HTTP has failed", "error", strings.TrimSpace(string(b)))
 	return len(b), nil
 }
 

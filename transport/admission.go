@@ -104,7 +104,7 @@ func (p *peer) recheck() {
 	for _, in := range inbounds {
 		if _, err := p.t.admit(p.id, in.incarnation); err != nil {
 			in.close()
-			p.t.log.warn("closed the connection from a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
+			p.t.log.Warn("closed the connection from a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
 		}
 	}
 	for _, out := range outbounds {

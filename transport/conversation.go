@@ -89,7 +89,7 @@ func (p *peer) recheckConversations() {
 	for _, c := range all {
 		if _, err := p.t.admit(p.id, c.incarnation); err != nil {
 			c.Close()
-			p.t.log.warn("ended a conversation with a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
+			p.t.log.Warn("ended a conversation with a peer that is refused now", "member-id", p.id.Hex(), "cause", err)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (t *Transport) sender(h wire.Hello) (*peer, error) {
 			"member-id", h.From.Hex(), "address", h.Address)
 	}
 	if crowded {
-		t.log.warn("too many members that are not in the configuration; the one that was silent longest gave way",
+		t.log.Warn("too many members that are not in the configuration; the one that was silent longest gave way",
 			"limit", guestsMax)
 	}
 	return p, nil

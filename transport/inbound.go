@@ -127,7 +127,7 @@ func (t *Transport) serve(accepted *stranger) {
 		l.malformed.Add(1)
 	}
 	if errors.Is(err, wire.ErrMalformed) && t.ctx.Err() == nil {
-		t.log.warn("closed the connection from a peer that sends what cannot be",
+		t.log.Warn("closed the connection from a peer that sends what cannot be",
 			"member-id", p.id.Hex(), "from", hostOf(conn), "cause", err)
 	}
 }
@@ -150,7 +150,7 @@ func (t *Transport) turnedAway(conn net.Conn, why error) {
 		return // closed here, because it gave way or all is closed, and that is told already; or it wanted no more
 	}
 	t.refused.Add(1)
-	t.refusals.warn("refused a connection", "from", hostOf(conn), "cause", why)
+	t.refusals.Warn("refused a connection", "from", hostOf(conn), "cause", why)
 }
 
 // greet returns the connection to speak on, and the dialler's hello, if that is let in.

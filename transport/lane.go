@@ -359,7 +359,7 @@ func (l *lane) failed(lived time.Duration, err error) {
 	}
 	if l.class == wire.Bulk {
 		// Whether the peer is alive is the main lane's to say, and the sender of a snapshot misses the answers.
-		p.t.log.warn("no connection for snapshots to peer", "member-id", p.id.Hex(), "address", address, "cause", err)
+		p.t.log.Warn("no connection for snapshots to peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 		return
 	}
 	switch {
@@ -368,7 +368,7 @@ func (l *lane) failed(lived time.Duration, err error) {
 	case p.t.uptime() < startingTime && errors.Is(err, syscall.ECONNREFUSED):
 		// Most likely it is only just being started, as this member is.
 	default:
-		p.t.log.warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "cause", err)
+		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 	}
 	if r := (*refusal)(nil); errors.As(err, &r) {
 		p.t.handler.Refused(p.id, r.verdict, r.reason)

@@ -28,7 +28,7 @@ func (t *Transport) accept(l net.Listener) {
 		}
 		// Most likely the process has no file descriptor left. Peers that are connected go on; the others must find
 		// somebody here when one is free again.
-		t.log.warn("cannot accept connections from peers; trying again", "cause", plain(err))
+		t.log.Warn("cannot accept connections from peers; trying again", "cause", plain(err))
 		if !pause.wait(t.ctx.Done(), nil) {
 			return
 		}

@@ -1,8 +1,6 @@
 package transport
 
 import (
-	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -67,41 +65,6 @@ func TestReplacedWhileWaiting(t *testing.T) {
 		}
 		if l.in != nil {
 			t.Fatal("a connection that has ended counts as one")
-		}
-	}
-}
-
-func TestQuietLog(t *testing.T) {
-	var out logs
-	q := newQuietLog(slog.New(slog.NewTextHandler(&out, nil)))
-	q.warn("refused", "from", "a")
-	q.warn("refused", "from", "a")
-	q.warn("refused", "from", "b")
-	if out.count("from=a") != 1 || out.count("from=b") != 1 {
-		t.Errorf("log:\n%s", &out)
-	}
-	now := time.Now()
-	for _, c := range []struct {
-		after time.Duration
-		quiet int
-		ok    bool
-	}{
-		{0, 0, true}, {time.Second, 0, false}, {2 * time.Second, 0, false},
-		{quietFor, 2, true}, {quietFor + time.Second, 0, false},
-	} {
-		if quiet, ok := q.allow("key", now.Add(c.after)); quiet != c.quiet || ok != c.ok {
-			t.Errorf("after %v: %d, %v", c.after, quiet, ok)
-		}
-	}
-	for _, minute := range []time.Duration{2, 3} {
-		logged := 0
-		for i := range 10 * sightingsMax {
-			if _, ok := q.allow(fmt.Sprint(i), now.Add(minute*quietFor)); ok {
-				logged++
-			}
-		}
-		if logged != sightingsMax {
-			t.Errorf("%d different lines are logged in a minute, want %d", logged, sightingsMax)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (t *Transport) meet(conn net.Conn) *stranger {
 		evicted.Close()
 		t.strangers = slices.Delete(t.strangers, i, i+1)
 		t.refused.Add(1)
-		t.refusals.warn("too many unidentified connections on the peer port; closed one",
+		t.refusals.Warn("too many unidentified connections on the peer port; closed one",
 			"from", evicted.host, "limit", strangersMax)
 	}
 	s := &stranger{Conn: conn, host: hostOf(conn)}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -123,8 +124,8 @@ type Transport struct {
 	boot      uint64 // random; peers see from it that this process is another than before
 	started   time.Time
 	handler   Handler
-	log       *quietLog
-	refusals  *quietLog // apart: strangers cause as many as they like
+	log       *ratelog.Dedup
+	refusals  *ratelog.Dedup // apart: strangers cause as many as they like
 	net       network
 	listeners []net.Listener  // Config.Listen's first
 	ctx       context.Context // ends when Close begins
@@ -268,13 +269,13 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		handler:   h,
 		started:   time.Now(),
 		listeners: listeners,
-		log:       newQuietLog(c.Logger),
-		refusals:  newQuietLog(c.Logger),
+		log:       ratelog.NewDedup(c.Logger),
+		refusals:  ratelog.NewDedup(c.Logger),
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*turns{},
 	}
 	t.net = n.secured(c.TLS, func(address string, why error) {
-		t.log.warn("TLS does not work with a member; trying without", "address", address, "cause", why)
+		t.log.Warn("TLS does not work with a member; trying without", "address", address, "cause", why)
 	})
 	if c.Advertise == "" {
 		t.config.Advertise = c.advertised(t.Addr())
@@ -345,7 +346,7 @@ func (t *Transport) Send(to raft.NodeID, p wire.Packet) {
 	case nowhere:
 		t.droppedUnknown.Add(1)
 	case tooLarge:
-		t.log.warn("packet to peer is larger than a frame can be; raise FrameBytesMax on all members",
+		t.log.Warn("packet to peer is larger than a frame can be; raise FrameBytesMax on all members",
 			"member-id", to.Hex(), "packet", fmt.Sprintf("%T", p.Message), "frameBytesMax", t.config.FrameBytesMax)
 	}
 }

@@ -40,6 +40,7 @@ var layers = []layer{
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
+	{path: "internal/ratelog", only: []string{}},
 	{path: "internal/memory", only: []string{}},
 	{path: "internal/grpcmem", only: []string{"internal/memory"}, thirdParty: []string{grpc, protobuf, etcdAPI}},
 	{path: "internal/mutants", only: []string{}}, // breaks copies of the rooms
@@ -63,8 +64,9 @@ var layers = []layer{
 	{path: "certs", only: []string{}}, // for embedders, too
 	{path: "internal/long"},           // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
-	{path: "transport", only: []string{"internal/endpoint", "internal/must", "raft", "wire"},
-		tests: []string{"certs"}}, // satisfies host's interface unseen
+	// transport satisfies host's interface without importing it.
+	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "raft", "wire"},
+		tests: []string{"certs"}},
 	{path: root},
 	{path: "internal/released/member", only: []string{root}},                          // built with each release
 	{path: "balsatest", only: []string{"vfs", "vfs/memfs", "transport/memnet", root}}, // for embedders' own tests
