@@ -18,7 +18,6 @@ import (
 
 // method is a method of gRPC that clients can call: where it is answered, by which members, what it does, and for whom.
 type method struct {
-	file   string // with the handler
 	by     answeredBy
 	needs  need
 	effect effect
@@ -94,75 +93,75 @@ const (
 
 // methods are all methods that clients can call, by full name. In JSON they can be called below /v3/: see gateway.
 var methods = map[string]*method{
-	"/etcdserverpb.KV/Range":       {"kv.go", anyIfSerializable, byRequest, reads, byMessage, "Range"},
-	"/etcdserverpb.KV/RangeStream": {"rangestream.go", voters, byRequest, reads, byMessage, ""},
-	"/etcdserverpb.KV/Put":         {"kv.go", voters, throughLog, grows, byMessage, "Put"},
-	"/etcdserverpb.KV/DeleteRange": {"kv.go", voters, throughLog, frees, byMessage, "DeleteRange"},
-	"/etcdserverpb.KV/Txn":         {"kv.go", voters, throughLog, grows, byMessage, "Txn"}, // or byRequest, reads
-	"/etcdserverpb.KV/Compact":     {"kv.go", voters, throughLog, frees, admin, "Compaction"},
+	"/etcdserverpb.KV/Range":       {anyIfSerializable, byRequest, reads, byMessage, "Range"},
+	"/etcdserverpb.KV/RangeStream": {voters, byRequest, reads, byMessage, ""},
+	"/etcdserverpb.KV/Put":         {voters, throughLog, grows, byMessage, "Put"},
+	"/etcdserverpb.KV/DeleteRange": {voters, throughLog, frees, byMessage, "DeleteRange"},
+	"/etcdserverpb.KV/Txn":         {voters, throughLog, grows, byMessage, "Txn"}, // or byRequest, reads
+	"/etcdserverpb.KV/Compact":     {voters, throughLog, frees, admin, "Compaction"},
 
-	"/etcdserverpb.Watch/Watch": {"watch.go", voters, ownView, reads, inParts, "watch"}, // each watcher is caughtUp
+	"/etcdserverpb.Watch/Watch": {voters, ownView, reads, inParts, "watch"}, // each watcher is caughtUp
 
-	"/etcdserverpb.Lease/LeaseGrant":      {"lease.go", voters, throughLog, grows, anyUser, "LeaseGrant"},
-	"/etcdserverpb.Lease/LeaseRevoke":     {"lease.go", voters, throughLog, frees, anyUser, "LeaseRevoke"},
-	"/etcdserverpb.Lease/LeaseKeepAlive":  {"lease.go", voters, majority, reads, byMessage, "lease-keepalive"},
-	"/etcdserverpb.Lease/LeaseTimeToLive": {"lease.go", voters, majority, reads, byMessage, ""},
-	"/etcdserverpb.Lease/LeaseLeases":     {"lease.go", voters, caughtUp, reads, byMessage, ""},
+	"/etcdserverpb.Lease/LeaseGrant":      {voters, throughLog, grows, anyUser, "LeaseGrant"},
+	"/etcdserverpb.Lease/LeaseRevoke":     {voters, throughLog, frees, anyUser, "LeaseRevoke"},
+	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, majority, reads, byMessage, "lease-keepalive"},
+	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, majority, reads, byMessage, ""},
+	"/etcdserverpb.Lease/LeaseLeases":     {voters, caughtUp, reads, byMessage, ""},
 
-	"/v3lockpb.Lock/Lock":             {"lock.go", voters, majority, grows, inParts, ""},
-	"/v3lockpb.Lock/Unlock":           {"lock.go", voters, majority, frees, inParts, ""},
-	"/v3electionpb.Election/Campaign": {"election.go", voters, majority, grows, inParts, ""},
-	"/v3electionpb.Election/Proclaim": {"election.go", voters, majority, grows, inParts, ""},
-	"/v3electionpb.Election/Leader":   {"election.go", voters, majority, reads, inParts, ""},
-	"/v3electionpb.Election/Observe":  {"election.go", voters, majority, reads, inParts, ""},
-	"/v3electionpb.Election/Resign":   {"election.go", voters, majority, frees, inParts, ""},
+	"/v3lockpb.Lock/Lock":             {voters, majority, grows, inParts, ""},
+	"/v3lockpb.Lock/Unlock":           {voters, majority, frees, inParts, ""},
+	"/v3electionpb.Election/Campaign": {voters, majority, grows, inParts, ""},
+	"/v3electionpb.Election/Proclaim": {voters, majority, grows, inParts, ""},
+	"/v3electionpb.Election/Leader":   {voters, majority, reads, inParts, ""},
+	"/v3electionpb.Election/Observe":  {voters, majority, reads, inParts, ""},
+	"/v3electionpb.Election/Resign":   {voters, majority, frees, inParts, ""},
 
-	"/etcdserverpb.Cluster/MemberList":    {"cluster.go", voters, byRequest, reads, anyUser, ""},
-	"/etcdserverpb.Cluster/MemberAdd":     {"cluster.go", voters, majority, governs, admin, ""},
-	"/etcdserverpb.Cluster/MemberRemove":  {"cluster.go", voters, majority, governs, admin, ""},
-	"/etcdserverpb.Cluster/MemberUpdate":  {"cluster.go", voters, majority, governs, admin, ""},
-	"/etcdserverpb.Cluster/MemberPromote": {"cluster.go", voters, majority, governs, admin, ""},
+	"/etcdserverpb.Cluster/MemberList":    {voters, byRequest, reads, anyUser, ""},
+	"/etcdserverpb.Cluster/MemberAdd":     {voters, majority, governs, admin, ""},
+	"/etcdserverpb.Cluster/MemberRemove":  {voters, majority, governs, admin, ""},
+	"/etcdserverpb.Cluster/MemberUpdate":  {voters, majority, governs, admin, ""},
+	"/etcdserverpb.Cluster/MemberPromote": {voters, majority, governs, admin, ""},
 
-	"/etcdserverpb.Maintenance/Status":     {"maintenance.go", anyMember, ownView, reads, anyUser, ""},
-	"/etcdserverpb.Maintenance/MoveLeader": {"maintenance.go", voters, lead, governs, admin, ""},
-	"/etcdserverpb.Maintenance/Defragment": {"maintenance.go", voters, nothing, reads, admin, ""},
-	"/etcdserverpb.Maintenance/Alarm":      {"alarm.go", voters, majority, governs, byMessage, "Alarm"},
-	"/etcdserverpb.Maintenance/Downgrade":  {"downgrade.go", voters, majority, governs, admin, ""},
-	"/etcdserverpb.Maintenance/Hash":       {"hash.go", voters, caughtUp, reads, admin, ""},
-	"/etcdserverpb.Maintenance/HashKV":     {"hash.go", voters, caughtUp, reads, admin, ""},
-	"/etcdserverpb.Maintenance/Snapshot":   {"snapshot.go", anyMember, byRequest, reads, admin, ""}, // see awaitNewest
+	"/etcdserverpb.Maintenance/Status":     {anyMember, ownView, reads, anyUser, ""},
+	"/etcdserverpb.Maintenance/MoveLeader": {voters, lead, governs, admin, ""},
+	"/etcdserverpb.Maintenance/Defragment": {voters, nothing, reads, admin, ""},
+	"/etcdserverpb.Maintenance/Alarm":      {voters, majority, governs, byMessage, "Alarm"},
+	"/etcdserverpb.Maintenance/Downgrade":  {voters, majority, governs, admin, ""},
+	"/etcdserverpb.Maintenance/Hash":       {voters, caughtUp, reads, admin, ""},
+	"/etcdserverpb.Maintenance/HashKV":     {voters, caughtUp, reads, admin, ""},
+	"/etcdserverpb.Maintenance/Snapshot":   {anyMember, byRequest, reads, admin, ""}, // see awaitNewest
 
-	"/etcdserverpb.Auth/AuthStatus":           {"auth.go", voters, majority, reads, everybody, ""},
-	"/etcdserverpb.Auth/AuthEnable":           {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/AuthDisable":          {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/Authenticate":         {"auth.go", voters, majority, reads, everybody, ""},
-	"/etcdserverpb.Auth/UserAdd":              {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/UserGet":              {"auth.go", voters, majority, reads, byMessage, ""},
-	"/etcdserverpb.Auth/UserList":             {"auth.go", voters, majority, reads, admin, ""},
-	"/etcdserverpb.Auth/UserDelete":           {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/UserChangePassword":   {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/UserGrantRole":        {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/UserRevokeRole":       {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/RoleAdd":              {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/RoleGet":              {"auth.go", voters, majority, reads, byMessage, ""},
-	"/etcdserverpb.Auth/RoleList":             {"auth.go", voters, majority, reads, admin, ""},
-	"/etcdserverpb.Auth/RoleDelete":           {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/RoleGrantPermission":  {"auth.go", voters, throughLog, governs, admin, ""},
-	"/etcdserverpb.Auth/RoleRevokePermission": {"auth.go", voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/AuthStatus":           {voters, majority, reads, everybody, ""},
+	"/etcdserverpb.Auth/AuthEnable":           {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/AuthDisable":          {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/Authenticate":         {voters, majority, reads, everybody, ""},
+	"/etcdserverpb.Auth/UserAdd":              {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/UserGet":              {voters, majority, reads, byMessage, ""},
+	"/etcdserverpb.Auth/UserList":             {voters, majority, reads, admin, ""},
+	"/etcdserverpb.Auth/UserDelete":           {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/UserChangePassword":   {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/UserGrantRole":        {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/UserRevokeRole":       {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/RoleAdd":              {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/RoleGet":              {voters, majority, reads, byMessage, ""},
+	"/etcdserverpb.Auth/RoleList":             {voters, majority, reads, admin, ""},
+	"/etcdserverpb.Auth/RoleDelete":           {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/RoleGrantPermission":  {voters, throughLog, governs, admin, ""},
+	"/etcdserverpb.Auth/RoleRevokePermission": {voters, throughLog, governs, admin, ""},
 
-	"/balsa.usage.Usage/Space":    {"usage.go", anyMember, byRequest, reads, admin, ""}, // always serializable
-	"/balsa.usage.Usage/Requests": {"usage.go", anyMember, nothing, reads, admin, ""},
-	"/balsa.usage.Usage/Members":  {"states.go", anyMember, nothing, reads, anyUser, ""},
+	"/balsa.usage.Usage/Space":    {anyMember, byRequest, reads, admin, ""}, // always serializable
+	"/balsa.usage.Usage/Requests": {anyMember, nothing, reads, admin, ""},
+	"/balsa.usage.Usage/Members":  {anyMember, nothing, reads, anyUser, ""},
 
-	"/balsa.usage.Recorder/Record": {"record.go", anyMember, caughtUp, reads, admin, ""},
+	"/balsa.usage.Recorder/Record": {anyMember, caughtUp, reads, admin, ""},
 
-	"/grpc.health.v1.Health/Check": {"grpc.go", anyMember, nothing, reads, everybody, ""},
-	"/grpc.health.v1.Health/List":  {"grpc.go", anyMember, nothing, reads, everybody, ""},
-	"/grpc.health.v1.Health/Watch": {"grpc.go", anyMember, nothing, reads, everybody, ""},
+	"/grpc.health.v1.Health/Check": {anyMember, nothing, reads, everybody, ""},
+	"/grpc.health.v1.Health/List":  {anyMember, nothing, reads, everybody, ""},
+	"/grpc.health.v1.Health/Watch": {anyMember, nothing, reads, everybody, ""},
 }
 
 // probeRoutes are the paths of the metrics listeners, which often lack TLS and client certificates.
-func (s *member) probeRoutes() map[string]http.HandlerFunc {
+func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
 		"/health":  get(s.serveHealth),
 		"/livez":   get(s.livez().serveAll), // each check has a path, too: see below
@@ -180,12 +179,12 @@ func (s *member) probeRoutes() map[string]http.HandlerFunc {
 
 // routes are the HTTP/1 paths of the client listeners, except the calls below /v3/. Every member serves them, in any
 // state, and they change nothing. httpOnly are the listeners of Config.ListenClientHTTP.
-func (s *member) routes(httpOnly []door) map[string]http.HandlerFunc {
+func (s *endpoints) routes(httpOnly []door) map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
 		"/debug/vars": onlyAt(httpOnly, get(expvar.Handler().ServeHTTP)),
 	}
 	maps.Copy(all, s.probeRoutes())
-	if s.config.Pprof {
+	if s.options.Pprof {
 		maps.Copy(all, map[string]http.HandlerFunc{
 			"/debug/pprof/":        onlyAt(httpOnly, pprof.Index),
 			"/debug/pprof/cmdline": onlyAt(httpOnly, pprof.Cmdline),
@@ -199,7 +198,7 @@ func (s *member) routes(httpOnly []door) map[string]http.HandlerFunc {
 
 // mayAnswer returns the error for a call that this member must not answer, or nil. Each handler runs after it. The
 // request is nil for calls that last.
-func (s *member) mayAnswer(ctx context.Context, m *method, request any) error {
+func (s *interceptor) mayAnswer(ctx context.Context, m *method, request any) error {
 	if !m.byLearner(request) && s.view.learner() {
 		return rpctypes.ErrGRPCNotSupportedForLearner
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -64,7 +63,9 @@ func TestMethods(t *testing.T) {
 		}
 	}
 	// Space and Snapshot are byRequest, and need no more than what the member has itself.
-	isLocal := func(m *method) bool { return m.file == "usage.go" || m.file == "snapshot.go" }
+	isLocal := func(m *method) bool {
+		return m == methods["/balsa.usage.Usage/Space"] || m == methods[pb.Maintenance_Snapshot_FullMethodName]
+	}
 	for state, test := range map[string]struct {
 		enter       func(*testServer)
 		wantsLeader bool
@@ -147,21 +148,6 @@ func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isRefuse
 	}
 	stream.CloseSend()
 	return status.Convert(stream.RecvMsg(&emptypb.Empty{})).Message()
-}
-
-// TestMethodsNameTheirFiles: the handler of each method is in the file that the table names.
-func TestMethodsNameTheirFiles(t *testing.T) {
-	for name, m := range methods {
-		source, err := os.ReadFile(m.file)
-		if err != nil {
-			t.Error(err)
-		}
-		service := strings.TrimPrefix(path.Ext(path.Dir(name)), ".")
-		handler := regexp.MustCompile(fmt.Sprintf(`\) %[1]s\(|"%[1]s"|Register%[2]sServer`, path.Base(name), service))
-		if !handler.Match(source) {
-			t.Errorf("%s is not in %s", name, m.file)
-		}
-	}
 }
 
 // TestMethodsAreThere: a server has each method in the table. The other way round, no server would start.

@@ -64,7 +64,7 @@ func (s *kvService) rangeOnce(c *callContext, r kv.RangeRequest) (*pb.RangeRespo
 }
 
 // countAll returns how many keys the whole range has, when the pager has ended.
-func (s *member) countAll(p *pager) (int64, error) {
+func (s *kvService) countAll(p *pager) (int64, error) {
 	if !p.unread {
 		return p.seen, nil
 	}
@@ -102,7 +102,7 @@ func (s *kvService) encode(ctx context.Context, p *parts) (*encodedRange, error)
 }
 
 // encodePart charges the next part of a response, and adds it to out.
-func (s *member) encodePart(ctx context.Context, p *parts, out *encodedRange) error {
+func (s *kvService) encodePart(ctx context.Context, p *parts, out *encodedRange) error {
 	bytes := int64(max(partBytes, spaceFor(p.kvs)))
 	if err := memory.Of(ctx).Await(ctx, bytes); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *member) encodePart(ctx context.Context, p *parts, out *encodedRange) er
 }
 
 // expectedBytes is about how much memory the parts of an answer will take.
-func (s *member) expectedBytes(ctx context.Context, p *parts) (int64, error) {
+func (s *kvService) expectedBytes(ctx context.Context, p *parts) (int64, error) {
 	if filters(&p.pages.request) {
 		return 2 * partBytes, nil // nobody knows how many keys pass
 	}

@@ -68,10 +68,15 @@ func (c *Config) openAudit() error {
 		// Without %w: a program that looks for the cause would take it for one of the data folder's.
 		return fmt.Errorf("server: cannot open the audit log: %v", err)
 	}
-	is := func(kind string) bool { return slices.Contains(c.AuditCalls, kind) }
-	c.audit = &auditing{log: log, all: is(AuditAll), writes: is(AuditWrites), refused: is(AuditRefusals),
-		admin: is(AuditAdmin)}
+	c.audit = newAuditing(log, c.AuditCalls)
 	return nil
+}
+
+// newAuditing returns an auditor that writes the given kinds of calls to log, which it owns.
+func newAuditing(log *audit.Log, kinds []string) *auditing {
+	is := func(kind string) bool { return slices.Contains(kinds, kind) }
+	return &auditing{log: log, all: is(AuditAll), writes: is(AuditWrites), refused: is(AuditRefusals),
+		admin: is(AuditAdmin)}
 }
 
 func (a *auditing) close() {

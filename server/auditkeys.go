@@ -42,7 +42,7 @@ func (n *auditNote) complete(e *audit.Entry) {
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so
 // only the store can tell whether it is the key of a lock, and only before the call.
-func (s *member) noteQueueKey(ctx context.Context, request any) {
+func (s *queues) noteQueueKey(ctx context.Context, request any) {
 	key := queueKeyOf(request)
 	if s.config.audit == nil || key == nil {
 		return
@@ -106,7 +106,7 @@ func splitLockKey(key []byte) (name []byte, id int64, ok bool) {
 const auditKeyBytes = 160
 
 // noteLeaseKeys notes the keys that revoking a lease deletes.
-func (s *member) noteLeaseKeys(ctx context.Context, id int64) error {
+func (s *leaseService) noteLeaseKeys(ctx context.Context, id int64) error {
 	if s.config.audit == nil || !s.config.audit.wants(pb.Lease_LeaseRevoke_FullMethodName, nil, audit.OK) {
 		return nil
 	}

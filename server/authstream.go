@@ -23,8 +23,8 @@ type userStream struct {
 	who    *identity   // nil if authentication was off then
 }
 
-func (s *member) newUserStream(stream grpc.ServerStream, m *method) *userStream {
-	u := &userStream{ServerStream: stream, member: s, method: m, ctx: stream.Context()}
+func (s *interceptor) newUserStream(stream grpc.ServerStream, m *method) *userStream {
+	u := &userStream{ServerStream: stream, member: s.member, method: m, ctx: stream.Context()}
 	if a := s.store.Auth(); a.Enabled() {
 		u.ctx = context.WithValue(u.ctx, identityKey{}, s.identifyFor(u.ctx, a, m))
 	}

@@ -107,8 +107,8 @@ func (w *waitingRoom) reason() string {
 
 // open answers at all addresses for clients that are free.
 func (w *waitingRoom) open(c Config) {
-	strangers, conns := newStrangers(w.log), newConnBudget(c)
-	h := newHTTP(newAccess(c).guard(w.handler()), strangers)
+	strangers, conns := newStrangers(w.log), newConnBudget(c.memory(), c.Logger)
+	h := newHTTP(c.access().guard(w.handler()), strangers)
 	w.stops = append(w.stops, h.Close)
 	start := func(f func()) { w.serving.Go(f) }
 	for _, d := range w.listen(c.ListenClients, c.ClientTLS) {

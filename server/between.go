@@ -43,19 +43,28 @@ const (
 	peerBackoffMax = 500 * time.Millisecond
 )
 
-// newBetween makes the server that other members call. It answers them in any state, as a learner too.
-func newBetween(m *member) *between {
-	b := &between{node: m.node, conns: map[balsa.NodeID]*peerConn{}}
+// newBetween returns a server without services. The caller registers them before serve.
+func newBetween(n node) *between {
+	b := &between{node: n, conns: map[balsa.NodeID]*peerConn{}}
 	b.grpc = grpc.NewServer(
 		grpc.ConnectionTimeout(sniffTimeout),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2}),
 	)
-	b.grpc.RegisterService(levelsService(m), nil)
-	b.grpc.RegisterService(tokensService(m), nil)
-	b.grpc.RegisterService(stateService(m), nil)
-	b.grpc.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &keeperService{member: m})
-	b.grpc.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashes{member: m})
 	return b
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (b *between) RegisterService(desc *grpc.ServiceDesc, service any) {
+	b.grpc.RegisterService(desc, service)
+}
+
+// registerPeerServices registers the services that other members call. They are served in any state, also by a learner.
+func registerPeerServices(g grpc.ServiceRegistrar, m *member) {
+	g.RegisterService(levelsService(m), nil)
+	g.RegisterService(tokensService(m), nil)
+	g.RegisterService(stateService(m), nil)
+	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &keeperService{member: m})
+	g.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashes{member: m})
 }
 
 // only returns the service with the named methods and no others.

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -68,16 +69,26 @@ const (
 	streamsShare = 3
 )
 
-func newBudget(c Config) *budget {
+// budgetConfig configures a budget.
+type budgetConfig struct {
+	TotalBytes      int64 // the memory limit of the process
+	GoBytes         int64 // TotalBytes without the store's cache outside the Go heap
+	MaxRequestBytes int
+	Received, Sent  prometheus.Counter // of gRPC bytes
+	Logger          *slog.Logger
+}
+
+// newBudget returns a budget whose capacity is set from the current heap.
+func newBudget(c budgetConfig) *budget {
 	b := &budget{
-		total: c.memory(), limit: min(goLimit(c.goMemory()), debug.SetMemoryLimit(-1)),
+		total: c.TotalBytes, limit: min(goLimit(c.GoBytes), debug.SetMemoryLimit(-1)),
 		read: readHeap, collect: runtime.GC,
 	}
 	b.meter.Budget, b.meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+grpcOverheadBytes
 	b.meter.ClientStreams = map[string]bool{}
 	b.meter.Streams.SetRoom(b.limit / streamsShare)
-	b.meter.Received = func(n int) { c.metrics.calls.receivedBytes.Add(float64(n)) }
-	b.meter.Sent = func(n int) { c.metrics.calls.sentBytes.Add(float64(n)) }
+	b.meter.Received = func(n int) { c.Received.Add(float64(n)) }
+	b.meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
 	b.measured(b.read())
 	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Room() {
 		c.Logger.Warn("the largest requests will be rejected at the memory limit", "max-request-bytes",

@@ -25,7 +25,7 @@ func endsSoon(c *x509.Certificate, now time.Time) bool {
 }
 
 // firstEnds calls visit with the certificate of each side that ends first.
-func (c Config) firstEnds(visit func(side string, first *x509.Certificate)) {
+func (c memberConfig) firstEnds(visit func(side string, first *x509.Certificate)) {
 	for _, side := range slices.Sorted(maps.Keys(c.Certificates)) {
 		all := c.Certificates[side]()
 		if len(all) > 0 {
@@ -36,7 +36,7 @@ func (c Config) firstEnds(visit func(side string, first *x509.Certificate)) {
 
 // endings warns in the log of certificates that end soon. Only its look uses it.
 type endings struct {
-	config Config
+	config memberConfig
 	told   map[string]toldEnd // by side
 }
 

@@ -23,7 +23,7 @@ func TestCertificatesThatEnd(t *testing.T) {
 	}
 	inUse := []*x509.Certificate{made("long", 0, 5000), made("year", 0, 365)}
 	var log bytes.Buffer
-	e := &endings{told: map[string]toldEnd{}, config: Config{
+	e := &endings{told: map[string]toldEnd{}, config: memberConfig{
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Certificates: map[string]func() []*x509.Certificate{
 			"client": func() []*x509.Certificate { return inUse },

@@ -22,7 +22,7 @@ func (s *member) answersMax() int64 {
 }
 
 // mayRead returns the error for a read of a client that has too much to read already.
-func (s *member) mayRead(ctx context.Context, c *client, request any) error {
+func (s *interceptor) mayRead(ctx context.Context, c *client, request any) error {
 	if overHTTP(ctx) {
 		c = s.clients.reader(ctx)
 	}
@@ -36,7 +36,7 @@ func (s *member) mayRead(ctx context.Context, c *client, request any) error {
 // besides is how much more a client may have to read when it asks for little. One large answer can take all the room
 // that there is, and must not keep its client from small reads. Values of single keys can be large as well, so a client
 // that leaves many of them unread is refused in the end.
-func (s *member) besides(request any) int64 {
+func (s *interceptor) besides(request any) int64 {
 	r, ok := request.(*pb.RangeRequest)
 	switch {
 	case !ok:

@@ -94,6 +94,9 @@ type clientAddr struct {
 	conn *clientConn
 }
 
+// Client lets the client tracker find the connection's client without a map lookup under its mutex.
+func (a clientAddr) Client() *client { return a.conn.client }
+
 // clientConnAt returns the connection that has a remote address, or nil if no clientListener has accepted it. The
 // methods below accept nil.
 func clientConnAt(remote net.Addr) *clientConn {

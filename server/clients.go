@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -85,12 +86,12 @@ type client struct {
 // clientsSweepMin is the least for clients.sweepAt.
 const clientsSweepMin = 1024
 
-func newClients(c Config) *clients {
-	s := &clients{
-		limits: [bounds]int64{int64(c.MaxClientConnections), int64(c.MaxClientStreams), int64(c.MaxClientWatches),
-			int64(c.MaxClientRequestRate), c.MaxClientAnswerBytes},
-		logger: c.Logger, known: map[clientName]*client{}, sweepAt: clientsSweepMin,
-	}
+// clientLimits has the limit for each resource. A negative value means no limit.
+type clientLimits [bounds]int64
+
+// newClients returns a tracker without clients.
+func newClients(limits clientLimits, logger *slog.Logger) *clients {
+	s := &clients{limits: limits, logger: logger, known: map[clientName]*client{}, sweepAt: clientsSweepMin}
 	for i := range s.logged {
 		s.logged[i].Single = true
 	}
@@ -136,7 +137,7 @@ func (c *client) hasNothing() bool {
 
 // beginCall counts a call of a client, or returns why it is refused. If err says so already, it stays. The request is
 // nil for calls that last. The caller calls endCall when the call has ended.
-func (s *member) beginCall(ctx context.Context, method string, request any, err error) (*client, error) {
+func (s *interceptor) beginCall(ctx context.Context, method string, request any, err error) (*client, error) {
 	if err != nil || strings.HasPrefix(method, "/grpc.health.") {
 		return nil, err
 	}
@@ -175,9 +176,12 @@ func endCall(c *client) {
 // enter returns the client of a call, with one call more.
 func (s *clients) enter(ctx context.Context) *client {
 	user := userOf(ctx)
-	if conn := clientConnOf(ctx); conn != nil && user == "" {
-		conn.client.held[ofStreams].Add(1) // its connection keeps it known
-		return conn.client
+	if p, ok := peer.FromContext(ctx); ok && user == "" {
+		if at, ok := p.Addr.(interface{ Client() *client }); ok { // an address from a client listener
+			c := at.Client()
+			c.held[ofStreams].Add(1) // its connection keeps it known
+			return c
+		}
 	}
 	return s.get(clientName{hostOf(callerAddress(ctx)), user}, ofStreams)
 }

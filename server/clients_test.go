@@ -421,7 +421,7 @@ func TestClientAnswersOverHTTP(t *testing.T) {
 func TestClientsAreForgotten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newClients(Config{MaxClientRequestRate: 1})
+		s := newClients(clientLimits{ofRequests: 1}, nil)
 		stays := s.get(clientName{address: "stays"}, ofConnections)
 		for i := range 100 * clientsSweepMin {
 			c := s.get(clientName{address: fmt.Sprint(i)}, ofStreams)

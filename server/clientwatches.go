@@ -17,7 +17,7 @@ type clientWatches struct {
 	slots   int             // the most watchers that were open at once
 }
 
-func (s *member) watching(ctx context.Context) clientWatches {
+func (s *watchService) watching(ctx context.Context) clientWatches {
 	return clientWatches{clients: s.clients, client: s.clients.of(ctx), memory: s.watchMemory, open: map[int64]int64{}}
 }
 

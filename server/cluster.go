@@ -28,16 +28,16 @@ func (s *clusterService) MemberList(ctx context.Context, r *pb.MemberListRequest
 func (s *clusterService) header() *pb.ResponseHeader { return s.view.fill(&pb.ResponseHeader{}, 0) }
 
 func (s *clusterService) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
-	added, err := s.add(ctx, r)
+	added, err := s.addMember(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	return &pb.MemberAddResponse{Header: s.header(), Member: added, Members: s.roster().members}, nil
 }
 
-// add returns as soon as the new server is a member, and the member that it replaces is not. It does not wait for
+// addMember returns as soon as the new server is a member, and the member that it replaces is not. It does not wait for
 // a new voter to vote: that server has not even started.
-func (s *clusterService) add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, error) {
+func (s *member) addMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, error) {
 	urls, err := parsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
 	if err != nil {
 		return nil, err
@@ -82,13 +82,13 @@ func (s *clusterService) add(ctx context.Context, r *pb.MemberAddRequest) (*pb.M
 func (s *clusterService) MemberRemove(
 	ctx context.Context, r *pb.MemberRemoveRequest,
 ) (*pb.MemberRemoveResponse, error) {
-	if err := s.remove(ctx, r.ID); err != nil {
+	if err := s.removeMember(ctx, r.ID); err != nil {
 		return nil, err
 	}
 	return &pb.MemberRemoveResponse{Header: s.header(), Members: s.roster().members}, nil
 }
 
-func (s *clusterService) remove(ctx context.Context, id uint64) error {
+func (s *member) removeMember(ctx context.Context, id uint64) error {
 	err := s.changeMembers(ctx, func(now roster, again bool) (balsa.Change, error) {
 		m := now.find(id)
 		switch {
@@ -111,7 +111,7 @@ func (s *clusterService) remove(ctx context.Context, id uint64) error {
 
 // awaitRemoved waits until the server is no longer a member, and then deletes what it has published. If it is this
 // server, the leader deletes that: see forgetRemoved.
-func (s *clusterService) awaitRemoved(ctx context.Context, id uint64) error {
+func (s *member) awaitRemoved(ctx context.Context, id uint64) error {
 	err := s.awaitMember(ctx, id, func(m balsa.Member) bool { return m.ID == 0 })
 	if id == s.config.ID && errors.Is(s.node.Err(), balsa.ErrRemoved) {
 		return nil // it may stop before awaitMember sees the removal
@@ -130,13 +130,13 @@ func (s *clusterService) awaitRemoved(ctx context.Context, id uint64) error {
 func (s *clusterService) MemberPromote(
 	ctx context.Context, r *pb.MemberPromoteRequest,
 ) (*pb.MemberPromoteResponse, error) {
-	if err := s.promote(ctx, r.ID); err != nil {
+	if err := s.promoteMember(ctx, r.ID); err != nil {
 		return nil, err
 	}
 	return &pb.MemberPromoteResponse{Header: s.header(), Members: s.roster().members}, nil
 }
 
-func (s *clusterService) promote(ctx context.Context, id uint64) error {
+func (s *member) promoteMember(ctx context.Context, id uint64) error {
 	err := s.changeMembers(ctx, func(now roster, again bool) (balsa.Change, error) {
 		m := now.find(id)
 		switch {
@@ -162,13 +162,13 @@ func (s *clusterService) promote(ctx context.Context, id uint64) error {
 func (s *clusterService) MemberUpdate(
 	ctx context.Context, r *pb.MemberUpdateRequest,
 ) (*pb.MemberUpdateResponse, error) {
-	if err := s.update(ctx, r); err != nil {
+	if err := s.updateMember(ctx, r); err != nil {
 		return nil, err
 	}
 	return &pb.MemberUpdateResponse{Header: s.header(), Members: s.roster().members}, nil
 }
 
-func (s *clusterService) update(ctx context.Context, r *pb.MemberUpdateRequest) error {
+func (s *member) updateMember(ctx context.Context, r *pb.MemberUpdateRequest) error {
 	urls, err := parsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
 	if err != nil {
 		return err

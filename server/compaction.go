@@ -43,7 +43,7 @@ type sample struct {
 }
 
 // newCompactor returns nil if nothing is to be compacted.
-func newCompactor(config Config) *compactor {
+func newCompactor(config memberConfig) *compactor {
 	if config.CompactionPeriod <= 0 && config.CompactionRevisions <= 0 {
 		return nil
 	}

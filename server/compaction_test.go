@@ -13,15 +13,15 @@ import (
 // hour, and each time what was there an hour ago. There is a new revision every minute, from 1 on.
 func TestCompactorKeepsItsWindow(t *testing.T) {
 	for _, test := range []struct {
-		config Config
+		config memberConfig
 		hours  int
 		want   string
 	}{
-		{Config{CompactionPeriod: time.Hour}, 4, "1h0m0s:1 2h0m0s:61 3h0m0s:121 4h0m0s:181"},
-		{Config{CompactionPeriod: 2 * time.Hour}, 4, "2h0m0s:1 3h0m0s:61 4h0m0s:121"},
-		{Config{CompactionPeriod: 10 * time.Minute}, 1, "10m0s:1 20m0s:11 30m0s:21 40m0s:31 50m0s:41 1h0m0s:51"},
-		{Config{CompactionRevisions: 50}, 1, "50m0s:1 55m0s:6 1h0m0s:11"},
-		{Config{CompactionRevisions: 1000}, 4, ""},
+		{memberConfig{CompactionPeriod: time.Hour}, 4, "1h0m0s:1 2h0m0s:61 3h0m0s:121 4h0m0s:181"},
+		{memberConfig{CompactionPeriod: 2 * time.Hour}, 4, "2h0m0s:1 3h0m0s:61 4h0m0s:121"},
+		{memberConfig{CompactionPeriod: 10 * time.Minute}, 1, "10m0s:1 20m0s:11 30m0s:21 40m0s:31 50m0s:41 1h0m0s:51"},
+		{memberConfig{CompactionRevisions: 50}, 1, "50m0s:1 55m0s:6 1h0m0s:11"},
+		{memberConfig{CompactionRevisions: 1000}, 4, ""},
 	} {
 		c, got := newCompactor(test.config), ""
 		for now := time.Duration(0); now <= time.Duration(test.hours)*time.Hour; now += c.interval() {
@@ -35,7 +35,7 @@ func TestCompactorKeepsItsWindow(t *testing.T) {
 				test.config.CompactionPeriod, test.config.CompactionRevisions, got, test.want)
 		}
 	}
-	if c := newCompactor(Config{}); c != nil {
+	if c := newCompactor(memberConfig{}); c != nil {
 		t.Error("there is a compactor though nothing is to be compacted")
 	}
 }
@@ -57,10 +57,10 @@ func TestCompactorsOfACluster(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		period := time.Duration(1+r.IntN(1000)) * time.Duration([]time.Duration{time.Second, time.Minute,
 			time.Hour}[r.IntN(3)])
-		interval := newCompactor(Config{CompactionPeriod: period}).interval()
+		interval := newCompactor(memberConfig{CompactionPeriod: period}).interval()
 		var members [3]*compacting
 		begin := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(Config{CompactionPeriod: period}), begun: now, next: now}
+			members[i] = &compacting{compactor: newCompactor(memberConfig{CompactionPeriod: period}), begun: now, next: now}
 		}
 		for i := range members {
 			begin(i, 0)

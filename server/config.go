@@ -29,13 +29,14 @@ const clusterVersion = "3.7.0"
 const (
 	maxTxnOpsDefault       = 128
 	maxRequestBytesDefault = 3 << 19 // 1.5 MiB
-	// grpcOverheadBytes is by how much a message may exceed MaxRequestBytes and still be answered with etcd's
-	// error instead of gRPC's.
-	grpcOverheadBytes  = 512 << 10
-	maxLearnersDefault = 1
-	clockDriftDefault  = 0.001
-	slowRequestDefault = 300 * time.Millisecond
+	maxLearnersDefault     = 1
+	clockDriftDefault      = 0.001
+	slowRequestDefault     = 300 * time.Millisecond
 )
+
+// grpcOverheadBytes is by how much a message may exceed MaxRequestBytes and still be answered with etcd's
+// error instead of gRPC's.
+const grpcOverheadBytes = 512 << 10
 
 // MaxRequestBytesLimit is the highest value of Config.MaxRequestBytes. Messages between members are bounded, and a
 // request may take up to twice its bytes there.
@@ -371,3 +372,57 @@ func (c Config) peers() []balsa.Member {
 	}
 	return ms
 }
+
+// memberConfig returns the settings that the member needs. c has its defaults filled in.
+func (c Config) memberConfig() memberConfig {
+	initial := map[uint64][]string{}
+	for _, m := range c.Members {
+		initial[m.ID] = m.PeerURLs
+	}
+	return memberConfig{
+		ID:                       c.ID,
+		Name:                     c.Name,
+		Dir:                      c.Dir,
+		Version:                  c.Version,
+		Logger:                   c.Logger,
+		AdvertiseClientURLs:      c.AdvertiseClientURLs,
+		PeerURLs:                 c.PeerURLs,
+		AdvertisePeer:            c.AdvertisePeer,
+		ListenPeer:               c.ListenPeer,
+		PeerTLS:                  c.PeerTLS,
+		Certificates:             c.Certificates,
+		HeartbeatInterval:        c.HeartbeatInterval,
+		ElectionTimeout:          c.ElectionTimeout,
+		ClockDrift:               c.ClockDrift,
+		MaxTxnOps:                c.MaxTxnOps,
+		MaxRequestBytes:          c.MaxRequestBytes,
+		MaxLearners:              c.MaxLearners,
+		QuotaBackendBytes:        c.QuotaBackendBytes,
+		CompactionPeriod:         c.CompactionPeriod,
+		CompactionRevisions:      c.CompactionRevisions,
+		CorruptCheckInterval:     c.CorruptCheckInterval,
+		CompactHashCheckInterval: c.CompactHashCheckInterval,
+		SlowRequest:              c.SlowRequest,
+		WatchProgressInterval:    c.WatchProgressInterval,
+		AuthTokenTTL:             c.AuthTokenTTL,
+		BcryptCost:               c.BcryptCost,
+		ClientCertAuth:           c.ClientCertAuth,
+		metrics:                  c.metrics,
+		disk:                     c.disk,
+		signer:                   c.signer,
+		audit:                    c.audit,
+		InitialPeerURLs:          initial,
+		OnDisk:                   c.OpenStore != nil,
+		MemoryBytes:              c.memory(),
+		GoMemoryBytes:            c.goMemory(),
+		ClientLimits: clientLimits{
+			ofConnections: int64(c.MaxClientConnections),
+			ofStreams:     int64(c.MaxClientStreams),
+			ofWatches:     int64(c.MaxClientWatches),
+			ofRequests:    int64(c.MaxClientRequestRate),
+			ofAnswers:     c.MaxClientAnswerBytes,
+		},
+	}
+}
+
+func (c Config) access() *access { return newAccess(c.CORS, c.HostWhitelist, c.Page != nil) }

@@ -68,11 +68,12 @@ const (
 	rejectedMax = 64
 )
 
-func newConnBudget(c Config) *connBudget {
+// newConnBudget returns the budget of a process that may use memoryBytes.
+func newConnBudget(memoryBytes int64, logger *slog.Logger) *connBudget {
 	return &connBudget{
-		bytesMax: max(c.memory()/connMemoryShare, (c.memory()-connMemoryBase)/3, connBytesMin),
+		bytesMax: max(memoryBytes/connMemoryShare, (memoryBytes-connMemoryBase)/3, connBytesMin),
 		countMax: connsWithin(descriptorLimit(), 0),
-		start:    time.Now(), logger: c.Logger, holders: map[string]*connHolder{},
+		start:    time.Now(), logger: logger, holders: map[string]*connHolder{},
 	}
 }
 

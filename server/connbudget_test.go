@@ -29,7 +29,7 @@ func (c *fakeConn) Close() error         { c.closed = true; return nil }
 func (c *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
 func testConnBudget(countMax int) *connBudget {
-	b := newConnBudget(Config{MemoryBytes: 256 << 20, Logger: slog.New(slog.DiscardHandler)})
+	b := newConnBudget(256<<20, slog.New(slog.DiscardHandler))
 	b.countMax = countMax
 	return b
 }

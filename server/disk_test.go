@@ -213,7 +213,7 @@ func TestSmallStoreKeepsLittleLog(t *testing.T) {
 		f := &fakeDisk{}
 		f.free.Store(512 << 20)
 		prepare := func(m *member) {
-			m.config.OpenStore = func() (kv.Disk, error) { return nil, errors.ErrUnsupported }
+			m.config.OnDisk = true
 			m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return test.snapshot }}
 		}
 		inQuotaTestOf(t, prepare, func(q *quotaTest) {

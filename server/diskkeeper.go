@@ -99,7 +99,7 @@ func (k *quotaKeeper) compactLog(r room) {
 // outgrows reports whether so much log is far more than the whole snapshot of a store on disk. Without this, a small
 // cluster that has used no lease would keep 80 MiB of log.
 func (k *quotaKeeper) outgrows(logBytes, snapshotBytes int64) bool {
-	return k.config.OpenStore != nil && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
+	return k.config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
 }
 
 // passLead hands the lead over while the disk is short, to a member that has room. A leader's disk holds up all.

@@ -37,7 +37,7 @@ type fullLease struct {
 
 // mayAttach refuses an operation that may put a key under a lease that is full.
 func (s *member) mayAttach(op kv.Op) error {
-	if s.config.OpenStore != nil {
+	if s.config.OnDisk {
 		return nil
 	}
 	if op.Put != nil && op.Put.Lease != 0 {

@@ -25,6 +25,10 @@ import (
 // gateway answers etcd's API in JSON, below /v3/. It calls this member's own gRPC server over a connection in
 // memory. So a call over HTTP is checked, counted and ended like any other.
 type gateway struct {
+	budget       *budget
+	clients      *clients
+	bodyBytesMax int
+
 	calls   *lane // where the gRPC server accepts the connection
 	conn    *grpc.ClientConn
 	handler http.Handler
@@ -32,8 +36,12 @@ type gateway struct {
 	websockets sync.WaitGroup // those that are open: an http.Server does not wait for them
 }
 
-func newGateway(s *member) *gateway {
-	g := &gateway{calls: newLane(inMemory{})}
+// newGateway returns a gateway that charges its calls to b and to their clients.
+func newGateway(b *budget, c *clients, maxRequestBytes int) *gateway {
+	// A request is longer in JSON than in gRPC: base64 adds a third, and each field has a name.
+	g := &gateway{
+		calls: newLane(inMemory{}), budget: b, clients: c, bodyBytesMax: 2 * (maxRequestBytes + grpcOverheadBytes),
+	}
 	var err error
 	if g.conn, err = grpc.NewClient("passthrough:///"+inMemory{}.String(),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -53,7 +61,7 @@ func newGateway(s *member) *gateway {
 	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, marshaler),
 		runtime.WithMetadata(tellCaller),
 		runtime.WithErrorHandler(writeHTTPError), runtime.WithStreamErrorHandler(streamHTTPError))
-	g.handler = s.chargeHTTP(mux)
+	g.handler = g.chargeHTTP(mux)
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		gw.RegisterKVHandler, gw.RegisterWatchHandler, gw.RegisterLeaseHandler, gw.RegisterClusterHandler,
 		gw.RegisterMaintenanceHandler, gw.RegisterAuthHandler, registerQueues,
@@ -195,3 +203,8 @@ func (q *queueRoute) stream(
 }
 
 func newMessage(like proto.Message) proto.Message { return like.ProtoReflect().New().Interface() }
+
+// withWebsockets returns the handler, extended to accept calls over websockets.
+func (g *gateway) withWebsockets() http.Handler {
+	return overWebsocket(g.handler, g.bodyBytesMax, &g.websockets)
+}

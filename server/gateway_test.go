@@ -239,8 +239,8 @@ func TestNoGateway(t *testing.T) {
 // TestAccess has what etcd does not accept: names as people and browsers write them. The rest is compared with
 // etcd elsewhere.
 func TestAccess(t *testing.T) {
-	a := newAccess(Config{CORS: []string{"https://UI.example/", "http://b.example:80"},
-		HostWhitelist: []string{"DB.example", "[::1]", "10.0.0.1:2379"}})
+	a := newAccess([]string{"https://UI.example/", "http://b.example:80"},
+		[]string{"DB.example", "[::1]", "10.0.0.1:2379"}, false)
 	h := a.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for _, test := range []struct {
 		host, origin string
@@ -268,7 +268,7 @@ func TestAccess(t *testing.T) {
 
 // TestWebsocketAccess: a page of a site that is not allowed gets no websocket, for its browser would let it have one.
 func TestWebsocketAccess(t *testing.T) {
-	listed := newAccess(Config{CORS: []string{"https://ui.example"}})
+	listed := newAccess([]string{"https://ui.example"}, nil, false)
 	for _, test := range []struct {
 		a      *access
 		origin string
@@ -279,7 +279,7 @@ func TestWebsocketAccess(t *testing.T) {
 		{listed, "null", 403},                   // of a page without a site
 		{listed, "http://db.example:2379", 200}, // the server's own
 		{listed, "", 200},                       // no browser
-		{newAccess(Config{}), "https://evil.example", 200},
+		{newAccess(nil, nil, false), "https://evil.example", 200},
 	} {
 		r := httptest.NewRequest("GET", "/v3/watch", nil)
 		r.Host = "db.example:2379"

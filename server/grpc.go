@@ -10,14 +10,24 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	_ "google.golang.org/grpc/encoding/gzip" // calls that are compressed would be refused
+	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 )
 
-func (s *Server) newGRPC() *grpc.Server {
-	c := s.config
+// grpcOptions are the transport settings of the gRPC server. server.Config documents them.
+type grpcOptions struct {
+	KeepAliveMinTime, KeepAliveInterval, KeepAliveTimeout time.Duration
+	MaxConcurrentStreams                                  uint32
+}
+
+// interceptor runs around every handler: admission, authorization, client limits, metrics and the audit log.
+type interceptor struct{ *member }
+
+// newGRPC returns the gRPC server for clients. start runs a goroutine that the caller waits for when it closes.
+func newGRPC(m *member, c grpcOptions, h *health.Server, start func(func())) *grpc.Server {
+	s := &interceptor{m}
 	options := append(s.budget.meter.Options(),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: c.KeepAliveMinTime}),
 		grpc.UnknownServiceHandler(unimplemented),
@@ -34,25 +44,25 @@ func (s *Server) newGRPC() *grpc.Server {
 		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
 	}
 	g := grpc.NewServer(options...)
-	s.registerServices(meteredRegistrar{g, s.member})
+	registerServices(meteredRegistrar{g, s}, m, h, start)
 	s.metrics.calls.serve(g)
 	return g
 }
 
-func (s *Server) registerServices(g grpc.ServiceRegistrar) {
-	g.RegisterService(&pb.KV_ServiceDesc, &kvService{member: s.member})
-	g.RegisterService(&pb.Watch_ServiceDesc, &watchService{member: s.member})
-	g.RegisterService(&pb.Lease_ServiceDesc, &leaseService{member: s.member})
-	g.RegisterService(&pb.Cluster_ServiceDesc, &clusterService{member: s.member})
-	snapshots := newSnapshotter(s.member, s.start)
-	g.RegisterService(&pb.Maintenance_ServiceDesc, &maintenanceService{member: s.member, snapshots: snapshots})
-	g.RegisterService(&pb.Auth_ServiceDesc, &authService{member: s.member})
-	queues := &queues{kvService: &kvService{member: s.member}, leases: &leaseService{member: s.member}}
+func registerServices(g grpc.ServiceRegistrar, m *member, h *health.Server, start func(func())) {
+	g.RegisterService(&pb.KV_ServiceDesc, &kvService{member: m})
+	g.RegisterService(&pb.Watch_ServiceDesc, &watchService{member: m})
+	g.RegisterService(&pb.Lease_ServiceDesc, &leaseService{member: m})
+	g.RegisterService(&pb.Cluster_ServiceDesc, &clusterService{member: m})
+	snapshots := newSnapshotter(m, start)
+	g.RegisterService(&pb.Maintenance_ServiceDesc, &maintenanceService{member: m, snapshots: snapshots})
+	g.RegisterService(&pb.Auth_ServiceDesc, &authService{member: m})
+	queues := &queues{kvService: &kvService{member: m}, leases: &leaseService{member: m}}
 	g.RegisterService((&lockService{queues}).description(), nil)
 	g.RegisterService((&electionService{queues}).description(), nil)
-	g.RegisterService(newUsage(s.member).description(), nil)
-	g.RegisterService(recorderService{s.member}.description(), nil)
-	grpc_health_v1.RegisterHealthServer(g, s.health)
+	g.RegisterService(newUsage(m).description(), nil)
+	g.RegisterService(recorderService{m}.description(), nil)
+	grpc_health_v1.RegisterHealthServer(g, h)
 }
 
 // streamWorkers is how many goroutines serve calls. A call beyond them gets a goroutine of its own. A call that
@@ -66,7 +76,6 @@ type call struct {
 	request, response any    // nil for calls that last
 	took              time.Duration
 	err               error
-	counted           *methodMetrics
 }
 
 // callContext is the context of a call that answers once. It belongs to the goroutine of the call.
@@ -95,7 +104,7 @@ func (c *callContext) Value(key any) any {
 }
 
 // answerCall runs around the handler of every method that answers once.
-func (s *member) answerCall(
+func (s *interceptor) answerCall(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
 	defer clientConnOf(ctx).use().unuse()
@@ -130,12 +139,12 @@ func (s *member) answerCall(
 	if err == nil {
 		encoded, err = s.encodeResponse(of, counted.method, request, response)
 	}
-	s.ended(&call{of, info.FullMethod, request, response, time.Since(of.began), err, counted})
+	s.ended(&call{of, info.FullMethod, request, response, time.Since(of.began), err}, counted)
 	return encoded, err
 }
 
 // answerStream runs around the handler of every call that lasts.
-func (s *member) answerStream(
+func (s *interceptor) answerStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
 	metered := grpcmem.Of(stream.Context())
@@ -148,7 +157,7 @@ func (s *member) answerStream(
 	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
 	var err error
 	if counted != nil {
-		stream = &countedStream{stream, counted, s.metrics.calls.streamFailures}
+		stream = s.metrics.calls.countStream(stream, counted)
 		stream = s.newUserStream(stream, counted.method)
 		err = s.mayAnswer(stream.Context(), counted.method, nil)
 	}
@@ -159,13 +168,13 @@ func (s *member) answerStream(
 		client.countUnsent(metered)
 		err = s.budget.explain(handle(srv, stream))
 	}
-	s.ended(&call{ctx: stream.Context(), method: info.FullMethod, took: time.Since(began), err: err, counted: counted})
+	s.ended(&call{ctx: stream.Context(), method: info.FullMethod, took: time.Since(began), err: err}, counted)
 	return err
 }
 
 // ended is called at the end of each call, by the call's own goroutine, before the client has the answer.
-func (s *member) ended(c *call) {
-	s.metrics.calls.ended(c)
+func (s *interceptor) ended(c *call, counted *methodMetrics) {
+	s.metrics.calls.ended(c, counted)
 	s.requests.count(c)
 	s.config.audit.ended(c)
 	if s.slow.is(c) {

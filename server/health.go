@@ -26,12 +26,12 @@ type healthChecks []healthCheck
 //
 // A member that has not caught up since its start counts as alive, although serializable reads wait. It may be
 // waiting for other members to start. If all of them were killed for that reason, none would ever lead.
-func (s *member) livez() healthChecks {
+func (s *endpoints) livez() healthChecks {
 	return healthChecks{{"serializable_read", func(context.Context) error { return s.node.Err() }}}
 }
 
 // readyz says that the member should be sent requests.
-func (s *member) readyz() healthChecks {
+func (s *endpoints) readyz() healthChecks {
 	return healthChecks{
 		{"data_corruption", s.checkCorrupt},
 		{"serializable_read", func(context.Context) error { return cmp.Or(s.node.Err(), s.node.Behind()) }},
@@ -42,7 +42,7 @@ func (s *member) readyz() healthChecks {
 
 // checkRead makes a linearizable read. Without a leader it fails at once, because probes wait less long than a
 // read does, and would not hear the reason.
-func (s *member) checkRead(ctx context.Context) error {
+func (s *endpoints) checkRead(ctx context.Context) error {
 	if !s.view.hasLeader() {
 		return rpctypes.ErrGRPCNoLeader
 	}
@@ -54,14 +54,14 @@ func (s *member) checkRead(ctx context.Context) error {
 	return nil
 }
 
-func (s *member) checkCorrupt(context.Context) error {
+func (s *endpoints) checkCorrupt(context.Context) error {
 	if len(alarmsOf(s.store, pb.AlarmType_CORRUPT)) > 0 {
 		return errors.New("alarm activated: CORRUPT")
 	}
 	return nil
 }
 
-func (s *member) checkVoter(context.Context) error {
+func (s *endpoints) checkVoter(context.Context) error {
 	if s.view.learner() {
 		return errors.New("not supported for learner")
 	}
@@ -101,7 +101,7 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 
 // serveHealth says whether this member can serve a linearizable read or, with ?serializable=true, whether it is
 // alive. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
-func (s *member) serveHealth(w http.ResponseWriter, r *http.Request) {
+func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	reason := s.alarmed(query["exclude"])
 	if reason == "" {
@@ -119,7 +119,7 @@ func (s *member) serveHealth(w http.ResponseWriter, r *http.Request) {
 }
 
 // alarmed names an alarm that is on and not excluded, or returns nothing. The words are etcd's.
-func (s *member) alarmed(excluded []string) string {
+func (s *endpoints) alarmed(excluded []string) string {
 	for _, a := range alarmsOf(s.store, pb.AlarmType_NONE) {
 		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
 			return "ALARM " + name
@@ -130,7 +130,7 @@ func (s *member) alarmed(excluded []string) string {
 
 // unhealthy returns the reason why this member is not healthy, or nothing. The words are etcd's. With serializable
 // it says only whether the process works, because an old kubeadm restarts members that fail this check: see livez.
-func (s *member) unhealthy(ctx context.Context, serializable bool) string {
+func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	select {
 	case <-s.node.Done():
 		return "SERVER STOPPED: " + s.node.Err().Error()

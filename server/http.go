@@ -13,23 +13,43 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// clientHandler answers what etcd answers over HTTP.
-func (s *Server) clientHandler(probes *http.ServeMux) http.Handler {
+// httpOptions configure the HTTP endpoints. server.Config documents them.
+type httpOptions struct {
+	Page             func(calls http.Handler) http.Handler
+	NoGateway, Pprof bool
+	Access           *access
+}
+
+// endpoints serves the HTTP endpoints of a member.
+type endpoints struct {
+	*member
+	gateway *gateway
+	options httpOptions
+}
+
+// httpHandlers returns the handlers of the client listeners and of the metrics listeners. If there are httpOnly
+// listeners, only they serve /debug/.
+func httpHandlers(m *member, g *gateway, o httpOptions, httpOnly []door) (clients, probes http.Handler) {
+	s := &endpoints{m, g, o}
+	return s.clientHandler(newMux(s.routes(httpOnly))), newMux(s.probeRoutes())
+}
+
+// clientHandler serves the same HTTP endpoints as etcd's client port.
+func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", s.orPage(probes))
-	bytesMax := s.config.bodyBytesMax()
-	if !s.config.NoGateway {
-		mux.Handle("/v3/", overWebsocket(s.gateway.handler, bytesMax, &s.gateway.websockets))
+	if !s.options.NoGateway {
+		mux.Handle("/v3/", s.gateway.withWebsockets())
 	}
-	return newAccess(s.config).guard(timeBodies(mux, bodyTimeout))
+	return s.options.Access.guard(timeBodies(mux, bodyTimeout))
 }
 
 // orPage answers with the page, if there is one, what probes has no path for.
-func (s *Server) orPage(probes *http.ServeMux) http.Handler {
-	if s.config.Page == nil {
+func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
+	if s.options.Page == nil {
 		return probes
 	}
-	page := s.config.Page(s.gateway.handler)
+	page := s.options.Page(s.gateway.handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := probes.Handler(r); pattern != "" {
 			probes.ServeHTTP(w, r)
@@ -38,15 +58,6 @@ func (s *Server) orPage(probes *http.ServeMux) http.Handler {
 		page.ServeHTTP(w, r)
 	})
 }
-
-// Calls answers the calls below /v3/ as the clients' port does, for pages that a program serves elsewhere.
-func (s *Server) Calls() http.Handler {
-	return timeBodies(s.gateway.handler, bodyTimeout)
-}
-
-// bodyBytesMax is how long a request over HTTP may be. It is longer in JSON than over gRPC: bytes take four thirds of
-// their length, and each field has a name.
-func (c Config) bodyBytesMax() int { return 2 * (c.MaxRequestBytes + grpcOverheadBytes) }
 
 func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
 	mux := http.NewServeMux()
@@ -68,7 +79,7 @@ func get(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (s *member) serveVersion(w http.ResponseWriter, _ *http.Request) {
+func (s *endpoints) serveVersion(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, struct {
 		Server  string `json:"etcdserver"`
 		Cluster string `json:"etcdcluster"`
@@ -96,9 +107,10 @@ type access struct {
 	foreign *http.CrossOriginProtection
 }
 
-func newAccess(c Config) *access {
-	a := &access{origins: allowed(c.CORS, normalOrigin), hosts: allowed(c.HostWhitelist, normalHost)}
-	if c.Page != nil && (a.origins != nil || len(c.CORS) == 0) {
+// newAccess returns the policy for allowed origins and hosts. With a web UI, an empty cors allows no other site.
+func newAccess(cors, hosts []string, hasPage bool) *access {
+	a := &access{origins: allowed(cors, normalOrigin), hosts: allowed(hosts, normalHost)}
+	if hasPage && (a.origins != nil || len(cors) == 0) {
 		a.origins = append([]string{}, a.origins...) // not nil, which is all
 		a.foreign = http.NewCrossOriginProtection()
 		for _, origin := range a.origins {

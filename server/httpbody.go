@@ -44,7 +44,7 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		b.call.reading.Store(false)
 		b.call.moved.Add(int64(n))
 	}
-	limit := int64(b.call.member.config.bodyBytesMax())
+	limit := int64(b.call.gateway.bodyBytesMax)
 	if b.read += int64(n); b.read > limit {
 		return 0, b.call.reject(rpctypes.ErrGRPCRequestTooLarge)
 	}
@@ -68,7 +68,7 @@ func (b *chargedBody) charge(bytes, headroom int64) error {
 	if bytes <= b.charged {
 		c.account.Give(b.charged - bytes)
 	} else if err := c.account.Await(c.ctx, bytes-b.charged+headroom); err != nil {
-		return c.reject(c.member.budget.explainAs(refusedRequest, err))
+		return c.reject(c.gateway.budget.explainAs(refusedRequest, err))
 	} else {
 		c.account.Give(headroom)
 	}

@@ -25,8 +25,8 @@ const renewalsUncharged, renewalBytes = 16, 160
 
 // keepAliveOn answers in the order in which the stream asks. Renewals that arrive while others are being answered
 // are answered together. So one stream can renew thousands of leases a second.
-func (s *member) keepAliveOn(
-	stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
+func keepAliveOn(
+	s *member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
 ) error {
 	ctx, done, err := s.begin(stream.Context())
 	if err != nil {

@@ -75,7 +75,7 @@ func (l *lagging) service(t *testing.T) *clusterService {
 		t.Fatal(err)
 	}
 	config.ID, config.Name = 1, "one"
-	return &clusterService{member: &member{config: config, node: l, store: l, view: newView(l), metrics: &metrics{},
+	return &clusterService{member: &member{config: config.memberConfig(), node: l, store: l, view: newView(l), metrics: &metrics{},
 		budget:  &budget{},
 		timeout: patience}}
 }

@@ -43,7 +43,7 @@ func (s *leaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 }
 
 // ttlMin is etcd's shortest time to live, in seconds: one and a half election timeouts.
-func (s *member) ttlMin() int64 {
+func (s *leaseService) ttlMin() int64 {
 	ticks := int64(s.config.ElectionTimeout / s.config.HeartbeatInterval)
 	return int64(math.Ceil((time.Duration(3*ticks/2) * s.config.HeartbeatInterval).Seconds()))
 }
@@ -62,7 +62,7 @@ func (s *leaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 
 // LeaseKeepAlive renews leases. A lease that is gone is answered with a time to live of 0.
 func (s *leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return s.keepAliveOn(stream, s.renewFor)
+	return keepAliveOn(s.member, stream, s.renewFor)
 }
 
 // LeaseTimeToLive says how much time is left of a lease, and which keys are attached to it. The time is -1 if the
@@ -189,9 +189,9 @@ type keeperService struct {
 // LeaseKeepAlive answers with ttlNotYet if the other member has to ask again.
 func (s *keeperService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	if !saysOff(stream.Context()) {
-		return s.keepAliveOn(stream, s.renewHere)
+		return keepAliveOn(s.member, stream, s.renewHere)
 	}
-	return s.keepAliveOn(stream, func(ctx context.Context, ids []int64) ([]int64, error) {
+	return keepAliveOn(s.member, stream, func(ctx context.Context, ids []int64) ([]int64, error) {
 		ttls, err := s.renewHere(ctx, ids)
 		if err == nil && s.store.Auth().Enabled() {
 			for i := range ttls {

@@ -29,7 +29,7 @@ type lessor struct {
 	read  chan error
 }
 
-func newLessor(config Config, n node, st store, start func(func())) *lessor {
+func newLessor(config memberConfig, n node, st store, start func(func())) *lessor {
 	return &lessor{
 		node: n, store: st, metrics: config.metrics, start: start, begun: time.Now(),
 		patience: 2 * config.ElectionTimeout,

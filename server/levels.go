@@ -112,9 +112,9 @@ func hasPublished(m kv.MemberAttributes) bool { return m.Name != "" || len(m.Cli
 
 // keepRaisingLevel tries to raise the level until it is recorded. Every member does so, because the leader may run a
 // version that does not.
-func (s *Server) keepRaisingLevel(ctx context.Context) {
+func (s *member) keepRaisingLevel(ctx context.Context, ready <-chan struct{}) {
 	select {
-	case <-s.ready:
+	case <-ready:
 	case <-ctx.Done():
 		return
 	}

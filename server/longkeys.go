@@ -22,7 +22,7 @@ func (s *member) mayPutLongKeys(op kv.Op) error {
 	if longest <= shortKeyBytesMax || s.config.disk.keyMemory == nil {
 		return nil
 	}
-	used, limit := s.config.disk.keyMemory(), s.config.memory()/keyMemoryShare
+	used, limit := s.config.disk.keyMemory(), s.config.MemoryBytes/keyMemoryShare
 	if used < limit {
 		return nil
 	}

@@ -21,7 +21,7 @@ const (
 
 // chargeTombstones charges the call for the keys that a write deletes.
 func (s *member) chargeTombstones(ctx context.Context, op kv.Op) error {
-	if s.config.OpenStore != nil {
+	if s.config.OnDisk {
 		return nil
 	}
 	keys, err := s.deletedKeys(op)

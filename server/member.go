@@ -2,10 +2,13 @@ package server
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"time"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/watch"
@@ -15,7 +18,7 @@ import (
 
 // member is what all services share. It is immutable, and what it points to is safe for concurrent use.
 type member struct {
-	config  Config
+	config  memberConfig
 	node    node
 	store   store
 	view    *view
@@ -44,6 +47,114 @@ type member struct {
 	slow     *slowLog
 	// timeout is how long a request may wait for the cluster: etcd's 5 s, and twice the election timeout.
 	timeout time.Duration
+}
+
+// memberConfig has the settings of a member. Fields without a comment are those of server.Config, with its defaults
+// filled in.
+type memberConfig struct {
+	ID                 uint64
+	Name, Dir, Version string
+	Logger             *slog.Logger
+
+	AdvertiseClientURLs, PeerURLs []string
+	InitialPeerURLs               map[uint64][]string // of the initial members, by ID
+	AdvertisePeer, ListenPeer     string
+	PeerTLS                       *balsa.TLS
+	Certificates                  map[string]func() []*x509.Certificate
+
+	HeartbeatInterval, ElectionTimeout time.Duration
+	ClockDrift                         float64
+
+	MaxTxnOps, MaxRequestBytes, MaxLearners int
+	ClientLimits                            clientLimits
+	MemoryBytes, QuotaBackendBytes          int64
+	GoMemoryBytes                           int64 // MemoryBytes without the store's cache outside the Go heap
+	OnDisk                                  bool  // the store keeps its keys on disk
+
+	CompactionPeriod                               time.Duration
+	CompactionRevisions                            int64
+	CorruptCheckInterval, CompactHashCheckInterval time.Duration
+	SlowRequest, WatchProgressInterval             time.Duration
+
+	AuthTokenTTL   time.Duration
+	BcryptCost     int
+	ClientCertAuth bool
+
+	// The server creates these before it opens the node.
+	metrics *metrics
+	disk    *disk
+	signer  signer
+	audit   *auditing // nil without an audit log
+}
+
+// newMember returns the member that runs on a node and its store. start runs a goroutine that the caller waits for
+// when it closes.
+func newMember(config memberConfig, n node, st store, others peers, start func(func())) *member {
+	b := newBudget(budgetConfig{
+		TotalBytes: config.MemoryBytes, GoBytes: config.GoMemoryBytes, MaxRequestBytes: config.MaxRequestBytes,
+		Received: config.metrics.calls.receivedBytes, Sent: config.metrics.calls.sentBytes, Logger: config.Logger,
+	})
+	s := &member{
+		config: config, node: n, store: st, peers: others,
+		view:        newView(n),
+		metrics:     config.metrics,
+		watches:     watch.NewHub(st),
+		streams:     newStreams(),
+		lessor:      newLessor(config, n, st, start),
+		levels:      newLevels(),
+		quota:       config.quota(),
+		budget:      b,
+		watchMemory: &watchMemory{budget: b},
+		clients:     newClients(config.ClientLimits, config.Logger),
+		conns:       newConnBudget(config.MemoryBytes, config.Logger),
+		turns:       newTurns(),
+		hashes:      newHashes(),
+		full:        &fullLeases{},
+		drops:       &ratelog.Limiter{},
+		tokens:      newTokens(config.signer, config.AuthTokenTTL),
+		passwords:   newPasswords(config.BcryptCost),
+		requests:    &recentKeys{},
+		slow:        newSlowLog(config.Logger, config.SlowRequest),
+		timeout:     5*time.Second + 2*config.ElectionTimeout,
+	}
+	s.watches.SetBudget(s.watchMemory)
+	s.levels.capped.Store(hasDowngradeFile(config.Dir, n.Status().Cluster))
+	s.tokens.elsewhere = s.leftElsewhere
+	s.passer = newPasser(config, s.view, st, others)
+	register(s.metrics, reader{s})
+	return s
+}
+
+// startLoops starts the background loops, which run until ctx ends. It closes ready once the member is published.
+func (s *member) startLoops(ctx context.Context, start func(func()), ready chan struct{}) {
+	start(func() {
+		if s.publish(ctx) {
+			s.config.Logger.Info("ready to serve client requests")
+			close(ready)
+			s.followPeerURLs(ctx)
+		}
+	})
+	start(func() { s.keepRaisingLevel(ctx, ready) })
+	start(func() { s.conns.followDescriptors(ctx) })
+	start(func() { s.forgetRemoved(ctx) })
+	start(func() { s.followStore(ctx) })
+	start(func() { s.lessor.run(ctx) })
+	start(func() { s.passer.run(ctx) })
+	start(func() { s.watchCertificates(ctx) })
+	start(func() { s.followLeader(ctx) })
+	start(func() {
+		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
+		select {
+		case <-ready:
+			s.trimStore(ctx)
+		case <-ctx.Done():
+		}
+	})
+	start(func() { (&quotaKeeper{member: s}).run(ctx) })
+	start(func() { s.compactOld(ctx) })
+	start(func() { s.watchCorruption(ctx) })
+	start(func() { s.slow.run(ctx) })
+	start(func() { s.budget.run(ctx, s.config.Logger) })
 }
 
 // propose replicates a command and returns the store's answer to it. The errors it returns are the client's.

@@ -61,9 +61,8 @@ func isLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Lea
 // first started, count only if they contain the address that Raft knows: address and URLs do not change in one
 // step.
 func (s *member) peerURLsOf(m balsa.Member, recorded []string) []string {
-	first, _ := s.config.member(uint64(m.ID))
 	atAddress := func(u string) bool { return peerAddress(u) == m.Address }
-	for _, urls := range [][]string{recorded, first.PeerURLs} {
+	for _, urls := range [][]string{recorded, s.config.InitialPeerURLs[uint64(m.ID)]} {
 		if slices.ContainsFunc(urls, atAddress) {
 			return s.asSpoken(urls)
 		}

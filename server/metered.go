@@ -31,7 +31,7 @@ var classes = map[string]grpcmem.Class{
 // the wire. So the handler decides when grpc-go reads the request, and still runs when it sends the response.
 type meteredRegistrar struct {
 	server *grpc.Server
-	member *member
+	member *interceptor
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -47,7 +47,7 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 	r.server.RegisterService(&d, implementation)
 }
 
-func (s *member) unary(handle grpc.MethodHandler) grpc.StreamHandler {
+func (s *interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 	intercept := s.answerCall
 	return func(service any, stream grpc.ServerStream) error {
 		of := &callContext{Context: stream.Context(), memory: grpcmem.Of(stream.Context())}
@@ -70,7 +70,7 @@ func (s *member) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 }
 
 // encodeResponse charges and encodes the response to a unary call, or returns the client's error.
-func (s *member) encodeResponse(of *callContext, m *method, request, response any) (*grpcmem.Encoded, error) {
+func (s *interceptor) encodeResponse(of *callContext, m *method, request, response any) (*grpcmem.Encoded, error) {
 	encoded, err := s.encodeMessage(of, of.memory, response)
 	if shortOfMemory(err) && !m.onlyReads(request) {
 		return nil, s.responseDropped(of, err)
@@ -83,7 +83,7 @@ func (m *method) onlyReads(request any) bool {
 	return m.effect == reads || isTxn && onlyReads(r)
 }
 
-func (s *member) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
+func (s *interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
 	if r, ok := response.(*encodedRange); ok {
 		data, err := r.marshal()
 		if err != nil {
@@ -103,7 +103,7 @@ func (s *member) encodeMessage(ctx context.Context, call *grpcmem.Call, response
 // meteredStream is the innermost wrapper of a streaming call.
 type meteredStream struct {
 	grpc.ServerStream
-	member *member
+	member *interceptor
 	memory *grpcmem.Call
 }
 

@@ -458,3 +458,14 @@ func (m *metrics) absent() {
 		m.registry.MustRegister(prometheus.NewHistogram(options))
 	}
 }
+
+// keepPeers deletes the per-peer histograms of removed members.
+func (m *metrics) keepPeers(current []balsa.Member) {
+	members := map[balsa.NodeID]bool{}
+	for _, member := range current {
+		members[member.ID] = true
+	}
+	for _, p := range []*perPeer{m.ping, m.acknowledged, m.sent, m.received} {
+		p.keep(members)
+	}
+}

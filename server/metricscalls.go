@@ -239,8 +239,7 @@ func (c *callMetrics) version(said string) *clientVersion {
 }
 
 // ended counts a call that has ended.
-func (c *callMetrics) ended(call *call) {
-	m := call.counted
+func (c *callMetrics) ended(call *call, m *methodMetrics) {
 	if m == nil {
 		return
 	}
@@ -329,4 +328,9 @@ func (m *metrics) rangeTook(began time.Time, err error) {
 	if m.ranges[0] != nil {
 		m.ranges[btoi(err == nil)].Observe(time.Since(began).Seconds())
 	}
+}
+
+// countStream returns a stream that counts its messages and failures.
+func (c *callMetrics) countStream(stream grpc.ServerStream, of *methodMetrics) grpc.ServerStream {
+	return &countedStream{stream, of, c.streamFailures}
 }

@@ -297,13 +297,7 @@ func (r reader) Describe(all chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (r reader) Collect(all chan<- prometheus.Metric) {
 	st := r.state()
-	members := map[balsa.NodeID]bool{}
-	for _, m := range st.node.Members {
-		members[m.ID] = true
-	}
-	for _, p := range []*perPeer{r.metrics.ping, r.metrics.acknowledged, r.metrics.sent, r.metrics.received} {
-		p.keep(members)
-	}
+	r.metrics.keepPeers(st.node.Members)
 	for i := range readings {
 		r := &readings[i]
 		r.read(st, func(v float64, labels ...string) {

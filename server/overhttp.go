@@ -64,7 +64,7 @@ func awaitHeadroom(ctx context.Context, bytes int64) error {
 // httpCall is a request to the gateway. It is the ResponseWriter, and the codec of the gRPC call.
 type httpCall struct {
 	http.ResponseWriter
-	member  *member
+	gateway *gateway
 	ctx     context.Context
 	cancel  context.CancelCauseFunc // the cause is a rejection
 	account memory.Account
@@ -94,21 +94,21 @@ type rejection struct{ err error }
 func (r rejection) Error() string { return r.err.Error() }
 
 // chargeHTTP gives each request to the gateway an account.
-func (s *member) chargeHTTP(mux *runtime.ServeMux) http.Handler {
+func (g *gateway) chargeHTTP(mux *runtime.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := &httpCall{ResponseWriter: w, member: s, address: r.RemoteAddr}
-		c.account.Open(&s.budget.Budget)
+		c := &httpCall{ResponseWriter: w, gateway: g, address: r.RemoteAddr}
+		c.account.Open(&g.budget.Budget)
 		c.ctx, c.cancel = context.WithCancelCause(context.WithValue(r.Context(), httpCallKey{}, c))
-		c.client = s.clients.get(clientName{address: hostOf(r.RemoteAddr)}, ofStreams)
+		c.client = g.clients.get(clientName{address: hostOf(r.RemoteAddr)}, ofStreams)
 		endCall(c.client) // its connection keeps it known
-		s.budget.Register(c)
+		g.budget.Register(c)
 		defer c.end()
 		r = r.WithContext(c.ctx)
 		body := cmp.Or[io.ReadCloser](r.Body, http.NoBody)
 		r.Body = &chargedBody{ReadCloser: body, call: c, announced: r.ContentLength}
 		if err := c.account.Take(httpCallBytes + httpHeaderBytes(r.Header)); err != nil {
 			_, out := runtime.MarshalerForRequest(mux, r)
-			runtime.HTTPError(c.ctx, mux, out, w, r, s.budget.explainAs(refusedRequest, err))
+			runtime.HTTPError(c.ctx, mux, out, w, r, g.budget.explainAs(refusedRequest, err))
 			return
 		}
 		mux.ServeHTTP(c, r)
@@ -129,12 +129,12 @@ func (c *httpCall) end() {
 	c.mu.Lock()
 	c.ended = true
 	c.mu.Unlock()
-	c.member.budget.Unregister(c)
+	c.gateway.budget.Unregister(c)
 	c.cancel(nil)
 	c.releaseResponse()
 	c.account.Close()
 	if c.stream.Load() {
-		c.member.budget.meter.Streams.Give(httpStreamBytes)
+		c.gateway.budget.meter.Streams.Give(httpStreamBytes)
 	}
 }
 
@@ -233,8 +233,8 @@ func streamCharged(
 
 // beginStream moves the fixed cost of a call that may last out of the budget for short calls.
 func (c *httpCall) beginStream(method string) error {
-	if err := c.member.budget.meter.TakeStream(classes[method], httpStreamBytes); err != nil {
-		return c.member.budget.explainAs(refusedRequest, err)
+	if err := c.gateway.budget.meter.TakeStream(classes[method], httpStreamBytes); err != nil {
+		return c.gateway.budget.explainAs(refusedRequest, err)
 	}
 	c.account.Give(httpCallBytes)
 	c.stream.Store(true)
@@ -273,7 +273,7 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	c.account.Force(arrived)
 	err := awaitResponse(c.ctx, c.streams, func() error { return c.account.Await(c.ctx, bytes-arrived) })
 	if err != nil {
-		if err = c.member.budget.explain(err); c.writes { // see responseDropped
+		if err = c.gateway.budget.explain(err); c.writes { // see responseDropped
 			err = status.Errorf(codes.Unavailable, "%s: the write was applied, but its response was dropped: %s",
 				rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout), status.Convert(err).Message())
 		}

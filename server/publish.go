@@ -103,8 +103,7 @@ func (s *member) givenPeerURLs() []string {
 	if len(s.config.PeerURLs) > 0 {
 		return s.config.PeerURLs
 	}
-	self, _ := s.config.member(s.config.ID)
-	return self.PeerURLs
+	return s.config.InitialPeerURLs[s.config.ID]
 }
 
 // atOwnAddress returns a function that says whether a peer URL has the address at which the cluster reaches this

@@ -66,7 +66,7 @@ func TestPublishRetries(t *testing.T) {
 	defer inner.Close()
 	n := &flakyNode{node: inner}
 	n.refuse.Store(2)
-	m := &member{config: config, node: n, store: st, metrics: &metrics{}, levels: newLevels(), timeout: 5e9}
+	m := &member{config: config.memberConfig(), node: n, store: st, metrics: &metrics{}, levels: newLevels(), timeout: 5e9}
 	if !m.publish(context.Background()) {
 		t.Fatal("not published")
 	}

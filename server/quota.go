@@ -62,9 +62,9 @@ func newQuota(configured, memory int64) *quota {
 }
 
 // quota is the limit of the store that the configuration describes, and of its disk.
-func (c Config) quota() *quota {
-	q := newQuota(c.QuotaBackendBytes, c.memory())
-	if c.OpenStore != nil {
+func (c memberConfig) quota() *quota {
+	q := newQuota(c.QuotaBackendBytes, c.MemoryBytes)
+	if c.OnDisk {
 		q = diskQuota(c.QuotaBackendBytes, c.disk)
 	}
 	q.disk = c.disk
@@ -204,7 +204,7 @@ func (k *quotaKeeper) answerAll() {
 
 // warn tells operators when the store gets full.
 func (k *quotaKeeper) warn() {
-	if k.quota.none && k.config.OpenStore != nil {
+	if k.quota.none && k.config.OnDisk {
 		return // see keepDisk
 	}
 	size := k.store.Size()

@@ -118,7 +118,7 @@ func inQuotaTestOf(t *testing.T, prepare func(*member), test func(q *quotaTest))
 		n.Propose(t.Context(), kv.Command{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace}, Off: true}})
 		said := &bytes.Buffer{}
 		m := &member{
-			config: Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, node: n, store: n.st,
+			config: memberConfig{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, node: n, store: n.st,
 			view:   newView(n),
 			levels: newLevels(), quota: newQuota(testQuota, math.MaxInt64), timeout: patience,
 		}

@@ -155,7 +155,7 @@ const (
 
 var errNoLeaderToAsk = errors.New("server: there is no leader to ask")
 
-func newPasser(config Config, v *view, st store, p peers) *passer {
+func newPasser(config memberConfig, v *view, st store, p peers) *passer {
 	return &passer{
 		renewalQueue: newRenewalQueue(), view: v, store: st, peers: p,
 		patience: 2 * config.ElectionTimeout, hangUp: func() {},

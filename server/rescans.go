@@ -42,7 +42,7 @@ type sweep struct {
 // checkRescans rejects a transaction that would scan the same keys too many times. It reads each key once at most, and
 // none unless more than freeScans operations overlap.
 func (s *member) checkRescans(ctx context.Context, t *kv.TxnRequest) error {
-	w := sweep{onDisk: s.config.OpenStore != nil}
+	w := sweep{onDisk: s.config.OnDisk}
 	if w.walk(t, false); w.scans <= freeScans {
 		return nil
 	}

@@ -48,7 +48,7 @@ func (s *member) reserveResponse(ctx context.Context, built, encoded int64) (don
 }
 
 // rangeWhole reads a range that cannot be read in pages. The caller calls done when it has made its response.
-func (s *member) rangeWhole(ctx context.Context, r kv.RangeRequest) (got kv.RangeResponse, done func(), err error) {
+func (s *kvService) rangeWhole(ctx context.Context, r kv.RangeRequest) (got kv.RangeResponse, done func(), err error) {
 	if len(r.RangeEnd) == 0 || r.CountOnly { // one key nearly always fits, and a dry run would look it up twice
 		if got, err = s.store.RangeContext(ctx, r); !shortOfMemory(err) {
 			return got, nothingHeld, clientError(err)

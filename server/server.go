@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/ratelog"
-	"github.com/balsa-raft/balsa/watch"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -29,7 +27,8 @@ const headerBytesMax = 64 << 10
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
-	*member
+	config    Config
+	member    *member
 	grpc      *grpc.Server
 	between   *between
 	health    *health.Server
@@ -83,9 +82,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	}
 	s := newServer(config, n, st)
 	if config.InitialCorruptCheck {
-		if err := s.compareAtStart(ctx); err != nil {
+		if err := s.member.compareAtStart(ctx); err != nil {
 			ds.close()
-			s.node.Close()
+			s.member.node.Close()
 			s.between.close()
 			s.gateway.close()
 			s.config.audit.close()
@@ -102,43 +101,13 @@ func newServer(config Config, n node, st store) *Server {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
-	budget := newBudget(config)
 	s := &Server{
-		member: &member{
-			config: config, node: n, store: st,
-			view:      newView(n),
-			metrics:   config.metrics,
-			watches:   watch.NewHub(st),
-			streams:   newStreams(),
-			levels:    newLevels(),
-			quota:     config.quota(),
-			budget:    budget,
-			clients:   newClients(config),
-			conns:     newConnBudget(config),
-			turns:     newTurns(),
-			hashes:    newHashes(),
-			full:      &fullLeases{},
-			drops:     &ratelog.Limiter{},
-			tokens:    newTokens(config.signer, config.AuthTokenTTL),
-			passwords: newPasswords(config.BcryptCost),
-			requests:  &recentKeys{},
-			slow:      newSlowLog(config),
-			timeout:   5*time.Second + 2*config.ElectionTimeout,
-		},
-		health:    health.NewServer(),
+		config: config, between: newBetween(n), health: health.NewServer(), ready: make(chan struct{}),
 		strangers: &strangers{logger: config.Logger, all: config.metrics.strangers},
-		ready:     make(chan struct{}),
 	}
-	s.gateway = newGateway(s.member)
-	s.watchMemory = &watchMemory{budget: budget}
-	s.watches.SetBudget(s.watchMemory)
-	s.levels.capped.Store(hasDowngradeFile(config.Dir, n.Status().Cluster))
-	s.between = newBetween(s.member)
-	s.peers = s.between
-	s.tokens.elsewhere = s.leftElsewhere
-	s.lessor = newLessor(config, n, st, s.start)
-	s.passer = newPasser(config, s.view, s.store, s.peers)
-	register(s.metrics, reader{s.member})
+	s.member = newMember(config.memberConfig(), n, st, s.between, s.start)
+	s.gateway = newGateway(s.member.budget, s.member.clients, config.MaxRequestBytes)
+	registerPeerServices(s.between, s.member)
 	s.start(s.between.serve)
 	return s
 }
@@ -153,50 +122,28 @@ func (n closedOnce) Close() error { return n.close() }
 
 // serve starts the services for clients. It owns the doors from here on.
 func (s *Server) serve(ds doors) *Server {
-	s.grpc = s.newGRPC()
-	clients, probes := newMux(s.routes(ds.clientHTTP)), newMux(s.probeRoutes())
-	s.http, s.probes = newHTTP(s.clientHandler(clients), s.strangers), newHTTP(probes, s.strangers)
+	c := s.config
+	s.grpc = newGRPC(s.member, grpcOptions{
+		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
+		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
+	}, s.health, s.start)
+	options := httpOptions{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
+	clients, probes := httpHandlers(s.member, s.gateway, options, ds.clientHTTP)
+	s.http, s.probes = newHTTP(clients, s.strangers), newHTTP(probes, s.strangers)
 	s.start(func() { s.grpc.Serve(s.gateway.calls) })
 	for _, d := range ds.clients {
-		s.serveClients(s.conns.guard(d, s.clients))
+		s.serveClients(s.member.conns.guard(d, s.member.clients))
 	}
 	for _, d := range ds.clientHTTP {
-		s.serveHTTP(s.http, s.conns.guard(d, s.clients))
+		s.serveHTTP(s.http, s.member.conns.guard(d, s.member.clients))
 	}
 	for _, d := range ds.probes {
-		s.serveHTTP(s.probes, s.conns.guard(d, nil))
+		s.serveHTTP(s.probes, s.member.conns.guard(d, nil))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
-	s.start(func() {
-		if s.publish(ctx) {
-			s.config.Logger.Info("ready to serve client requests")
-			close(s.ready)
-			s.followPeerURLs(ctx)
-		}
-	})
-	s.start(func() { s.keepRaisingLevel(ctx) })
+	s.member.startLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
-	s.start(func() { s.conns.followDescriptors(ctx) })
-	s.start(func() { s.forgetRemoved(ctx) })
-	s.start(func() { s.followStore(ctx) })
-	s.start(func() { s.lessor.run(ctx) })
-	s.start(func() { s.passer.run(ctx) })
-	s.start(func() { s.watchCertificates(ctx) })
-	s.start(func() { s.followLeader(ctx) })
-	s.start(func() {
-		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
-		select {
-		case <-s.ready:
-			s.trimStore(ctx)
-		case <-ctx.Done():
-		}
-	})
-	s.start(func() { (&quotaKeeper{member: s.member}).run(ctx) })
-	s.start(func() { s.compactOld(ctx) })
-	s.start(func() { s.watchCorruption(ctx) })
-	s.start(func() { s.slow.run(ctx) })
-	s.start(func() { s.budget.run(ctx, s.config.Logger) })
 	return s
 }
 
@@ -246,9 +193,9 @@ func (s *Server) start(f func()) {
 // watchNode tells clients and operators if the member stops by itself.
 func (s *Server) watchNode(ctx context.Context) {
 	select {
-	case <-s.node.Done():
+	case <-s.member.node.Done():
 		s.health.Shutdown()
-		s.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.member.streams.end(rpctypes.ErrGRPCStopped, false)
 		s.config.Logger.Error("this member has stopped", "error", s.Err())
 	case <-ctx.Done():
 	}
@@ -267,11 +214,11 @@ func (s *Server) Addrs() []net.Addr {
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Status is this member's view of the cluster.
-func (s *Server) Status() balsa.Status { return s.node.Status() }
+func (s *Server) Status() balsa.Status { return s.member.node.Status() }
 
 // Others returns the client URLs of the other members, as far as this member knows them.
 func (s *Server) Others() (urls []string) {
-	for _, m := range s.store.Members() {
+	for _, m := range s.member.store.Members() {
 		if m.ID != s.config.ID {
 			urls = append(urls, m.ClientURLs...)
 		}
@@ -281,13 +228,13 @@ func (s *Server) Others() (urls []string) {
 }
 
 // Done is closed when the member has stopped, by Close or by itself; Err says why.
-func (s *Server) Done() <-chan struct{} { return s.node.Done() }
+func (s *Server) Done() <-chan struct{} { return s.member.node.Done() }
 
 // Err says why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It is nil
 // while it runs.
 func (s *Server) Err() error {
-	err := s.node.Err()
-	if left := s.quota.disk.left.Load(); left != nil && err != nil {
+	err := s.member.node.Err()
+	if left := s.member.quota.disk.left.Load(); left != nil && err != nil {
 		return left
 	}
 	return err
@@ -300,7 +247,7 @@ func (s *Server) Close() error {
 	s.close.Do(func() {
 		s.health.Shutdown() // first, so that load balancers send no more clients here
 		s.handOver()
-		s.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.member.streams.end(rpctypes.ErrGRPCStopped, false)
 		s.stop()
 		for _, sn := range s.sniffers {
 			sn.Close()
@@ -321,8 +268,8 @@ func (s *Server) Close() error {
 		case <-grace.Done():
 		}
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
-		err := s.node.Close()
-		s.conns.closeAll()
+		err := s.member.node.Close()
+		s.member.conns.closeAll()
 		s.grpc.Stop()
 		s.between.close()
 		s.gateway.close()
@@ -340,12 +287,17 @@ func (s *Server) Close() error {
 // handOver lets another member lead before this one stops answering. Otherwise every call to any member would wait
 // for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
 func (s *Server) handOver() {
-	if st := s.node.Status(); s.node.Err() != nil || st.Leader != st.ID {
+	if st := s.member.node.Status(); s.member.node.Err() != nil || st.Leader != st.ID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
 	defer cancel()
-	if err := s.node.Transfer(ctx, 0); err != nil {
+	if err := s.member.node.Transfer(ctx, 0); err != nil {
 		s.config.Logger.Info("failed to transfer leadership", "error", err)
 	}
+}
+
+// Calls answers the calls below /v3/ as the clients' port does, for pages that a program serves elsewhere.
+func (s *Server) Calls() http.Handler {
+	return timeBodies(s.gateway.handler, bodyTimeout)
 }

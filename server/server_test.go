@@ -135,8 +135,10 @@ func (n *faultyNode) loseLeader() {
 // testServer is a member of a cluster of one, and a connection to it.
 type testServer struct {
 	*Server
-	node *faultyNode
-	conn *grpc.ClientConn
+	*member
+	config Config
+	node   *faultyNode
+	conn   *grpc.ClientConn
 }
 
 // address is where the server answers clients.
@@ -190,7 +192,8 @@ func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 		t.Fatal(err)
 	}
 	n := &faultyNode{node: inner}
-	s := &testServer{Server: newServer(config, n, over(st)).serve(doors{clients: clients}), node: n}
+	inside := newServer(config, n, over(st)).serve(doors{clients: clients})
+	s := &testServer{Server: inside, member: inside.member, config: config, node: n}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Errorf("Close: %v", err)

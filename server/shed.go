@@ -71,7 +71,7 @@ func (b *budget) mayBegin(name string) error {
 }
 
 // tapped sees the header of each call before its request is read.
-func (s *member) tapped(ctx context.Context, call *tap.Info) (context.Context, error) {
+func (s *interceptor) tapped(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if err := s.budget.mayBegin(call.FullMethodName); err != nil {
 		return ctx, err
 	}

@@ -40,8 +40,9 @@ const (
 	slowKeyMax = 100
 )
 
-func newSlowLog(config Config) *slowLog {
-	return &slowLog{logger: config.Logger, least: config.SlowRequest, flood: make(chan struct{}, 1)}
+// newSlowLog returns a log of the calls that take longer than least.
+func newSlowLog(logger *slog.Logger, least time.Duration) *slowLog {
+	return &slowLog{logger: logger, least: least, flood: make(chan struct{}, 1)}
 }
 
 // lasting are the calls that answer once, but wait for something other than their own work. They are never slow.
@@ -55,7 +56,7 @@ var lasting = map[string]bool{
 func (l *slowLog) is(c *call) bool { return c.took > l.least && c.request != nil && !lasting[c.method] }
 
 // waitedFor says what a slow call spent most of its time on.
-func (s *member) waitedFor(c *call) string {
+func (s *interceptor) waitedFor(c *call) string {
 	ctx, ok := c.ctx.(*callContext)
 	if !ok {
 		return ""

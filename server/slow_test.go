@@ -97,7 +97,7 @@ func TestSlowFlood(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		log := &lockedBuffer{}
-		l := newSlowLog(Config{Logger: warnings(log)})
+		l := newSlowLog(warnings(log), 0)
 		ctx, stop := context.WithCancel(context.Background())
 		ended := make(chan struct{})
 		go func() { l.run(ctx); close(ended) }()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -62,8 +63,7 @@ func (s *usageService) description() *grpc.ServiceDesc {
 
 func asked(r *usagepb.Question) (question, error) {
 	q := question{prefix: string(r.Prefix), separator: r.Separator, depth: int(r.Depth)}
-	setDefault(&q.separator, "/")
-	setDefault(&q.depth, depthMax)
+	q.separator, q.depth = cmp.Or(q.separator, "/"), cmp.Or(q.depth, depthMax)
 	if q.depth < 0 {
 		return q, status.Error(codes.InvalidArgument, "balsa: depth must not be negative")
 	}
