@@ -18,7 +18,7 @@ func fill(t testing.TB, s *testServer, n, valueBytes int) {
 			put := &kv.PutRequest{Key: fmt.Appendf(nil, "/k/%09d", i), Value: make([]byte, valueBytes)}
 			txn.Success = append(txn.Success, kv.Op{Put: put})
 		}
-		if _, err := s.Server.node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil {
+		if _, err := s.member.node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil {
 			t.Fatal(err)
 		}
 	}

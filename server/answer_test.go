@@ -37,7 +37,7 @@ func TestLargeRanges(t *testing.T) {
 		if random.IntN(20) == 0 {
 			put.Value = make([]byte, 700<<10)
 		}
-		if _, err := s.Server.node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
+		if _, err := s.member.node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -322,7 +322,7 @@ func TestExpectedBytes(t *testing.T) {
 	fill(t, s, 20_000, 100)
 	for i := range 200 {
 		put := &kv.PutRequest{Key: fmt.Appendf(nil, "/k/%09d", i), Value: make([]byte, 2000)}
-		if _, err := s.Server.node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
+		if _, err := s.member.node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -332,7 +332,7 @@ func TestExpectedBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := s.expectedBytes(t.Context(), &parts{pages: pages, kvs: kvs})
+		got, err := (&kvService{member: s.member}).expectedBytes(t.Context(), &parts{pages: pages, kvs: kvs})
 		if err != nil {
 			t.Fatal(err)
 		}

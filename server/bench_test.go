@@ -75,8 +75,8 @@ func BenchmarkEnded(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			s.ended(&call{context.Background(), "/etcdserverpb.KV/Put", request, response, time.Millisecond, nil,
-				s.metrics.calls.begun("/etcdserverpb.KV/Put")})
+			(&interceptor{s.member}).ended(&call{context.Background(), "/etcdserverpb.KV/Put", request, response, time.Millisecond, nil},
+				s.metrics.calls.begun("/etcdserverpb.KV/Put"))
 		}
 	})
 }

@@ -202,7 +202,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := newServer(config, n, st)
-	s.conns.bytesMax = countMax * (silentConnBytes + grpcConnBytes) // the count follows the process's limit
+	s.member.conns.bytesMax = countMax * (silentConnBytes + grpcConnBytes) // the count follows the process's limit
 	defer s.serve(ds).Close()
 	<-s.Ready()
 	address := s.Addrs()[0].String()
@@ -213,7 +213,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	create(t, w, "k")
 
 	flood := func(what string, open func() (net.Conn, error), flooded net.Addr) {
-		_, before := s.conns.stats()
+		_, before := s.member.conns.stats()
 		const conns = countMax * (silentConnBytes + grpcConnBytes) / silentConnBytes
 		for range conns {
 			c, err := open()
@@ -233,7 +233,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 			}
 			r.Body.Close()
 		}
-		if _, now := s.conns.stats(); now == before {
+		if _, now := s.member.conns.stats(); now == before {
 			t.Errorf("%s: nothing was evicted", what)
 		}
 		if _, err := pb.NewKVClient(dial(t, address)).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {

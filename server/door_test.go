@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
@@ -282,17 +283,19 @@ func TestSocketLeftBehind(t *testing.T) {
 
 // TestManyStrangers: the log has some of them, and says how many there were.
 func TestManyStrangers(t *testing.T) {
-	var log strings.Builder
-	s := newStrangers(slog.New(slog.NewTextHandler(&log, nil)))
-	for range 3 * ratelog.Burst {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := newStrangers(slog.New(slog.NewTextHandler(&log, nil)))
+		for range 3 * ratelog.Burst {
+			s.refused("a:1", errNoTLS)
+		}
+		time.Sleep(ratelog.Period)
 		s.refused("a:1", errNoTLS)
-	}
-	s.told.until = time.Time{}
-	s.refused("a:1", errNoTLS)
-	if got := strings.Count(log.String(), "refused"); got != ratelog.Burst+1 {
-		t.Errorf("%d lines", got)
-	}
-	if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
-		t.Errorf("the log does not say how many there were:\n%s", &log)
-	}
+		if got := strings.Count(log.String(), "refused"); got != ratelog.Burst+1 {
+			t.Errorf("%d lines", got)
+		}
+		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
+			t.Errorf("the log does not say how many there were:\n%s", &log)
+		}
+	})
 }

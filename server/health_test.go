@@ -21,7 +21,7 @@ func (n cutOff) Read(ctx context.Context, level balsa.Level) (balsa.Index, error
 func TestNotReadyWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	s := l.service(t).member
+	s := &endpoints{member: l.member()}
 	if err := s.checkRead(t.Context()); err != nil {
 		t.Errorf("with a majority: %v", err)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -67,17 +68,14 @@ func (l *lagging) ChangeMembers(_ context.Context, c balsa.Change) error {
 	return nil
 }
 
-// service is the member's Cluster service.
-func (l *lagging) service(t *testing.T) *clusterService {
-	t.Helper()
-	config, err := testConfig(t).withDefaults()
-	if err != nil {
-		t.Fatal(err)
-	}
-	config.ID, config.Name = 1, "one"
-	return &clusterService{member: &member{config: config.memberConfig(), node: l, store: l, view: newView(l), metrics: &metrics{},
+// member returns a member that runs on l.
+func (l *lagging) member() *member {
+	config := memberConfig{ID: 1, Name: "one", MaxLearners: 1, MaxTxnOps: 128, Logger: slog.New(slog.DiscardHandler)}
+	return &member{
+		config: config, node: l, store: l, view: newView(l), metrics: &metrics{},
 		budget:  &budget{},
-		timeout: patience}}
+		timeout: patience,
+	}
 }
 
 // three returns members 1 to 3. A member that lags does not know the third one yet.
@@ -93,12 +91,12 @@ func TestChangeAtAServerThatLags(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
 	l.before, l.now = three(balsa.Member{ID: 3, Address: "three:1"})
-	if err := l.service(t).remove(t.Context(), 3); err != nil || len(l.now.members) != 2 {
+	if err := l.member().removeMember(t.Context(), 3); err != nil || len(l.now.members) != 2 {
 		t.Errorf("removed: %v, members %v", err, l.now.members)
 	}
 	l = &lagging{}
 	l.before, l.now = three(balsa.Member{ID: 3, Address: "three:1", Learner: true})
-	if err := l.service(t).promote(t.Context(), 3); err != nil || l.now.members[2].Learner {
+	if err := l.member().promoteMember(t.Context(), 3); err != nil || l.now.members[2].Learner {
 		t.Errorf("promoted: %v, members %v", err, l.now.members)
 	}
 }
@@ -108,7 +106,7 @@ func TestChangeAtAServerThatLags(t *testing.T) {
 func TestPublishedByAServerThatLags(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	s := l.service(t)
+	s := l.member()
 	self := kv.MemberAttributes{ID: 1, Name: "one", ClientURLs: s.config.AdvertiseClientURLs}
 	members := []balsa.Member{{ID: 1, Address: "one:1"}}
 	l.before = world{members, []kv.MemberAttributes{self}}
@@ -134,9 +132,9 @@ func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 		l.now.members[2].Leaving = true
 		return balsa.ErrSuperseded
 	}
-	s := l.service(t)
+	s := l.member()
 	s.timeout = 5 * time.Second
-	if err := s.remove(t.Context(), 3); err != nil {
+	if err := s.removeMember(t.Context(), 3); err != nil {
 		t.Error(err)
 	}
 	if len(l.changes) != 2 || len(l.changes[1].Members) != 2 {
@@ -150,7 +148,7 @@ func TestChangeDuringARemoval(t *testing.T) {
 	l := &lagging{}
 	_, l.now = three(balsa.Member{ID: 3, Address: "three:1", Leaving: true})
 	l.before = l.now
-	if err := l.service(t).update(t.Context(),
+	if err := l.member().updateMember(t.Context(),
 		&pb.MemberUpdateRequest{ID: 2, PeerURLs: []string{"http://two:2"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +166,7 @@ func TestPromotedOnlyWhenReady(t *testing.T) {
 	_, l.now = three(balsa.Member{ID: 3, Address: "three:1", Learner: true})
 	l.before = l.now
 	l.refuse = func() error { return &balsa.ChangeError{Reason: balsa.ChangeNotReady} }
-	if err := l.service(t).promote(t.Context(), 3); !errors.Is(err, rpctypes.ErrGRPCLearnerNotReady) {
+	if err := l.member().promoteMember(t.Context(), 3); !errors.Is(err, rpctypes.ErrGRPCLearnerNotReady) {
 		t.Errorf("a learner that lags: %v", err)
 	}
 	if len(l.changes) != 1 || !l.changes[0].Ready {
@@ -213,7 +211,7 @@ func TestReadsAtAServerThatLags(t *testing.T) {
 	} {
 		l := &lagging{}
 		l.before, l.now = three(balsa.Member{ID: 3, Address: "three:1"})
-		if n, err := read(l.service(t)); n != 3 || err != nil {
+		if n, err := read(&clusterService{member: l.member()}); n != 3 || err != nil {
 			t.Errorf("%s: %d of 3, %v", what, n, err)
 		}
 	}
@@ -249,9 +247,9 @@ func TestForgetWhileAMemberComes(t *testing.T) {
 	l := &lagging{}
 	l.before, l.now = three(balsa.Member{ID: 3, Address: "three:1"})
 	l.before.published = append(slices.Clone(l.before.published), kv.MemberAttributes{ID: 4, Name: "gone"})
-	s := l.service(t)
+	s := l.member()
 	look := &onLook{lagging: l, then: func() { l.caughtUp = true }}
-	s.member.node, s.member.store = look, look
+	s.node, s.store = look, look
 	if err := s.deleteRemoved(t.Context()); err != nil {
 		t.Fatal(err)
 	}

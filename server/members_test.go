@@ -211,7 +211,7 @@ func TestConcurrentAdds(t *testing.T) {
 	if f := failed.Load(); f != nil {
 		t.Error(*f)
 	}
-	if r := one.Server.roster(); r.learners() != adds || len(r.members) != adds+2 {
+	if r := one.member.roster(); r.learners() != adds || len(r.members) != adds+2 {
 		t.Errorf("%d learners of %d members", r.learners(), len(r.members))
 	}
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
@@ -384,18 +384,18 @@ func TestPeerURLsOfFirstMembers(t *testing.T) {
 	one := startFounder(t,
 		func(c *Config) { c.Members[0].PeerURLs = append(c.Members[0].PeerURLs, "http://elsewhere:1") })
 	two := one.join(t, true)
-	if m := two.Server.roster().find(one.config.ID); len(m.PeerURLs) != 2 || m.PeerURLs[1] != "http://elsewhere:1" {
+	if m := two.member.roster().find(one.config.ID); len(m.PeerURLs) != 2 || m.PeerURLs[1] != "http://elsewhere:1" {
 		t.Errorf("it knows %v", m)
 	}
 	// Here the address changes without its record. The learner can no longer reach the member at it, which does
 	// not matter.
 	if err := one.node.ChangeMembers(t.Context(),
 		balsa.Change{
-			Members: one.Server.roster().with(one.config.ID, func(m *balsa.Member) { m.Address = "moved:1" }),
+			Members: one.member.roster().with(one.config.ID, func(m *balsa.Member) { m.Address = "moved:1" }),
 			Begin:   true}); err != nil {
 		t.Fatal(err)
 	}
-	if m := one.Server.roster().find(one.config.ID); !slices.Equal(m.PeerURLs, []string{"http://moved:1"}) {
+	if m := one.member.roster().find(one.config.ID); !slices.Equal(m.PeerURLs, []string{"http://moved:1"}) {
 		t.Errorf("moved, it is known at %v", m.PeerURLs)
 	}
 }

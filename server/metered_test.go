@@ -136,7 +136,7 @@ func TestWebsocketRequestIsBounded(t *testing.T) {
 		conn.SetReadDeadline(time.Now().Add(patience))
 		return conn
 	}
-	part := bytes.Repeat([]byte("1234567,"), s.config.bodyBytesMax()/8/4)
+	part := bytes.Repeat([]byte("1234567,"), s.gateway.bodyBytesMax/8/4)
 	for _, path := range []string{"/v3/kv/range", "/v3/watch"} {
 		conn := open(path)
 		conn.WriteMessage(websocket.TextMessage, []byte(`{"unknown":[`))

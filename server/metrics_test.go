@@ -265,8 +265,8 @@ func BenchmarkCounted(b *testing.B) {
 	for b.Loop() {
 		s.metrics.calls.tapped(ctx, info)
 		counted := s.metrics.calls.begun(pb.KV_Put_FullMethodName)
-		s.ended(&call{
-			ctx: ctx, method: pb.KV_Put_FullMethodName, request: request, took: time.Millisecond, counted: counted,
-		})
+		(&interceptor{s.member}).ended(&call{
+			ctx: ctx, method: pb.KV_Put_FullMethodName, request: request, took: time.Millisecond,
+		}, counted)
 	}
 }

@@ -142,7 +142,7 @@ func TestFollowerRemovesItself(t *testing.T) {
 func TestPublishedAnew(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	s := l.service(t)
+	s := l.member()
 	l.now = world{[]balsa.Member{{ID: 1, Address: "one:1"}},
 		[]kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
 	l.before = l.now

@@ -179,7 +179,7 @@ func TestWhatIsSlow(t *testing.T) {
 		}
 		got := "fast"
 		if s.slow.is(c) {
-			got = s.waitedFor(c)
+			got = (&interceptor{s.member}).waitedFor(c)
 		}
 		if got != test.want {
 			t.Errorf("%s of %v: %s, want %s", test.method, test.took, got, test.want)

@@ -4,31 +4,32 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 func TestDedup(t *testing.T) {
-	var out logs
+	var out strings.Builder
 	q := NewDedup(slog.New(slog.NewTextHandler(&out, nil)))
 	q.Warn("refused", "from", "a")
 	q.Warn("refused", "from", "a")
 	q.Warn("refused", "from", "b")
-	if out.count("from=a") != 1 || out.count("from=b") != 1 {
+	if strings.Count(out.String(), "from=a") != 1 || strings.Count(out.String(), "from=b") != 1 {
 		t.Errorf("log:\n%s", &out)
 	}
 	now := time.Now()
 	for _, c := range []struct {
-		after time.Duration
-		quiet int
-		ok    bool
+		after      time.Duration
+		suppressed int
+		ok         bool
 	}{
 		{0, 0, true}, {time.Second, 0, false}, {2 * time.Second, 0, false},
 		{dedupPeriod, 2, true}, {dedupPeriod + time.Second, 0, false},
 	} {
-		if quiet, ok := q.allow("key", now.Add(c.after)); quiet != c.quiet || ok != c.ok {
-			t.Errorf("after %v: %d, %v", c.after, quiet, ok)
+		if suppressed, ok := q.allow("key", now.Add(c.after)); suppressed != c.suppressed || ok != c.ok {
+			t.Errorf("after %v: %d, %v", c.after, suppressed, ok)
 		}
 	}
 	for _, minute := range []time.Duration{2, 3} {
