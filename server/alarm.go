@@ -6,6 +6,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -40,7 +42,7 @@ func (s *maintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb
 }
 
 // alarmsOf returns the alarms of one type that this member knows of. The type NONE stands for all.
-func alarmsOf(st store, of pb.AlarmType) (found []*pb.AlarmMember) {
+func alarmsOf(st raftnode.Store, of pb.AlarmType) (found []*pb.AlarmMember) {
 	for _, a := range st.Alarms() {
 		if of == pb.AlarmType_NONE || of == pb.AlarmType(a.Type) {
 			found = append(found, &pb.AlarmMember{MemberID: a.Member, Alarm: pb.AlarmType(a.Type)})
@@ -55,12 +57,12 @@ func alarmsOf(st store, of pb.AlarmType) (found []*pb.AlarmMember) {
 // Then there is no alarm to end, either.
 func (s *member) setAlarm(ctx context.Context, r kv.AlarmRequest) error {
 	if err := r.Check(); err != nil {
-		return storeError(err)
+		return etcdapi.StoreError(err)
 	}
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	if s.store.AlarmIs(r) {
 		return nil
@@ -73,10 +75,10 @@ func (s *member) setAlarm(ctx context.Context, r kv.AlarmRequest) error {
 	defer proposed()
 	result, err := s.node.Propose(waiting, command)
 	if err != nil {
-		return proposeError(ctx, err)
+		return etcdapi.ProposeError(ctx, err)
 	}
 	if result.Value.Err != nil {
-		return storeError(result.Value.Err)
+		return etcdapi.StoreError(result.Value.Err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func BenchmarkLargeRange(b *testing.B) {
 				if _, err := service.Range(c, request); err != nil {
 					b.Fatal(err)
 				}
-				encoded, err := c.encoded.marshal()
+				encoded, err := c.encoded.Marshal()
 				if err != nil {
 					b.Fatal(err)
 				}

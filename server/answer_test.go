@@ -12,6 +12,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -76,7 +78,7 @@ func TestLargeRanges(t *testing.T) {
 			t.Fatalf("%d: %v: %d keys, more %v, count %d, %v; want %d, %v, %d, %v", i, r, len(got.Kvs), got.More,
 				got.Count, got.Header, len(want.Kvs), want.More, want.Count, want.Header)
 		}
-		if proto.Size(got) > partBytes {
+		if proto.Size(got) > ranges.PartBytes {
 			large++
 		}
 	}
@@ -238,7 +240,7 @@ func TestLargeRequests(t *testing.T) {
 // expectNothingHeld waits until gRPC has given back what it has sent.
 func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
-	for began := time.Now(); s.budget.Held()|s.budget.Allocated()|s.budget.meter.Streams.Held() != 0; {
+	for began := time.Now(); s.budget.Held()|s.budget.Allocated()|s.budget.Meter.Streams.Held() != 0; {
 		time.Sleep(time.Millisecond)
 		if time.Since(began) > patience {
 			t.Fatalf("%d bytes are held", s.budget.Held())
@@ -272,7 +274,7 @@ func TestAnswersThatNobodyTakes(t *testing.T) {
 
 // overtaken is a store in which the revision that is read is compacted after the first page.
 type overtaken struct {
-	store
+	raftnode.Store
 	pages, compactions int
 }
 
@@ -281,7 +283,7 @@ func (c *overtaken) Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, err
 		c.compactions++
 		return kv.RangeResponse{}, kv.ErrCompacted
 	}
-	return c.store.Page(r, bytesMax)
+	return c.Store.Page(r, bytesMax)
 }
 
 // TestCompactionDuringAnswer: a client that asks for the newest revision never hears that it is compacted.
@@ -291,7 +293,7 @@ func TestCompactionDuringAnswer(t *testing.T) {
 	fill(t, s, 3000, 100)
 	for _, revision := range []int64{0, 3} {
 		m := *s.member
-		st := &overtaken{store: s.store}
+		st := &overtaken{Store: s.store}
 		m.store = st
 		c := &callContext{Context: t.Context()}
 		r := everything()
@@ -306,10 +308,10 @@ func TestCompactionDuringAnswer(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || response.Count != 3000 || c.encoded == nil || c.encoded.keys != 3000 {
+		if err != nil || response.Count != 3000 || c.encoded == nil || c.encoded.Keys != 3000 {
 			t.Errorf("%v, %v", response, err)
 		}
-		c.encoded.free()
+		c.encoded.Free()
 	}
 	s.expectNothingHeld(t)
 }
@@ -327,12 +329,13 @@ func TestExpectedBytes(t *testing.T) {
 		}
 	}
 	for _, limit := range []int64{0, 5000} {
-		pages := newPager(t.Context(), s.store, kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
-		kvs, err := pages.next(pageBytes)
+		pages := ranges.NewPager(t.Context(), s.store,
+			kv.RangeRequest{Key: []byte("/"), RangeEnd: []byte{0}, Limit: limit})
+		kvs, err := pages.Next(ranges.PageBytes)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := (&kvService{member: s.member}).expectedBytes(t.Context(), &parts{pages: pages, kvs: kvs})
+		got, err := (&kvService{member: s.member}).expectedBytes(t.Context(), &ranges.Encoder{Pages: pages, KVs: kvs})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -340,7 +343,7 @@ func TestExpectedBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want := encodedBytes(all.KVs); got < want || got > want*5/4+partBytes {
+		if want := ranges.EncodedBytes(all.KVs); got < want || got > want*5/4+ranges.PartBytes {
 			t.Errorf("limit %d: expected %d bytes, and there are %d", limit, got, want)
 		}
 	}
@@ -351,7 +354,7 @@ func TestRangesAreCounted(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
-	count := func() int64 { return int64(s.store.Counts().Ranges) + s.metrics.pagedRanges.Load() }
+	count := func() int64 { return int64(s.store.Counts().Ranges) + s.metrics.PagedRanges.Load() }
 	client := pb.NewKVClient(s.conn)
 	limited := everything()
 	limited.Limit = 2500

@@ -9,6 +9,9 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -81,12 +84,12 @@ func (s *authService) wouldChange(ctx context.Context, c *auth.Change) (bool, er
 		return false, err
 	}
 	next, err := a.Change(c)
-	return err == nil && next != a, clientError(err)
+	return err == nil && next != a, etcdapi.ClientError(err)
 }
 
 // makeTokenKey gives the cluster the key with which it signs tokens, unless it has one.
 func (s *authService) makeTokenKey(ctx context.Context) error {
-	if a := s.store.Auth(); len(a.TokenKey()) > 0 || !s.tokens.signer.ofCluster() {
+	if a := s.store.Auth(); len(a.TokenKey()) > 0 || !s.tokens.Signer.UsesClusterKey() {
 		return nil
 	}
 	key := make([]byte, tokenKeyBytes)
@@ -97,9 +100,6 @@ func (s *authService) makeTokenKey(ctx context.Context) error {
 
 // tokenKeyBytes is as long as the hashes that it makes.
 const tokenKeyBytes = 32
-
-var errPasswordForNone = status.Error(codes.Unknown, // as in etcd
-	"auth: authentication failed, password was given for no password user")
 
 // Authenticate returns a token for a name and a password.
 func (s *authService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
@@ -115,27 +115,27 @@ func (s *authService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 		}
 		user, _ := a.User(r.Name)
 		if user.NoPassword {
-			return nil, errPasswordForNone
+			return nil, etcdapi.ErrPasswordForNone
 		}
-		if err := s.passwords.check(ctx, r.Name, user.Hash, password); err != nil {
+		if err := s.passwords.Check(ctx, r.Name, user.Hash, password); err != nil {
 			if errors.Is(err, auth.ErrAuthFailed) {
-				s.passwords.failed.tell(s.config.Logger, callerAddress(ctx), r.Name)
+				s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), r.Name)
 			}
-			return nil, clientError(err)
+			return nil, etcdapi.ClientError(err)
 		}
 		if password == "" {
-			s.passwords.empty.Log(s.config.Logger.Warn, "a user logged in with an empty password",
-				"remote-addr", callerAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
+			s.passwords.EmptyLog.Log(s.config.Logger.Warn, "a user logged in with an empty password",
+				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
-		if s.tokens.signer.ofCluster() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd
-			root := &identity{caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
-			if err := s.makeTokenKey(context.WithValue(ctx, identityKey{}, root)); err != nil {
+		if s.tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd
+			root := &authn.Identity{Caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
+			if err := s.makeTokenKey(context.WithValue(ctx, authn.IdentityKey{}, root)); err != nil {
 				return nil, err
 			}
 			continue
 		}
 		// The password may have been changed while it was checked. The token then does not count.
-		token, err := s.tokens.issue(a, r.Name)
+		token, err := s.tokens.Issue(a, r.Name)
 		if err != nil {
 			return nil, status.Error(codes.FailedPrecondition, err.Error())
 		}
@@ -146,7 +146,7 @@ func (s *authService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 func (s *authService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
 	c := auth.Change{Op: auth.UserAdd, User: r.Name, NoPassword: r.Options.GetNoPassword()}
 	if err := c.Check(); err != nil { // a hash takes long
-		return nil, clientError(err)
+		return nil, etcdapi.ClientError(err)
 	}
 	if !c.NoPassword {
 		var err error
@@ -169,11 +169,11 @@ func (s *authService) hash(ctx context.Context, password *string, hashed string)
 		return hash, nil
 	}
 	defer func() { *password = "" }()
-	hash, err := s.passwords.hash(ctx, *password)
+	hash, err := s.passwords.Hash(ctx, *password)
 	if err == bcrypt.ErrPasswordTooLong {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	return hash, clientError(err)
+	return hash, etcdapi.ClientError(err)
 }
 
 // UserChangePassword with neither a password nor a hash stores no hash, so no password matches, as in etcd.

@@ -69,7 +69,7 @@ func TestUsersAtEveryMember(t *testing.T) {
 	first := startFounder(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
 	for _, s := range servers {
-		s.passwords.cost = BcryptCostMin
+		s.passwords.Cost = BcryptCostMin
 	}
 	_, root, ann := servers[0].withUsers(t)
 	at := func(i int) caller { return caller{t, servers[i%3].conn} }
@@ -235,7 +235,7 @@ func (s *testServer) delayPuts(
 			close(arrived)
 			<-goOn
 		}
-		return s.node.node.Propose(ctx, c)
+		return s.node.Node.Propose(ctx, c)
 	}
 }
 
@@ -267,12 +267,12 @@ func TestSlowPasswords(t *testing.T) {
 	t.Parallel()
 	s := start(t, fastPasswords)
 	c, root, _ := s.withUsers(t)
-	for range cap(s.passwords.working) {
-		s.passwords.working <- struct{}{}
+	for range cap(s.passwords.Working) {
+		s.passwords.Working <- struct{}{}
 	}
 	answer := make(chan string, 1)
 	go func() { answer <- c.call("Authenticate", `name:"ann" password:"wrong"`) }()
-	eventually(t, "a login that waits", func() bool { return len(s.passwords.waiting) == 1 })
+	eventually(t, "a login that waits", func() bool { return len(s.passwords.Waiting) == 1 })
 	c.mustCall("Put", `key:"k"`, "token", root)
 	c.login("ann", "a") // it was right a moment ago
 	select {
@@ -280,7 +280,7 @@ func TestSlowPasswords(t *testing.T) {
 		t.Errorf("%s", got)
 	case <-time.After(10 * time.Millisecond):
 	}
-	<-s.passwords.working
+	<-s.passwords.Working
 	if got := <-answer; !strings.Contains(got, "authentication failed, invalid user ID or password") {
 		t.Errorf("%s", got)
 	}

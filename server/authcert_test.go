@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -46,7 +47,7 @@ func TestCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.serveClients(door{Listener: l, secure: &tls.Config{
+		s.serveClients(listener.Listener{Listener: l, TLS: &tls.Config{
 			Certificates: []tls.Certificate{own}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
 			NextProtos: []string{"http/1.1", "h2"},
 		}})

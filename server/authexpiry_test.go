@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/golang-jwt/jwt/v5"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -24,7 +25,7 @@ func startWithJWT(t *testing.T) (s *testServer, sign func(claim string, value an
 	s = start(t, func(c *Config) {
 		var err error
 		c.BcryptCost, c.AuthToken = BcryptCostMin, "jwt,sign-method=HS256,priv-key="+file
-		if c.signer, err = newSigner(c.AuthToken); err != nil {
+		if c.signer, err = authn.NewSigner(c.AuthToken); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -63,9 +64,9 @@ func TestJWTTimes(t *testing.T) {
 
 // expire moves the end of a cached token into the past.
 func (s *testServer) expire(token string) {
-	s.tokens.mu.RLock()
-	defer s.tokens.mu.RUnlock()
-	s.tokens.seen[token].endsAt(time.Now().Add(-time.Second))
+	s.tokens.Mu.RLock()
+	defer s.tokens.Mu.RUnlock()
+	s.tokens.Cache[token].SetExpiry(time.Now().Add(-time.Second))
 }
 
 // TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.

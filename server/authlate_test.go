@@ -14,6 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 )
@@ -21,7 +23,7 @@ import (
 // refusesStrangers fails the test if somebody who has not said who he is can make one of the calls.
 func (s *testServer) refusesStrangers(t *testing.T, calls ...string) {
 	t.Helper()
-	for name := range methods {
+	for name := range rpcinfo.Methods {
 		if method := path.Base(name); strings.Contains(" "+strings.Join(calls, " ")+" ", " "+method+" ") {
 			got := s.firstError(t, name, false, true)
 			for strings.Contains(got, "no leader") || strings.Contains(got, "timed out") { // the machine is slow
@@ -74,7 +76,7 @@ func TestStrangersAfterAStart(t *testing.T) {
 
 // lateRights is the store of a member that lags, and has not heard that authentication is on.
 type lateRights struct {
-	store
+	raftnode.Store
 	late atomic.Bool
 }
 
@@ -82,7 +84,7 @@ func (l *lateRights) Auth() *auth.State {
 	if l.late.Load() {
 		return auth.New()
 	}
-	return l.store.Auth()
+	return l.Store.Auth()
 }
 
 // TestStrangersAtAMemberThatLags: authentication was turned on at another member a moment ago.
@@ -91,8 +93,8 @@ func TestStrangersAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
 	fastPasswords(&config)
 	rights := &lateRights{}
-	s := openOver(t, config, func(st store) store {
-		rights.store = st
+	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+		rights.Store = st
 		return rights
 	})
 	<-s.Ready()
@@ -104,7 +106,7 @@ func TestStrangersAtAMemberThatLags(t *testing.T) {
 	}
 	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		defer rights.late.Store(false)
-		return s.node.node.Propose(ctx, c)
+		return s.node.Node.Propose(ctx, c)
 	}
 	s.node.read.Store(&read)
 	s.node.propose.Store(&propose)
@@ -127,13 +129,13 @@ func TestStrangersAtAMemberThatLags(t *testing.T) {
 
 // lateKeys is the store of a member that knows a lease's keys only from the second look on.
 type lateKeys struct {
-	store
+	raftnode.Store
 	looked atomic.Bool
 }
 
 func (l *lateKeys) VisitLeaseKeys(id int64, visit func(string) bool) {
 	if l.looked.Swap(true) {
-		l.store.VisitLeaseKeys(id, visit)
+		l.Store.VisitLeaseKeys(id, visit)
 	}
 }
 
@@ -143,8 +145,8 @@ func TestLeaseKeysAreForReaders(t *testing.T) {
 	config := testConfig(t)
 	fastPasswords(&config)
 	keys := &lateKeys{}
-	s := openOver(t, config, func(st store) store {
-		keys.store = st
+	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+		keys.Store = st
 		return keys
 	})
 	<-s.Ready()
@@ -171,8 +173,8 @@ func TestRenewalsThroughAMemberThatLags(t *testing.T) {
 	for i, config := range pairOf(t) {
 		fastPasswords(&config)
 		rights[i] = &lateRights{}
-		all[i] = openOver(t, config, func(st store) store {
-			rights[i].store = st
+		all[i] = openOver(t, config, func(st raftnode.Store) raftnode.Store {
+			rights[i].Store = st
 			return rights[i]
 		})
 	}

@@ -19,7 +19,7 @@ func TestQueuesCheckBeforeProposing(t *testing.T) {
 		if c.Txn != nil || c.DeleteRange != nil || c.LeaseGrant != nil {
 			t.Errorf("proposed: %+v", c)
 		}
-		return s.node.node.Propose(ctx, c)
+		return s.node.Node.Propose(ctx, c)
 	}
 	s.node.propose.Store(&propose)
 	for _, call := range [][2]string{

@@ -6,6 +6,9 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/requests"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -14,7 +17,9 @@ import (
 //
 // This member may lag: somebody may have been given the right a moment ago. So before it refuses a call it reads what
 // is new. In the other direction see awaitRights and stillMay, and kv.Permits for what is written.
-func (s *member) mayCall(ctx context.Context, m *method, request any, who *identity) (*identity, error) {
+func (s *member) mayCall(
+	ctx context.Context, m *rpcinfo.Method, request any, who *authn.Identity,
+) (*authn.Identity, error) {
 	if err := s.awaitRights(ctx, m); err != nil {
 		return nil, err
 	}
@@ -31,18 +36,18 @@ func (s *member) mayCall(ctx context.Context, m *method, request any, who *ident
 			who, err = s.decide(ctx, newest, m, request, nil)
 		}
 	}
-	return who, clientError(err)
+	return who, etcdapi.ClientError(err)
 }
 
 // awaitRights waits until this member knows who may call the method, if nobody checks that again. Otherwise everybody
 // could govern the cluster through a member that has just started, or lags, and takes authentication to be off.
-func (s *member) awaitRights(ctx context.Context, m *method) error {
+func (s *member) awaitRights(ctx context.Context, m *rpcinfo.Method) error {
 	switch {
-	case m.right == everybody, m.right == byMessage && m.needs == throughLog:
+	case m.Permission == rpcinfo.Anyone, m.Permission == rpcinfo.PerMessage && m.Needs == rpcinfo.NeedsProposal:
 		return nil // kv.Permits decides on the second kind when the command is executed
-	case m.effect == governs, m.right == admin && m.needs == throughLog:
+	case m.Effect == rpcinfo.Administers, m.Permission == rpcinfo.Admin && m.Needs == rpcinfo.NeedsProposal:
 		return s.ready(ctx, false)
-	case m.needs == majority, m.needs == throughLog:
+	case m.Needs == rpcinfo.NeedsQuorum, m.Needs == rpcinfo.NeedsProposal:
 		return s.ready(ctx, true) // leases: what was served before the last start counts
 	}
 	return nil // the handler waits if it has to, and then comes stillMay
@@ -50,55 +55,59 @@ func (s *member) awaitRights(ctx context.Context, m *method) error {
 
 // stillMay is mayCall after a read. A right that was taken away before the data came does not count, even if it was
 // there when the call began. who is nil if it is not known yet who makes the call.
-func (s *member) stillMay(ctx context.Context, m *method, request any, before *auth.State, who *identity) error {
+func (s *member) stillMay(
+	ctx context.Context, m *rpcinfo.Method, request any, before *auth.State, who *authn.Identity,
+) error {
 	a := s.store.Auth()
-	if a == before || !a.Enabled() || m.effect != reads && !readsOnly(request) {
+	if a == before || !a.Enabled() || m.Effect != rpcinfo.Reads && !readsOnly(request) {
 		return nil
 	}
 	_, err := s.decide(ctx, a, m, request, who)
-	return clientError(err)
+	return etcdapi.ClientError(err)
 }
 
 func readsOnly(request any) bool {
 	r, ok := request.(*pb.TxnRequest)
-	return ok && onlyReads(r)
+	return ok && rpcinfo.IsReadOnlyTxn(r)
 }
 
 // decide applies the table methods. who is nil if it is not known yet who makes the call.
-func (s *member) decide(ctx context.Context, a *auth.State, m *method, request any, who *identity) (*identity, error) {
+func (s *member) decide(
+	ctx context.Context, a *auth.State, m *rpcinfo.Method, request any, who *authn.Identity,
+) (*authn.Identity, error) {
 	if !a.Enabled() {
 		return nil, nil
 	}
 	if who == nil {
 		who = s.identifyFor(ctx, a, m)
 	}
-	if m.right == everybody || m.right == inParts {
+	if m.Permission == rpcinfo.Anyone || m.Permission == rpcinfo.PerOperation {
 		return who, nil
 	}
-	return who, s.permits(a, who, m.right, request)
+	return who, s.permits(a, who, m.Permission, request)
 }
 
 // permits returns an error unless the user has a right. Its errors are those of package auth.
-func (s *member) permits(a *auth.State, who *identity, needed right, request any) error {
-	if who.err != nil {
-		return who.err
+func (s *member) permits(a *auth.State, who *authn.Identity, needed rpcinfo.Permission, request any) error {
+	if who.Err != nil {
+		return who.Err
 	}
 	var err error
 	switch needed {
-	case anyUser:
-		err = a.Authenticated(who.caller)
-	case admin:
-		err = a.MayAdminister(who.caller)
+	case rpcinfo.AnyUser:
+		err = a.Authenticated(who.Caller)
+	case rpcinfo.Admin:
+		err = a.MayAdminister(who.Caller)
 	default:
-		err = s.permitsMessage(a, &who.caller, request)
+		err = s.permitsMessage(a, &who.Caller, request)
 	}
-	if err == auth.ErrAuthOldRevision && who.token != nil && s.tokens.signer.ofCluster() {
+	if err == auth.ErrAuthOldRevision && who.Token != nil && s.tokens.Signer.UsesClusterKey() {
 		return auth.ErrInvalidAuthToken // etcd forgets such a token at once
 	}
 	return err
 }
 
-// permitsMessage has the rights that a request needs, for methods with byMessage.
+// permitsMessage has the rights that a request needs, for methods with PerMessage.
 func (s *member) permitsMessage(a *auth.State, c *auth.Caller, request any) error {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -173,7 +182,7 @@ func (s *member) permitsAllLeases(a *auth.State, c *auth.Caller) error {
 }
 
 // mayDo returns an error unless the user whose call it is has the right to a request that the server makes for the
-// call. It is for methods with inParts.
+// call. It is for methods with PerOperation.
 func (s *member) mayDo(ctx context.Context, request any) error {
 	a := s.store.Auth()
 	err := s.permitsPart(ctx, a, request)
@@ -182,7 +191,7 @@ func (s *member) mayDo(ctx context.Context, request any) error {
 			err = s.permitsPart(ctx, newest, request)
 		}
 	}
-	return clientError(err)
+	return etcdapi.ClientError(err)
 }
 
 // mayReadAll returns an error unless the user whose call it is may read all keys of a response. Keys and rights may
@@ -200,9 +209,9 @@ func (s *member) permitsPart(ctx context.Context, a *auth.State, request any) er
 	if !a.Enabled() {
 		return nil
 	}
-	who := identityOf(ctx)
+	who := authn.IdentityOf(ctx)
 	if who == nil { // the call began while authentication was off, or this member did not know that it is on
 		who = s.identify(ctx, a)
 	}
-	return s.permits(a, who, byMessage, request)
+	return s.permits(a, who, rpcinfo.PerMessage, request)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -14,19 +16,19 @@ import (
 type userStream struct {
 	grpc.ServerStream
 	member *member
-	method *method
+	method *rpcinfo.Method
 	ctx    context.Context // has the identity, if there is one
 
 	// Only calls with one request that reads keys have these. It is received before the first answer is sent.
 	asked  any
-	rights *auth.State // when the request was allowed
-	who    *identity   // nil if authentication was off then
+	rights *auth.State     // when the request was allowed
+	who    *authn.Identity // nil if authentication was off then
 }
 
-func (s *interceptor) newUserStream(stream grpc.ServerStream, m *method) *userStream {
+func (s *interceptor) newUserStream(stream grpc.ServerStream, m *rpcinfo.Method) *userStream {
 	u := &userStream{ServerStream: stream, member: s.member, method: m, ctx: stream.Context()}
 	if a := s.store.Auth(); a.Enabled() {
-		u.ctx = context.WithValue(u.ctx, identityKey{}, s.identifyFor(u.ctx, a, m))
+		u.ctx = context.WithValue(u.ctx, authn.IdentityKey{}, s.identifyFor(u.ctx, a, m))
 	}
 	return u
 }
@@ -43,7 +45,7 @@ func (u *userStream) RecvMsg(m any) error {
 		return err
 	}
 	rights := u.member.store.Auth()
-	who, err := u.member.mayCall(u.ctx, u.method, m, identityOf(u.ctx))
+	who, err := u.member.mayCall(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
 	switch m.(type) {
 	case *pb.RangeRequest, *pb.SnapshotRequest:
 		u.asked, u.rights, u.who = m, rights, who
@@ -56,10 +58,10 @@ func (u *userStream) checkToken(request any) error {
 	if r, ok := request.(*pb.WatchRequest); ok {
 		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
 		// that the client has: its watchers stay, and mayWatch rejects new ones.
-		if r.GetCreateRequest() != nil && u.member.tokens.signer.ofCluster() && u.member.tokenExpired(u.ctx) {
+		if r.GetCreateRequest() != nil && u.member.tokens.Signer.UsesClusterKey() && u.member.tokenExpired(u.ctx) {
 			return errWatchExpired
 		}
-	} else if u.method.right != everybody && u.member.tokenExpired(u.ctx) {
+	} else if u.method.Permission != rpcinfo.Anyone && u.member.tokenExpired(u.ctx) {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return nil

@@ -2,6 +2,9 @@ package server
 
 import (
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -32,7 +35,7 @@ func (w *watchStream) mayWatch(r *pb.WatchCreateRequest) error {
 
 // created remembers what a new watcher has asked for.
 func (w *watchStream) created(id int64, r *pb.WatchCreateRequest) {
-	if identityOf(w.grpc.Context()) == nil {
+	if authn.IdentityOf(w.grpc.Context()) == nil {
 		return
 	}
 	if w.rights.asked == nil {
@@ -52,12 +55,12 @@ func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
 	if !a.Enabled() {
 		return false, nil
 	}
-	who := identityOf(w.grpc.Context())
+	who := authn.IdentityOf(w.grpc.Context())
 	if who == nil {
 		return false, errWatchAgain
 	}
 	for each, r := range w.rights.asked {
-		switch err := w.permits(a, who, byMessage, r); {
+		switch err := w.permits(a, who, rpcinfo.PerMessage, r); {
 		case err == nil:
 		case err != auth.ErrPermissionDenied:
 			return false, errWatchAgain
@@ -65,7 +68,7 @@ func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
 			delete(w.rights.asked, each)
 			ended = ended || each == id
 			revision, _ := w.store.Revision()
-			response := &pb.WatchResponse{WatchId: each, Canceled: true, CancelReason: clientError(err).Error()}
+			response := &pb.WatchResponse{WatchId: each, Canceled: true, CancelReason: etcdapi.ClientError(err).Error()}
 			if err := w.send(response, revision); err != nil {
 				return false, err
 			}

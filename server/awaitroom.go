@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
@@ -32,9 +33,9 @@ func IsDiskFull(err error) bool {
 
 // checkDisk refuses to open a member whose disk is full. A log that finds no room would stop it at once.
 func (c Config) checkDisk() error {
-	if r := c.disk.shortest(0); r.isFull() {
+	if r := c.disk.Tightest(0); r.IsFull() {
 		return fmt.Errorf("server: %w: the disk of %s has %d MiB free, and a start needs %d MiB",
-			ErrDiskFull, r.folder, r.free>>20, r.fullBytes()>>20)
+			ErrDiskFull, r.Dir, r.Free>>20, r.FullBytes()>>20)
 	}
 	return nil
 }
@@ -58,7 +59,7 @@ func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Dur
 
 // waitingRoom is the server of a member that waits for room on its disk.
 type waitingRoom struct {
-	disk    *disk
+	disk    *resources.Disk
 	next    int64 // what the member needs beside the reserve
 	log     *slog.Logger
 	serving sync.WaitGroup
@@ -66,11 +67,11 @@ type waitingRoom struct {
 }
 
 func newWaitingRoom(c Config, cause error) *waitingRoom {
-	w := &waitingRoom{disk: newDisk(c.Dir), log: c.Logger}
-	var left *leftError
+	w := &waitingRoom{disk: resources.NewDisk(c.Dir), log: c.Logger}
+	var left *resources.DiskFullError
 	if errors.As(cause, &left) {
-		r := left.room
-		w.next = r.needs - r.reserve() + r.reserve()/4
+		r := left.Status
+		w.next = r.Needs - r.Reserve() + r.Reserve()/4
 	}
 	return w
 }
@@ -80,15 +81,15 @@ func (w *waitingRoom) wait(ctx context.Context, atLeast time.Duration) error {
 	defer tick.Stop()
 	var told time.Time
 	for began := time.Now(); ; {
-		r := w.disk.shortest(w.next)
-		if r.spare() >= 0 && time.Since(began) >= atLeast {
-			w.log.Info("the disk has room again: this member starts", r.details()...)
+		r := w.disk.Tightest(w.next)
+		if r.Surplus() >= 0 && time.Since(began) >= atLeast {
+			w.log.Info("the disk has room again: this member starts", r.LogAttrs()...)
 			return nil
 		}
 		if time.Since(told) >= roomReminder {
 			told = time.Now()
 			w.log.Warn("the disk of this member is full. The member waits, and starts by itself when there is room. "+
-				"The others go on if they are a majority", r.details()...)
+				"The others go on if they are a majority", r.LogAttrs()...)
 		}
 		select {
 		case <-tick.C:
@@ -100,54 +101,43 @@ func (w *waitingRoom) wait(ctx context.Context, atLeast time.Duration) error {
 
 // reason is what probes are told.
 func (w *waitingRoom) reason() string {
-	r := w.disk.shortest(w.next)
+	r := w.disk.Tightest(w.next)
 	return fmt.Sprintf("the disk is full: %s has %d MiB free, and this member starts again when there are %d MiB",
-		r.folder, r.free>>20, r.needs>>20)
+		r.Dir, r.Free>>20, r.Needs>>20)
 }
 
 // open answers at all addresses for clients that are free.
 func (w *waitingRoom) open(c Config) {
-	strangers, conns := newStrangers(w.log), newConnBudget(c.memory(), c.Logger)
-	h := newHTTP(c.access().guard(w.handler()), strangers)
+	strangers, conns := listener.NewRejections(w.log), listener.NewConnBudget(c.memory(), c.Logger)
+	h := listener.NewHTTP(c.access().Guard(w.handler()), strangers)
 	w.stops = append(w.stops, h.Close)
 	start := func(f func()) { w.serving.Go(f) }
 	for _, d := range w.listen(c.ListenClients, c.ClientTLS) {
-		sn := newSniffer(conns.guard(d, nil), strangers)
+		sn := listener.NewMux(conns.Guard(d, nil), strangers)
 		w.stops = append(w.stops, sn.Close)
-		start(func() { sn.serve() })
-		start(func() { h.Serve(sn.http) })
-		start(func() { hangUp(sn.grpc) })
+		start(func() { sn.Serve() })
+		start(func() { h.Serve(sn.HTTP) })
+		start(func() { listener.CloseAccepted(sn.GRPC) })
 	}
 	for _, d := range w.listen(append(c.ListenClientHTTP, c.ListenHTTP...), c.ClientTLS) {
-		start(func() { h.Serve(conns.guard(d, nil).http(strangers)) })
+		start(func() { h.Serve(conns.Guard(d, nil).HTTP(strangers)) })
 	}
 }
 
 // listen opens the doors of all addresses. Only if one of them cannot be had, each is tried alone: then one that is
 // named with and without TLS has only the first of both.
-func (w *waitingRoom) listen(addresses []string, secure *tls.Config) (all []door) {
-	if all, err := listen(addresses, secure); err == nil {
+func (w *waitingRoom) listen(addresses []string, secure *tls.Config) (all []listener.Listener) {
+	if all, err := listener.Listen(addresses, secure); err == nil {
 		return all
 	}
 	for _, address := range addresses {
-		ds, err := listen([]string{address}, secure)
+		ds, err := listener.Listen([]string{address}, secure)
 		if err != nil {
 			w.log.Warn("nobody is told there that this member waits", "address", address, "error", err)
 		}
 		all = append(all, ds...)
 	}
 	return all
-}
-
-// hangUp closes all connections.
-func hangUp(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		c.Close()
-	}
 }
 
 func (w *waitingRoom) close() {
@@ -171,12 +161,12 @@ func (w *waitingRoom) handler() http.Handler {
 		if r.URL.Query().Get("serializable") == "true" {
 			code, health, reason = http.StatusOK, "true", ""
 		}
-		writeJSON(out, code, map[string]string{"health": health, "reason": reason})
+		listener.WriteJSON(out, code, map[string]string{"health": health, "reason": reason})
 	})
 	registry := prometheus.NewRegistry()
-	for _, g := range []diskGauge{diskFree, diskNeeded} {
-		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.name, Help: g.help},
-			func() float64 { return float64(g.value(w.disk.shortest(w.next))) }))
+	for _, g := range []resources.DiskGauge{resources.DiskFreeGauge, resources.DiskNeededGauge} {
+		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help},
+			func() float64 { return float64(g.Value(w.disk.Tightest(w.next))) }))
 	}
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 	return mux

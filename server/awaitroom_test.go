@@ -17,13 +17,14 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
 func waitingRoomOf(t *testing.T, f *fakeDisk) *waitingRoom {
-	return &waitingRoom{disk: &disk{dir: t.TempDir(), measure: f.measure}, log: slog.New(slog.DiscardHandler)}
+	return &waitingRoom{disk: &resources.Disk{Dir: t.TempDir(), Measure: f.measure}, log: slog.New(slog.DiscardHandler)}
 }
 
 // TestAwaitRoom: the wait ends once the reserve is free, or with the context, and lasts as long as it is told to.
@@ -42,7 +43,7 @@ func TestAwaitRoom(t *testing.T) {
 			t.Errorf("with room, after %v: %v", time.Since(began), err)
 		}
 		w.next = 1 << 20
-		if r := w.disk.shortest(w.next); r.spare() >= 0 {
+		if r := w.disk.Tightest(w.next); r.Surplus() >= 0 {
 			t.Errorf("a member that has left is back too early: %+v", r)
 		}
 		f.free.Store(0)
@@ -57,8 +58,8 @@ func TestAwaitRoom(t *testing.T) {
 // TestRoomToComeBack: a member that has left waits until its disk is clearly no reason for an alarm any more. Any other
 // member waits for the reserve.
 func TestRoomToComeBack(t *testing.T) {
-	r := room{diskSpace: diskSpace{total: 512 << 20}, needs: fakeReserve + 1000}
-	left := fmt.Errorf("this member has stopped: %w", &leftError{r})
+	r := resources.DiskStatus{DiskSpace: resources.DiskSpace{Total: 512 << 20}, Needs: fakeReserve + 1000}
+	left := fmt.Errorf("this member has stopped: %w", &resources.DiskFullError{Status: r})
 	if w := newWaitingRoom(Config{}, left); w.next != 1000+fakeReserve/4 {
 		t.Errorf("beside the reserve it waits for %d bytes", w.next)
 	}
@@ -149,7 +150,7 @@ func TestWaitingRoomWithTLS(t *testing.T) {
 func TestOpenOnAFullDisk(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(15 << 20)
-	c := Config{disk: &disk{dir: "data", measure: f.measure}}
+	c := Config{disk: &resources.Disk{Dir: "data", Measure: f.measure}}
 	err := c.checkDisk()
 	if !IsDiskFull(err) || !strings.Contains(err.Error(), "data has 15 MiB free, and a start needs 16 MiB") {
 		t.Errorf("on a full disk: %v", err)

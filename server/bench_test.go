@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -75,8 +76,9 @@ func BenchmarkEnded(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			(&interceptor{s.member}).ended(&call{context.Background(), "/etcdserverpb.KV/Put", request, response, time.Millisecond, nil},
-				s.metrics.calls.begun("/etcdserverpb.KV/Put"))
+			(&interceptor{s.member}).ended(&rpcinfo.Call{Ctx: context.Background(), Method: "/etcdserverpb.KV/Put",
+				Request: request, Response: response, Took: time.Millisecond, Err: nil},
+				s.metrics.Calls.CallStarted("/etcdserverpb.KV/Put"))
 		}
 	})
 }

@@ -5,8 +5,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -15,20 +17,20 @@ import (
 
 // answersMax is how many bytes of answers may be under way to a client.
 func (s *member) answersMax() int64 {
-	if limit := s.clients.limits[ofAnswers]; limit != 0 {
+	if limit := s.clients.Limits[clientlimit.ResponseBytes]; limit != 0 {
 		return limit
 	}
 	return s.budget.Room() / 2
 }
 
 // mayRead returns the error for a read of a client that has too much to read already.
-func (s *interceptor) mayRead(ctx context.Context, c *client, request any) error {
-	if overHTTP(ctx) {
-		c = s.clients.reader(ctx)
+func (s *interceptor) mayRead(ctx context.Context, c *clientlimit.Client, request any) error {
+	if rpcinfo.OverHTTP(ctx) {
+		c = s.clients.ResponseOwner(ctx)
 	}
 	limit := s.answersMax()
-	if limit >= 0 && c.held[ofAnswers].Load()-s.besides(request) > limit {
-		return s.clients.refuse(c.name, ofAnswers, limit)
+	if limit >= 0 && c.Held[clientlimit.ResponseBytes].Load()-s.besides(request) > limit {
+		return s.clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
 	}
 	return nil
 }
@@ -49,43 +51,25 @@ func (s *interceptor) besides(request any) int64 {
 	return 0
 }
 
-// reader returns the client for whom the answer to a call counts. Over HTTP that is the address alone: httpCall,
-// which counts most of the answer, does not know the user.
-func (s *clients) reader(ctx context.Context) *client {
-	if !overHTTP(ctx) {
-		return s.of(ctx)
-	}
-	c := s.get(clientName{address: hostOf(callerAddress(ctx))}, ofStreams)
-	endCall(c) // its connection keeps it known
-	return c
-}
-
 // awaitRead takes a client's part for an answer of so many bytes. It waits for a moment until the client has read other
 // answers. There is room for an answer of any size if it is the only one.
-func (s *member) awaitRead(ctx context.Context, c *client, bytes int64) error {
+func (s *member) awaitRead(ctx context.Context, c *clientlimit.Client, bytes int64) error {
 	began := time.Now()
 	for {
-		held, limit := c.held[ofAnswers].Load(), s.answersMax()
+		held, limit := c.Held[clientlimit.ResponseBytes].Load(), s.answersMax()
 		if held == 0 || limit < 0 || held+bytes <= limit {
-			if c.held[ofAnswers].CompareAndSwap(held, held+bytes) {
+			if c.Held[clientlimit.ResponseBytes].CompareAndSwap(held, held+bytes) {
 				return nil
 			}
 			continue
 		}
 		if time.Since(began) >= memory.Wait {
-			return s.clients.refuse(c.name, ofAnswers, limit)
+			return s.clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
 		}
 		select {
 		case <-time.After(memory.Retry):
 		case <-ctx.Done():
-			return contextError(ctx)
+			return etcdapi.ContextError(ctx)
 		}
-	}
-}
-
-// countUnsent counts the responses of a call for the client until they are written. The client may be nil.
-func (c *client) countUnsent(call *grpcmem.Call) {
-	if c != nil {
-		call.CountUnsent(&c.held[ofAnswers])
 	}
 }

@@ -4,29 +4,31 @@ import (
 	"context"
 	"errors"
 
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 )
 
 // clientWatches counts the watchers of a call for its client, and their memory. It belongs to the call's goroutine.
 type clientWatches struct {
-	clients *clients
-	client  *client
-	memory  *watchMemory
+	clients *clientlimit.Tracker
+	client  *clientlimit.Client
+	memory  *membudget.WatchMemory
 	open    map[int64]int64 // the bytes of each watcher, by id
 	slots   int             // the most watchers that were open at once
 }
 
 func (s *watchService) watching(ctx context.Context) clientWatches {
-	return clientWatches{clients: s.clients, client: s.clients.of(ctx), memory: s.watchMemory, open: map[int64]int64{}}
+	return clientWatches{clients: s.clients, client: s.clients.Of(ctx), memory: s.watchMemory, open: map[int64]int64{}}
 }
 
 // begin counts a watcher of so many bytes, or returns why there must not be one. The caller calls created or undo.
 func (w *clientWatches) begin(bytes int64) error {
-	err := w.clients.take(w.client, ofWatches, 1)
+	err := w.clients.Take(w.client, clientlimit.Watches, 1)
 	if err == nil {
-		if err = w.memory.addWatcher(bytes); err != nil {
-			w.client.held[ofWatches].Add(-1)
+		if err = w.memory.AddWatcher(bytes); err != nil {
+			w.client.Held[clientlimit.Watches].Add(-1)
 		}
 	}
 	if err != nil {
@@ -37,17 +39,17 @@ func (w *clientWatches) begin(bytes int64) error {
 
 // created records the id of a watcher. Its slot in the stream's maps stays charged until the call ends.
 func (w *clientWatches) created(id, bytes int64) {
-	w.open[id] = bytes - watcherSlotBytes
+	w.open[id] = bytes - membudget.WatcherSlotBytes
 	if len(w.open) > w.slots {
 		w.slots++
 	} else {
-		w.memory.removeWatcher(watcherSlotBytes)
+		w.memory.RemoveWatcher(membudget.WatcherSlotBytes)
 	}
 }
 
 func (w *clientWatches) undo(bytes int64) {
-	w.client.held[ofWatches].Add(-1)
-	w.memory.removeWatcher(bytes)
+	w.client.Held[clientlimit.Watches].Add(-1)
+	w.memory.RemoveWatcher(bytes)
 }
 
 // tell sees each response, because a watcher may end for several reasons.
@@ -62,5 +64,5 @@ func (w *clientWatches) endAll() {
 	for _, bytes := range w.open {
 		w.undo(bytes)
 	}
-	w.memory.removeWatcher(int64(w.slots) * watcherSlotBytes)
+	w.memory.RemoveWatcher(int64(w.slots) * membudget.WatcherSlotBytes)
 }

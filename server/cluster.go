@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -38,7 +39,7 @@ func (s *clusterService) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) 
 // addMember returns as soon as the new server is a member, and the member that it replaces is not. It does not wait for
 // a new voter to vote: that server has not even started.
 func (s *member) addMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, error) {
-	urls, err := parsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
+	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (s *member) addMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 	if err != nil {
 		return nil, err
 	}
-	address := peerAddress(urls[0])
+	address := etcdapi.PeerAddress(urls[0])
 	slices.Sort(urls) // as etcd does here, and nowhere else
 	id := NewMemberID(urls, time.Now())
 	err = s.changeMembers(ctx, func(now roster, again bool) (balsa.Change, error) {
@@ -169,11 +170,11 @@ func (s *clusterService) MemberUpdate(
 }
 
 func (s *member) updateMember(ctx context.Context, r *pb.MemberUpdateRequest) error {
-	urls, err := parsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
+	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.config.PeerTLS != nil)
 	if err != nil {
 		return err
 	}
-	address := peerAddress(urls[0])
+	address := etcdapi.PeerAddress(urls[0])
 	err = s.changeMembers(ctx, func(now roster, _ bool) (balsa.Change, error) {
 		switch {
 		case now.find(r.ID) == nil:

@@ -60,7 +60,8 @@ func TestCompactorsOfACluster(t *testing.T) {
 		interval := newCompactor(memberConfig{CompactionPeriod: period}).interval()
 		var members [3]*compacting
 		begin := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(memberConfig{CompactionPeriod: period}), begun: now, next: now}
+			members[i] = &compacting{compactor: newCompactor(memberConfig{CompactionPeriod: period}), begun: now,
+				next: now}
 		}
 		for i := range members {
 			begin(i, 0)

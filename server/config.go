@@ -14,16 +14,15 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"golang.org/x/crypto/bcrypt"
 )
-
-// EtcdVersion is the version of etcd whose API this package answers. It has only numbers, because clients parse
-// it.
-const EtcdVersion = "3.7.3"
-
-// clusterVersion is EtcdVersion without its patch level, as etcd reports the versions of the cluster and the
-// storage.
-const clusterVersion = "3.7.0"
 
 // These are the limits of etcd and of its gRPC server.
 const (
@@ -33,10 +32,6 @@ const (
 	clockDriftDefault      = 0.001
 	slowRequestDefault     = 300 * time.Millisecond
 )
-
-// grpcOverheadBytes is by how much a message may exceed MaxRequestBytes and still be answered with etcd's
-// error instead of gRPC's.
-const grpcOverheadBytes = 512 << 10
 
 // MaxRequestBytesLimit is the highest value of Config.MaxRequestBytes. Messages between members are bounded, and a
 // request may take up to twice its bytes there.
@@ -209,10 +204,10 @@ type Config struct {
 	// Progress is balsa.Config's.
 	Progress func(balsa.Progress)
 
-	metrics *metrics // made by withDefaults, as the others are
-	disk    *disk
-	signer  signer    // for AuthToken
-	audit   *auditing // made by Open; nil without an audit log
+	metrics *metrics.Metrics // made by withDefaults, as the others are
+	disk    *resources.Disk
+	signer  authn.Signer      // for AuthToken
+	audit   *auditing.Auditor // made by Open; nil without an audit log
 }
 
 // withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
@@ -227,10 +222,10 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.MaxTxnOps, maxTxnOpsDefault)
 	setDefault(&c.MaxRequestBytes, maxRequestBytesDefault)
 	setDefault(&c.MaxLearners, maxLearnersDefault)
-	setDefault(&c.MaxClientConnections, clientConnectionsDefault)
-	setDefault(&c.MaxClientStreams, clientStreamsDefault)
-	setDefault(&c.MaxClientWatches, clientWatchesDefault)
-	setDefault(&c.MaxClientRequestRate, clientRequestRateDefault)
+	setDefault(&c.MaxClientConnections, clientlimit.ConnectionsDefault)
+	setDefault(&c.MaxClientStreams, clientlimit.StreamsDefault)
+	setDefault(&c.MaxClientWatches, clientlimit.WatchesDefault)
+	setDefault(&c.MaxClientRequestRate, clientlimit.RequestRateDefault)
 	setDefault(&c.SlowRequest, slowRequestDefault)
 	setDefault(&c.WatchProgressInterval, 10*time.Minute)
 	c.WatchProgressInterval = max(c.WatchProgressInterval, 100*time.Millisecond)
@@ -243,8 +238,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.AuditCalls == nil {
 		c.AuditCalls = []string{AuditWrites, AuditRefusals}
 	}
-	c.metrics = newMetrics(!c.BasicMetrics)
-	c.disk = newDisk(c.Dir)
+	c.metrics = metrics.New(!c.BasicMetrics)
+	c.disk = resources.NewDisk(c.Dir)
 	if c.Dir == "" {
 		return c, errors.New("server: Config.Dir is empty: name a data folder")
 	}
@@ -260,7 +255,7 @@ func (c Config) withDefaults() (Config, error) {
 			"must not be negative", c.BcryptCost, BcryptCostMin, BcryptCostMax, c.AuthTokenTTL)
 	}
 	var err error
-	if c.signer, err = newSigner(c.AuthToken); err != nil {
+	if c.signer, err = authn.NewSigner(c.AuthToken); err != nil {
 		return c, fmt.Errorf("server: Config.AuthToken: %w", err)
 	}
 	if c.MemoryBytes < 0 {
@@ -284,7 +279,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, err
 	}
 	if len(c.PeerURLs) > 0 {
-		setDefault(&c.AdvertisePeer, peerAddress(c.PeerURLs[0]))
+		setDefault(&c.AdvertisePeer, etcdapi.PeerAddress(c.PeerURLs[0]))
 	}
 	if c.Join != 0 {
 		return c, c.checkJoin()
@@ -294,12 +289,12 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("server: Config.Members does not contain this member's id %x", c.ID)
 	}
 	for _, m := range c.Members {
-		if len(m.PeerURLs) == 0 || peerAddress(m.PeerURLs[0]) == "" {
+		if len(m.PeerURLs) == 0 || etcdapi.PeerAddress(m.PeerURLs[0]) == "" {
 			return c, fmt.Errorf("server: member %x of Config.Members has peer URLs %q: "+
 				"the first must be http://HOST:PORT", m.ID, m.PeerURLs)
 		}
 	}
-	setDefault(&c.ListenPeer, peerAddress(self.PeerURLs[0]))
+	setDefault(&c.ListenPeer, etcdapi.PeerAddress(self.PeerURLs[0]))
 	return c, nil
 }
 
@@ -368,7 +363,7 @@ func (c Config) Founder() balsa.Config {
 func (c Config) peers() []balsa.Member {
 	var ms []balsa.Member
 	for _, m := range c.Members {
-		ms = append(ms, balsa.Member{ID: balsa.NodeID(m.ID), Address: peerAddress(m.PeerURLs[0])})
+		ms = append(ms, balsa.Member{ID: balsa.NodeID(m.ID), Address: etcdapi.PeerAddress(m.PeerURLs[0])})
 	}
 	return ms
 }
@@ -415,14 +410,16 @@ func (c Config) memberConfig() memberConfig {
 		OnDisk:                   c.OpenStore != nil,
 		MemoryBytes:              c.memory(),
 		GoMemoryBytes:            c.goMemory(),
-		ClientLimits: clientLimits{
-			ofConnections: int64(c.MaxClientConnections),
-			ofStreams:     int64(c.MaxClientStreams),
-			ofWatches:     int64(c.MaxClientWatches),
-			ofRequests:    int64(c.MaxClientRequestRate),
-			ofAnswers:     c.MaxClientAnswerBytes,
+		ClientLimits: clientlimit.Limits{
+			clientlimit.Connections:   int64(c.MaxClientConnections),
+			clientlimit.Streams:       int64(c.MaxClientStreams),
+			clientlimit.Watches:       int64(c.MaxClientWatches),
+			clientlimit.RequestRate:   int64(c.MaxClientRequestRate),
+			clientlimit.ResponseBytes: c.MaxClientAnswerBytes,
 		},
 	}
 }
 
-func (c Config) access() *access { return newAccess(c.CORS, c.HostWhitelist, c.Page != nil) }
+func (c Config) access() *listener.AccessPolicy {
+	return listener.NewAccessPolicy(c.CORS, c.HostWhitelist, c.Page != nil)
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 )
@@ -115,15 +116,15 @@ func (s *member) compare(ctx context.Context, revision int64, patience time.Dura
 	return judge(all), nil
 }
 
-func (m *memberHash) ask(ctx context.Context, p peers, revision int64) {
-	conn, err := p.conn(m.member)
+func (m *memberHash) ask(ctx context.Context, p raftnode.Peers, revision int64) {
+	conn, err := p.Conn(m.member)
 	if err != nil {
 		m.err = err
 		return
 	}
 	got, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
-	if c, ok := conn.(*peerConn); ok && err != nil {
-		err = c.explain(err)
+	if c, ok := conn.(*raftnode.PeerConn); ok && err != nil {
+		err = c.Explain(err)
 	}
 	_, isStatus := status.FromError(err)
 	m.err, m.reached = err, isStatus

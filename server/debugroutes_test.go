@@ -3,6 +3,8 @@ package server
 import (
 	"net/http"
 	"testing"
+
+	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
 // TestRoutesByListener: debug routes are served only where etcd serves them.
@@ -14,7 +16,7 @@ func TestRoutesByListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
+	all, err := listener.Listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +24,7 @@ func TestRoutesByListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newServer(config, n, st).serve(doors{clients: all[:1], clientHTTP: all[1:2], probes: all[2:]})
+	s := newServer(config, n, st).serve(listener.Set{Clients: all[:1], ClientHTTP: all[1:2], Probes: all[2:]})
 	defer s.Close()
 	<-s.Ready()
 	everywhere, debug := [3]int{200, 200, 200}, [3]int{404, 200, 404}

@@ -2,14 +2,14 @@ package server
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
@@ -18,8 +18,8 @@ type fakeDisk struct{ free atomic.Int64 }
 
 const fakeReserve = 64 << 20
 
-func (f *fakeDisk) measure(string) (diskSpace, error) {
-	return diskSpace{free: f.free.Load(), total: 512 << 20}, nil
+func (f *fakeDisk) measure(string) (resources.DiskSpace, error) {
+	return resources.DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
 // inDiskTest runs test with a member whose disk has room at first.
@@ -28,7 +28,7 @@ func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
 	prepare := func(m *member) {
-		m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: m.store.Size}
+		m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: m.store.Size}
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) { test(q, f) })
 }
@@ -86,33 +86,6 @@ func TestDiskWithoutAlarm(t *testing.T) {
 			q.Errorf("a member of which nobody knows that its disk is full has left: %v", err)
 		}
 	})
-}
-
-// TestNextSnapshotNeedsRoom: what counts is the room beside the next snapshot. One that is being written has taken a
-// part of that, and one that is about to be removed gives it back.
-func TestNextSnapshotNeedsRoom(t *testing.T) {
-	f := &fakeDisk{}
-	d := &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return 1000 }}
-	folder := filepath.Join(d.dir, snapshotsFolder)
-	if err := os.Mkdir(folder, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	write := func(name string, bytes int) {
-		if err := os.WriteFile(filepath.Join(folder, name), make([]byte, bytes), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f.free.Store(fakeReserve + 600)
-	for _, step := range []struct {
-		name  string
-		bytes int
-		short bool
-	}{{"old", 900, true}, {"new", 300, true}, {"new", 400, false}, {"new", 1000, false}} {
-		write(step.name, step.bytes)
-		if r := d.look(); r.isShort() != step.short || d.room().isShort() != step.short {
-			t.Errorf("with %d bytes of the %s one: %+v", step.bytes, step.name, r)
-		}
-	}
 }
 
 // TestPassLead: a leader whose disk is short hands over to a voter that answers and has no alarm itself.
@@ -214,7 +187,8 @@ func TestSmallStoreKeepsLittleLog(t *testing.T) {
 		f.free.Store(512 << 20)
 		prepare := func(m *member) {
 			m.config.OnDisk = true
-			m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return test.snapshot }}
+			m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure,
+				NextSnapshotBytes: func() int64 { return test.snapshot }}
 		}
 		inQuotaTestOf(t, prepare, func(q *quotaTest) {
 			q.n.log(1000, 0)
@@ -232,7 +206,8 @@ func TestOfferLeavesNothingToGain(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
 	prepare := func(m *member) {
-		m.quota.disk = &disk{dir: t.TempDir(), measure: f.measure, next: func() int64 { return 0 }}
+		m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure,
+			NextSnapshotBytes: func() int64 { return 0 }}
 		m.store = sizedStore{m.store, fakeReserve}
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) {
@@ -244,63 +219,8 @@ func TestOfferLeavesNothingToGain(t *testing.T) {
 }
 
 type sizedStore struct {
-	store
+	raftnode.Store
 	size int64
 }
 
 func (s sizedStore) Size() int64 { return s.size }
-
-// TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not begun, or is given up.
-func TestSnapshotsSpareTheLog(t *testing.T) {
-	const size = 10 << 20
-	f := &fakeDisk{}
-	d := &disk{measure: f.measure, next: func() int64 { return size }}
-	for _, test := range []struct {
-		free, written int64
-		want          error
-	}{
-		{fakeReserve/4 + size, 0, nil},
-		{fakeReserve/4 + size - 1, 0, errNoRoom},
-		{fakeReserve/4 + size/2, size / 2, nil},
-		{fakeReserve/4 + size/2 - 1, size / 2, errNoRoom}, // somebody else was faster
-		{fakeReserve / 4, 2 * size, nil},
-		{fakeReserve/4 - 1, 2 * size, errNoRoom},
-	} {
-		f.free.Store(test.free)
-		if err := d.maySnapshot(test.written); err != test.want {
-			t.Errorf("%+v: %v", test, err)
-		}
-	}
-}
-
-// TestOffersRaiseNoAlarm: a snapshot for another member is made only if the disk is not short after it.
-func TestOffersRaiseNoAlarm(t *testing.T) {
-	const size, merges = 1 << 30, 1 << 20
-	f := &fakeDisk{}
-	constant := func(n int64) func() int64 { return func() int64 { return n } }
-	d := &disk{dir: "data", measure: f.measure, next: constant(0), whole: constant(size), merges: constant(merges)}
-	for _, written := range []int64{0, size / 2} {
-		f.free.Store(size - written + merges + fakeReserve + fakeReserve/4)
-		if err := d.maySnapshot(written); err != nil {
-			t.Errorf("with room, after %d bytes: %v", written, err)
-		}
-		f.free.Add(-1)
-		if err := d.maySnapshot(written); !errors.Is(err, errNoRoom) {
-			t.Errorf("without room, after %d bytes: %v", written, err)
-		}
-		if f.free.Add(1 - (size - written)); !d.look().isAmple() {
-			t.Errorf("the rest leaves %v", d.look())
-		}
-	}
-}
-
-// TestRealDisk: the system tells how much room there is, also for a folder that is still to be made.
-func TestRealDisk(t *testing.T) {
-	r := newDisk(filepath.Join(t.TempDir(), "not", "there")).shortest(1000)
-	if !r.known {
-		t.Skip("this system does not tell")
-	}
-	if r.total <= 0 || r.free < 0 || r.free > r.total || r.needs != r.reserve() {
-		t.Errorf("%+v", r)
-	}
-}

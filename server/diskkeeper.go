@@ -2,23 +2,12 @@ package server
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 )
-
-// ErrDiskFull is wrapped by Server.Err if the member has stopped because its disk is full, and the others can go on
-// without it. AwaitRoom says when it can be opened again.
-var ErrDiskFull = errors.New("the disk is full")
-
-// leftError says why a member has left.
-type leftError struct{ room room }
-
-func (e *leftError) Error() string { return fmt.Sprintf("%v: %v", ErrDiskFull, e.room) }
-func (e *leftError) Unwrap() error { return ErrDiskFull }
 
 const (
 	// fullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
@@ -40,10 +29,6 @@ const (
 		"The others could not be told"
 )
 
-func (r room) details() []any {
-	return []any{"folder", r.folder, "free-bytes", r.free, "needed-bytes", r.needs}
-}
-
 // diskKeeper is what a quotaKeeper remembers of the disk.
 type diskKeeper struct {
 	warned       bool
@@ -57,16 +42,16 @@ type diskKeeper struct {
 
 // keepDisk looks at the disk. If it gets short, keepDisk warns, and makes what room it can.
 func (k *quotaKeeper) keepDisk() {
-	r := k.quota.disk.look()
+	r := k.quota.disk.Refresh()
 	switch {
-	case !r.isLow():
-		k.disk.warned = k.disk.warned && r.spare() < 3*r.reserve()
+	case !r.IsLow():
+		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
 	case !k.disk.warned:
 		k.disk.warned = true
 		k.config.Logger.Warn("the disk of this member gets full. When it is, the cluster takes no writes that make "+
-			"the data grow. Make room on the disk, or compact the history and delete keys", r.details()...)
+			"the data grow. Make room on the disk, or compact the history and delete keys", r.LogAttrs()...)
 	}
-	if r.known {
+	if r.Known {
 		k.compactLog(r)
 	}
 }
@@ -74,8 +59,8 @@ func (k *quotaKeeper) keepDisk() {
 // compactLog has the log compacted if the store has shrunk to less than half, or the disk gets short, and if that gives
 // back more than a little. Otherwise nothing would come back after clients have deleted keys: a snapshot waits until
 // the log has grown by as much as the last one has.
-func (k *quotaKeeper) compactLog(r room) {
-	st, next := k.node.Status(), k.quota.disk.next()
+func (k *quotaKeeper) compactLog(r resources.DiskStatus) {
+	st, next := k.node.Status(), k.quota.disk.NextSnapshotBytes()
 	switch k.disk.first {
 	case st.FirstIndex:
 	case 0: // the log that was there at the start may all be from after the last snapshot
@@ -84,12 +69,12 @@ func (k *quotaKeeper) compactLog(r room) {
 		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)
 	}
 	// SnapshotBytes is of the last whole one. With next, which is 0 for small ones, there would be a gain for ever.
-	gain, least := st.SnapshotBytes-k.store.Size(), max(r.fullBytes(), st.SnapshotBytes/2)
-	if r.isLow() {
-		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.fullBytes()
+	gain, least := st.SnapshotBytes-k.store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
+	if r.IsLow() {
+		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
 	}
 	due := gain >= least || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.asked), next)
-	if !due || time.Now().Before(k.disk.compactAfter) || !k.quota.disk.fits(next) {
+	if !due || time.Now().Before(k.disk.compactAfter) || !k.quota.disk.Fits(next) {
 		return
 	}
 	k.disk.compactAfter, k.disk.asked = time.Now().Add(compactAgainAfter), int64(st.LogWritten)
@@ -105,7 +90,7 @@ func (k *quotaKeeper) outgrows(logBytes, snapshotBytes int64) bool {
 // passLead hands the lead over while the disk is short, to a member that has room. A leader's disk holds up all.
 func (k *quotaKeeper) passLead(ctx context.Context) {
 	st := k.node.Status()
-	if !k.quota.disk.room().isShort() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
+	if !k.quota.disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
 		return
 	}
 	short := k.store.QuotaAlarms()
@@ -133,7 +118,7 @@ func votes(members []balsa.Member, id balsa.NodeID) bool {
 // disk then, since no member lets the data grow so far, and the alarm would hold up the cluster until there is room.
 // A member that the others need stays for as long as its log has room.
 func (k *quotaKeeper) leave(ctx context.Context) bool {
-	if !k.quota.disk.room().isFull() || !k.isSpared() {
+	if !k.quota.disk.Status().IsFull() || !k.isSpared() {
 		k.disk.fullSince = time.Time{}
 		return false
 	}
@@ -146,7 +131,7 @@ func (k *quotaKeeper) leave(ctx context.Context) bool {
 	if !k.view.learner() {
 		k.end(ctx, k.config.ID, "this member leaves, because its disk is full")
 	}
-	k.quota.disk.left.Store(&leftError{k.quota.disk.room()})
+	k.quota.disk.Stopped.Store(&resources.DiskFullError{Status: k.quota.disk.Status()})
 	k.node.Close()
 	return true
 }

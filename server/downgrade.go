@@ -8,26 +8,14 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-)
-
-// A cluster can go back to 0.1.0 as long as its store has level 1 (see levels). 0.2.0 reads all levels. A downgrade
-// that is enabled holds the cluster at level 1: the member then reports that it supports no more.
-//
-// The hold cannot be in the store, where 0.1.0 could not read it. Each member keeps it in its downgradeFile, and one
-// member that has it is enough. Members adopt it from each other. So it reaches members that ran 0.1.0 when it was
-// enabled, and it outlives members of 0.2.0, which keep it in memory only.
-
-const (
-	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
-	DowngradeVersion = "3.6"
-	// shortClusterVersion is the cluster's version in the answers to Downgrade.
-	shortClusterVersion = "3.7"
 )
 
 var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
@@ -42,7 +30,8 @@ func (s *maintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeReque
 		return nil, err
 	}
 	revision, _ := s.store.Revision()
-	return &pb.DowngradeResponse{Header: s.view.fill(&pb.ResponseHeader{}, revision), Version: shortClusterVersion}, nil
+	return &pb.DowngradeResponse{Header: s.view.fill(&pb.ResponseHeader{}, revision),
+		Version: etcdapi.ShortClusterVersion}, nil
 }
 
 func (s *member) downgrade(ctx context.Context, r *pb.DowngradeRequest) error {
@@ -90,7 +79,7 @@ func (s *member) mayDowngrade(ctx, waiting context.Context, version string) erro
 // checkWayBack fails if 0.1.0 cannot read the store.
 func (s *member) checkWayBack(ctx, waiting context.Context) error {
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	if level := s.store.Level(); level > 1 {
 		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: the cluster is at "+
@@ -114,10 +103,10 @@ func (s *member) capLevels(ctx context.Context, capped bool) error {
 			continue
 		}
 		told.Go(func() {
-			err := callLevels(ctx, s.node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
+			err := raftnode.CallLevels(ctx, s.node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
 			if err != nil && !errors.Is(err, balsa.ErrNoConversation) {
 				s.config.Logger.Warn("failed to send downgrade state to member",
-					"member-id", hexID(uint64(m.ID)), "enabled", capped, "error", err)
+					"member-id", etcdapi.HexID(uint64(m.ID)), "enabled", capped, "error", err)
 			}
 		})
 	}
@@ -130,7 +119,7 @@ func (s *member) capLevels(ctx context.Context, capped bool) error {
 func (s *member) setDowngrade(ctx context.Context, enabled bool) error {
 	endTurn, err := s.levels.takeTurn(ctx)
 	if err != nil {
-		return contextError(ctx)
+		return etcdapi.ContextError(ctx)
 	}
 	defer endTurn()
 	if enabled {

@@ -157,7 +157,8 @@ func TestForcedClusterHasAllFeatures(t *testing.T) {
 // TestDowngradeThatCannotBeStored: it is not reported as enabled, because a restart would lose it.
 func TestDowngradeThatCannotBeStored(t *testing.T) {
 	t.Parallel()
-	s := &member{config: memberConfig{Dir: filepath.Join(t.TempDir(), "missing")}, node: &oldPeer{}, levels: newLevels()}
+	s := &member{config: memberConfig{Dir: filepath.Join(t.TempDir(), "missing")}, node: &oldPeer{},
+		levels: newLevels()}
 	if err := s.capLevels(t.Context(), true); status.Code(err) != codes.Internal || s.levels.capped.Load() {
 		t.Errorf("enabled: %v, %v", s.levels.capped.Load(), err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -147,7 +148,7 @@ func TestTimeouts(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if got := contextError(ctx); got != nil {
+	if got := etcdapi.ContextError(ctx); got != nil {
 		t.Errorf("before the end: %v", got)
 	}
 	ctx, cancel = context.WithTimeout(context.Background(), 10*time.Millisecond)
@@ -177,7 +178,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("a transaction: %s", got)
 	}
 	// gRPC itself refuses a request that is far over the limit.
-	got = c.call("Put", put(grpcOverheadBytes+2000))
+	got = c.call("Put", put(etcdapi.GRPCOverheadBytes+2000))
 	if !strings.HasPrefix(got, "ResourceExhausted: grpc: received message larger than max") {
 		t.Errorf("far more: %s", got)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -67,7 +68,7 @@ func (s *member) mayAttachTo(lease int64) error {
 	if keys == 0 {
 		return nil
 	}
-	s.budget.refused[refusedWrite].Add(1)
+	s.budget.Rejected[membudget.RejectedWrite].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
 		"on each member to delete them at once: nothing was written, use another lease, or delete keys of this one",
 		uint64(lease), keys, keys*tombstoneBytes>>20+1)

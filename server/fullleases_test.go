@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,7 +19,7 @@ import (
 func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * manyKeys, 25 * putsPerCount // so many puts have no count once in 70 billion times
 	st := kv.New()
-	s := &member{store: st, budget: &budget{}, full: &fullLeases{}}
+	s := &member{store: st, budget: &membudget.Budget{}, full: &fullLeases{}}
 	s.budget.SetRoom(fitting * tombstoneBytes)
 	apply := func(c kv.Command) {
 		if err := st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}})); err != nil {

@@ -3,15 +3,14 @@ package server
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -129,7 +128,7 @@ func TestGatewayStops(t *testing.T) {
 func TestGatewayLimits(t *testing.T) {
 	t.Parallel()
 	s := start(t, func(c *Config) { c.MaxRequestBytes = 1 << 10 })
-	most := 2 * (1<<10 + grpcOverheadBytes)
+	most := 2 * (1<<10 + etcdapi.GRPCOverheadBytes)
 	value := func(n int) string { return `{"key":"YQ==","value":"` + strings.Repeat("YWFh", n/4) + `"}` }
 	for _, test := range []struct {
 		size int
@@ -154,45 +153,6 @@ func TestGatewayLimits(t *testing.T) {
 	awaitStreams(t, s, 0)
 }
 
-// TestSlowBodies: the server does not wait for a client that stops in the middle of its body. It keeps a client
-// that waits long for its answer.
-func TestSlowBodies(t *testing.T) {
-	t.Parallel()
-	const timeout = 100 * time.Millisecond
-	read := make(chan error, 1)
-	s := httptest.NewServer(timeBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, err := io.ReadAll(r.Body)
-		read <- err
-		if err == nil {
-			select {
-			case <-r.Context().Done(): // a deadline that is still there ends the request, too
-				t.Errorf("the request ended: %v", r.Context().Err())
-			case <-time.After(3 * timeout):
-			}
-		}
-	}), timeout))
-	defer s.Close()
-	for body, whole := range map[string]bool{"{}": true, "{": false} {
-		conn, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n%s", body)
-		select {
-		case err := <-read:
-			if (err == nil) != whole {
-				t.Errorf("%q: %v", body, err)
-			}
-		case <-time.After(patience):
-			t.Fatalf("%q is waited for", body)
-		}
-		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
-			t.Errorf("%q: %v", body, err)
-		}
-	}
-}
-
 // TestHTTPAddresses: the addresses for probes answer no calls, and those for clients over HTTP do.
 func TestHTTPAddresses(t *testing.T) {
 	t.Parallel()
@@ -202,7 +162,7 @@ func TestHTTPAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
+	all, err := listener.Listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +170,7 @@ func TestHTTPAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newServer(config, n, st).serve(doors{all[:1], all[1:2], all[2:]})
+	s := newServer(config, n, st).serve(listener.Set{Clients: all[:1], ClientHTTP: all[1:2], Probes: all[2:]})
 	defer s.Close()
 	<-s.Ready()
 	for i, want := range []int{200, 200, 404} {
@@ -233,65 +193,6 @@ func TestNoGateway(t *testing.T) {
 	s := start(t, func(c *Config) { c.NoGateway = true })
 	if code, answer := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 404 {
 		t.Errorf("%d %s", code, answer)
-	}
-}
-
-// TestAccess has what etcd does not accept: names as people and browsers write them. The rest is compared with
-// etcd elsewhere.
-func TestAccess(t *testing.T) {
-	a := newAccess([]string{"https://UI.example/", "http://b.example:80"},
-		[]string{"DB.example", "[::1]", "10.0.0.1:2379"}, false)
-	h := a.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	for _, test := range []struct {
-		host, origin string
-		code         int
-		allowed      string
-	}{
-		{"db.example", "https://ui.example", 200, "https://ui.example"},
-		{"db.example:1", "https://ui.example:443", 200, "https://ui.example:443"},
-		{"[::1]:2379", "http://b.example", 200, "http://b.example"},
-		{"::1", "http://ui.example", 200, ""},
-		{"10.0.0.1", "", 200, ""},
-		{"example", "https://ui.example", 421, ""},
-		{"", "", 421, ""},
-	} {
-		r := httptest.NewRequest("GET", "/", nil)
-		r.Host = test.host
-		r.Header.Set("Origin", test.origin)
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, r)
-		if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != test.code || got != test.allowed {
-			t.Errorf("%+v: %d %q", test, w.Code, got)
-		}
-	}
-}
-
-// TestWebsocketAccess: a page of a site that is not allowed gets no websocket, for its browser would let it have one.
-func TestWebsocketAccess(t *testing.T) {
-	listed := newAccess([]string{"https://ui.example"}, nil, false)
-	for _, test := range []struct {
-		a      *access
-		origin string
-		code   int
-	}{
-		{listed, "https://ui.example", 200},
-		{listed, "https://evil.example", 403},
-		{listed, "null", 403},                   // of a page without a site
-		{listed, "http://db.example:2379", 200}, // the server's own
-		{listed, "", 200},                       // no browser
-		{newAccess(nil, nil, false), "https://evil.example", 200},
-	} {
-		r := httptest.NewRequest("GET", "/v3/watch", nil)
-		r.Host = "db.example:2379"
-		r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
-		if test.origin != "" {
-			r.Header.Set("Origin", test.origin)
-		}
-		w := httptest.NewRecorder()
-		test.a.guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
-		if w.Code != test.code {
-			t.Errorf("%q: %d, want %d", test.origin, w.Code, test.code)
-		}
 	}
 }
 

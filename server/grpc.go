@@ -6,6 +6,13 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -28,11 +35,11 @@ type interceptor struct{ *member }
 // newGRPC returns the gRPC server for clients. start runs a goroutine that the caller waits for when it closes.
 func newGRPC(m *member, c grpcOptions, h *health.Server, start func(func())) *grpc.Server {
 	s := &interceptor{m}
-	options := append(s.budget.meter.Options(),
+	options := append(s.budget.Meter.Options(),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: c.KeepAliveMinTime}),
 		grpc.UnknownServiceHandler(unimplemented),
 		grpc.StreamInterceptor(s.answerStream), grpc.InTapHandle(s.tapped),
-		grpc.ConnectionTimeout(sniffTimeout), grpc.Creds(newSeenCertificates(&s.budget.meter)),
+		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.budget.Meter)),
 		// A new goroutine for each call would have to grow its stack each time. These have grown theirs already.
 		grpc.NumStreamWorkers(streamWorkers),
 	)
@@ -45,7 +52,7 @@ func newGRPC(m *member, c grpcOptions, h *health.Server, start func(func())) *gr
 	}
 	g := grpc.NewServer(options...)
 	registerServices(meteredRegistrar{g, s}, m, h, start)
-	s.metrics.calls.serve(g)
+	s.metrics.Calls.Register(g)
 	return g
 }
 
@@ -69,35 +76,26 @@ func registerServices(g grpc.ServiceRegistrar, m *member, h *health.Server, star
 // waits for the cluster keeps its worker, so there are as many workers as calls are often open.
 const streamWorkers = 256
 
-// call is a client's call that has ended, as the metrics and the log of slow requests want it.
-type call struct {
-	ctx               context.Context
-	method            string // in full, as in "/etcdserverpb.KV/Put"
-	request, response any    // nil for calls that last
-	took              time.Duration
-	err               error
-}
-
 // callContext is the context of a call that answers once. It belongs to the goroutine of the call.
 type callContext struct {
 	context.Context
 	began    time.Time
-	term     uint64        // the term that this member knew when the call began
-	identity *identity     // nil while authentication is off
-	agreed   time.Duration // how long a read waited until this member was fresh enough; 0 for writes
+	term     uint64          // the term that this member knew when the call began
+	identity *authn.Identity // nil while authentication is off
+	agreed   time.Duration   // how long a read waited until this member was fresh enough; 0 for writes
 	// encoded is a large answer to a range. It takes the place of the handler's response.
-	encoded  *encodedRange
+	encoded  *ranges.Response
 	memory   *grpcmem.Call
 	rejected error // why the request was not decoded
-	audit    auditNote
+	audit    auditing.Note
 }
 
-// Value implements context.Context. It has the identity for userOf.
+// Value implements context.Context. It has the identity for UserOf.
 func (c *callContext) Value(key any) any {
-	if key == (identityKey{}) && c.identity != nil {
+	if key == (authn.IdentityKey{}) && c.identity != nil {
 		return c.identity
 	}
-	if key == (auditNoteKey{}) {
+	if key == (auditing.NoteKey{}) {
 		return &c.audit
 	}
 	return c.Context.Value(key)
@@ -107,28 +105,28 @@ func (c *callContext) Value(key any) any {
 func (s *interceptor) answerCall(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
-	defer clientConnOf(ctx).use().unuse()
+	defer listener.ConnOf(ctx).Use().Unuse()
 	of := ctx.(*callContext)
 	ctx, of.began, of.term = of.Context, time.Now(), s.view.term.Load()
-	counted, err := s.metrics.calls.begun(info.FullMethod), of.rejected
+	counted, err := s.metrics.Calls.CallStarted(info.FullMethod), of.rejected
 	var response any
 	if err == nil {
-		err = s.mayAnswer(of, counted.method, request)
+		err = s.mayAnswer(of, counted.Method, request)
 	}
 	rights := s.store.Auth()
 	if err == nil {
-		of.identity, err = s.mayCall(ctx, counted.method, request, nil)
+		of.identity, err = s.mayCall(ctx, counted.Method, request, nil)
 	}
 	client, err := s.beginCall(of, info.FullMethod, request, err)
-	defer endCall(client)
+	defer clientlimit.EndCall(client)
 	if err == nil {
-		client.countUnsent(of.memory)
+		client.CountUnsent(of.memory)
 		response, err = handle(of, request)
-		err = s.budget.explain(err)
+		err = s.budget.ClientError(err)
 	}
 	if err == nil {
-		if err = s.stillMay(ctx, counted.method, request, rights, nil); err != nil {
-			of.encoded.free()
+		if err = s.stillMay(ctx, counted.Method, request, rights, nil); err != nil {
+			of.encoded.Free()
 			response, of.encoded = nil, nil
 		}
 	}
@@ -137,9 +135,10 @@ func (s *interceptor) answerCall(
 	}
 	var encoded *grpcmem.Encoded
 	if err == nil {
-		encoded, err = s.encodeResponse(of, counted.method, request, response)
+		encoded, err = s.encodeResponse(of, counted.Method, request, response)
 	}
-	s.ended(&call{of, info.FullMethod, request, response, time.Since(of.began), err}, counted)
+	s.ended(&rpcinfo.Call{Ctx: of, Method: info.FullMethod, Request: request, Response: response,
+		Took: time.Since(of.began), Err: err}, counted)
 	return encoded, err
 }
 
@@ -152,54 +151,34 @@ func (s *interceptor) answerStream(
 		return rpctypes.ErrGRPCCanceled
 	}
 	defer metered.Leave()
-	defer clientConnOf(stream.Context()).use().unuse()
+	defer listener.ConnOf(stream.Context()).Use().Unuse()
 	stream = &meteredStream{stream, s, metered}
-	counted, began := s.metrics.calls.begun(info.FullMethod), time.Now()
+	counted, began := s.metrics.Calls.CallStarted(info.FullMethod), time.Now()
 	var err error
 	if counted != nil {
-		stream = s.metrics.calls.countStream(stream, counted)
-		stream = s.newUserStream(stream, counted.method)
-		err = s.mayAnswer(stream.Context(), counted.method, nil)
+		stream = s.metrics.Calls.CountStream(stream, counted)
+		stream = s.newUserStream(stream, counted.Method)
+		err = s.mayAnswer(stream.Context(), counted.Method, nil)
 	}
-	stream = s.config.audit.follow(stream, info.FullMethod)
+	stream = s.config.audit.WrapStream(stream, info.FullMethod)
 	client, err := s.beginCall(stream.Context(), info.FullMethod, nil, err)
-	defer endCall(client)
+	defer clientlimit.EndCall(client)
 	if err == nil {
-		client.countUnsent(metered)
-		err = s.budget.explain(handle(srv, stream))
+		client.CountUnsent(metered)
+		err = s.budget.ClientError(handle(srv, stream))
 	}
-	s.ended(&call{ctx: stream.Context(), method: info.FullMethod, took: time.Since(began), err: err}, counted)
+	s.ended(&rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod, Took: time.Since(began), Err: err}, counted)
 	return err
 }
 
 // ended is called at the end of each call, by the call's own goroutine, before the client has the answer.
-func (s *interceptor) ended(c *call, counted *methodMetrics) {
-	s.metrics.calls.ended(c, counted)
-	s.requests.count(c)
-	s.config.audit.ended(c)
-	if s.slow.is(c) {
-		s.slow.note(c, s.waitedFor(c))
+func (s *interceptor) ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
+	s.metrics.Calls.CallEnded(c, counted)
+	s.requests.Count(c)
+	s.config.audit.CallEnded(c)
+	if s.slow.IsSlow(c) {
+		s.slow.Record(c, s.waitedFor(c))
 	}
-}
-
-// ownMethod describes a method of a service for which there is no generated description.
-func ownMethod[Request, Response any](
-	service, name string, handle func(context.Context, *Request) (*Response, error),
-) grpc.MethodDesc {
-	call := func(ctx context.Context, r any) (any, error) { return handle(ctx, r.(*Request)) }
-	answer := func(
-		srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
-	) (any, error) {
-		r := new(Request)
-		if err := decode(r); err != nil {
-			return nil, err
-		}
-		if interceptor == nil {
-			return call(ctx, r)
-		}
-		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: "/" + service + "/" + name}, call)
-	}
-	return grpc.MethodDesc{MethodName: name, Handler: answer}
 }
 
 // unimplemented answers calls of methods that no service has.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -13,7 +14,7 @@ import (
 // Hash hashes everything that this member has applied. Members that have applied the same have the same hash.
 func (s *maintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
 	if err := s.hashes.begin(ctx); err != nil {
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	}
 	defer s.hashes.end()
 	revision, _ := s.store.Revision()
@@ -27,12 +28,12 @@ func (s *maintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.H
 // HashKV hashes the keys' history up to a revision, so that members can be compared.
 func (s *maintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	if err := s.hashes.begin(ctx); err != nil {
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	}
 	defer s.hashes.end()
 	got, err := s.store.HashKV(r.Revision)
 	if err != nil {
-		return nil, storeError(err)
+		return nil, etcdapi.StoreError(err)
 	}
 	return s.hashKVResponse(got), nil
 }
@@ -71,15 +72,15 @@ type peerHashes struct {
 func (s *peerHashes) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
 	if current, _ := s.store.Revision(); r.Revision > current {
 		if _, err := s.node.Read(ctx, balsa.Linearizable); err != nil {
-			return nil, readError(ctx, err)
+			return nil, etcdapi.ReadError(ctx, err)
 		}
 	}
 	got, err := s.hashKV(ctx, r.Revision)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	}
 	if err != nil {
-		return nil, storeError(err)
+		return nil, etcdapi.StoreError(err)
 	}
 	return s.hashKVResponse(got), nil
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -49,7 +51,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	return nil
 }
@@ -107,12 +109,12 @@ func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	if reason == "" {
 		reason = s.unhealthy(r.Context(), query.Get("serializable") == "true")
 	}
-	health, code, count := "true", http.StatusOK, s.metrics.healthy
+	health, code, count := "true", http.StatusOK, s.metrics.Healthy
 	if reason != "" {
-		health, code, count = "false", http.StatusServiceUnavailable, s.metrics.ailing
+		health, code, count = "false", http.StatusServiceUnavailable, s.metrics.Unhealthy
 	}
 	count.Inc()
-	writeJSON(w, code, struct {
+	listener.WriteJSON(w, code, struct {
 		Health string `json:"health"`
 		Reason string `json:"reason"`
 	}{health, reason})

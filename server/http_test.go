@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
 func httpGet(t *testing.T, s *testServer, path string) (code int, body string) {
@@ -70,7 +71,8 @@ func TestHTTP(t *testing.T) {
 // TestHeaderBytes: a client cannot have the server keep a header of any length.
 func TestHeaderBytes(t *testing.T) {
 	s := start(t, nil)
-	for _, test := range []struct{ bytes, code int }{{headerBytesMax / 2, 200}, {2 * headerBytesMax, 431}} {
+	for _, test := range []struct{ bytes, code int }{{listener.HeaderBytesMax / 2, 200},
+		{2 * listener.HeaderBytesMax, 431}} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/version", nil)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -133,9 +133,9 @@ func TestSecondRequestIsNotDecoded(t *testing.T) {
 func TestGrowingConnectionEvictsItself(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.conns.mu.Lock()
-	s.conns.bytesMax = connBytesMin
-	s.conns.mu.Unlock()
+	s.conns.Mu.Lock()
+	s.conns.BytesMax = listener.ConnBytesMin
+	s.conns.Mu.Unlock()
 	expectAlive := watchOverWebsocket(t, s)
 	conn, err := net.Dial("tcp", s.address())
 	if err != nil {
@@ -158,7 +158,7 @@ func dialHTTP2(t *testing.T, window uint32) (*testServer, net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	io.WriteString(conn, preface)
+	io.WriteString(conn, listener.Preface)
 	conn.Write(http2Frame(4, 0, 0, "\x00\x04"+string(binary.BigEndian.AppendUint32(nil, window))))
 	return s, conn
 }
@@ -173,13 +173,13 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 	t.Parallel()
 	s, conn := dialHTTP2(t, 0)
 	held := func() int64 {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return s.conns.bytes + s.conns.streamBytes
+		s.conns.Mu.Lock()
+		defer s.conns.Mu.Unlock()
+		return s.conns.Bytes + s.conns.StreamBytes
 	}
-	s.conns.mu.Lock()
-	s.conns.bytesMax = connBytesMin // so that half of the requests are rejected
-	s.conns.mu.Unlock()
+	s.conns.Mu.Lock()
+	s.conns.BytesMax = listener.ConnBytesMin // so that half of the requests are rejected
+	s.conns.Mu.Unlock()
 	const requests = 34
 	for i := range uint32(requests) {
 		conn.Write(http2Frame(1, 5, 2*i+1, "\x82\x87\x04\x08/version\x01\x01a"))
@@ -193,7 +193,7 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 			headers++
 		}
 	}
-	if held() < (requests/2-1)*(http2StreamBytes+rejectedStreamBytes) {
+	if held() < (requests/2-1)*(listener.HTTP2StreamBytes+listener.RejectedStreamBytes) {
 		t.Errorf("%d bytes are held for %d responses", held(), requests)
 	}
 	conn.Close()
@@ -201,32 +201,12 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 	eventually(t, "the budget to be empty", func() bool { return held() == 0 })
 }
 
-// TestStalledHTTP2ConnectionIsClosed: a deadline of one stream ends nothing while the socket blocks.
-func TestStalledHTTP2ConnectionIsClosed(t *testing.T) {
-	t.Parallel()
-	near, far := net.Pipe()
-	defer far.Close()
-	var w stalledWriter
-	w.expired, w.expire = context.WithCancel(t.Context())
-	c := &httpCall{ResponseWriter: w, ctx: rememberConn(t.Context(), near)}
-	c.account.Open(&memory.Budget{})
-	c.account.Force(memory.StalledBytesMin)
-	c.writing.Store(true)
-	for range 3 {
-		c.EvictIfStalled()
-	}
-	go far.Read(make([]byte, 1))
-	if _, err := near.Write([]byte{0}); err == nil {
-		t.Error("the connection stays")
-	}
-}
-
 // TestRejectionsThroughTheRelay: net/http's client stops reading while its write blocks. If the gRPC server stopped
 // reading until it has written a rejection, both would wait.
 func TestRejectionsThroughTheRelay(t *testing.T) {
 	t.Parallel()
 	s, client := startTLS(t)
-	s.budget.meter.Streams.SetRoom(0)
+	s.budget.Meter.Streams.SetRoom(0)
 	conn, err := grpc.NewClient("passthrough:///"+s.address(),
 		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
 	if err != nil {

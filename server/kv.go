@@ -6,6 +6,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/requests"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -19,19 +21,19 @@ type kvService struct {
 func (s *kvService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	request := requests.Range(r)
 	if err := request.Check(); err != nil {
-		return nil, storeError(err)
+		return nil, etcdapi.StoreError(err)
 	}
 	if err := s.ready(ctx, r.Serializable); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	if c, ok := ctx.(*callContext); ok && inOrder(&request) {
+	if c, ok := ctx.(*callContext); ok && ranges.InKeyOrder(&request) {
 		response, err := s.rangeInOrder(c, request)
-		s.metrics.rangeTook(began, err)
+		s.metrics.ObserveRange(began, err)
 		return response, err
 	}
 	got, done, err := s.rangeWhole(ctx, request)
-	s.metrics.rangeTook(began, err)
+	s.metrics.ObserveRange(began, err)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +42,7 @@ func (s *kvService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRes
 		response pb.RangeResponse
 		header   pb.ResponseHeader
 	}{}
-	fillRange(&block.response, &got)
+	etcdapi.FillRange(&block.response, &got)
 	block.response.Header = s.view.fill(&block.header, got.Revision)
 	return &block.response, nil
 }
@@ -54,7 +56,7 @@ func (s *kvService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse,
 		response pb.PutResponse
 		header   pb.ResponseHeader
 	}{}
-	block.response.PrevKv = keyValue(got.Put.PrevKV)
+	block.response.PrevKv = etcdapi.KeyValue(got.Put.PrevKV)
 	block.response.Header = s.view.fill(&block.header, got.Put.Revision)
 	return &block.response, nil
 }
@@ -67,7 +69,7 @@ func (s *kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (
 	d := got.DeleteRange
 	return &pb.DeleteRangeResponse{
 		Header:  s.view.fill(&pb.ResponseHeader{}, d.Revision),
-		Deleted: d.Deleted, PrevKvs: keyValues(d.PrevKVs),
+		Deleted: d.Deleted, PrevKvs: etcdapi.KeyValues(d.PrevKVs),
 	}, nil
 }
 
@@ -80,7 +82,7 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		response pb.TxnResponse
 		header   pb.ResponseHeader
 	}{}
-	fillTxn(&block.response, got)
+	etcdapi.FillTxn(&block.response, got)
 	block.response.Header = s.view.fill(&block.header, got.Revision)
 	return &block.response, nil
 }
@@ -96,7 +98,7 @@ func (s *kvService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnRespon
 		return got.Txn, nil
 	}
 	if err := request.Check(s.limits()); err != nil {
-		return nil, storeError(err)
+		return nil, etcdapi.StoreError(err)
 	}
 	if err := s.ready(ctx, serializable(r)); err != nil {
 		return nil, err
@@ -108,7 +110,7 @@ func (s *kvService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnRespon
 	defer done()
 	got, err := s.store.ReadTxnContext(ctx, *request)
 	if err != nil {
-		return nil, clientError(err)
+		return nil, etcdapi.ClientError(err)
 	}
 	return &got, nil
 }

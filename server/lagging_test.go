@@ -10,6 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/health/grpc_health_v1"
@@ -18,8 +21,8 @@ import (
 // lagging is a node, and its store, that has not applied the newest commands. It catches up when it gets a
 // linearizable read, and by nothing else.
 type lagging struct {
-	node
-	store
+	raftnode.Node
+	raftnode.Store
 	before, now world
 	changes     []balsa.Change // that were asked for
 	refuse      func() error   // the first change
@@ -72,8 +75,8 @@ func (l *lagging) ChangeMembers(_ context.Context, c balsa.Change) error {
 func (l *lagging) member() *member {
 	config := memberConfig{ID: 1, Name: "one", MaxLearners: 1, MaxTxnOps: 128, Logger: slog.New(slog.DiscardHandler)}
 	return &member{
-		config: config, node: l, store: l, view: newView(l), metrics: &metrics{},
-		budget:  &budget{},
+		config: config, node: l, store: l, view: newView(l), metrics: &metrics.Metrics{},
+		budget:  &membudget.Budget{},
 		timeout: patience,
 	}
 }

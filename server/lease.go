@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -94,7 +95,7 @@ func (s *member) timeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveR
 	defer cancel()
 	for pause := askAgainMin; ; pause = min(2*pause, askAgainMax) {
 		response, err := s.askTimeToLive(waiting, id)
-		if err == nil || isPermanent(err) {
+		if err == nil || raftnode.IsPermanent(err) {
 			return response, err
 		}
 		if err := s.askAgain(ctx, waiting, pause); err != nil {
@@ -132,7 +133,7 @@ func (s *member) askTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLi
 	if leader == 0 {
 		return nil, errNoLeaderToAsk
 	}
-	conn, err := s.peers.conn(balsa.NodeID(leader))
+	conn, err := s.peers.Conn(balsa.NodeID(leader))
 	if err != nil {
 		return nil, err
 	}
@@ -237,5 +238,5 @@ func (s *keeperService) LeaseTimeToLive(
 	account.Open(&s.budget.Budget)
 	defer account.Close()
 	response, err = s.withKeys(&account, response)
-	return response, s.budget.explain(err)
+	return response, s.budget.ClientError(err)
 }

@@ -8,9 +8,8 @@ import (
 	"testing"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // holder is a client that holds leases at one member.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // lessorTick is how often the lessor looks for leases whose time is over.
@@ -16,9 +18,9 @@ const lessorTick = 100 * time.Millisecond
 // goroutine of run calls core.
 type lessor struct {
 	renewalQueue
-	node    node
-	store   store
-	metrics *metrics
+	node    raftnode.Node
+	store   raftnode.Store
+	metrics *metrics.Metrics
 	core    *lease.Lessor
 	begun   time.Time
 	// patience bounds what the core asks for. After that the core decides what to do next.
@@ -29,7 +31,7 @@ type lessor struct {
 	read  chan error
 }
 
-func newLessor(config memberConfig, n node, st store, start func(func())) *lessor {
+func newLessor(config memberConfig, n raftnode.Node, st raftnode.Store, start func(func())) *lessor {
 	return &lessor{
 		node: n, store: st, metrics: config.metrics, start: start, begun: time.Now(),
 		patience: 2 * config.ElectionTimeout,
@@ -93,7 +95,7 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 			if l.store.Refuses(p.Command) == nil { // otherwise an alarm would fill the log with attempts
 				got, err := l.node.Propose(waiting, p.Command) // the store shows the core the outcome
 				if p.Command.LeaseRevoke != nil && err == nil && got.Value.Err == nil {
-					l.metrics.expired.Inc()
+					l.metrics.Expired.Inc()
 				}
 			}
 			tell(ctx, l.ended, p)
@@ -109,7 +111,7 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 	}
 	for _, one := range e.Answered {
 		if one.Err == nil && !one.Look {
-			l.metrics.renewed.Inc()
+			l.metrics.Renewed.Inc()
 		}
 		r := one.Owner.(*renewals)
 		if r.open--; r.open == 0 {

@@ -13,29 +13,14 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
-
-// A member stops at a command that it cannot read. So a command enters the log only if the members support its feature
-// level (kv.Command.Level). The store records the highest level that it has applied. Up to that level no member is
-// asked, and a quorum is enough.
-//
-// Members raise the level themselves, so that no client has to wait for a member that is down:
-//
-//   - A new or restored cluster records it with the first command that a member publishes. A quorum must confirm the
-//     level, and no member may object. Members that do not respond are not waited for.
-//   - Any other cluster records it once all members that have ever started confirm it in one survey. An earlier
-//     response does not count: a member that is down may be on its way back to 0.1.0, or have a downgrade enabled.
-
-// Brings says in the plural what clients can use once every member understands a level. It is empty for a level
-// that this version does not know.
-func Brings(level int) string {
-	return map[int]string{2: "leases and alarms", 3: "users and roles"}[level]
-}
 
 // levels is a member's state for raising the feature level.
 type levels struct {
@@ -53,8 +38,6 @@ const (
 	// refusalAge is how long a survey that led to a rejection is reused. Clients retry at once, and the members would
 	// be asked just as often.
 	refusalAge = 500 * time.Millisecond
-	// levelTimeout is how long a member may take to report its level.
-	levelTimeout = 3 * time.Second
 	// levelRetry is the pause between a member's attempts to raise the level.
 	levelRetry = 2 * time.Second
 )
@@ -106,9 +89,9 @@ func (s *member) raiseLevelAtStart(ctx context.Context) error {
 // clusterIsNew reports whether no member has ever become ready. Members of every version publish themselves before
 // that, and a restore drops what they have published. It needs a linearizable read first: a member that joins starts
 // with an empty store, too.
-func (s *member) clusterIsNew() bool { return !slices.ContainsFunc(s.store.Members(), hasPublished) }
-
-func hasPublished(m kv.MemberAttributes) bool { return m.Name != "" || len(m.ClientURLs) > 0 }
+func (s *member) clusterIsNew() bool {
+	return !slices.ContainsFunc(s.store.Members(), raftnode.HasPublished)
+}
 
 // keepRaisingLevel tries to raise the level until it is recorded. Every member does so, because the leader may run a
 // version that does not.
@@ -150,7 +133,7 @@ func (s *member) mayPropose(ctx context.Context, command kv.Command) (proposed f
 	defer cancel()
 	endTurn, err := s.levels.takeTurn(waiting)
 	if err != nil {
-		return nil, readError(ctx, err)
+		return nil, etcdapi.ReadError(ctx, err)
 	}
 	// Another member may have raised the level during the survey.
 	if err := s.mayUse(ctx, waiting, command); err != nil && level > s.store.Level() {
@@ -164,7 +147,7 @@ func (s *member) mayPropose(ctx context.Context, command kv.Command) (proposed f
 func (s *member) mayUse(ctx, waiting context.Context, command kv.Command) error {
 	// Read the newest members and the newest store: another member may have let such a command pass.
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	level, l := command.Level(), s.levels
 	switch {
@@ -172,7 +155,7 @@ func (s *member) mayUse(ctx, waiting context.Context, command kv.Command) error 
 		return nil
 	case command.LeaseRevoke != nil:
 		// There has never been a lease. This would be the log's first command about leases.
-		return storeError(kv.ErrLeaseNotFound)
+		return etcdapi.StoreError(kv.ErrLeaseNotFound)
 	case s.downgradeEnabled():
 		return errDowngradeEnabled
 	}
@@ -217,7 +200,7 @@ func (m support) downgrades() bool { return m.err == nil && m.level == 1 }
 
 // survey asks all other members for their levels.
 func (s *member) survey(ctx context.Context) survey {
-	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
+	ctx, cancel := context.WithTimeout(ctx, raftnode.LevelTimeout)
 	defer cancel()
 	st := s.node.Status()
 	members := make(survey, len(st.Members))
@@ -225,7 +208,7 @@ func (s *member) survey(ctx context.Context) survey {
 	for i, m := range st.Members {
 		members[i] = support{Member: m, level: kv.LevelMax}
 		if m.ID != st.ID {
-			asked.Go(func() { members[i].level, members[i].err = levelOf(ctx, s.node, m.ID) })
+			asked.Go(func() { members[i].level, members[i].err = raftnode.LevelOf(ctx, s.node, m.ID) })
 		}
 	}
 	asked.Wait()
@@ -266,13 +249,7 @@ func (s *member) judge(members survey, level int) error {
 
 // hasStarted is false for a member that was added and has most likely never run.
 func (s *member) hasStarted(m balsa.Member) bool {
-	return m.Incarnation != 0 || isPublished(s.store.Members(), m.ID)
-}
-
-func isPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
-	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool {
-		return a.ID == uint64(id) && hasPublished(a)
-	})
+	return m.Incarnation != 0 || raftnode.IsPublished(s.store.Members(), m.ID)
 }
 
 // levelsService tells other members the highest level that this member understands. They can also cap it: see
@@ -280,60 +257,15 @@ func isPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
 func levelsService(m *member) *grpc.ServiceDesc {
 	const name = "balsa.Levels"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
-		ownMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
+		etcdapi.UnaryMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
 			if m.downgradeEnabled() {
 				return wrapperspb.UInt32(1), nil
 			}
 			return wrapperspb.UInt32(kv.LevelMax), nil
 		}),
-		ownMethod(name, "Cap", func(ctx context.Context, capped *wrapperspb.BoolValue) (*emptypb.Empty, error) {
+		etcdapi.UnaryMethod(name, "Cap", func(ctx context.Context, capped *wrapperspb.BoolValue) (*emptypb.Empty,
+			error) {
 			return &emptypb.Empty{}, m.setDowngrade(ctx, capped.Value)
 		}),
 	}}
-}
-
-// levelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
-type levelReporter struct{ store *kv.Store }
-
-// FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
-func (r levelReporter) FeatureLevels() (known, inUse uint32) {
-	return kv.LevelMax, uint32(r.store.Level())
-}
-
-// FeatureLevelOf returns the level of a learner of 0.1.0 or 0.2.0, or zero if it is unknown. Such a learner does not
-// report how far it has applied the log. But it publishes itself after a linearizable read, so until then its level
-// does not count.
-func (r levelReporter) FeatureLevelOf(
-	ctx context.Context, n *balsa.Node[kv.Command, kv.Response], id balsa.NodeID,
-) uint32 {
-	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
-	defer cancel()
-	switch level, err := levelOf(ctx, n, id); {
-	case errors.Is(err, balsa.ErrNoConversation):
-		return 1
-	case err == nil && isPublished(r.store.Members(), id):
-		return uint32(level)
-	}
-	return 0
-}
-
-// levelOf asks a member for the highest level that it understands.
-func levelOf(ctx context.Context, n node, id balsa.NodeID) (int, error) {
-	var level wrapperspb.UInt32Value
-	err := callLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)
-	return int(level.Value), err
-}
-
-// callLevels calls a method of a member's levelsService. It opens a connection for that: the shared one may pause after
-// a failure, and would then report on a process that has been replaced since.
-func callLevels(ctx context.Context, n node, id balsa.NodeID, method string, request, response any) error {
-	c, err := dialPeer(n, id)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if err := c.Invoke(ctx, "/balsa.Levels/"+method, request, response); err != nil {
-		return c.explain(err)
-	}
-	return nil
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -110,7 +111,7 @@ func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 
 // crashBeforePublish runs the founders until each is known to have started, and stops them before any has published.
 func crashBeforePublish(t *testing.T, configs []Config) {
-	var nodes []node
+	var nodes []raftnode.Node
 	for _, c := range configs {
 		if KeepOnDisk != nil {
 			KeepOnDisk(&c)
@@ -127,7 +128,7 @@ func crashBeforePublish(t *testing.T, configs []Config) {
 		nodes = append(nodes, n)
 	}
 	eventually(t, "all founders to be known", func() bool {
-		return !slices.ContainsFunc(nodes, func(n node) bool {
+		return !slices.ContainsFunc(nodes, func(n raftnode.Node) bool {
 			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
 		})
 	})
@@ -259,8 +260,8 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 
 // oldPeer is a node with an empty store and another member that runs 0.1.0.
 type oldPeer struct {
-	node
-	store
+	raftnode.Node
+	raftnode.Store
 	published []kv.MemberAttributes
 	dialled   atomic.Int64
 }
@@ -323,7 +324,7 @@ func TestRefusalIsRemembered(t *testing.T) {
 }
 
 // inUse is a store that has had a lease.
-type inUse struct{ store }
+type inUse struct{ raftnode.Store }
 
 func (inUse) Level() int { return 2 }
 

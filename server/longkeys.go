@@ -19,10 +19,10 @@ const (
 // evict them, and would need them again after a restart.
 func (s *member) mayPutLongKeys(op kv.Op) error {
 	longest := longestPutKey(op)
-	if longest <= shortKeyBytesMax || s.config.disk.keyMemory == nil {
+	if longest <= shortKeyBytesMax || s.config.disk.KeyMemory == nil {
 		return nil
 	}
-	used, limit := s.config.disk.keyMemory(), s.config.MemoryBytes/keyMemoryShare
+	used, limit := s.config.disk.KeyMemory(), s.config.MemoryBytes/keyMemoryShare
 	if used < limit {
 		return nil
 	}

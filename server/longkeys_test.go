@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
 func TestLongKeysAreRejected(t *testing.T) {
 	used := int64(8<<20 - 1)
-	s := &member{config: memberConfig{MemoryBytes: 256 << 20, disk: &disk{keyMemory: func() int64 { return used }}}}
+	s := &member{config: memberConfig{MemoryBytes: 256 << 20,
+		disk: &resources.Disk{KeyMemory: func() int64 { return used }}}}
 	put := func(n int) kv.Op { return kv.Op{Put: &kv.PutRequest{Key: make([]byte, n)}} }
 	txn := func(op kv.Op) kv.Op { return kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{op, put(1)}}} }
 	if err := s.mayPutLongKeys(put(1 << 20)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -30,7 +31,7 @@ func (s *maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && isLearner(m) }
 	response := &pb.StatusResponse{
 		Header:  s.view.fill(&pb.ResponseHeader{}, revision),
-		Version: EtcdVersion, StorageVersion: clusterVersion,
+		Version: EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
 		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.quota.limit,
 		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
 		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
@@ -45,7 +46,7 @@ func (s *maintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	for _, a := range alarmsOf(s.store, pb.AlarmType_NONE) {
 		response.Errors = append(response.Errors, fmt.Sprintf("memberID:%d alarm:%s", a.MemberID, a.Alarm))
 	}
-	if r := s.quota.disk.room(); r.isShort() {
+	if r := s.quota.disk.Status(); r.IsInsufficient() {
 		response.Errors = append(response.Errors, "balsa: "+r.String())
 	}
 	if st.Unsafe != "" {
@@ -78,11 +79,11 @@ func (s *maintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
 	if err := s.node.Transfer(waiting, to); err != nil {
-		return transferError(ctx, err)
+		return etcdapi.TransferError(ctx, err)
 	}
 	if leader := s.node.Status().Leader; leader != to {
 		return status.Errorf(codes.Aborted, "balsa: member %s leads now, and not the one that was asked for",
-			hexID(uint64(leader)))
+			etcdapi.HexID(uint64(leader)))
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -26,14 +28,14 @@ func (s *member) chargeTombstones(ctx context.Context, op kv.Op) error {
 	}
 	keys, err := s.deletedKeys(op)
 	if err != nil || keys <= manyKeys {
-		return clientError(err)
+		return etcdapi.ClientError(err)
 	}
 	// Ranges of a transaction may overlap, and a key is deleted once.
 	keys = min(keys, int64(s.store.Counts().Keys))
-	if err = memory.Of(ctx).Await(ctx, keys*tombstoneBytes); !shortOfMemory(err) {
-		return clientError(err)
+	if err = memory.Of(ctx).Await(ctx, keys*tombstoneBytes); !etcdapi.IsShortOfMemory(err) {
+		return etcdapi.ClientError(err)
 	}
-	s.budget.refused[refusedWrite].Add(1)
+	s.budget.Rejected[membudget.RejectedWrite].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: to delete %d keys at once, %v: nothing was "+
 		"deleted, delete the range in parts, or raise --memory", keys, err)
 }

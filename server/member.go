@@ -11,6 +11,17 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"github.com/balsa-raft/balsa/server/internal/usage"
 	"github.com/balsa-raft/balsa/watch"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
@@ -19,32 +30,32 @@ import (
 // member is what all services share. It is immutable, and what it points to is safe for concurrent use.
 type member struct {
 	config  memberConfig
-	node    node
-	store   store
+	node    raftnode.Node
+	store   raftnode.Store
 	view    *view
-	metrics *metrics
+	metrics *metrics.Metrics
 	watches *watch.Hub
 	streams *streams
-	peers   peers
+	peers   raftnode.Peers
 	lessor  *lessor
 	passer  *passer
 	levels  *levels
 	quota   *quota
-	budget  *budget
-	clients *clients
-	conns   *connBudget
-	turns   *turns
+	budget  *membudget.Budget
+	clients *clientlimit.Tracker
+	conns   *listener.ConnBudget
+	turns   *ranges.Scheduler
 	hashes  hashes
 	full    *fullLeases
 	drops   *ratelog.Limiter // about responses that were dropped
 	// watchMemory is what watches take of the budget.
-	watchMemory *watchMemory
+	watchMemory *membudget.WatchMemory
 	// tokens and passwords prove who a client is.
-	tokens    *tokens
-	passwords *passwords
+	tokens    *authn.Tokens
+	passwords *authn.Passwords
 	// requests and slow are about calls that have ended.
-	requests *recentKeys
-	slow     *slowLog
+	requests *usage.RecentKeys
+	slow     *usage.SlowLog
 	// timeout is how long a request may wait for the cluster: etcd's 5 s, and twice the election timeout.
 	timeout time.Duration
 }
@@ -66,7 +77,7 @@ type memberConfig struct {
 	ClockDrift                         float64
 
 	MaxTxnOps, MaxRequestBytes, MaxLearners int
-	ClientLimits                            clientLimits
+	ClientLimits                            clientlimit.Limits
 	MemoryBytes, QuotaBackendBytes          int64
 	GoMemoryBytes                           int64 // MemoryBytes without the store's cache outside the Go heap
 	OnDisk                                  bool  // the store keeps its keys on disk
@@ -81,18 +92,20 @@ type memberConfig struct {
 	ClientCertAuth bool
 
 	// The server creates these before it opens the node.
-	metrics *metrics
-	disk    *disk
-	signer  signer
-	audit   *auditing // nil without an audit log
+	metrics *metrics.Metrics
+	disk    *resources.Disk
+	signer  authn.Signer
+	audit   *auditing.Auditor // nil without an audit log
 }
 
 // newMember returns the member that runs on a node and its store. start runs a goroutine that the caller waits for
 // when it closes.
-func newMember(config memberConfig, n node, st store, others peers, start func(func())) *member {
-	b := newBudget(budgetConfig{
+func newMember(
+	config memberConfig, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func()),
+) *member {
+	b := membudget.New(membudget.Config{
 		TotalBytes: config.MemoryBytes, GoBytes: config.GoMemoryBytes, MaxRequestBytes: config.MaxRequestBytes,
-		Received: config.metrics.calls.receivedBytes, Sent: config.metrics.calls.sentBytes, Logger: config.Logger,
+		Received: config.metrics.Calls.ReceivedBytes, Sent: config.metrics.Calls.SentBytes, Logger: config.Logger,
 	})
 	s := &member{
 		config: config, node: n, store: st, peers: others,
@@ -104,24 +117,24 @@ func newMember(config memberConfig, n node, st store, others peers, start func(f
 		levels:      newLevels(),
 		quota:       config.quota(),
 		budget:      b,
-		watchMemory: &watchMemory{budget: b},
-		clients:     newClients(config.ClientLimits, config.Logger),
-		conns:       newConnBudget(config.MemoryBytes, config.Logger),
-		turns:       newTurns(),
+		watchMemory: &membudget.WatchMemory{Budget: b},
+		clients:     clientlimit.NewTracker(config.ClientLimits, config.Logger),
+		conns:       listener.NewConnBudget(config.MemoryBytes, config.Logger),
+		turns:       ranges.NewScheduler(),
 		hashes:      newHashes(),
 		full:        &fullLeases{},
 		drops:       &ratelog.Limiter{},
-		tokens:      newTokens(config.signer, config.AuthTokenTTL),
-		passwords:   newPasswords(config.BcryptCost),
-		requests:    &recentKeys{},
-		slow:        newSlowLog(config.Logger, config.SlowRequest),
+		tokens:      authn.NewTokens(config.signer, config.AuthTokenTTL),
+		passwords:   authn.NewPasswords(config.BcryptCost),
+		requests:    &usage.RecentKeys{},
+		slow:        usage.NewSlowLog(config.Logger, config.SlowRequest),
 		timeout:     5*time.Second + 2*config.ElectionTimeout,
 	}
 	s.watches.SetBudget(s.watchMemory)
 	s.levels.capped.Store(hasDowngradeFile(config.Dir, n.Status().Cluster))
-	s.tokens.elsewhere = s.leftElsewhere
+	s.tokens.RemainingAtPeers = s.leftElsewhere
 	s.passer = newPasser(config, s.view, st, others)
-	register(s.metrics, reader{s})
+	metrics.Register(s.metrics, reader{s})
 	return s
 }
 
@@ -135,7 +148,7 @@ func (s *member) startLoops(ctx context.Context, start func(func()), ready chan 
 		}
 	})
 	start(func() { s.keepRaisingLevel(ctx, ready) })
-	start(func() { s.conns.followDescriptors(ctx) })
+	start(func() { s.conns.TrackDescriptors(ctx) })
 	start(func() { s.forgetRemoved(ctx) })
 	start(func() { s.followStore(ctx) })
 	start(func() { s.lessor.run(ctx) })
@@ -153,15 +166,15 @@ func (s *member) startLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { (&quotaKeeper{member: s}).run(ctx) })
 	start(func() { s.compactOld(ctx) })
 	start(func() { s.watchCorruption(ctx) })
-	start(func() { s.slow.run(ctx) })
-	start(func() { s.budget.run(ctx, s.config.Logger) })
+	start(func() { s.slow.Run(ctx) })
+	start(func() { s.budget.Run(ctx, s.config.Logger) })
 }
 
 // propose replicates a command and returns the store's answer to it. The errors it returns are the client's.
 func (s *member) propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
-	command.Caller = callerOf(ctx)
+	command.Caller = authn.CallerOf(ctx)
 	if err := command.Check(s.limits()); err != nil {
-		return nil, storeError(err)
+		return nil, etcdapi.StoreError(err)
 	}
 	if size := proto.Size(request); size > s.config.MaxRequestBytes {
 		s.tellReason(ctx, fmt.Sprintf(TooLarge, strconv.Itoa(size), strconv.Itoa(s.config.MaxRequestBytes)))
@@ -191,18 +204,18 @@ func (s *member) propose(ctx context.Context, request proto.Message, command kv.
 	defer proposed()
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
-	s.metrics.pending.Add(1)
+	s.metrics.Pending.Add(1)
 	result, err := s.proposeForCaller(waiting, command)
-	s.metrics.pending.Add(-1)
+	s.metrics.Pending.Add(-1)
 	if err != nil {
-		s.metrics.failed.Add(1)
-		return nil, proposeError(ctx, err)
+		s.metrics.Failed.Add(1)
+		return nil, etcdapi.ProposeError(ctx, err)
 	}
-	if dropped(result.Value.Err) {
+	if etcdapi.IsDropped(result.Value.Err) {
 		return nil, s.responseDropped(ctx, result.Value.Err)
 	}
 	if result.Value.Err != nil {
-		return nil, storeError(result.Value.Err)
+		return nil, etcdapi.StoreError(result.Value.Err)
 	}
 	return &result.Value, nil
 }

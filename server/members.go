@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -61,7 +62,7 @@ func isLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Lea
 // first started, count only if they contain the address that Raft knows: address and URLs do not change in one
 // step.
 func (s *member) peerURLsOf(m balsa.Member, recorded []string) []string {
-	atAddress := func(u string) bool { return peerAddress(u) == m.Address }
+	atAddress := func(u string) bool { return etcdapi.PeerAddress(u) == m.Address }
 	for _, urls := range [][]string{recorded, s.config.InitialPeerURLs[uint64(m.ID)]} {
 		if slices.ContainsFunc(urls, atAddress) {
 			return s.asSpoken(urls)
@@ -95,7 +96,7 @@ func (r roster) find(id uint64) *pb.Member {
 func (r roster) anyAt(urls []string, id uint64) bool {
 	return slices.ContainsFunc(r.members, func(m *pb.Member) bool {
 		return m.ID != id && slices.ContainsFunc(m.PeerURLs, func(u string) bool {
-			return slices.ContainsFunc(urls, func(o string) bool { return sameURL(u, o) })
+			return slices.ContainsFunc(urls, func(o string) bool { return etcdapi.SamePeerURL(u, o) })
 		})
 	})
 }
@@ -154,7 +155,7 @@ func (s *member) notEnoughStarted(ctx context.Context, now roster) error {
 		why = "too few of the voters would have started; not started yet: " + waiting
 	}
 	s.tellReason(ctx, why)
-	return errNotEnoughStarted
+	return etcdapi.ErrNotEnoughStarted
 }
 
 // without returns the members without id, for Change.Members.
@@ -183,7 +184,7 @@ func (s *member) changeMembers(ctx context.Context, decide func(r roster, again 
 	defer cancel()
 	for again := false; ; again = true {
 		if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-			return readError(ctx, err)
+			return etcdapi.ReadError(ctx, err)
 		}
 		r := s.roster()
 		change, err := decide(r, again)
@@ -203,7 +204,7 @@ func (s *member) changeMembers(ctx context.Context, decide func(r roster, again 
 			if refused != nil {
 				s.tellReason(ctx, refused.Detail)
 			}
-			return changeError(ctx, err)
+			return etcdapi.ChangeError(ctx, err)
 		}
 	}
 }
@@ -229,9 +230,9 @@ func (s *member) awaitMember(ctx context.Context, id uint64, done func(balsa.Mem
 		select {
 		case <-time.After(awaitPause):
 		case <-waiting.Done():
-			return readError(ctx, waiting.Err())
+			return etcdapi.ReadError(ctx, waiting.Err())
 		case <-s.node.Done():
-			return readError(ctx, s.node.Err())
+			return etcdapi.ReadError(ctx, s.node.Err())
 		}
 	}
 }

@@ -267,7 +267,7 @@ func TestChangeDoneAlready(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	stale := func(ctx context.Context, change balsa.Change) error {
-		if err := s.node.node.ChangeMembers(ctx, change); err != nil {
+		if err := s.node.Node.ChangeMembers(ctx, change); err != nil {
 			return err
 		}
 		return &balsa.ChangeError{Reason: balsa.ChangeStale}

@@ -8,48 +8,13 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
-
-// What etcd's messages have no field for travels as metadata of the calls. Clients of etcd neither send nor read
-// it.
-const (
-	// MetadataForce, with the value "true" in a call that changes members, makes the change even if a majority of
-	// the resulting voters does not answer or has not started. It does not help a cluster that has no majority
-	// now.
-	MetadataForce = "balsa-force"
-	// MetadataReplaces, in MemberAdd, is the id, in hexadecimal, of a member that is removed in the same change.
-	MetadataReplaces = "balsa-replaces"
-	// MetadataCatchingUp, in the headers of MemberList and Status, is the id, in hexadecimal, of a member that
-	// becomes a voter as soon as it has caught up. It is there once for each such member.
-	MetadataCatchingUp = "balsa-catching-up"
-	// MetadataVersion, in the headers of MemberList and Status, is Config.Version. A server of etcd does not send
-	// it.
-	MetadataVersion = "balsa-version"
-	// MetadataPeerAddress, in the headers of MemberList and Status, is the address, host:port, at which peers
-	// reach the member that answers, as it was told at its start. When all members have moved, they find each
-	// other by it.
-	MetadataPeerAddress = "balsa-peer-address"
-	// MetadataPending, in the headers of MemberList and Status, says what the current change of the members waits
-	// for.
-	MetadataPending = "balsa-pending"
-	// MetadataLevel, in the headers of Status, is the highest level that the member understands: see Brings. Servers of
-	// 0.1.0 do not send it, and understand level 1.
-	MetadataLevel = "balsa-level"
-	// MetadataLevelInUse, in the headers of Status, is the lowest level that a member must understand to read what
-	// the cluster holds.
-	MetadataLevelInUse = "balsa-level-in-use"
-	// MetadataReason, in the trailer of a call, says more than etcd's error. It is there if a change of the
-	// members was refused, or a request was too large.
-	MetadataReason = "balsa-reason"
-)
-
-// TooLarge is the reason for refusing a request that is too large: its size and the limit.
-const TooLarge = "it has %s bytes, and may have %s"
 
 // forced reports whether the client wants to force a change of the members.
 func forced(ctx context.Context) bool {
@@ -77,7 +42,7 @@ func (s *member) tellChange(ctx context.Context) {
 	md := metadata.Pairs(MetadataVersion, strings.Map(printable, s.config.Version))
 	for _, m := range st.Members {
 		if m.Promoting {
-			md.Append(MetadataCatchingUp, hexID(uint64(m.ID)))
+			md.Append(MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
 		}
 	}
 	if address := s.peerAddress(); address != "" {
@@ -121,11 +86,11 @@ func (s *member) named(text string) string {
 		case err != nil:
 			return found
 		case names[id] != "":
-			return names[id] + " (" + hexID(id) + ")"
+			return names[id] + " (" + etcdapi.HexID(id) + ")"
 		case base == 16:
 			return found // it says all that is known, or is no member: "member added"
 		}
-		return hexID(id)
+		return etcdapi.HexID(id)
 	}))
 }
 

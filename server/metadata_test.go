@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -28,7 +29,7 @@ func TestForce(t *testing.T) {
 	var seen []bool
 	f := func(ctx context.Context, c balsa.Change) error {
 		seen = append(seen, c.Force)
-		return s.node.node.ChangeMembers(ctx, c)
+		return s.node.Node.ChangeMembers(ctx, c)
 	}
 	s.node.change.Store(&f)
 	var trailer metadata.MD
@@ -80,7 +81,7 @@ func TestReplace(t *testing.T) {
 			t.Errorf("%q is replaced", wrong)
 		}
 	}
-	r, err := cluster.MemberAdd(with(t, MetadataReplaces, hexID(three.config.ID)), request)
+	r, err := cluster.MemberAdd(with(t, MetadataReplaces, etcdapi.HexID(three.config.ID)), request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestReplace(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := header.Get(MetadataCatchingUp)
-	if len(got) != 1 || got[0] != hexID(r.Member.ID) || len(header.Get(MetadataPending)) != 1 {
+	if len(got) != 1 || got[0] != etcdapi.HexID(r.Member.ID) || len(header.Get(MetadataPending)) != 1 {
 		t.Errorf("%v", header)
 	}
 	c := testConfig(t)

@@ -5,27 +5,17 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/internal/memory"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
-
-// This file makes every request and response of every method pass through package grpcmem.
-
-// classes has the methods that are not grpcmem.Short.
-var classes = map[string]grpcmem.Class{
-	pb.Watch_Watch_FullMethodName:     grpcmem.Long,
-	"/v3lockpb.Lock/Lock":             grpcmem.Long,
-	"/v3electionpb.Election/Campaign": grpcmem.Long,
-	"/v3electionpb.Election/Observe":  grpcmem.Long,
-	"/grpc.health.v1.Health/Watch":    grpcmem.Long,
-
-	pb.Lease_LeaseKeepAlive_FullMethodName: grpcmem.Vital,
-	"/grpc.health.v1.Health/Check":         grpcmem.Vital,
-}
 
 // meteredRegistrar registers each unary method as a stream with one message in each direction, which is the same on
 // the wire. So the handler decides when grpc-go reads the request, and still runs when it sends the response.
@@ -39,7 +29,7 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 	d := *service
 	d.Methods, d.Streams = nil, append([]grpc.StreamDesc(nil), d.Streams...)
 	for _, m := range service.Streams {
-		r.member.budget.meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
+		r.member.budget.Meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
 	}
 	for _, m := range service.Methods {
 		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: r.member.unary(m.Handler)})
@@ -57,10 +47,11 @@ func (s *interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 		defer of.memory.Leave()
 		response, err := handle(service, of, func(request any) error {
 			err := of.memory.Receive(stream, request.(proto.Message))
-			if shortOfMemory(err) {
-				of.rejected, err = s.budget.explainAs(refusedRequest, err), nil // answerCall counts and audits it
+			if etcdapi.IsShortOfMemory(err) {
+				// answerCall counts and audits it
+				of.rejected, err = s.budget.ClientErrorAs(membudget.RejectedRequest, err), nil
 			}
-			return s.budget.explain(err)
+			return s.budget.ClientError(err)
 		}, intercept)
 		if err != nil {
 			return err
@@ -70,30 +61,27 @@ func (s *interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 }
 
 // encodeResponse charges and encodes the response to a unary call, or returns the client's error.
-func (s *interceptor) encodeResponse(of *callContext, m *method, request, response any) (*grpcmem.Encoded, error) {
+func (s *interceptor) encodeResponse(
+	of *callContext, m *rpcinfo.Method, request, response any,
+) (*grpcmem.Encoded, error) {
 	encoded, err := s.encodeMessage(of, of.memory, response)
-	if shortOfMemory(err) && !m.onlyReads(request) {
+	if etcdapi.IsShortOfMemory(err) && !m.IsReadOnly(request) {
 		return nil, s.responseDropped(of, err)
 	}
-	return encoded, s.budget.explain(err)
-}
-
-func (m *method) onlyReads(request any) bool {
-	r, isTxn := request.(*pb.TxnRequest)
-	return m.effect == reads || isTxn && onlyReads(r)
+	return encoded, s.budget.ClientError(err)
 }
 
 func (s *interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
-	if r, ok := response.(*encodedRange); ok {
-		data, err := r.marshal()
+	if r, ok := response.(*ranges.Response); ok {
+		data, err := r.Marshal()
 		if err != nil {
 			return nil, err
 		}
-		return call.Adopt(data, r.charged)
+		return call.Adopt(data, r.Charged)
 	}
 	m := response.(proto.Message)
-	if overHTTP(ctx) {
-		if err := awaitHeadroom(ctx, copiesOverHTTP*int64(proto.Size(m))); err != nil {
+	if rpcinfo.OverHTTP(ctx) {
+		if err := gateway.AwaitHeadroom(ctx, gateway.CopiesOverHTTP*int64(proto.Size(m))); err != nil {
 			return nil, err
 		}
 	}
@@ -109,36 +97,21 @@ type meteredStream struct {
 
 // RecvMsg implements grpc.ServerStream.
 func (s *meteredStream) RecvMsg(m any) error {
-	return s.member.budget.explainAs(refusedRequest, s.memory.Receive(s.ServerStream, m.(proto.Message)))
+	return s.member.budget.ClientErrorAs(membudget.RejectedRequest, s.memory.Receive(s.ServerStream, m.(proto.Message)))
 }
 
 // SendMsg implements grpc.ServerStream.
 func (s *meteredStream) SendMsg(m any) error {
 	var encoded *grpcmem.Encoded
-	err := awaitResponse(s.Context(), true, func() (err error) {
+	err := membudget.AwaitResponse(s.Context(), true, func() (err error) {
 		encoded, err = s.member.encodeMessage(s.Context(), s.memory, m)
 		return err
 	})
 	if memory.Temporary(err) { // after Unavailable, etcd's clients resume their watches where they were
-		return status.Error(codes.Unavailable, status.Convert(s.member.budget.explain(err)).Message())
+		return status.Error(codes.Unavailable, status.Convert(s.member.budget.ClientError(err)).Message())
 	}
 	if err != nil {
-		return s.member.budget.explain(err)
+		return s.member.budget.ClientError(err)
 	}
 	return s.memory.Send(s.ServerStream, encoded)
-}
-
-// streamWait is how long a stream waits for the memory of a response. Stalled clients are evicted well before that.
-const streamWait = 5 * stalledAfter
-
-// awaitResponse calls charge, which waits for memory.Wait. For a stream it repeats that until streamWait has passed.
-func awaitResponse(ctx context.Context, stream bool, charge func() error) error {
-	err := charge()
-	for waited := memory.Wait; stream && waited < streamWait && memory.Temporary(err); waited += memory.Wait {
-		if ctx.Err() != nil {
-			return memory.ErrClosed
-		}
-		err = charge()
-	}
-	return err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -23,7 +24,7 @@ import (
 
 // setRoom gives the budget a capacity that does not move with the heap of the test process.
 func (s *testServer) setRoom(bytes int64) {
-	s.budget.roomMax.Store(bytes)
+	s.budget.CapacityMax.Store(bytes)
 	for s.budget.Room() != bytes { // a measurement may be in progress
 		s.budget.SetRoom(bytes)
 		time.Sleep(time.Millisecond)
@@ -113,8 +114,8 @@ func TestLargeHeaders(t *testing.T) {
 	if fits, long := get(100<<10), get(grpcmem.HeaderBytesMax); fits != nil || long == nil {
 		t.Errorf("within the bound: %v; beyond it: %v", fits, long)
 	}
-	s.metrics.calls.clientVersions.Range(func(said, _ any) bool {
-		if len(said.(string)) > clientVersionBytesMax {
+	s.metrics.Calls.ClientVersions.Range(func(said, _ any) bool {
+		if len(said.(string)) > metrics.ClientVersionBytesMax {
 			t.Errorf("a label has %d bytes", len(said.(string)))
 		}
 		return true
@@ -136,7 +137,7 @@ func TestWebsocketRequestIsBounded(t *testing.T) {
 		conn.SetReadDeadline(time.Now().Add(patience))
 		return conn
 	}
-	part := bytes.Repeat([]byte("1234567,"), s.gateway.bodyBytesMax/8/4)
+	part := bytes.Repeat([]byte("1234567,"), s.gateway.BodyBytesMax/8/4)
 	for _, path := range []string{"/v3/kv/range", "/v3/watch"} {
 		conn := open(path)
 		conn.WriteMessage(websocket.TextMessage, []byte(`{"unknown":[`))
@@ -214,7 +215,7 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 func TestStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.budget.meter.Streams.SetRoom(1 << 20)
+	s.budget.Meter.Streams.SetRoom(1 << 20)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var err error

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
@@ -196,7 +198,7 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 func TestClientVersionsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	for i := range 2 * clientVersionsMax {
+	for i := range 2 * metrics.ClientVersionsMax {
 		ctx, cancel := context.WithTimeout(
 			metadata.AppendToOutgoingContext(t.Context(), "client-api-version", fmt.Sprint(i)), patience)
 		if _, err := pb.NewMaintenanceClient(s.conn).Status(ctx, &pb.StatusRequest{}); err != nil {
@@ -210,8 +212,9 @@ func TestClientVersionsAreBounded(t *testing.T) {
 			versions, calls = versions+1, calls+v
 		}
 	}
-	if versions != clientVersionsMax+1 || calls != 2*clientVersionsMax {
-		t.Errorf("%v calls of %d versions, not %d of %d", calls, versions, 2*clientVersionsMax, clientVersionsMax+1)
+	if versions != metrics.ClientVersionsMax+1 || calls != 2*metrics.ClientVersionsMax {
+		t.Errorf("%v calls of %d versions, not %d of %d", calls, versions, 2*metrics.ClientVersionsMax,
+			metrics.ClientVersionsMax+1)
 	}
 }
 
@@ -226,10 +229,10 @@ func TestMetricsPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := newMetrics(true)
-	register(m, reader{&member{metrics: m}})
+	m := metrics.New(true)
+	metrics.Register(m, reader{&member{metrics: m}})
 	var want, got []string
-	for _, c := range m.own {
+	for _, c := range m.Own {
 		descs := make(chan *prometheus.Desc, 1000)
 		c.Describe(descs)
 		close(descs)
@@ -263,10 +266,10 @@ func BenchmarkCounted(b *testing.B) {
 	request := benchPut()
 	b.ReportAllocs()
 	for b.Loop() {
-		s.metrics.calls.tapped(ctx, info)
-		counted := s.metrics.calls.begun(pb.KV_Put_FullMethodName)
-		(&interceptor{s.member}).ended(&call{
-			ctx: ctx, method: pb.KV_Put_FullMethodName, request: request, took: time.Millisecond,
+		s.metrics.Calls.Tap(ctx, info)
+		counted := s.metrics.Calls.CallStarted(pb.KV_Put_FullMethodName)
+		(&interceptor{s.member}).ended(&rpcinfo.Call{
+			Ctx: ctx, Method: pb.KV_Put_FullMethodName, Request: request, Took: time.Millisecond,
 		}, counted)
 	}
 }

@@ -8,6 +8,11 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/watch"
 	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -39,7 +44,7 @@ type state struct {
 func (s *member) state() *state {
 	st := &state{
 		member: s, node: s.node.Status(), connections: s.node.Connections(), counts: s.store.Counts(),
-		watches: s.watches.Stats(), size: float64(s.store.Size()), self: hexID(s.config.ID),
+		watches: s.watches.Stats(), size: float64(s.store.Size()), self: etcdapi.HexID(s.config.ID),
 	}
 	st.revision, st.compacted = s.store.Revision()
 	return st
@@ -71,7 +76,7 @@ func readConnections(
 ) reading {
 	return readEach(kind, name, help, func(s *state, emit sink) {
 		for _, c := range s.connections {
-			emit(value(c), hexID(uint64(c.ID)))
+			emit(value(c), etcdapi.HexID(uint64(c.ID)))
 		}
 	}, label)
 }
@@ -80,16 +85,16 @@ func readConnections(
 func readPeers(name, help string, value func(*state, balsa.PeerStatus) float64) reading {
 	return readEach(prometheus.GaugeValue, name, help, func(s *state, emit sink) {
 		for _, p := range s.node.Peers {
-			emit(value(s, p), hexID(uint64(p.ID)))
+			emit(value(s, p), etcdapi.HexID(uint64(p.ID)))
 		}
 	}, "To")
 }
 
 // readDisk makes a reading of the disk, if the system tells.
-func readDisk(g diskGauge) reading {
-	return readEach(prometheus.GaugeValue, g.name, g.help, func(s *state, emit sink) {
-		if r := s.quota.disk.room(); r.known {
-			emit(float64(g.value(r)))
+func readDisk(g resources.DiskGauge) reading {
+	return readEach(prometheus.GaugeValue, g.Name, g.Help, func(s *state, emit sink) {
+		if r := s.quota.disk.Status(); r.Known {
+			emit(float64(g.Value(r)))
 		}
 	})
 }
@@ -101,11 +106,11 @@ func fact(name, help, label string, value func(*state) string) reading {
 
 var readings = []reading{
 	gauge("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.",
-		func(s *state) float64 { return truth(s.node.Leader != 0) }),
+		func(s *state) float64 { return metrics.BoolValue(s.node.Leader != 0) }),
 	gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.",
-		func(s *state) float64 { return truth(s.leads()) }),
+		func(s *state) float64 { return metrics.BoolValue(s.leads()) }),
 	gauge("etcd_server_is_learner", "Whether or not this member is a learner. 1 if is, 0 otherwise.",
-		func(s *state) float64 { return truth(s.view.learner()) }),
+		func(s *state) float64 { return metrics.BoolValue(s.view.learner()) }),
 	counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen.",
 		func(s *state) float64 { return float64(s.node.LeaderChanges) }),
 	gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
@@ -113,26 +118,26 @@ var readings = []reading{
 	gauge("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.",
 		func(s *state) float64 { return float64(s.node.AppliedIndex) }),
 	gauge("etcd_server_proposals_pending", "The current number of pending proposals to commit.",
-		func(s *state) float64 { return float64(s.metrics.pending.Load()) }),
+		func(s *state) float64 { return float64(s.metrics.Pending.Load()) }),
 	counter("etcd_server_proposals_failed_total", "The total number of failed proposals seen.",
-		func(s *state) float64 { return float64(s.metrics.failed.Load()) }),
+		func(s *state) float64 { return float64(s.metrics.Failed.Load()) }),
 	gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
 		func(s *state) float64 { return float64(s.quota.limit) }),
-	readDisk(diskFree),
-	readDisk(diskNeeded),
+	readDisk(resources.DiskFreeGauge),
+	readDisk(resources.DiskNeededGauge),
 	readEach(prometheus.GaugeValue, "etcd_debugging_server_alarms",
 		"Alarms for every member in cluster. 1 for 'server_id' label with current ID. "+
 			"2 for 'alarm_type' label with type of this alarm",
 		func(s *state, emit sink) {
 			for _, a := range s.store.Alarms() {
-				emit(1, hexID(a.Member), pb.AlarmType(a.Type).String())
+				emit(1, etcdapi.HexID(a.Member), pb.AlarmType(a.Type).String())
 			}
 		}, "server_id", "alarm_type"),
 	fact("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.",
 		"server_version", func(*state) string { return EtcdVersion }),
 	fact("etcd_cluster_version",
 		"Which version is running. 1 for 'cluster_version' label with current cluster version", "cluster_version",
-		func(*state) string { return strings.TrimSuffix(clusterVersion, ".0") }),
+		func(*state) string { return strings.TrimSuffix(etcdapi.ClusterVersion, ".0") }),
 	fact("etcd_server_go_version",
 		"Which Go version server is running with. 1 for 'server_go_version' label with current version.",
 		"server_go_version", func(*state) string { return runtime.Version() }),
@@ -148,7 +153,7 @@ var readings = []reading{
 	gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
 		"Total size of the underlying database logically in use in bytes.", func(s *state) float64 { return s.size }),
 	counter("etcd_mvcc_range_total", "Total number of ranges seen by this member.",
-		func(s *state) float64 { return float64(int64(s.counts.Ranges) + s.metrics.pagedRanges.Load()) }),
+		func(s *state) float64 { return float64(int64(s.counts.Ranges) + s.metrics.PagedRanges.Load()) }),
 	counter("etcd_mvcc_put_total", "Total number of puts seen by this member.",
 		func(s *state) float64 { return float64(s.counts.Puts) }),
 	counter("etcd_mvcc_delete_total", "Total number of deletes seen by this member.",
@@ -177,20 +182,20 @@ var readings = []reading{
 	readEach(prometheus.GaugeValue, "etcd_network_known_peers", "The current number of known peers.",
 		func(s *state, emit sink) {
 			for _, m := range s.node.Members {
-				emit(1, s.self, hexID(uint64(m.ID)))
+				emit(1, s.self, etcdapi.HexID(uint64(m.ID)))
 			}
 		}, "Local", "Remote"),
 	readEach(prometheus.GaugeValue, "etcd_network_active_peers", "The current number of active peer connections.",
 		func(s *state, emit sink) {
 			for _, c := range s.connections {
-				emit(truth(c.Connected), s.self, hexID(uint64(c.ID)))
+				emit(metrics.BoolValue(c.Connected), s.self, etcdapi.HexID(uint64(c.ID)))
 			}
 		}, "Local", "Remote"),
 	readEach(prometheus.CounterValue, "etcd_network_disconnected_peers_total",
 		"The total number of disconnected peers.",
 		func(s *state, emit sink) {
 			for _, c := range s.connections {
-				emit(float64(c.Lost), s.self, hexID(uint64(c.ID)))
+				emit(float64(c.Lost), s.self, etcdapi.HexID(uint64(c.ID)))
 			}
 		}, "Local", "Remote"),
 	readConnections(prometheus.CounterValue, "etcd_network_peer_sent_bytes_total",
@@ -206,17 +211,17 @@ var readings = []reading{
 		"The total number of receive failures from peers.", "From",
 		func(c balsa.Connection) float64 { return float64(c.ReceiveFailures) }),
 	readPeers("etcd_network_snapshot_send_inflights_total", "Total number of inflight snapshot sends",
-		func(_ *state, p balsa.PeerStatus) float64 { return truth(p.Snapshot) }),
+		func(_ *state, p balsa.PeerStatus) float64 { return metrics.BoolValue(p.Snapshot) }),
 
 	readEach(prometheus.GaugeValue, "os_fd_used", "The number of used file descriptors.",
 		func(_ *state, emit sink) {
-			if used, ok := openFiles(); ok {
+			if used, ok := resources.OpenFiles(); ok {
 				emit(float64(used))
 			}
 		}),
 	readEach(prometheus.GaugeValue, "os_fd_limit", "The file descriptor limit.",
 		func(_ *state, emit sink) {
-			if limit, ok := openFilesMax(); ok {
+			if limit, ok := resources.OpenFilesMax(); ok {
 				emit(float64(limit))
 			}
 		}),
@@ -225,9 +230,9 @@ var readings = []reading{
 	gauge("balsa_level", "What the store holds can be read by members that understand this level.",
 		func(s *state) float64 { return float64(s.store.Level()) }),
 	gauge("balsa_catching_up", "1 if this member has not yet caught up since it started, 0 otherwise.",
-		func(s *state) float64 { return truth(s.member.node.Behind() != nil) }),
+		func(s *state) float64 { return metrics.BoolValue(s.member.node.Behind() != nil) }),
 	gauge("balsa_memory_limit_bytes", "The bytes of memory that this process keeps to.",
-		func(s *state) float64 { return float64(s.budget.limit) }),
+		func(s *state) float64 { return float64(s.budget.Limit) }),
 	gauge("balsa_memory_held_bytes", "The bytes of memory that requests and answers under way take.",
 		func(s *state) float64 { return float64(s.budget.Held()) }),
 	gauge("balsa_memory_room_bytes", "The bytes of memory that requests and answers under way may take.",
@@ -235,19 +240,19 @@ var readings = []reading{
 	readEach(prometheus.CounterValue, "balsa_memory_refused_total",
 		"The calls that were refused because the memory is short, by what it would have been needed for.",
 		func(s *state, emit sink) {
-			for i, what := range refusalNames {
-				emit(float64(s.budget.refused[i].Load()), what)
+			for i, what := range membudget.RejectionNames {
+				emit(float64(s.budget.Rejected[i].Load()), what)
 			}
 		}, "what"),
 	gauge("balsa_client_connections", "The open connections on all client and metrics listeners.",
-		func(s *state) float64 { open, _ := s.conns.stats(); return float64(open) }),
+		func(s *state) float64 { open, _ := s.conns.Stats(); return float64(open) }),
 	counter("balsa_client_connections_evicted_total", "The client connections closed at the connection limit.",
-		func(s *state) float64 { _, evictions := s.conns.stats(); return float64(evictions) }),
+		func(s *state) float64 { _, evictions := s.conns.Stats(); return float64(evictions) }),
 	readEach(prometheus.CounterValue, "balsa_client_refused_total",
 		"What clients were refused because they had too much of it already.",
 		func(s *state, emit sink) {
-			for i := range s.clients.refused {
-				emit(float64(s.clients.refused[i].Load()), boundTexts[i].label)
+			for i := range s.clients.Rejected {
+				emit(float64(s.clients.Rejected[i].Load()), clientlimit.ResourceInfo[i].Label)
 			}
 		}, "what"),
 	readEach(prometheus.GaugeValue, "balsa_certificate_end_timestamp_seconds",
@@ -259,10 +264,13 @@ var readings = []reading{
 		"1 if that certificate should have been exchanged already, 0 otherwise.",
 		func(s *state, emit sink) {
 			now := time.Now()
-			s.config.firstEnds(func(side string, c *x509.Certificate) { emit(truth(endsSoon(c, now)), side) })
+			s.config.firstEnds(func(side string,
+				c *x509.Certificate) {
+				emit(metrics.BoolValue(endsSoon(c, now)), side)
+			})
 		}, "side"),
 	counter("balsa_audit_missing_total", "The lines that the audit log lacks.",
-		func(s *state) float64 { return float64(s.config.audit.missing()) }),
+		func(s *state) float64 { return float64(s.config.audit.Missing()) }),
 	gauge("balsa_leases", "The number of leases.", func(s *state) float64 { return float64(s.counts.Leases) }),
 	gauge("balsa_log_bytes", "The bytes of the log on disk.",
 		func(s *state) float64 { return float64(s.node.LogBytes) }),
@@ -273,7 +281,7 @@ var readings = []reading{
 		func(s *state) float64 { return float64(s.node.Refused) }),
 	gauge("balsa_peer_unsafe",
 		"1 if others can speak as members though this one has TLS: without TLS, or with any certificate. 0 otherwise.",
-		func(s *state) float64 { return truth(s.node.Unsafe != "") }),
+		func(s *state) float64 { return metrics.BoolValue(s.node.Unsafe != "") }),
 	readPeers("balsa_peer_entries_behind",
 		"How many entries of this leader's log another member does not have on disk yet.",
 		func(s *state, p balsa.PeerStatus) float64 {
@@ -297,7 +305,7 @@ func (r reader) Describe(all chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (r reader) Collect(all chan<- prometheus.Metric) {
 	st := r.state()
-	r.metrics.keepPeers(st.node.Members)
+	r.metrics.KeepPeers(st.node.Members)
 	for i := range readings {
 		r := &readings[i]
 		r.read(st, func(v float64, labels ...string) {

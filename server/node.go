@@ -4,90 +4,25 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"slices"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/lease"
-	"github.com/balsa-raft/balsa/recording"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// node is what the services need of a *balsa.Node[kv.Command, kv.Response].
-type node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
-	Read(ctx context.Context, level balsa.Level) (balsa.Index, error)
-	Behind() error
-	ChangeMembers(ctx context.Context, change balsa.Change) error
-	Transfer(ctx context.Context, to balsa.NodeID) error
-	Status() balsa.Status
-	CompactSoon()
-	Record(ctx context.Context, w io.Writer, o recording.Options) error
-	Connections() []balsa.Connection
-	Done() <-chan struct{}
-	Err() error
-	Close() error
-	// Dial and Listener are for calls between members: see between.
-	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
-	Listener() net.Listener
-}
-
-// store is what the services need of a *kv.Store: reads of what this member has applied.
-type store interface {
-	Range(r kv.RangeRequest) (kv.RangeResponse, error)
-	// RangeContext and ReadTxnContext charge the response to the call's account, and Measure says how much that is.
-	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
-	ReadTxnContext(ctx context.Context, r kv.TxnRequest) (kv.TxnResponse, error)
-	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
-	// Auth returns the users and their rights: see kv.Store.Auth.
-	Auth() *auth.State
-	// Members returns what the members have published, in no particular order.
-	Members() []kv.MemberAttributes
-	// Page reads a range in parts.
-	Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, error)
-	watch.History
-	// Notify puts a token into c, if there is room, after something may have changed.
-	Notify(c chan<- struct{})
-	lease.Store
-	VisitLeaseKeys(id int64, visit func(key string) bool)
-	CountLeaseKeys(id int64) int64
-	// Level says which members can read what the store holds: see levels.
-	Level() int
-	// Hash hashes all that members have to agree on.
-	Hash() uint32
-	// HashKV hashes the keys' history up to a revision, 0 for the latest.
-	HashKV(revision int64) (kv.HashKVResponse, error)
-	// Revisions is the store's whole history as it is now.
-	Revisions() *kv.Revisions
-	// Weigh visits keys, and says what each counts for in Size.
-	Weigh(from, end string, most int, visit func(kv.Weight)) (next string)
-	// Size is about how many bytes the store holds.
-	Size() int64
-	// Alarms returns the alarms that are on, and QuotaAlarms the members whose quota has raised one. AlarmIs says
-	// whether a request would change nothing.
-	Alarms() []kv.Alarm
-	QuotaAlarms() []uint64
-	AlarmIs(r kv.AlarmRequest) bool
-	// Refuses returns the error with which an alarm would answer a command, or nil.
-	Refuses(c kv.Command) error
-	// Trim frees a part of what compactions have made superfluous, and says whether there is more.
-	Trim() bool
-	Counts() kv.Counts
-}
-
 // openNode starts the replicated store that config describes.
-func openNode(ctx context.Context, config Config) (node, store, error) {
+func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store, error) {
 	st, machine, err := openStore(config)
 	if err != nil {
 		return nil, nil, err
 	}
-	st.Observe(config.metrics.applied)
-	config.disk.next = func() int64 { return nextSnapshot(machine) }
+	st.Observe(config.metrics.ObserveApply)
+	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(machine) }
 	if config.OpenStore != nil {
-		config.disk.merges = func() int64 { return min(st.Size(), mergedBytesMax) }
-		config.disk.whole = st.Size
+		config.disk.MergeBytes = func() int64 { return min(st.Size(), mergedBytesMax) }
+		config.disk.FullSnapshotBytes = st.Size
 	}
 	var moved map[balsa.NodeID]string
 	if config.Moved {
@@ -107,7 +42,7 @@ func openNode(ctx context.Context, config Config) (node, store, error) {
 		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
 		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
-		MaySnapshot: config.disk.maySnapshot,
+		MaySnapshot: config.disk.MaySnapshot,
 	}, machine)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(machine))
@@ -119,7 +54,7 @@ func openNode(ctx context.Context, config Config) (node, store, error) {
 func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	if config.OpenStore == nil {
 		st := kv.New()
-		return st, memoryStore{st, levelReporter{st}}, nil
+		return st, memoryStore{st, raftnode.LevelReporter{Store: st}}, nil
 	}
 	disk, err := config.OpenStore()
 	if err != nil {
@@ -130,21 +65,21 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 		return nil, nil, errors.Join(err, disk.Close())
 	}
 	if d, ok := disk.(interface{ KeyMemory() int64 }); ok {
-		config.disk.keyMemory = d.KeyMemory
+		config.disk.KeyMemory = d.KeyMemory
 	}
-	return st.Store, diagnosedStore{st, levelReporter{st.Store}, disk}, nil
+	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, disk}, nil
 }
 
 // memoryStore is a store that keeps its keys in memory.
 type memoryStore struct {
 	*kv.Store
-	levelReporter
+	raftnode.LevelReporter
 }
 
 // diagnosedStore is a store that can name the file that has left it behind the log.
 type diagnosedStore struct {
 	kv.DurableStore
-	levelReporter
+	raftnode.LevelReporter
 	disk kv.Disk
 }
 
@@ -186,7 +121,7 @@ func closeStore(machine balsa.StateMachine[kv.Command, kv.Response]) error {
 
 // progress tells the metrics and the configuration how far the node is.
 func (c Config) progress(p balsa.Progress) {
-	c.metrics.progress(p)
+	c.metrics.ObserveProgress(p)
 	if c.Progress != nil {
 		c.Progress(p)
 	}
@@ -194,16 +129,16 @@ func (c Config) progress(p balsa.Progress) {
 
 // seek returns further addresses at which the other members may be: all of their peer URLs, of which Raft knows
 // one, and what config.Seek finds.
-func (c Config) seek(st store) func(context.Context) []string {
+func (c Config) seek(st raftnode.Store) func(context.Context) []string {
 	return func(ctx context.Context) (places []string) {
 		for _, m := range st.Members() {
 			if m.ID != c.ID {
-				places = append(places, peerAddresses(m.PeerURLs)...)
+				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
 			}
 		}
 		for _, m := range c.Members {
 			if m.ID != c.ID {
-				places = append(places, peerAddresses(m.PeerURLs)...)
+				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
 			}
 		}
 		if c.Seek != nil {

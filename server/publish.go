@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 // The pause before publishing again; it doubles up to the maximum.
@@ -25,8 +26,8 @@ func (s *member) publish(ctx context.Context) bool {
 		err := s.publishOnce(ctx, self)
 		if err == nil {
 			s.config.Logger.Info("published local member to cluster through raft",
-				"local-member-id", hexID(self.ID), "name", self.Name, "client-urls", self.ClientURLs,
-				"cluster-id", hexID(s.node.Status().Cluster))
+				"local-member-id", etcdapi.HexID(self.ID), "name", self.Name, "client-urls", self.ClientURLs,
+				"cluster-id", etcdapi.HexID(s.node.Status().Cluster))
 			return true
 		}
 		s.config.Logger.Log(ctx, slog.LevelDebug, "could not publish local member yet", "error", err)
@@ -93,7 +94,7 @@ func (s *member) recordPeerURLs(ctx context.Context, id uint64, urls []string) e
 	defer cancel()
 	result, err := s.node.Propose(waiting, kv.Command{PeerURLs: &kv.MemberPeerURLs{ID: id, URLs: urls}})
 	if err != nil {
-		return proposeError(ctx, err)
+		return etcdapi.ProposeError(ctx, err)
 	}
 	return result.Value.Err
 }
@@ -115,7 +116,7 @@ func (s *member) atOwnAddress() func(peerURL string) bool {
 			address = m.Address
 		}
 	}
-	return func(u string) bool { return peerAddress(u) == address }
+	return func(u string) bool { return etcdapi.PeerAddress(u) == address }
 }
 
 // movePatience is how long the cluster may take, after a start, to follow a member that has moved.

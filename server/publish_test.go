@@ -10,11 +10,13 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // flakyNode refuses the first proposals.
 type flakyNode struct {
-	node
+	raftnode.Node
 	refuse atomic.Int32
 	calls  atomic.Int32
 }
@@ -24,31 +26,31 @@ func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.
 	if n.refuse.Add(-1) >= 0 {
 		return balsa.Result[kv.Response]{}, balsa.ErrUnknownOutcome
 	}
-	return n.node.Propose(ctx, c)
+	return n.Node.Propose(ctx, c)
 }
 
 // staleStore shows old members until the node has caught up.
 type staleStore struct {
-	store
+	raftnode.Store
 	members  []kv.MemberAttributes
 	caughtUp bool
 }
 
 func (s *staleStore) Members() []kv.MemberAttributes {
 	if s.caughtUp {
-		return s.store.Members()
+		return s.Store.Members()
 	}
 	return s.members
 }
 
 type catchUpNode struct {
-	node
+	raftnode.Node
 	store *staleStore
 }
 
 func (n *catchUpNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
 	n.store.caughtUp = true
-	return n.node.Read(ctx, level)
+	return n.Node.Read(ctx, level)
 }
 
 // TestPublishRetries: a member publishes until it succeeds. A member that has already published does not do it
@@ -64,9 +66,10 @@ func TestPublishRetries(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer inner.Close()
-	n := &flakyNode{node: inner}
+	n := &flakyNode{Node: inner}
 	n.refuse.Store(2)
-	m := &member{config: config.memberConfig(), node: n, store: st, metrics: &metrics{}, levels: newLevels(), timeout: 5e9}
+	m := &member{config: config.memberConfig(), node: n, store: st, metrics: &metrics.Metrics{}, levels: newLevels(),
+		timeout: 5e9}
 	if !m.publish(context.Background()) {
 		t.Fatal("not published")
 	}
@@ -81,7 +84,7 @@ func TestPublishRetries(t *testing.T) {
 		t.Errorf("published again: %d proposals", n.calls.Load())
 	}
 	// A store that has not caught up shows an old name. The read before the look makes it catch up.
-	stale := &staleStore{store: st, members: st.Members()}
+	stale := &staleStore{Store: st, members: st.Members()}
 	other := kv.MemberAttributes{ID: config.ID, Name: "other", ClientURLs: config.AdvertiseClientURLs}
 	if _, err := inner.Propose(context.Background(), kv.Command{Publish: &other}); err != nil {
 		t.Fatal(err)
@@ -125,7 +128,7 @@ func TestFollowerRemovesItself(t *testing.T) {
 	proposed := make(chan kv.Command, 10)
 	f := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		proposed <- c
-		return follower.node.node.Propose(ctx, c)
+		return follower.node.Node.Propose(ctx, c)
 	}
 	follower.node.propose.Store(&f)
 	got := (caller{t, follower.conn}).call("MemberRemove", fmt.Sprintf("ID: %d", follower.config.ID))

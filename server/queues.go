@@ -6,6 +6,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/concurrency"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -27,19 +29,20 @@ var _ concurrency.Cluster = (*queues)(nil)
 
 func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
 	memory.Of(ctx).Keep(0) // what the call has read before is garbage, and the wait may last for hours
-	bytes, waits := watchStreamBytes+watcherCost(r.Key, r.RangeEnd), stall{watchMemory: q.watchMemory}
-	if err := q.watchMemory.addWatcher(bytes); err != nil {
+	bytes, waits := membudget.WatchStreamBytes+membudget.WatcherCost(r.Key, r.RangeEnd),
+		membudget.Stall{WatchMemory: q.watchMemory}
+	if err := q.watchMemory.AddWatcher(bytes); err != nil {
 		return err
 	}
-	defer q.watchMemory.removeWatcher(bytes)
+	defer q.watchMemory.RemoveWatcher(bytes)
 	stream := q.watches.NewStream(q.config.MaxRequestBytes)
 	defer stream.Close()
 	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
 		return err
 	}
 	for {
-		next, ok, again, err := waits.next(stream)
-		for ; ok; next, ok, again, err = waits.next(stream) {
+		next, ok, again, err := waits.Next(stream)
+		for ; ok; next, ok, again, err = waits.Next(stream) {
 			if next.Compacted != 0 {
 				return concurrency.ErrCompacted
 			}
@@ -121,9 +124,9 @@ func queueError(ctx context.Context, err error) error {
 		if _, ours := status.FromError(context.Cause(ctx)); ours { // this member has ended it
 			return context.Cause(ctx)
 		}
-		return contextError(ctx)
+		return etcdapi.ContextError(ctx)
 	}
-	if isMemoryError(err) {
+	if etcdapi.IsMemoryError(err) {
 		return err
 	}
 	return status.Error(codes.Unknown, rpctypes.ErrorDesc(err))
@@ -133,7 +136,7 @@ func queueError(ctx context.Context, err error) error {
 func queueMethod[Request, Response any](
 	s *queues, service, name string, handle func(context.Context, *Request) (*Response, error),
 ) grpc.MethodDesc {
-	return ownMethod(service, name, func(ctx context.Context, r *Request) (*Response, error) {
+	return etcdapi.UnaryMethod(service, name, func(ctx context.Context, r *Request) (*Response, error) {
 		return inQueue(ctx, s, r, handle)
 	})
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
@@ -22,9 +24,9 @@ import (
 
 // quota is this member's limit. A quotaKeeper raises and ends the alarm.
 type quota struct {
-	limit    int64 // in bytes, never 0
-	none     bool  // nothing is refused
-	disk     *disk // its room is a limit as well
+	limit    int64           // in bytes, never 0
+	none     bool            // nothing is refused
+	disk     *resources.Disk // its room is a limit as well
 	refusals chan chan struct{}
 }
 
@@ -51,7 +53,7 @@ const warnAgainBelow = 5
 
 // newQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
 func newQuota(configured, memory int64) *quota {
-	q := &quota{limit: configured, disk: &disk{}, refusals: make(chan chan struct{})}
+	q := &quota{limit: configured, disk: &resources.Disk{}, refusals: make(chan chan struct{})}
 	switch {
 	case configured < 0:
 		q.limit, q.none = memory, true
@@ -73,13 +75,13 @@ func (c memberConfig) quota() *quota {
 
 // diskQuota is newQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
 // diskKeeper watches.
-func diskQuota(configured int64, d *disk) *quota {
+func diskQuota(configured int64, d *resources.Disk) *quota {
 	if configured > 0 {
 		return newQuota(configured, 0)
 	}
 	q := newQuota(-1, math.MaxInt64)
-	if space, err := d.measure(d.dir); err == nil {
-		q.limit = space.total
+	if space, err := d.Measure(d.Dir); err == nil {
+		q.limit = space.Total
 	}
 	return q
 }
@@ -97,9 +99,9 @@ func (s *member) mayWrite(ctx context.Context, command kv.Command) error {
 		if growth == 0 {
 			return true
 		}
-		room := s.quota.disk.room()
-		room.needs += kept // the disk's reserve is for writes of the size of a request
-		return s.quota.fits(s.store.Size()+growth) && !room.isShort()
+		room := s.quota.disk.Status()
+		room.Needs += kept // the disk's reserve is for writes of the size of a request
+		return s.quota.fits(s.store.Size()+growth) && !room.IsInsufficient()
 	}
 	if s.store.Refuses(command) == nil && fits() {
 		return nil
@@ -108,10 +110,10 @@ func (s *member) mayWrite(ctx context.Context, command kv.Command) error {
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	if err := s.store.Refuses(command); err != nil {
-		return storeError(err)
+		return etcdapi.StoreError(err)
 	}
 	if fits() {
 		return nil
@@ -237,10 +239,10 @@ func (k *quotaKeeper) own() kv.AlarmRequest {
 // ends the alarm when there is room. A learner counts for nothing, and stops nobody.
 func (k *quotaKeeper) keepOwn(ctx context.Context) {
 	fits := func() bool {
-		return k.view.learner() || k.quota.fits(k.store.Size()) && !k.quota.disk.look().isShort()
+		return k.view.learner() || k.quota.fits(k.store.Size()) && !k.quota.disk.Refresh().IsInsufficient()
 	}
 	hasRoom := func() bool {
-		return k.view.learner() || k.quota.hasRoom(k.store.Size()) && k.quota.disk.look().isAmple()
+		return k.view.learner() || k.quota.hasRoom(k.store.Size()) && k.quota.disk.Refresh().IsAmple()
 	}
 	raised := slices.Contains(k.store.QuotaAlarms(), k.config.ID)
 	switch {
@@ -277,8 +279,8 @@ func (k *quotaKeeper) raise(ctx context.Context) {
 	alone := "the store of this member is full, and it takes no writes that make it grow. " +
 		"The others could not be told"
 	details := []any{"size-bytes", k.store.Size(), "quota-bytes", k.quota.limit}
-	if r := k.quota.disk.room(); r.isShort() {
-		what, alone, details = diskIsShort, diskIsShortAlone, r.details()
+	if r := k.quota.disk.Status(); r.IsInsufficient() {
+		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
 	}
 	if err := k.setAlarm(ctx, alarm); err != nil {
 		k.raiseAfter = time.Now().Add(raiseAgainAfter)
@@ -292,10 +294,10 @@ func (k *quotaKeeper) end(ctx context.Context, member uint64, why string) {
 	alarm := k.own()
 	alarm.Member, alarm.Off = member, true
 	if err := k.setAlarm(ctx, alarm); err != nil {
-		k.config.Logger.Debug("an alarm is ended later", "member-id", hexID(member), "error", err)
+		k.config.Logger.Debug("an alarm is ended later", "member-id", etcdapi.HexID(member), "error", err)
 		return
 	}
-	k.config.Logger.Info("the alarm NOSPACE has ended: "+why, "member-id", hexID(member))
+	k.config.Logger.Info("the alarm NOSPACE has ended: "+why, "member-id", etcdapi.HexID(member))
 }
 
 // endOthers ends, on the leader, the alarms of quotas whose members are removed, or have been silent for long. If

@@ -18,13 +18,15 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // ownNode is a node that applies what is proposed to its own store at once.
 type ownNode struct {
-	node
+	raftnode.Node
 	st     *kv.Store
 	status atomic.Pointer[balsa.Status]
 	fails  error
@@ -310,7 +312,7 @@ func TestQuotaLimit(t *testing.T) {
 			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
 		}
 	}
-	if n := memoryBytes(); n < 64<<20 || n == math.MaxInt64 {
+	if n := resources.MemoryBytes(); n < 64<<20 || n == math.MaxInt64 {
 		t.Errorf("this process may use %d bytes", n)
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/requests"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -14,10 +17,10 @@ import (
 // All parts are of one revision. If that revision is compacted meanwhile, the call fails.
 func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	ctx := stream.Context()
-	s.requests.add(r.Key, false) // member.ended does not see the requests of calls that last
+	s.requests.Add(r.Key, false) // member.ended does not see the requests of calls that last
 	request := requests.Range(r)
 	if err := request.Check(); err != nil {
-		return storeError(err)
+		return etcdapi.StoreError(err)
 	}
 	if err := checkStreamable(&request); err != nil {
 		return err
@@ -33,7 +36,7 @@ func (s *kvService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 			return err
 		}
 		defer done()
-		whole := &pb.RangeResponse{Kvs: keyValues(got.KVs), More: got.More, Count: got.Count}
+		whole := &pb.RangeResponse{Kvs: etcdapi.KeyValues(got.KVs), More: got.More, Count: got.Count}
 		whole.Header = s.view.fill(&pb.ResponseHeader{}, got.Revision)
 		return stream.Send(&pb.RangeStreamResponse{RangeResponse: whole})
 	}
@@ -52,7 +55,7 @@ func checkStreamable(r *kv.RangeRequest) error {
 }
 
 // streamBytes is what a stream holds: one part that is sent, and one that is made meanwhile.
-const streamBytes = 2 * partBytes
+const streamBytes = 2 * ranges.PartBytes
 
 func (s *kvService) sendParts(
 	request kv.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse],
@@ -63,35 +66,35 @@ func (s *kvService) sendParts(
 		return err
 	}
 	defer done()
-	s.metrics.pagedRanges.Add(1)
-	pages := newPager(ctx, s.store, request)
-	kvs, err := pages.next(pageBytes)
+	s.metrics.PagedRanges.Add(1)
+	pages := ranges.NewPager(ctx, s.store, request)
+	kvs, err := pages.Next(ranges.PageBytes)
 	if err != nil {
-		return clientError(err)
+		return etcdapi.ClientError(err)
 	}
-	p := &parts{pages: pages, kvs: kvs}
+	p := &ranges.Encoder{Pages: pages, KVs: kvs}
 	for {
-		part := &encodedRange{rest: &pb.RangeResponse{}, inStream: true}
+		part := &ranges.Response{Rest: &pb.RangeResponse{}, InStream: true}
 		// A stream that has begun waits longer for memory than a new call.
-		need := int64(max(partBytes, spaceFor(p.kvs)))
-		err := awaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, need) })
+		need := int64(max(ranges.PartBytes, ranges.SpaceFor(p.KVs)))
+		err := membudget.AwaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, need) })
 		if err == nil {
 			err = s.encodePart(ctx, p, part)
 		}
 		if err != nil {
-			return clientError(err)
+			return etcdapi.ClientError(err)
 		}
-		if len(p.kvs) > 0 {
+		if len(p.KVs) > 0 {
 			if err := stream.SendMsg(part); err != nil {
 				return err
 			}
 			continue
 		}
-		if part.rest.Count, err = s.countAll(pages); err != nil {
-			return storeError(err)
+		if part.Rest.Count, err = s.countAll(pages); err != nil {
+			return etcdapi.StoreError(err)
 		}
-		part.rest.More = pages.more
-		part.rest.Header = s.view.fill(&pb.ResponseHeader{}, pages.revision)
+		part.Rest.More = pages.More
+		part.Rest.Header = s.view.fill(&pb.ResponseHeader{}, pages.Revision)
 		return stream.SendMsg(part)
 	}
 }

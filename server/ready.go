@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,8 +32,8 @@ func (s *member) ready(ctx context.Context, serializable bool) error {
 	waiting, cancel := s.deadline(ctx)
 	defer cancel()
 	if _, err := s.node.Read(waiting, balsa.Linearizable); err != nil {
-		s.metrics.readFailed(err)
-		return readError(ctx, err)
+		s.metrics.ReadFailed(err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	agreed(ctx)
 	return nil
@@ -58,7 +59,7 @@ const statusWait = 4 * time.Second
 // awaitStart waits, for statusWait after the start, until this member has all that it ever served. Clients take
 // the revision in its status for the newest one, and would see it go back.
 func (s *member) awaitStart(ctx context.Context) error {
-	left := time.Until(s.metrics.start.Add(statusWait))
+	left := time.Until(s.metrics.Start.Add(statusWait))
 	if left <= 0 || s.node.Behind() == nil {
 		return nil
 	}
@@ -66,7 +67,7 @@ func (s *member) awaitStart(ctx context.Context) error {
 	defer cancel()
 	_, _ = s.node.Read(waiting, balsa.Monotonic) // if this fails, the status gives the reason
 	if ctx.Err() != nil {
-		return contextError(ctx)
+		return etcdapi.ContextError(ctx)
 	}
 	return nil
 }
@@ -82,7 +83,7 @@ func (s *member) awaitCaughtUp(ctx context.Context) error {
 	defer cancel()
 	_, err := s.node.Read(waiting, balsa.Monotonic)
 	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
-		return readError(ctx, err)
+		return etcdapi.ReadError(ctx, err)
 	}
 	if why := s.node.Behind(); err != nil && why != nil { // otherwise it has caught up at the last moment
 		return status.Error(code, why.Error())

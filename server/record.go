@@ -6,14 +6,13 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/recording"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
-
-// recordMethod needs caughtUp: a member that has just started may not know yet that authentication is on.
-const recordMethod = "/balsa.usage.Recorder/Record"
 
 // recorderService sends recordings of this member to "balsa record".
 type recorderService struct{ *member }
@@ -35,7 +34,7 @@ func (s recorderService) record(stream grpc.ServerStream) error {
 		return err
 	}
 	defer done()
-	s.config.Logger.Info("a client records this member", "client", callerAddress(ctx), "values", !q.NoValues)
+	s.config.Logger.Info("a client records this member", "client", rpcinfo.ClientAddress(ctx), "values", !q.NoValues)
 	// The cause becomes the last words of the recording, which are for people.
 	running, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
@@ -61,7 +60,7 @@ type recordWriter struct {
 
 func (w recordWriter) Write(b []byte) (int, error) {
 	ctx := w.stream.Context()
-	if err := w.stillMay(ctx, methods[recordMethod], nil, nil, identityOf(ctx)); err != nil {
+	if err := w.stillMay(ctx, rpcinfo.Methods[rpcinfo.RecordMethod], nil, nil, authn.IdentityOf(ctx)); err != nil {
 		return 0, err
 	}
 	for data := range slices.Chunk(b, snapshotBlobBytes) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -18,7 +19,7 @@ func (s *testServer) recordAs(t *testing.T, token string, noValues bool) (rest f
 	if token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "token", token)
 	}
-	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, recordMethod)
+	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, rpcinfo.RecordMethod)
 	if err != nil {
 		t.Fatal(err)
 	}

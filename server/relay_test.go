@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -62,10 +63,11 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 	}
 	create(t, second, "k")
 	_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("a")})
-	expectRefused(t, s, ofStreams, err) // which names the client's address
+	expectRefused(t, s, clientlimit.Streams, err) // which names the client's address
 	cancel()
 	eventually(t, "the cancelled watches to end", func() bool {
-		return s.clients.get(clientName{address: "127.0.0.1"}, ofAnswers).held[ofStreams].Load() == 0
+		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+			clientlimit.ResponseBytes).Held[clientlimit.Streams].Load() == 0
 	})
 	s.withUsers(t)
 	if got := (caller{t, conn}).call("Range", `key:"a"`); got != denied { // without the certificate: unknown
@@ -74,9 +76,9 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 	conn.Close()
 	s.conn.Close()
 	eventually(t, "the budget to be empty", func() bool {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return s.conns.bytes == 0 && s.conns.streamBytes == 0
+		s.conns.Mu.Lock()
+		defer s.conns.Mu.Unlock()
+		return s.conns.Bytes == 0 && s.conns.StreamBytes == 0
 	})
 }
 

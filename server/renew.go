@@ -8,9 +8,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 )
 
 // Leases are renewed by the member that keeps them. That is the leader or, until it has taken over, the leader
@@ -113,7 +114,7 @@ func (s *member) askAgain(ctx, waiting context.Context, pause time.Duration) err
 		return rpctypes.ErrGRPCStopped
 	case <-waiting.Done():
 	}
-	if ended := contextError(ctx); ended != nil {
+	if ended := etcdapi.ContextError(ctx); ended != nil {
 		return ended
 	}
 	if !s.view.hasLeader() {
@@ -122,19 +123,13 @@ func (s *member) askAgain(ctx, waiting context.Context, pause time.Duration) err
 	return rpctypes.ErrGRPCTimeout
 }
 
-// peers are the other members.
-type peers interface {
-	// conn returns a connection to another member's services for members, which is not the caller's to close.
-	conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
-}
-
 // passer passes renewals on to the leader, in etcd's own messages. Renewals that wait at the same time go
 // together. Only the goroutine of run sends them.
 type passer struct {
 	renewalQueue
 	view     *view
-	store    store
-	peers    peers
+	store    raftnode.Store
+	peers    raftnode.Peers
 	patience time.Duration // how long the renewals that go together wait for their answers
 
 	// Owned by run.
@@ -155,7 +150,7 @@ const (
 
 var errNoLeaderToAsk = errors.New("server: there is no leader to ask")
 
-func newPasser(config memberConfig, v *view, st store, p peers) *passer {
+func newPasser(config memberConfig, v *view, st raftnode.Store, p raftnode.Peers) *passer {
 	return &passer{
 		renewalQueue: newRenewalQueue(), view: v, store: st, peers: p,
 		patience: 2 * config.ElectionTimeout, hangUp: func() {},
@@ -245,7 +240,7 @@ func (p *passer) dial(ctx context.Context) error {
 	}
 	p.hangUp()
 	p.leader = 0
-	conn, err := p.peers.conn(balsa.NodeID(leader))
+	conn, err := p.peers.Conn(balsa.NodeID(leader))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 )
@@ -26,12 +28,13 @@ func saysOff(ctx context.Context) bool {
 // have been let in too early.
 func (s *member) renewFor(ctx context.Context, ids []int64) ([]int64, error) {
 	ttls, err := s.renew(ctx, ids)
-	if err != nil || identityOf(ctx) != nil {
+	if err != nil || authn.IdentityOf(ctx) != nil {
 		return ttls, err
 	}
 	for _, id := range ids {
 		request := &pb.LeaseKeepAliveRequest{ID: id}
-		if err := s.stillMay(ctx, methods[pb.Lease_LeaseKeepAlive_FullMethodName], request, nil, nil); err != nil {
+		if err := s.stillMay(ctx, rpcinfo.Methods[pb.Lease_LeaseKeepAlive_FullMethodName], request, nil,
+			nil); err != nil {
 			return nil, err
 		}
 	}

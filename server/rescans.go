@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -70,7 +72,7 @@ func (s *member) checkRescans(ctx context.Context, t *kv.TxnRequest) error {
 			"transaction overlap, and would scan more than %d keys again while other writes wait: nothing was "+
 			"written, use fewer or narrower ranges", rescansMax)
 	}
-	return contextError(ctx)
+	return etcdapi.ContextError(ctx)
 }
 
 // walk counts the operations that scan, in both branches. With record it adds their edges, and those of puts.
@@ -101,7 +103,8 @@ func (w *sweep) walk(t *kv.TxnRequest, record bool) {
 // scansAll reports whether a read may visit many more keys than it returns. What it returns is bounded by memory, and a
 // disk counts the current keys without a scan.
 func (w *sweep) scansAll(r *kv.RangeRequest) bool {
-	return len(r.RangeEnd) > 0 && (!w.onDisk || r.Revision > 0 || filters(r) || !r.CountOnly && !inOrder(r))
+	return len(r.RangeEnd) > 0 && (!w.onDisk || r.Revision > 0 || ranges.HasFilters(r) || !r.CountOnly &&
+		!ranges.InKeyOrder(r))
 }
 
 func (w *sweep) scan(key, rangeEnd []byte, values, record bool) {

@@ -11,6 +11,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -34,7 +36,7 @@ func nestedOps(n int, op *pb.RequestOp) []*pb.RequestOp {
 // withRoom returns the server's KV service with a budget of its own, and the context of a call with that budget.
 func (s *testServer) withRoom(t *testing.T, room int64) (*kvService, context.Context) {
 	m, account := *s.member, &memory.Account{}
-	m.budget = &budget{}
+	m.budget = &membudget.Budget{}
 	m.budget.SetRoom(room)
 	account.Open(&m.budget.Budget)
 	return &kvService{member: &m}, memory.With(t.Context(), account)
@@ -53,7 +55,7 @@ func TestLargeResponseOfASmallWrite(t *testing.T) {
 		service, ctx := s.withRoom(t, 32<<20)
 		gets := nestedOps(32, rangeRequestOp(&pb.RangeRequest{Key: []byte(key)}))
 		_, err := service.Txn(ctx, &pb.TxnRequest{Success: slices.Insert(gets, 0, putRequestOp("new", value))})
-		if err = s.budget.explain(err); status.Code(err) != codes.ResourceExhausted ||
+		if err = s.budget.ClientError(err); status.Code(err) != codes.ResourceExhausted ||
 			!strings.Contains(err.Error(), "--memory") {
 			t.Errorf("gets of %s: %v", key, err)
 		}
@@ -64,7 +66,7 @@ func TestLargeResponseOfASmallWrite(t *testing.T) {
 }
 
 // unmeasured is a store whose keys are all written between the dry run and the command.
-type unmeasured struct{ store }
+type unmeasured struct{ raftnode.Store }
 
 func (unmeasured) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
 
@@ -86,7 +88,7 @@ func TestKeptValuesCountForTheQuota(t *testing.T) {
 	t.Parallel()
 	config := testConfig(t)
 	config.QuotaBackendBytes = 150 << 10
-	client := pb.NewKVClient(openOver(t, config, func(st store) store { return st }).conn)
+	client := pb.NewKVClient(openOver(t, config, func(st raftnode.Store) raftnode.Store { return st }).conn)
 	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 100<<10)}); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -19,24 +22,18 @@ import (
 // majority would hold Close up for the whole request timeout.
 const closeGrace = time.Second
 
-// httpIdleTimeout is how long a connection of HTTP/1 may wait for its next request.
-const httpIdleTimeout = 2 * time.Minute
-
-// headerBytesMax bounds the header of a request over HTTP/1.
-const headerBytesMax = 64 << 10
-
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
 	config    Config
 	member    *member
 	grpc      *grpc.Server
-	between   *between
+	between   *raftnode.PeerTransport
 	health    *health.Server
-	gateway   *gateway
+	gateway   *gateway.Gateway
 	http      *http.Server // for clients
 	probes    *http.Server // for Config.ListenHTTP
-	sniffers  []*sniffer
-	strangers *strangers
+	sniffers  []*listener.Mux
+	strangers *listener.Rejections
 
 	ready  chan struct{} // closed once the member is published
 	stop   context.CancelFunc
@@ -52,7 +49,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkDescriptorLimit(descriptorLimit()); err != nil {
+	if err := listener.CheckDescriptorLimit(listener.DescriptorLimit()); err != nil {
 		return nil, err
 	}
 	if err := config.checkDisk(); err != nil {
@@ -63,31 +60,31 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		return nil, err
 	}
 	if len(config.AdvertiseClientURLs) == 0 {
-		for _, d := range ds.clients {
-			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.urls()...)
+		for _, d := range ds.Clients {
+			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.URLs()...)
 		}
 	}
 	if err := config.checkAuditLog(); err != nil {
-		ds.close()
+		ds.Close()
 		return nil, err
 	}
 	n, st, err := openNode(ctx, config)
 	if err != nil {
-		ds.close()
+		ds.Close()
 		return nil, err
 	}
 	if err := config.openAudit(); err != nil {
-		ds.close()
+		ds.Close()
 		return nil, errors.Join(err, n.Close())
 	}
 	s := newServer(config, n, st)
 	if config.InitialCorruptCheck {
 		if err := s.member.compareAtStart(ctx); err != nil {
-			ds.close()
+			ds.Close()
 			s.member.node.Close()
-			s.between.close()
-			s.gateway.close()
-			s.config.audit.close()
+			s.between.Close()
+			s.gateway.Close()
+			s.config.audit.Close()
 			s.wait.Wait()
 			return nil, err
 		}
@@ -96,49 +93,49 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 }
 
 // newServer starts the services for other members, over a node that runs. It owns the node from here on.
-func newServer(config Config, n node, st store) *Server {
+func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	if err := removeSnapshot(config.Dir); err != nil {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
 	s := &Server{
-		config: config, between: newBetween(n), health: health.NewServer(), ready: make(chan struct{}),
-		strangers: &strangers{logger: config.Logger, all: config.metrics.strangers},
+		config: config, between: raftnode.NewPeerTransport(n), health: health.NewServer(), ready: make(chan struct{}),
+		strangers: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
 	s.member = newMember(config.memberConfig(), n, st, s.between, s.start)
-	s.gateway = newGateway(s.member.budget, s.member.clients, config.MaxRequestBytes)
+	s.gateway = gateway.New(s.member.budget, s.member.clients, config.MaxRequestBytes)
 	registerPeerServices(s.between, s.member)
-	s.start(s.between.serve)
+	s.start(s.between.Serve)
 	return s
 }
 
 // closedOnce is a node that a member can close when it leaves, and the server again.
 type closedOnce struct {
-	node
+	raftnode.Node
 	close func() error
 }
 
 func (n closedOnce) Close() error { return n.close() }
 
 // serve starts the services for clients. It owns the doors from here on.
-func (s *Server) serve(ds doors) *Server {
+func (s *Server) serve(ds listener.Set) *Server {
 	c := s.config
 	s.grpc = newGRPC(s.member, grpcOptions{
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
 		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
 	}, s.health, s.start)
 	options := httpOptions{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
-	clients, probes := httpHandlers(s.member, s.gateway, options, ds.clientHTTP)
-	s.http, s.probes = newHTTP(clients, s.strangers), newHTTP(probes, s.strangers)
-	s.start(func() { s.grpc.Serve(s.gateway.calls) })
-	for _, d := range ds.clients {
-		s.serveClients(s.member.conns.guard(d, s.member.clients))
+	clients, probes := httpHandlers(s.member, s.gateway, options, ds.ClientHTTP)
+	s.http, s.probes = listener.NewHTTP(clients, s.strangers), listener.NewHTTP(probes, s.strangers)
+	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
+	for _, d := range ds.Clients {
+		s.serveClients(s.member.conns.Guard(d, s.member.clients))
 	}
-	for _, d := range ds.clientHTTP {
-		s.serveHTTP(s.http, s.member.conns.guard(d, s.member.clients))
+	for _, d := range ds.ClientHTTP {
+		s.serveHTTP(s.http, s.member.conns.Guard(d, s.member.clients))
 	}
-	for _, d := range ds.probes {
-		s.serveHTTP(s.probes, s.member.conns.guard(d, nil))
+	for _, d := range ds.Probes {
+		s.serveHTTP(s.probes, s.member.conns.Guard(d, nil))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
@@ -147,38 +144,25 @@ func (s *Server) serve(ds doors) *Server {
 	return s
 }
 
-func (s *Server) serveClients(d door) {
-	sn := newSniffer(d, s.strangers)
+func (s *Server) serveClients(d listener.Listener) {
+	sn := listener.NewMux(d, s.strangers)
 	s.sniffers = append(s.sniffers, sn)
-	s.start(func() { s.grpc.Serve(sn.grpc) })
-	s.start(func() { s.http.Serve(sn.http) })
+	s.start(func() { s.grpc.Serve(sn.GRPC) })
+	s.start(func() { s.http.Serve(sn.HTTP) })
 	s.start(func() {
-		if err := sn.serve(); err != nil {
+		if err := sn.Serve(); err != nil {
 			s.config.Logger.Error("stopped accepting clients; restart this member",
 				"address", d.Addr().String(), "error", err)
 		}
 	})
 	s.config.Logger.Info("serving client traffic", "address", d.Addr().String(), "traffic", "grpc+http",
-		"tls", d.secure != nil)
+		"tls", d.TLS != nil)
 }
 
-func (s *Server) serveHTTP(h *http.Server, d door) {
-	s.start(func() { h.Serve(d.http(s.strangers)) })
+func (s *Server) serveHTTP(h *http.Server, d listener.Listener) {
+	s.start(func() { h.Serve(d.HTTP(s.strangers)) })
 	s.config.Logger.Info("serving client traffic", "address", d.Addr().String(), "traffic", "http",
-		"tls", d.secure != nil)
-}
-
-func newHTTP(h http.Handler, strangers *strangers) *http.Server {
-	protocols := onlyHTTP2()
-	protocols.SetHTTP1(true)
-	return &http.Server{
-		Protocols: protocols, HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
-			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
-		},
-		Handler: withConn(h), ConnContext: rememberConn, ErrorLog: strangers.httpLog(),
-		ReadHeaderTimeout: sniffTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: headerBytesMax,
-	}
+		"tls", d.TLS != nil)
 }
 
 // start runs f for the server; Close waits for it.
@@ -205,7 +189,7 @@ func (s *Server) watchNode(ctx context.Context) {
 func (s *Server) Addrs() []net.Addr {
 	var out []net.Addr
 	for _, sn := range s.sniffers {
-		out = append(out, sn.door.Addr())
+		out = append(out, sn.Listener.Addr())
 	}
 	return out
 }
@@ -234,7 +218,7 @@ func (s *Server) Done() <-chan struct{} { return s.member.node.Done() }
 // while it runs.
 func (s *Server) Err() error {
 	err := s.member.node.Err()
-	if left := s.member.quota.disk.left.Load(); left != nil && err != nil {
+	if left := s.member.quota.disk.Stopped.Load(); left != nil && err != nil {
 		return left
 	}
 	return err
@@ -259,7 +243,7 @@ func (s *Server) Close() error {
 			s.grpc.GracefulStop()
 			// Calls over HTTP end with those over gRPC. This lets their answers out.
 			if s.http.Shutdown(grace) == nil {
-				s.gateway.websockets.Wait()
+				s.gateway.Websockets.Wait()
 			}
 			close(ended)
 		})
@@ -269,14 +253,14 @@ func (s *Server) Close() error {
 		}
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 		err := s.member.node.Close()
-		s.member.conns.closeAll()
+		s.member.conns.CloseAll()
 		s.grpc.Stop()
-		s.between.close()
-		s.gateway.close()
+		s.between.Close()
+		s.gateway.Close()
 		s.http.Close()
 		s.probes.Close()
 		s.wait.Wait()
-		s.config.audit.close()
+		s.config.audit.Close()
 		if err != nil && !errors.Is(err, balsa.ErrClosed) {
 			s.result = err
 		}
@@ -299,5 +283,5 @@ func (s *Server) handOver() {
 
 // Calls answers the calls below /v3/ as the clients' port does, for pages that a program serves elsewhere.
 func (s *Server) Calls() http.Handler {
-	return timeBodies(s.gateway.handler, bodyTimeout)
+	return listener.TimeBodies(s.gateway.Handler, listener.BodyTimeout)
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -46,7 +48,7 @@ func (l testLog) Write(b []byte) (int, error) {
 
 // faultyNode is a node whose calls a test can replace.
 type faultyNode struct {
-	node
+	raftnode.Node
 	propose atomic.Pointer[func(context.Context, kv.Command) (balsa.Result[kv.Response], error)]
 	read    atomic.Pointer[func(context.Context) error]
 	change  atomic.Pointer[func(context.Context, balsa.Change) error]
@@ -60,12 +62,12 @@ func (n *faultyNode) Behind() error {
 	if why := n.behind.Load(); why != nil {
 		return *why
 	}
-	return n.node.Behind()
+	return n.Node.Behind()
 }
 
 // A test may call Close before the server does.
 func (n *faultyNode) Close() (err error) {
-	n.close.Do(func() { err = n.node.Close() })
+	n.close.Do(func() { err = n.Node.Close() })
 	return err
 }
 
@@ -73,7 +75,7 @@ func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv
 	if f := n.propose.Load(); f != nil {
 		return (*f)(ctx, c)
 	}
-	return n.node.Propose(ctx, c)
+	return n.Node.Propose(ctx, c)
 }
 
 func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
@@ -82,7 +84,7 @@ func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, 
 			return 0, err
 		}
 	}
-	return n.node.Read(ctx, level)
+	return n.Node.Read(ctx, level)
 }
 
 func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
@@ -91,18 +93,18 @@ func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
 			return err
 		}
 	}
-	return n.node.ChangeMembers(ctx, c)
+	return n.Node.ChangeMembers(ctx, c)
 }
 
 func (n *faultyNode) Transfer(ctx context.Context, to balsa.NodeID) error {
 	if f := n.lead.Load(); f != nil {
 		return (*f)(to)
 	}
-	return n.node.Transfer(ctx, to)
+	return n.Node.Transfer(ctx, to)
 }
 
 func (n *faultyNode) Status() balsa.Status {
-	s := n.node.Status()
+	s := n.Node.Status()
 	if f := n.status.Load(); f != nil {
 		return (*f)(s)
 	}
@@ -163,7 +165,7 @@ func start(t testing.TB, change func(*Config)) *testServer {
 // open starts a member and does not wait.
 func open(t testing.TB, config Config) *testServer {
 	t.Helper()
-	return openOver(t, config, func(st store) store { return st })
+	return openOver(t, config, func(st raftnode.Store) raftnode.Store { return st })
 }
 
 // KeepOnDisk, if it is not nil, has each member keep its keys on disk. No file of this package may import Pebble, so
@@ -174,7 +176,7 @@ var KeepOnDisk func(*Config)
 func StartedIn(t testing.TB) string { return start(t, nil).config.Dir }
 
 // openOver is open with another store between the member and its own.
-func openOver(t testing.TB, config Config, over func(store) store) *testServer {
+func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
 	t.Helper()
 	if KeepOnDisk != nil && config.OpenStore == nil {
 		KeepOnDisk(&config)
@@ -183,7 +185,7 @@ func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clients, err := listen(config.ListenClients, config.ClientTLS)
+	clients, err := listener.Listen(config.ListenClients, config.ClientTLS)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,8 +193,8 @@ func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &faultyNode{node: inner}
-	inside := newServer(config, n, over(st)).serve(doors{clients: clients})
+	n := &faultyNode{Node: inner}
+	inside := newServer(config, n, over(st)).serve(listener.Set{Clients: clients})
 	s := &testServer{Server: inside, member: inside.member, config: config, node: n}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -37,7 +39,7 @@ type snapshotter struct {
 	*member
 	sending  chan struct{} // holds a token while a snapshot is sent, one at a time
 	start    func(func())  // starts a goroutine for which Close waits
-	disk     *disk
+	disk     *resources.Disk
 	stallMax time.Duration
 }
 
@@ -65,7 +67,7 @@ func (s *snapshotter) send(stream grpc.ServerStreamingServer[pb.SnapshotResponse
 	case s.sending <- struct{}{}:
 		defer func() { <-s.sending }()
 	case <-ctx.Done():
-		return contextError(ctx)
+		return etcdapi.ContextError(ctx)
 	}
 	f, err := s.writeSnapshot(ctx)
 	if err != nil {
@@ -100,7 +102,7 @@ func (s *snapshotter) writeSnapshot(ctx context.Context) (*os.File, error) {
 	r := s.store.Revisions()
 	defer r.Close()
 	_, err := backup.WriteEtcd(path, r, func(int64) error {
-		if !s.disk.look().isAmple() { // with less the member would raise an alarm
+		if !s.disk.Refresh().IsAmple() { // with less the member would raise an alarm
 			return errNoSpace
 		}
 		return ctx.Err()
@@ -112,7 +114,7 @@ func (s *snapshotter) writeSnapshot(ctx context.Context) (*os.File, error) {
 	}
 	switch {
 	case ctx.Err() != nil:
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	case errors.Is(err, errNoSpace):
 		return nil, errNoSpace
 	case err != nil:
@@ -151,7 +153,7 @@ func (s *snapshotter) whileTaken(ctx context.Context, send func(taken func()) er
 		case <-stalled.C:
 			return errStalled // this ends the stream, and so ends send
 		case <-ctx.Done():
-			return contextError(ctx)
+			return etcdapi.ContextError(ctx)
 		}
 	}
 }
@@ -164,7 +166,8 @@ func sendSnapshot(f *os.File, stream grpc.ServerStreamingServer[pb.SnapshotRespo
 	}
 	sum := sha256.New()
 	send := func(blob []byte, left int64) error {
-		err := stream.Send(&pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(left), Version: clusterVersion})
+		err := stream.Send(&pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(left),
+			Version: etcdapi.ClusterVersion})
 		taken()
 		return err
 	}

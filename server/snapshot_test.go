@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -79,8 +80,8 @@ func TestSnapshotLeavesRoom(t *testing.T) {
 	if _, err := pb.NewKVClient(dial(t, s.address())).Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
-	service.disk = &disk{next: s.store.Size, measure: func(string) (diskSpace, error) {
-		return diskSpace{free: reserveBytesMax, total: 1 << 40}, nil
+	service.disk = &resources.Disk{NextSnapshotBytes: s.store.Size, Measure: func(string) (resources.DiskSpace, error) {
+		return resources.DiskSpace{Free: resources.ReserveBytesMax, Total: 1 << 40}, nil
 	}}
 	if err := service.send(snapshots{ctx: t.Context()}); !errors.Is(err, errNoSpace) {
 		t.Errorf("on a full disk: %v", err)

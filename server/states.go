@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/usagepb"
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -36,14 +36,16 @@ const (
 
 func newStates(m *member) *states { return &states{member: m, turn: make(chan struct{}, 1)} }
 
-func (s *states) method(service string) grpc.MethodDesc { return ownMethod(service, "Members", s.all) }
+func (s *states) method(service string) grpc.MethodDesc {
+	return etcdapi.UnaryMethod(service, "Members", s.all)
+}
 
 func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.MembersAnswer, error) {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	}
 	if s.last == nil || time.Since(s.at) > statesAge {
 		// Who asks may go away, and others wait for the answer.
@@ -83,14 +85,14 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 	if uint64(m.ID) == s.config.ID {
 		return s.ownState()
 	}
-	conn, err := s.peers.conn(m.ID)
+	conn, err := s.peers.Conn(m.ID)
 	if err == nil {
 		state := &usagepb.MemberState{}
 		if err = conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, state); err == nil {
 			return state
 		}
-		if c, ok := conn.(*peerConn); ok {
-			err = c.explain(err)
+		if c, ok := conn.(*raftnode.PeerConn); ok {
+			err = c.Explain(err)
 		}
 	}
 	switch {
@@ -108,7 +110,7 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 func stateService(m *member) *grpc.ServiceDesc {
 	const name = "balsa.State"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
-		ownMethod(name, "Own", func(context.Context, *emptypb.Empty) (*usagepb.MemberState, error) {
+		etcdapi.UnaryMethod(name, "Own", func(context.Context, *emptypb.Empty) (*usagepb.MemberState, error) {
 			return m.ownState(), nil
 		}),
 	}}
@@ -123,7 +125,7 @@ func (s *member) ownState() *usagepb.MemberState {
 		Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
 		LogBytes: n.LogBytes, StoreBytes: int64(now.size), Keys: int64(now.counts.Keys),
 		Revision: now.revision, Compacted: now.compacted,
-		Troubles: s.troubles(n), Took: s.metrics.took(),
+		Troubles: s.troubles(n), Took: s.metrics.Latencies(),
 	}
 	if !s.quota.none {
 		own.QuotaBytes = s.quota.limit
@@ -131,8 +133,8 @@ func (s *member) ownState() *usagepb.MemberState {
 	if n.MembersPending != "" {
 		own.Pending = s.named(n.MembersPending)
 	}
-	if r := s.quota.disk.room(); r.known {
-		own.DiskFreeBytes, own.DiskBytes = r.free, r.total
+	if r := s.quota.disk.Status(); r.Known {
+		own.DiskFreeBytes, own.DiskBytes = r.Free, r.Total
 	}
 	return own
 }
@@ -152,31 +154,8 @@ func (s *member) troubles(n balsa.Status) (all []string) {
 	if err := s.node.Behind(); err != nil {
 		all = append(all, err.Error())
 	}
-	if r := s.quota.disk.room(); r.isShort() {
+	if r := s.quota.disk.Status(); r.IsInsufficient() {
 		all = append(all, r.String())
-	}
-	return all
-}
-
-// took returns how long the steps of this member's work have taken: see usagepb.Took.
-func (m *metrics) took() (all []*usagepb.Took) {
-	add := func(step string, peer balsa.NodeID, times any) {
-		var sum dto.Metric
-		if h, ok := times.(prometheus.Metric); !ok || h.Write(&sum) != nil || sum.Histogram.GetSampleCount() == 0 {
-			return
-		}
-		all = append(all, &usagepb.Took{Step: step, Peer: uint64(peer),
-			Count: sum.Histogram.GetSampleCount(), Seconds: sum.Histogram.GetSampleSum()})
-	}
-	for part, step := range waitSteps {
-		add(step, 0, m.waits[part])
-	}
-	add("sync", 0, m.sync)
-	for step, peers := range map[string]*perPeer{"ping": m.ping, "acknowledge": m.acknowledged} {
-		peers.found.Range(func(peer, times any) bool {
-			add(step, peer.(balsa.NodeID), times)
-			return true
-		})
 	}
 	return all
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -64,12 +66,12 @@ var memberID = regexp.MustCompile(`\bID:\d+`)
 // messagesOf returns the full name of a method, and an empty request and response of it.
 func messagesOf(t testing.TB, method string) (full string, request, response proto.Message) {
 	t.Helper()
-	for _, route := range queueRoutes {
-		if path.Base(route.method) == method {
-			return route.method, newMessage(route.request), newMessage(route.response)
+	for _, route := range gateway.ExtraRoutes {
+		if path.Base(route.Method) == method {
+			return route.Method, gateway.NewMessage(route.Request), gateway.NewMessage(route.Response)
 		}
 	}
-	for full := range methods {
+	for full := range rpcinfo.Methods {
 		if path.Base(full) != method {
 			continue
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/usage"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -26,7 +28,7 @@ type usageService struct {
 
 // space is an answer of Space, which counts for a while.
 type space struct {
-	question question
+	question usage.Query
 	prefixes []*usagepb.Prefix
 	at       time.Time
 	until    time.Time
@@ -47,7 +49,7 @@ const (
 	// usageKeyBytesMax is how much of a key counts. An answer keeps thousands of keys, and each may have megabytes.
 	usageKeyBytesMax = 1024
 	// usageEntryBytes is what a recent key takes until the answer is made.
-	usageEntryBytes = 2 * requestKeyMax
+	usageEntryBytes = 2 * usage.RequestKeyMax
 )
 
 func newUsage(m *member) *usageService {
@@ -57,21 +59,22 @@ func newUsage(m *member) *usageService {
 func (s *usageService) description() *grpc.ServiceDesc {
 	const name = "balsa.usage.Usage"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
-		ownMethod(name, "Space", s.space), ownMethod(name, "Requests", s.lately), newStates(s.member).method(name),
+		etcdapi.UnaryMethod(name, "Space", s.space), etcdapi.UnaryMethod(name, "Requests", s.lately),
+		newStates(s.member).method(name),
 	}}
 }
 
-func asked(r *usagepb.Question) (question, error) {
-	q := question{prefix: string(r.Prefix), separator: r.Separator, depth: int(r.Depth)}
-	q.separator, q.depth = cmp.Or(q.separator, "/"), cmp.Or(q.depth, depthMax)
-	if q.depth < 0 {
+func asked(r *usagepb.Question) (usage.Query, error) {
+	q := usage.Query{Prefix: string(r.Prefix), Separator: r.Separator, Depth: int(r.Depth)}
+	q.Separator, q.Depth = cmp.Or(q.Separator, "/"), cmp.Or(q.Depth, depthMax)
+	if q.Depth < 0 {
 		return q, status.Error(codes.InvalidArgument, "balsa: depth must not be negative")
 	}
-	if max(len(q.prefix), len(q.separator)) > usageKeyBytesMax {
+	if max(len(q.Prefix), len(q.Separator)) > usageKeyBytesMax {
 		return q, status.Errorf(codes.InvalidArgument, "balsa: use a prefix and a separator of at most %d bytes",
 			usageKeyBytesMax)
 	}
-	q.depth = min(q.depth, depthMax)
+	q.Depth = min(q.Depth, depthMax)
 	return q, nil
 }
 
@@ -88,7 +91,7 @@ func (s *usageService) space(ctx context.Context, r *usagepb.Question) (*usagepb
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return nil, contextError(ctx)
+		return nil, etcdapi.ContextError(ctx)
 	}
 	i := slices.IndexFunc(s.spaces, func(a *space) bool { return a.question == q })
 	if i < 0 || time.Now().After(s.spaces[i].until) {
@@ -110,21 +113,21 @@ func (s *usageService) space(ctx context.Context, r *usagepb.Question) (*usagepb
 
 // scan reads the keys in small steps, each from the store as it is then. What is written meanwhile may be counted
 // or not.
-func (s *usageService) scan(ctx context.Context, q question) (*space, error) {
+func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) {
 	began := time.Now()
-	all := newPrefixes(q)
+	all := usage.NewPrefixes(q)
 	count := func(w kv.Weight) {
-		u := use{useKeys: 1, useBytes: w.Bytes, useOld: w.Old}
+		u := usage.Counts{usage.Keys: 1, usage.Bytes: w.Bytes, usage.OldBytes: w.Old}
 		if w.Deleted {
-			u[useKeys] = 0
+			u[usage.Keys] = 0
 		}
 		if len(w.Key) > usageKeyBytesMax {
 			w.Key = strings.Clone(w.Key[:usageKeyBytesMax])
 		}
-		all.add(w.Key, &u)
+		all.Add(w.Key, &u)
 	}
-	end := afterPrefix(q.prefix)
-	for next := q.prefix; ; {
+	end := afterPrefix(q.Prefix)
+	for next := q.Prefix; ; {
 		step := time.Now()
 		if next = s.store.Weigh(next, end, scanStep, count); next == "" {
 			break
@@ -132,11 +135,11 @@ func (s *usageService) scan(ctx context.Context, q question) (*space, error) {
 		select {
 		case <-time.After(scanRests * time.Since(step)):
 		case <-ctx.Done():
-			return nil, contextError(ctx)
+			return nil, etcdapi.ContextError(ctx)
 		}
 	}
 	now := time.Now()
-	return &space{q, all.answer(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(began)))}, nil
+	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(began)))}, nil
 }
 
 // afterPrefix returns the first text that comes after all texts with the prefix, or nothing if there is none.
@@ -155,16 +158,16 @@ func (s *usageService) lately(ctx context.Context, r *usagepb.Question) (*usagep
 	if err != nil {
 		return nil, err
 	}
-	keys := s.requests.lately(q.prefix)
+	keys := s.requests.Recent(q.Prefix)
 	if err := memory.Of(ctx).Take(int64(len(keys)) * usageEntryBytes); err != nil {
 		return nil, err
 	}
-	all := newPrefixes(q)
+	all := usage.NewPrefixes(q)
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		all.add(key, keys[key])
+		all.Add(key, keys[key])
 	}
 	return &usagepb.RequestsAnswer{
-		Prefixes: all.answer(requestSeconds), MemberId: s.config.ID,
-		WindowMs: requestSeconds * 1000, Slow: s.slow.slowest(),
+		Prefixes: all.Result(usage.RequestSeconds), MemberId: s.config.ID,
+		WindowMs: usage.RequestSeconds * 1000, Slow: s.slow.Slowest(),
 	}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -15,7 +16,7 @@ const viewAgeMax = 10 * time.Millisecond
 
 // view is the part of the node's status that every request needs.
 type view struct {
-	node              node
+	node              raftnode.Node
 	clusterID, selfID uint64
 	start             time.Time
 	asked             atomic.Int64 // when the node was last asked, since start
@@ -24,7 +25,7 @@ type view struct {
 	refreshing        atomic.Bool
 }
 
-func newView(n node) *view {
+func newView(n raftnode.Node) *view {
 	s := n.Status()
 	v := &view{node: n, clusterID: s.Cluster, selfID: uint64(s.ID), start: time.Now()}
 	v.ask()

@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // terms is a node whose status shows the terms in next, one after the other.
 type terms struct {
-	node
+	raftnode.Node
 	next []balsa.Term
 }
 
@@ -46,7 +47,7 @@ func TestRemovedVoterIsNoLearner(t *testing.T) {
 }
 
 type soleMember struct {
-	node
+	raftnode.Node
 	self balsa.Member
 }
 

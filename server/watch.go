@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -19,12 +21,12 @@ func (s *member) followStore(ctx context.Context) {
 	s.store.Notify(changed)
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
-	for s.watchMemory.sample(); ; {
+	for s.watchMemory.Sample(); ; {
 		s.watches.Advance()
 		select {
 		case <-changed:
 		case <-second.C:
-			s.watchMemory.sample()
+			s.watchMemory.Sample()
 		case <-ctx.Done():
 			return
 		}
@@ -45,15 +47,15 @@ func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
 		return err
 	}
 	defer done()
-	if err := s.watchMemory.addWatcher(watchStreamBytes); err != nil {
+	if err := s.watchMemory.AddWatcher(membudget.WatchStreamBytes); err != nil {
 		return err
 	}
-	defer s.watchMemory.removeWatcher(watchStreamBytes)
+	defer s.watchMemory.RemoveWatcher(membudget.WatchStreamBytes)
 	w := &watchStream{
 		member: s.member, grpc: stream, ctx: ctx,
-		events:   s.watches.NewStream(s.config.MaxRequestBytes + grpcOverheadBytes),
+		events:   s.watches.NewStream(s.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
 		requests: make(chan *pb.WatchRequest), watching: s.watching(ctx),
-		stall: stall{watchMemory: s.watchMemory},
+		stall: membudget.Stall{WatchMemory: s.watchMemory},
 	}
 	defer w.events.Close()
 	defer w.watching.endAll()
@@ -70,7 +72,7 @@ type watchStream struct {
 	events   *watch.Stream
 	requests chan *pb.WatchRequest // unbuffered: only the last request that was received is charged
 	watching clientWatches
-	stall    stall
+	stall    membudget.Stall
 	rights   watchRights
 }
 
@@ -180,7 +182,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	if _, err := w.endForbidden(watch.AllWatchers); err != nil {
 		return err
 	}
-	bytes := watcherCost(r.Key, r.RangeEnd)
+	bytes := membudget.WatcherCost(r.Key, r.RangeEnd)
 	err := w.mayWatch(r)
 	if err == nil {
 		err = w.watching.begin(bytes)
@@ -204,9 +206,9 @@ func (w *watchStream) refuse(why error, revision int64) error {
 	return w.send(r, revision)
 }
 
-// sendNext sends the next response, if there is one. again is as for stall.next.
+// sendNext sends the next response, if there is one. again is as for Stall.Next.
 func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) {
-	response, ok, again, err := w.stall.next(w.events)
+	response, ok, again, err := w.stall.Next(w.events)
 	if !ok {
 		return false, again, err
 	}
@@ -238,7 +240,7 @@ func (w *watchStream) tell(r *watch.Response) error {
 		delete(w.rights.asked, r.ID)
 		var compacted int64
 		if revision, compacted = w.store.Revision(); r.Compacted > compacted {
-			w.budget.refused[refusedAnswer].Add(1)
+			w.budget.Rejected[membudget.RejectedResponse].Add(1)
 			response.CancelReason = revisionTooLarge
 		}
 	}

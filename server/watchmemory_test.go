@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
@@ -29,12 +27,12 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.create(&pb.WatchCreateRequest{Key: []byte("small")})
 	w.expect("0 @2 created")
 
-	s.watchMemory.events.Add(1 << 50)
+	s.watchMemory.Events.Add(1 << 50)
 	w.create(&pb.WatchCreateRequest{Key: []byte("large"), StartRevision: 1})
 	w.expect("1 @2 created")
 	c.call("Put", `key: "small" value: "1"`)
 	w.expect("0 @3 PUT small=1")
-	s.watchMemory.events.Add(-1 << 50)
+	s.watchMemory.Events.Add(-1 << 50)
 	w.expect("1 @2 PUT large=" + large)
 
 	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
@@ -45,67 +43,8 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.expect("2 @3 created")
 	s.conn.Close()
 	eventually(t, "no memory for watches", func() bool {
-		return s.watchMemory.watchers.Load() == 0 && s.watchMemory.events.Load() == 0 && s.budget.Held() == 0
+		return s.watchMemory.Watchers.Load() == 0 && s.watchMemory.Events.Load() == 0 && s.budget.Held() == 0
 	})
-}
-
-// TestStallEnds: a stream that gets no memory ends with an error, soon if no other stream gets any either.
-func TestStallEnds(t *testing.T) {
-	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
-		synctest.Test(t, func(t *testing.T) {
-			var now heap
-			s, began := stall{watchMemory: &watchMemory{budget: fakeBudget(&now)}}, time.Now()
-			pause, err := s.pause()
-			for ; err == nil; pause, err = s.pause() {
-				time.Sleep(pause)
-				s.served.Add(others)
-			}
-			if took := time.Since(began); took < want || took > want+time.Second || !isMemoryError(err) {
-				t.Errorf("after %v, want %v: %v", took, want, err)
-			}
-			if (now.collections > 0) != (others == 0) || now.collections > 5 {
-				t.Errorf("%d garbage collections in %v", now.collections, want)
-			}
-		})
-	}
-}
-
-// TestWatchersAreBounded: watchers with long keys leave room for ordinary ones, and those are bounded too.
-func TestWatchersAreBounded(t *testing.T) {
-	m := &watchMemory{budget: &budget{}}
-	m.budget.SetRoom(40 << 20)
-	fill := func(key []byte) (n int) {
-		for m.addWatcher(watcherCost(key, nil)) == nil {
-			n++
-		}
-		return n
-	}
-	if long, short := fill(make([]byte, 1<<20)), fill([]byte("a")); long != 9 || short < 40_000 {
-		t.Errorf("%d long and %d short watchers fit", long, short)
-	}
-	if err := m.addWatcher(watchStreamBytes); !isMemoryError(err) || m.watchers.Load() > 40<<20 {
-		t.Errorf("%d bytes are taken: %v", m.watchers.Load(), err)
-	}
-}
-
-// TestEventsLeaveRoomForResponses: events never take the whole budget, and a short drop in capacity ends no watcher.
-func TestEventsLeaveRoomForResponses(t *testing.T) {
-	m := &watchMemory{budget: &budget{}}
-	m.budget.SetRoom(30 << 20)
-	m.sample()
-	if !m.Take(20<<20) || m.Take(1<<20) || !m.budget.Take(10<<20) {
-		t.Errorf("events take %d of %d bytes", m.events.Load(), m.budget.Held())
-	}
-	m.budget.SetRoom(3 << 20)
-	for i := range roomSamples {
-		if m.Room() != 20<<20 {
-			t.Errorf("%d s after the capacity has dropped, the room is %d", i, m.Room())
-		}
-		m.sample()
-	}
-	if m.Room() != 2<<20 {
-		t.Errorf("in the end the room is %d", m.Room())
-	}
 }
 
 // writeMany applies puts of long keys under a lease.

@@ -18,15 +18,17 @@ type layer struct {
 }
 
 const (
-	root     = "." // the package that embedders import
-	grpc     = "google.golang.org/grpc"
-	etcdAPI  = "go.etcd.io/etcd/api/v3"
-	protobuf = "google.golang.org/protobuf"
-	pebble   = "github.com/cockroachdb/pebble/v2"
-	cobra    = "github.com/spf13/cobra"
-	pflag    = "github.com/spf13/pflag"
-	yaml     = "go.yaml.in/yaml"
-	program  = "cmd/balsa/internal/"
+	root       = "." // the package that embedders import
+	grpc       = "google.golang.org/grpc"
+	etcdAPI    = "go.etcd.io/etcd/api/v3"
+	protobuf   = "google.golang.org/protobuf"
+	prometheus = "github.com/prometheus"
+	websocket  = "github.com/gorilla/websocket"
+	pebble     = "github.com/cockroachdb/pebble/v2"
+	cobra      = "github.com/spf13/cobra"
+	pflag      = "github.com/spf13/pflag"
+	yaml       = "go.yaml.in/yaml"
+	program    = "cmd/balsa/internal/"
 )
 
 // commandImports are the third-party modules that the commands of the binary may import.
@@ -107,6 +109,21 @@ var layers = []layer{
 		thirdParty: []string{grpc, etcdAPI, protobuf, "github.com/gorilla/websocket"}},
 	{path: "server/usagepb", only: []string{}, thirdParty: []string{protobuf}},
 	{path: "server/audit", only: []string{}},
+	{path: "server/internal/etcdapi", thirdParty: []string{grpc, etcdAPI, protobuf}},
+	{path: "server/internal/resources", thirdParty: []string{"github.com/KimMachineGun/automemlimit"}},
+	{path: "server/internal/rpcinfo", thirdParty: []string{grpc, etcdAPI}},
+	{path: "server/internal/authn", thirdParty: []string{grpc, etcdAPI, "golang.org/x/crypto/bcrypt",
+		"github.com/golang-jwt/jwt/v5"}},
+	{path: "server/internal/clientlimit", thirdParty: []string{grpc, etcdAPI}},
+	{path: "server/internal/listener", thirdParty: []string{grpc, etcdAPI, prometheus, websocket}},
+	{path: "server/internal/membudget", thirdParty: []string{grpc, etcdAPI, prometheus}},
+	{path: "server/internal/raftnode", thirdParty: []string{grpc, protobuf}},
+	{path: "server/internal/ranges", thirdParty: []string{grpc, etcdAPI, protobuf}},
+	{path: "server/internal/metrics", thirdParty: []string{grpc, etcdAPI, prometheus}},
+	{path: "server/internal/auditing", thirdParty: []string{grpc, etcdAPI}},
+	{path: "server/internal/usage", thirdParty: []string{etcdAPI, protobuf}},
+	{path: "server/internal/gateway", thirdParty: []string{grpc, etcdAPI, protobuf, websocket,
+		"github.com/grpc-ecosystem/grpc-gateway"}},
 	{path: "server", thirdParty: []string{grpc, etcdAPI, protobuf, "github.com/grpc-ecosystem/grpc-gateway",
 		"github.com/prometheus", "github.com/gorilla/websocket", "github.com/KimMachineGun/automemlimit",
 		"golang.org/x/crypto/bcrypt", "github.com/golang-jwt/jwt/v5"}},

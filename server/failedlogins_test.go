@@ -1,0 +1,34 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+// TestFailedLoginsInTheLog: it has wrong passwords alone, and no long names.
+func TestFailedLoginsInTheLog(t *testing.T) {
+	t.Parallel()
+	log := &lockedBuffer{}
+	s := start(t, func(c *Config) { c.BcryptCost, c.Logger = BcryptCostMin, slog.New(slog.NewTextHandler(log, nil)) })
+	c, _, _ := s.withUsers(t)
+	before := len(log.String())
+	for range cap(s.passwords.Waiting) {
+		s.passwords.Waiting <- struct{}{}
+	}
+	if got := c.call("Authenticate", `name:"bob" password:"x"`); !strings.Contains(got, "too many requests") {
+		t.Errorf("a login beyond those that may wait: %s", got)
+	}
+	for range cap(s.passwords.Waiting) {
+		<-s.passwords.Waiting
+	}
+	if got := log.String()[before:]; strings.Contains(got, "login") {
+		t.Errorf("a login that nobody has looked at is in the log: %s", got)
+	}
+	c.call("Authenticate", fmt.Sprintf(`name:%q password:"x"`, "eve"+strings.Repeat("é", 1<<19)))
+	got := log.String()[before:]
+	if !strings.Contains(got, "user=eve") || !strings.Contains(got, "remote-addr=127.0.0.1:") || len(got) > 1000 {
+		t.Errorf("%d bytes in the log: %.1000s", len(got), got)
+	}
+}

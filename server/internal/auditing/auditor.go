@@ -1,0 +1,165 @@
+// Package auditing decides which calls go into the audit log and what their entries contain. Package audit writes the
+// log.
+package auditing
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The kinds of calls in Config.AuditCalls.
+const (
+	// AuditAll: every call, but for questions after this member's health.
+	AuditAll = "all"
+	// AuditWrites: calls that change something.
+	AuditWrites = "writes"
+	// AuditRefusals: calls that this member has refused.
+	AuditRefusals = "refusals"
+	// AuditAdmin: changes of users, roles and members, what else governs the cluster, and copies of all data.
+	AuditAdmin = "admin"
+)
+
+// AuditKinds returns what Config.AuditCalls may have.
+func AuditKinds() []string { return []string{AuditAll, AuditWrites, AuditRefusals, AuditAdmin} }
+
+// Auditor logs the calls of clients. Nil logs nothing.
+type Auditor struct {
+	log                          *audit.Log
+	all, writes, rejected, admin bool
+	streams                      atomic.Int64 // calls that last, since the start
+}
+
+// New returns an auditor that writes the given kinds of calls to log, which it owns.
+func New(log *audit.Log, kinds []string) *Auditor {
+	is := func(kind string) bool { return slices.Contains(kinds, kind) }
+	return &Auditor{log: log, all: is(AuditAll), writes: is(AuditWrites), rejected: is(AuditRefusals),
+		admin: is(AuditAdmin)}
+}
+
+func (a *Auditor) Close() {
+	if a != nil {
+		a.log.Close()
+	}
+}
+
+// Missing returns how many lines the log lacks.
+func (a *Auditor) Missing() int64 {
+	if a == nil {
+		return 0
+	}
+	_, missing := a.log.Lines()
+	return missing
+}
+
+// Wants reports whether a call is logged.
+func (a *Auditor) Wants(method string, request any, outcome audit.Outcome) bool {
+	switch {
+	case strings.HasPrefix(method, "/grpc.health."):
+		return false
+	case a.all, a.rejected && outcome == audit.Refused:
+		return true
+	}
+	return a.writes && writes(method, request) || a.admin && administers(method)
+}
+
+func writes(method string, request any) bool {
+	if r, ok := request.(*pb.TxnRequest); ok && rpcinfo.IsReadOnlyTxn(r) {
+		return false
+	}
+	m := rpcinfo.Methods[method]
+	return m != nil && m.Effect != rpcinfo.Reads || administers(method) && !copiesData(method)
+}
+
+func copiesData(method string) bool {
+	return method == pb.Maintenance_Snapshot_FullMethodName || method == rpcinfo.RecordMethod
+}
+
+// administers reports whether a call changes who may do what, or who the members are, or copies all data.
+func administers(method string) bool {
+	service, name := path.Split(method)
+	if service == "/etcdserverpb.Auth/" {
+		asks := []string{"Authenticate", "AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList"}
+		return !slices.Contains(asks, name)
+	}
+	m := rpcinfo.Methods[method]
+	return m != nil && m.Effect == rpcinfo.Administers || copiesData(method)
+}
+
+// CallEnded logs a call that has ended.
+func (a *Auditor) CallEnded(c *rpcinfo.Call) {
+	if a == nil {
+		return
+	}
+	of, _ := c.Ctx.Value(auditedKey{}).(*auditedStream)
+	request, begun := c.Request, false
+	if of != nil {
+		begun, request = of.ended()
+	}
+	outcome := outcomeOf(c.Err, of != nil)
+	if !a.Wants(c.Method, request, outcome) {
+		return
+	}
+	e := newEntry(c.Ctx, c.Method)
+	e.Outcome, e.Took = outcome, max(c.Took, time.Microsecond)
+	if outcome != audit.OK {
+		e.Code, e.Error = etcdapi.CodeOf(c.Err).String(), status.Convert(c.Err).Message()
+	}
+	if begun {
+		e.Event, e.Stream = "end", of.number
+	} else {
+		describeRequest(&e, request, c.Response)
+	}
+	NoteOf(c.Ctx).complete(&e)
+	a.log.Add(&e)
+}
+
+func newEntry(ctx context.Context, method string) audit.Entry {
+	if rpcinfo.Methods[method] != nil { // otherwise /any.Service/Put would pass for a put
+		method = path.Base(method)
+	}
+	return audit.Entry{
+		Time: time.Now(), Method: method,
+		From: rpcinfo.ClientAddress(ctx), User: authn.UserOf(ctx), Certificate: rpcinfo.ClientCommonName(ctx),
+	}
+}
+
+// outcomeOf says what became of a call. One that lasts ends well when its client ends it.
+func outcomeOf(err error, lasts bool) audit.Outcome {
+	if err == nil {
+		return audit.OK
+	}
+	if errors.Is(err, etcdapi.ErrPasswordForNone) {
+		return audit.Refused
+	}
+	code := etcdapi.CodeOf(err)
+	var known rpctypes.EtcdError
+	if code == codes.Unknown && errors.As(rpctypes.Error(err), &known) {
+		code = known.Code() // locks and elections hide it: see queueError
+	}
+	switch code {
+	case codes.OK:
+		return audit.OK
+	case codes.Canceled:
+		if lasts {
+			return audit.OK
+		}
+		return audit.Failed
+	case codes.Unknown, codes.DeadlineExceeded, codes.Aborted, codes.Internal, codes.Unavailable, codes.DataLoss:
+		return audit.Failed
+	}
+	return audit.Refused
+}

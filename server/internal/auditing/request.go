@@ -1,0 +1,122 @@
+package auditing
+
+import (
+	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// describeRequest says what a request is about: keys and names, and nothing that is a secret. The id of a lease is one,
+// as whoever knows it can end the lease.
+func describeRequest(e *audit.Entry, request, response any) {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		e.Range = audit.Range{Key: r.Key, End: r.RangeEnd}
+	case *pb.PutRequest:
+		e.Key = r.Key
+	case *pb.DeleteRangeRequest:
+		e.Range = audit.Range{Key: r.Key, End: r.RangeEnd}
+	case *pb.TxnRequest:
+		answer, _ := response.(*pb.TxnResponse)
+		e.Operations = appendOperations(nil, r, answer)
+	case *concurrencypb.LockRequest:
+		e.Key = r.Name
+	case *concurrencypb.CampaignRequest:
+		e.Key = r.Name
+	case *concurrencypb.UnlockRequest, *concurrencypb.ProclaimRequest, *concurrencypb.ResignRequest:
+		// Only a call that was rejected before its handler keeps this key: see noteQueueKey.
+		e.Key = QueueKeyOf(r)
+		if name, _, ok := SplitLockKey(e.Key); ok {
+			e.Key = name
+		}
+	case *concurrencypb.LeaderRequest:
+		e.Key = r.Name
+	default:
+		describeChange(e, request, response)
+	}
+}
+
+// describeChange says which user, role or member is changed.
+func describeChange(e *audit.Entry, request, response any) {
+	switch r := request.(type) {
+	case *pb.AuthenticateRequest:
+		e.About = r.Name
+	case *pb.AuthUserAddRequest:
+		e.About = r.Name
+	case *pb.AuthUserGetRequest:
+		e.About = r.Name
+	case *pb.AuthUserDeleteRequest:
+		e.About = r.Name
+	case *pb.AuthUserChangePasswordRequest:
+		e.About = r.Name
+	case *pb.AuthUserGrantRoleRequest:
+		e.About, e.Role = r.User, r.Role
+	case *pb.AuthUserRevokeRoleRequest:
+		e.About, e.Role = r.Name, r.Role
+	case *pb.AuthRoleAddRequest:
+		e.Role = r.Name
+	case *pb.AuthRoleGetRequest:
+		e.Role = r.Role
+	case *pb.AuthRoleDeleteRequest:
+		e.Role = r.Role
+	case *pb.AuthRoleGrantPermissionRequest:
+		e.Role, e.Permission = r.Name, r.Perm.GetPermType().String()
+		e.Range = audit.Range{Key: r.Perm.GetKey(), End: r.Perm.GetRangeEnd()}
+	case *pb.AuthRoleRevokePermissionRequest:
+		e.Role, e.Range = r.Role, audit.Range{Key: r.Key, End: r.RangeEnd}
+	case *pb.MemberAddRequest:
+		if added, _ := response.(*pb.MemberAddResponse); added.GetMember() != nil {
+			e.About = etcdapi.HexID(added.Member.ID)
+		}
+	case *pb.MemberRemoveRequest:
+		e.About = etcdapi.HexID(r.ID)
+	case *pb.MemberUpdateRequest:
+		e.About = etcdapi.HexID(r.ID)
+	case *pb.MemberPromoteRequest:
+		e.About = etcdapi.HexID(r.ID)
+	case *pb.MoveLeaderRequest:
+		e.About = etcdapi.HexID(r.TargetID)
+	}
+}
+
+// appendOperations returns what a transaction was to do: its compares, and the operations of the branch that was taken.
+// If it was refused, that are those of both.
+func appendOperations(all []audit.Operation, r *pb.TxnRequest, answer *pb.TxnResponse) []audit.Operation {
+	for _, c := range r.Compare {
+		all = append(all, audit.Operation{Name: "compare", Range: audit.Range{Key: c.GetKey(), End: c.GetRangeEnd()}})
+	}
+	for i, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
+		if answer != nil && answer.Succeeded != (i == 0) {
+			continue
+		}
+		for j, op := range branch {
+			all = appendOperation(all, op, answer, j)
+		}
+	}
+	return all
+}
+
+func appendOperation(all []audit.Operation, op *pb.RequestOp, of *pb.TxnResponse, i int) []audit.Operation {
+	o := audit.Operation{}
+	switch op := op.GetRequest().(type) {
+	case *pb.RequestOp_RequestRange:
+		o.Name, o.Key, o.End = "range", op.RequestRange.GetKey(), op.RequestRange.GetRangeEnd()
+	case *pb.RequestOp_RequestPut:
+		o.Name, o.Key = "put", op.RequestPut.GetKey()
+	case *pb.RequestOp_RequestDeleteRange:
+		o.Name, o.Key, o.End = "delete", op.RequestDeleteRange.GetKey(), op.RequestDeleteRange.GetRangeEnd()
+	case *pb.RequestOp_RequestTxn:
+		var inner *pb.TxnResponse
+		if i < len(of.GetResponses()) {
+			inner = of.Responses[i].GetResponseTxn()
+		}
+		if op.RequestTxn == nil {
+			return all
+		}
+		return appendOperations(all, op.RequestTxn, inner)
+	default:
+		return all
+	}
+	return append(all, o)
+}

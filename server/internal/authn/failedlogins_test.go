@@ -1,0 +1,31 @@
+package authn
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
+)
+
+// TestManyFailedLogins: the log has some of them, and says how many there were.
+func TestManyFailedLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		logger, failed := slog.New(slog.NewTextHandler(&log, nil)), &failedLogins{}
+		for range 3 * ratelog.Burst {
+			failed.Log(logger, "a:1", "ann")
+		}
+		time.Sleep(ratelog.Period)
+		failed.Log(logger, "a:1", "ann")
+		if got := strings.Count(log.String(), "login"); got != ratelog.Burst+1 {
+			t.Errorf("%d lines", got)
+		}
+		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
+			t.Errorf("the log does not say how many there were:\n%s", &log)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package authn
+
+import (
+	"context"
+	"runtime"
+	"sync"
+
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// bcrypt is slow on purpose: a password takes 50 ms of a processor, with the usual cost. So only a part of the
+// processors works on passwords, and the other calls go on. Clients take turns. Otherwise one that tries an old
+// password again and again would keep all others from logging in.
+
+const (
+	// LoginsWaitingMax is how many logins and new passwords may wait for a processor.
+	LoginsWaitingMax = 512
+	// ClientLoginsMax is how many of them may be from one address.
+	ClientLoginsMax = LoginsWaitingMax / 4
+)
+
+// loginQueue gives processors to logins and new passwords.
+type loginQueue struct {
+	Waiting chan struct{} // holds an element for each caller that waits or works
+	Working chan struct{} // the same for those that work
+
+	mu      sync.Mutex
+	clients map[string]*loginClient // that wait or work, by address
+}
+
+// loginClient is an address with logins.
+type loginClient struct {
+	logins int
+	// turn holds an element for each login that works or is next. The others of this client wait for these.
+	turn chan struct{}
+}
+
+func newLoginQueue() loginQueue {
+	return loginQueue{
+		Waiting: make(chan struct{}, LoginsWaitingMax), Working: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		clients: map[string]*loginClient{},
+	}
+}
+
+// Work runs do when a processor is free for it.
+func (l *loginQueue) Work(ctx context.Context, do func()) error {
+	address := rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))
+	client := l.enter(address)
+	if client == nil {
+		return rpctypes.ErrGRPCRequestTooManyRequests
+	}
+	defer l.leave(address, client)
+	for _, turn := range []chan struct{}{client.turn, l.Working} {
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
+		case <-ctx.Done():
+			return etcdapi.ContextError(ctx)
+		}
+	}
+	do()
+	return nil
+}
+
+// enter returns nil if too many wait already.
+func (l *loginQueue) enter(address string) *loginClient {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	client := l.clients[address]
+	if client == nil {
+		client = &loginClient{turn: make(chan struct{}, cap(l.Working))}
+	}
+	if client.logins == ClientLoginsMax {
+		return nil
+	}
+	select {
+	case l.Waiting <- struct{}{}:
+		client.logins++
+		l.clients[address] = client
+		return client
+	default:
+		return nil
+	}
+}
+
+func (l *loginQueue) leave(address string, client *loginClient) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	<-l.Waiting
+	if client.logins--; client.logins == 0 {
+		delete(l.clients, address)
+	}
+}

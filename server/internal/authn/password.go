@@ -1,0 +1,100 @@
+package authn
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"sync"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"golang.org/x/crypto/bcrypt"
+)
+
+// cachedPasswordsMax is how many users' passwords a member remembers to have checked.
+const cachedPasswordsMax = 1 << 14
+
+// Passwords checks and hashes passwords.
+type Passwords struct {
+	loginQueue
+	Cost int
+	// dummyHash has a hash that no password fits. It is checked for users that do not exist, so that the time of an
+	// answer does not tell who does.
+	dummyHash func() []byte
+	Failed    failedLogins
+	EmptyLog  ratelog.Limiter // logins with an empty password
+
+	secret []byte // of this process
+
+	mu    sync.Mutex
+	cache map[string]cachedPassword // by user
+}
+
+// cachedPassword is a password that was right. Thousands of clients may log in with it at once after a restart, and
+// only the first one takes a processor's time.
+type cachedPassword struct {
+	hash string // bcrypt's, at that time
+	sum  []byte // of the password, which only this process can make
+}
+
+func NewPasswords(cost int) *Passwords {
+	secret := make([]byte, sha256.Size)
+	rand.Read(secret) // never fails
+	return &Passwords{
+		loginQueue: newLoginQueue(), Cost: cost, secret: secret, cache: map[string]cachedPassword{},
+		dummyHash: sync.OnceValue(func() []byte {
+			hash, _ := bcrypt.GenerateFromPassword([]byte(rand.Text()), cost) // withDefaults has checked the cost
+			return hash
+		}),
+	}
+}
+
+// Hash returns bcrypt's hash of a new password.
+func (p *Passwords) Hash(ctx context.Context, password string) (hash []byte, err error) {
+	if err := p.Work(ctx, func() { hash, err = bcrypt.GenerateFromPassword([]byte(password), p.Cost) }); err != nil {
+		return nil, err
+	}
+	return hash, err
+}
+
+// Check returns auth.ErrAuthFailed unless it is the user's password. hash is nil if there is no such user.
+func (p *Passwords) Check(ctx context.Context, user string, hash []byte, password string) error {
+	sum := hmac.New(sha256.New, p.secret)
+	sum.Write([]byte(password))
+	shown := cachedPassword{string(hash), sum.Sum(nil)}
+	if p.isCached(user, shown) {
+		return nil
+	}
+	right := false
+	if err := p.Work(ctx, func() {
+		if right = p.isCached(user, shown); right { // others have logged in with it while this one has waited
+			return
+		}
+		against := hash
+		if against == nil {
+			against = p.dummyHash()
+		}
+		right = bcrypt.CompareHashAndPassword(against, []byte(password)) == nil && hash != nil
+	}); err != nil {
+		return err
+	}
+	if !right {
+		return auth.ErrAuthFailed
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.cache) >= cachedPasswordsMax {
+		clear(p.cache)
+	}
+	p.cache[user] = shown
+	return nil
+}
+
+// isCached reports whether the password was right a moment ago.
+func (p *Passwords) isCached(user string, shown cachedPassword) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	known, ok := p.cache[user]
+	return ok && known.hash == shown.hash && hmac.Equal(known.sum, shown.sum)
+}

@@ -1,0 +1,196 @@
+package authn
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// Signer is how tokens are signed. Without keys it is by the cluster's own: see auth.State.TokenKey.
+type Signer struct {
+	method       jwt.SigningMethod
+	sign, verify any           // keys from files; without sign, members only check tokens of others
+	ttl          time.Duration // 0: that of the configuration
+}
+
+var (
+	errNoTokenKey = errors.New("balsa: the cluster has no key for tokens yet")
+	errVerifyOnly = errors.New("balsa: this member can check tokens, and make none: it was given no priv-key")
+)
+
+func (s *Signer) UsesClusterKey() bool { return s.verify == nil }
+
+// ClusterKey returns the cluster's key, or nil if another one counts.
+func (s *Signer) ClusterKey(a *auth.State) []byte {
+	if s.UsesClusterKey() {
+		return a.TokenKey()
+	}
+	return nil
+}
+
+func (s *Signer) signingKey(a *auth.State) (any, error) {
+	switch {
+	case s.sign != nil:
+		return s.sign, nil
+	case !s.UsesClusterKey():
+		return nil, errVerifyOnly
+	}
+	return s.verificationKey(a)
+}
+
+func (s *Signer) verificationKey(a *auth.State) (any, error) {
+	if !s.UsesClusterKey() {
+		return s.verify, nil
+	}
+	if len(a.TokenKey()) == 0 {
+		return nil, errNoTokenKey
+	}
+	return a.TokenKey(), nil
+}
+
+// CheckAuthToken returns what is wrong with a value of Config.AuthToken, or nil.
+func CheckAuthToken(option string) error {
+	_, err := NewSigner(option)
+	return err
+}
+
+// NewSigner reads etcd's option: "simple", or "jwt" with the method and the files of its keys, as in
+// "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m".
+func NewSigner(option string) (s Signer, err error) {
+	kind, rest, _ := strings.Cut(option, ",")
+	switch strings.TrimSpace(kind) {
+	case "", "simple":
+		return Signer{method: jwt.SigningMethodHS256}, nil
+	case "jwt":
+	default:
+		return s, fmt.Errorf("%q is no kind of token: choose simple or jwt", kind)
+	}
+	given := map[string]string{}
+	for item := range strings.SplitSeq(rest, ",") {
+		name, value, ok := strings.Cut(strings.TrimSpace(item), "=")
+		if _, twice := given[name]; !ok || twice {
+			return s, fmt.Errorf("%q: write each option once, as in sign-method=RS256", item)
+		}
+		given[name] = value
+	}
+	for name := range given {
+		switch name {
+		case "sign-method", "pub-key", "priv-key", "ttl":
+		default:
+			return s, fmt.Errorf("there is no option %q: there are sign-method, pub-key, priv-key and ttl", name)
+		}
+	}
+	if s.method = jwt.GetSigningMethod(given["sign-method"]); s.method == nil || s.method.Alg() == "none" {
+		return s, fmt.Errorf("sign-method=%s is no method: choose one such as RS256, ES256, EdDSA or HS256",
+			given["sign-method"])
+	}
+	s.ttl = 5 * time.Minute
+	if ttl := given["ttl"]; ttl != "" {
+		if s.ttl, err = time.ParseDuration(ttl); err != nil || s.ttl <= 0 {
+			return s, fmt.Errorf("ttl=%s is no time: write it with a unit, as in 10m", ttl)
+		}
+	}
+	return s, s.readKeys(given["priv-key"], given["pub-key"])
+}
+
+// readKeys reads the files. One of them is enough: members without the private key check tokens, and make none.
+func (s *Signer) readKeys(privateFile, publicFile string) error {
+	var private, public []byte
+	var err error
+	if privateFile != "" {
+		if private, err = os.ReadFile(privateFile); err != nil {
+			return fmt.Errorf("priv-key: %w", err)
+		}
+	}
+	if publicFile != "" {
+		if public, err = os.ReadFile(publicFile); err != nil {
+			return fmt.Errorf("pub-key: %w", err)
+		}
+	}
+	if _, shared := s.method.(*jwt.SigningMethodHMAC); shared {
+		if len(private) == 0 {
+			return fmt.Errorf("sign-method=%s needs priv-key=FILE, with the key that all members share", s.method.Alg())
+		}
+		s.sign, s.verify = private, private
+		return nil
+	}
+	if len(private)+len(public) == 0 {
+		return fmt.Errorf("sign-method=%s needs priv-key=FILE, or pub-key=FILE to check tokens alone", s.method.Alg())
+	}
+	if len(private) > 0 {
+		key, err := firstKey(private, s.parsePrivate)
+		if err != nil {
+			return fmt.Errorf("priv-key %s: %w", privateFile, err)
+		}
+		s.sign, s.verify = key, key.Public()
+	}
+	if len(public) > 0 {
+		key, err := firstKey(public, s.parsePublic)
+		if err != nil {
+			return fmt.Errorf("pub-key %s: %w", publicFile, err)
+		}
+		if s.verify != nil && !key.(interface{ Equal(crypto.PublicKey) bool }).Equal(s.verify) {
+			return fmt.Errorf("%s and %s are not one pair of keys", privateFile, publicFile)
+		}
+		s.verify = key
+	}
+	return nil
+}
+
+// firstKey returns the first block of a file that parse takes. Parameters or certificates may stand before it.
+func firstKey[K any](file []byte, parse func([]byte) (K, error)) (key K, err error) {
+	blocks, err := certs.ParsePEM(file)
+	if err != nil {
+		return key, err
+	}
+	err = errors.New("there is no key in PEM")
+	for _, block := range blocks {
+		if key, err = parse(pem.EncodeToMemory(block)); err == nil {
+			break
+		}
+	}
+	return key, err
+}
+
+func (s *Signer) parsePrivate(block []byte) (crypto.Signer, error) {
+	switch s.method.(type) {
+	case *jwt.SigningMethodECDSA:
+		return asSigner[*ecdsa.PrivateKey](jwt.ParseECPrivateKeyFromPEM(block))
+	case *jwt.SigningMethodEd25519:
+		key, err := jwt.ParseEdPrivateKeyFromPEM(block)
+		if err != nil {
+			return nil, err
+		}
+		return key.(ed25519.PrivateKey), nil
+	}
+	return asSigner[*rsa.PrivateKey](jwt.ParseRSAPrivateKeyFromPEM(block))
+}
+
+// asSigner keeps a nil pointer from becoming an interface that is not nil.
+func asSigner[K crypto.Signer](key K, err error) (crypto.Signer, error) {
+	if err != nil {
+		return nil, err
+	}
+	return key, nil
+}
+
+func (s *Signer) parsePublic(block []byte) (crypto.PublicKey, error) {
+	switch s.method.(type) {
+	case *jwt.SigningMethodECDSA:
+		return jwt.ParseECPublicKeyFromPEM(block)
+	case *jwt.SigningMethodEd25519:
+		return jwt.ParseEdPublicKeyFromPEM(block)
+	}
+	return jwt.ParseRSAPublicKeyFromPEM(block)
+}

@@ -1,0 +1,41 @@
+package authn
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestKeyFilesOfTokens: keys are read whatever editors have done to them. A shared secret stays as it is.
+func TestKeyFilesOfTokens(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	private, _ := x509.MarshalPKCS8PrivateKey(key)
+	public, _ := x509.MarshalPKIXPublicKey(key.Public())
+	both := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})) +
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	file := filepath.Join(t.TempDir(), "keys")
+	for _, c := range []struct{ text, want string }{
+		{"\ufeff" + both, ""},
+		{strings.ReplaceAll(both, "\n", "\r  "), ""},
+		{"\xff\xfe" + strings.Join(strings.Split(both, ""), "\x00") + "\x00", ""},
+		{both[:len(both)-40], "cut off"},
+		{strings.ReplaceAll(both, "PRIVATE", "ENCRYPTED PRIVATE"), "has a password"},
+		{"words", "no key in PEM"},
+	} {
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := CheckAuthToken("jwt,sign-method=EdDSA,priv-key=" + file + ",pub-key=" + file)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q: %v, want %q", c.text, err, c.want)
+		}
+		s, err := NewSigner("jwt,sign-method=HS256,priv-key=" + file)
+		if err != nil || string(s.sign.([]byte)) != c.text {
+			t.Errorf("%q as a secret is %q: %v", c.text, s.sign, err)
+		}
+	}
+}

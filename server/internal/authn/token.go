@@ -1,0 +1,187 @@
+// Package authn authenticates clients. It issues and verifies tokens, checks passwords with bounded CPU use, and keeps
+// the resulting identity in the call's context.
+package authn
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// Clients log in once, and then show a token with each call. A token is signed (RFC 7519), and every member can check
+// the signature. So it is good at all members, also after they have started again, and a login writes nothing.
+//
+// With TokenOptions "simple" the key is part of what the cluster stores, and a token ends when it was not used for
+// AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token ends at the time that it names.
+
+const (
+	// cachedTokensMax is how many tokens a member remembers. It takes longer to check the signature of the others.
+	cachedTokensMax = 1 << 16
+	// cachedTokenBytesMax is how long a token may be that is remembered.
+	cachedTokenBytesMax = 4 << 10
+)
+
+// Tokens makes and checks tokens.
+type Tokens struct {
+	Signer Signer
+	TTL    time.Duration
+	// RemainingAtPeers returns for how long a token counts at another member, where it may have been used since.
+	RemainingAtPeers func(ctx context.Context, token string) time.Duration
+	PeerLookups      chan struct{} // holds an element for each token that other members are asked about
+
+	Mu    sync.RWMutex
+	Cache map[string]*cachedToken // whose signature was good
+	swept time.Time
+}
+
+// cachedToken is a token whose signature was good.
+type cachedToken struct {
+	Caller auth.Caller
+	Key    []byte // the cluster's when the signature was checked; nil if another one counts
+	Expiry atomic.Int64
+}
+
+func NewTokens(s Signer, ttl time.Duration) *Tokens {
+	if s.ttl != 0 {
+		ttl = s.ttl
+	}
+	return &Tokens{Signer: s, TTL: ttl, PeerLookups: make(chan struct{}, peerLookupsMax),
+		Cache: map[string]*cachedToken{}}
+}
+
+// claims is what a token says. The names are those of etcd's, so that whoever signs tokens for etcd can do it here.
+type claims struct {
+	User     string  `json:"username"`
+	Revision float64 `json:"revision"`
+	jwt.RegisteredClaims
+}
+
+// Issue returns a new token for a user who has proved at the revision of a to be this user.
+func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
+	key, err := t.Signer.signingKey(a)
+	if err != nil {
+		return "", err
+	}
+	ends := jwt.NewNumericDate(time.Now().Add(t.TTL))
+	says := claims{user, float64(a.Revision()), jwt.RegisteredClaims{ExpiresAt: ends}}
+	token, err := jwt.NewWithClaims(t.Signer.method, says).SignedString(key)
+	if err != nil {
+		return "", err
+	}
+	// Members whose clocks are wrong ask this one: see check.
+	seen := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: t.Signer.ClusterKey(a)}
+	seen.SetExpiry(ends.Time)
+	t.remember(token, seen, time.Now())
+	return token, nil
+}
+
+// Check returns whose token it is, or an error if it does not count.
+func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cachedToken, error) {
+	now := time.Now()
+	t.Mu.RLock()
+	seen := t.Cache[token]
+	t.Mu.RUnlock()
+	if seen == nil || !bytes.Equal(seen.Key, t.Signer.ClusterKey(a)) {
+		var err error
+		if seen, err = t.read(a, token); err != nil {
+			return nil, auth.ErrInvalidAuthToken
+		}
+		defer t.remember(token, seen, now)
+	}
+	if !seen.Valid(now) && t.Signer.UsesClusterKey() {
+		seen.SetExpiry(now.Add(t.RemainingAtPeers(ctx, token)))
+	}
+	if !seen.Valid(now) {
+		return nil, auth.ErrInvalidAuthToken
+	}
+	t.Touch(seen)
+	return seen, nil
+}
+
+// never is in 2242. Nanoseconds since 1970 overflow 20 years later, and a token that ends then would have ended.
+var never = time.Unix(1<<33, 0)
+
+func (s *cachedToken) SetExpiry(t time.Time) {
+	switch {
+	case t.After(never):
+		t = never
+	case t.Before(time.Unix(0, 0)):
+		t = time.Unix(0, 0)
+	}
+	s.Expiry.Store(t.UnixNano())
+}
+
+func (s *cachedToken) Valid(now time.Time) bool { return s.Expiry.Load() > now.UnixNano() }
+
+// Touch prolongs a token of the cluster, because somebody has used it.
+func (t *Tokens) Touch(seen *cachedToken) {
+	if seen != nil && t.Signer.UsesClusterKey() {
+		seen.SetExpiry(time.Now().Add(t.TTL))
+	}
+}
+
+// read verifies the signature and nbf, and returns what the token says. Like etcd, it ignores iat.
+func (t *Tokens) read(a *auth.State, token string) (*cachedToken, error) {
+	var says claims
+	_, err := jwt.ParseWithClaims(token, &says, func(*jwt.Token) (any, error) { return t.Signer.verificationKey(a) },
+		jwt.WithValidMethods([]string{t.Signer.method.Alg()}), jwt.WithoutClaimsValidation())
+	if err != nil {
+		return nil, err
+	}
+	if says.NotBefore != nil && time.Now().Before(says.NotBefore.Time) {
+		return nil, jwt.ErrTokenNotValidYet
+	}
+	seen := &cachedToken{
+		Caller: auth.Caller{User: says.User, Revision: uint64(max(0, says.Revision))}, Key: t.Signer.ClusterKey(a),
+	}
+	ends := never // a token that somebody else has signed may have no end
+	if says.ExpiresAt != nil {
+		ends = says.ExpiresAt.Time
+	}
+	seen.SetExpiry(ends)
+	return seen, nil
+}
+
+func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
+	if len(token) > cachedTokenBytesMax || !seen.Valid(now) {
+		return
+	}
+	t.Mu.Lock()
+	defer t.Mu.Unlock()
+	if age := now.Sub(t.swept); age > t.TTL || len(t.Cache) >= cachedTokensMax && age > time.Second {
+		t.swept = now
+		for token, seen := range t.Cache {
+			if !seen.Valid(now) {
+				delete(t.Cache, token)
+			}
+		}
+	}
+	if len(t.Cache) < cachedTokensMax {
+		t.Cache[token] = seen
+	}
+}
+
+// Remaining returns for how long a token counts here because it was used here.
+func (t *Tokens) Remaining(token string) time.Duration {
+	t.Mu.RLock()
+	defer t.Mu.RUnlock()
+	if seen := t.Cache[token]; seen != nil {
+		return max(0, time.Until(time.Unix(0, seen.Expiry.Load())))
+	}
+	return 0
+}
+
+// A simple token counts for as long as it is used, at any member. A member that does not know of that use asks the
+// others, once: from then on it knows the token.
+
+const (
+	// PeerLookupTimeout is how long the other members may take to answer.
+	PeerLookupTimeout = time.Second
+	// peerLookupsMax is how many tokens are asked about at once. One more does not count.
+	peerLookupsMax = 64
+)

@@ -1,0 +1,229 @@
+// Package clientlimit enforces the per-client limits on connections, in-flight calls, watches, request rate and unread
+// response bytes.
+package clientlimit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+)
+
+// ResponseOwner returns the client for whom the answer to a call counts. Over HTTP that is the address alone: httpCall,
+// which counts most of the answer, does not know the user.
+func (s *Tracker) ResponseOwner(ctx context.Context) *Client {
+	if !rpcinfo.OverHTTP(ctx) {
+		return s.Of(ctx)
+	}
+	c := s.Get(Name{Address: rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))}, Streams)
+	EndCall(c) // its connection keeps it known
+	return c
+}
+
+// CountUnsent counts the responses of a call for the client until they are written. The client may be nil.
+func (c *Client) CountUnsent(call *grpcmem.Call) {
+	if c != nil {
+		call.CountUnsent(&c.Held[ResponseBytes])
+	}
+}
+
+// This file bounds what one client can take of a member, so that others go on.
+//
+// A client is an address. While authentication is on, it is a user at an address. With addresses alone, all users
+// behind a proxy would take from each other. With users alone, so would machines that share a user. What somebody only
+// claims to be does not count, and so nobody gets more by making up names. Connections are counted by address, because
+// nobody knows the user before the first call, and so are answers over HTTP: see reader. Other members come through the
+// peers' port, and are no clients.
+
+// Resource is what a client may have only so much of.
+type Resource int
+
+const (
+	Connections Resource = iota
+	Streams              // calls under way
+	Watches
+	RequestRate   // a second
+	ResponseBytes // bytes under way
+	resourceCount
+)
+
+var ResourceInfo = [resourceCount]struct{ Label, what, Setting string }{
+	{"connection", "connections", "max-client-connections"},
+	{"stream", "calls under way", "max-client-streams"},
+	{"watch", "watches", "max-client-watches"},
+	{"request", "requests a second", "max-client-request-rate"},
+	{"answer", "bytes of answers under way", "max-client-answer-bytes"},
+}
+
+// An API server of Kubernetes has a connection, a call of Watch and a few watches for each kind of object. With 1,900
+// kinds, which is many, it has 2,000 connections.
+const (
+	ConnectionsDefault = 10000
+	StreamsDefault     = 20000
+	WatchesDefault     = 100000
+	RequestRateDefault = 200000 // a machine that measures how fast a member can read does not get there, either
+)
+
+// Tracker are those who have something of this member now, and some who had. It is safe for concurrent use.
+type Tracker struct {
+	Limits   [resourceCount]int64 // negative: none. See also answersMax
+	logger   *slog.Logger
+	Rejected [resourceCount]atomic.Int64
+	logged   [resourceCount]ratelog.Limiter
+
+	mu      sync.Mutex
+	known   map[Name]*Client
+	sweepAt int // how many may be known before those who have nothing are forgotten
+}
+
+type Name struct{ Address, user string }
+
+func (n Name) String() string {
+	if n.user != "" {
+		return n.user + " at " + n.Address
+	}
+	return n.Address
+}
+
+// Client is what a client has.
+type Client struct {
+	Name Name
+	Held [resourceCount]atomic.Int64
+	// nextArrival is the time until which the requests so far would take at the highest rate, in Unix nanoseconds.
+	nextArrival atomic.Int64
+}
+
+// sweepMin is the least for Tracker.sweepAt.
+const sweepMin = 1024
+
+// Limits has the limit for each resource. A negative value means no limit.
+type Limits [resourceCount]int64
+
+// NewTracker returns a tracker without clients.
+func NewTracker(limits Limits, logger *slog.Logger) *Tracker {
+	s := &Tracker{Limits: limits, logger: logger, known: map[Name]*Client{}, sweepAt: sweepMin}
+	for i := range s.logged {
+		s.logged[i].Single = true
+	}
+	return s
+}
+
+// Get returns a client, with one more of what it may have only so much of. So nobody forgets it meanwhile.
+func (s *Tracker) Get(name Name, of Resource) *Client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.known[name]
+	if c == nil {
+		if len(s.known) >= s.sweepAt {
+			s.sweep()
+		}
+		c = &Client{Name: Name{strings.Clone(name.Address), strings.Clone(name.user)}}
+		s.known[c.Name] = c
+	}
+	c.Held[of].Add(1)
+	return c
+}
+
+// sweep forgets the clients that have nothing. Their requests of the last second still count. The caller holds the
+// mutex.
+func (s *Tracker) sweep() {
+	now := time.Now().UnixNano()
+	for name, c := range s.known {
+		if c.isIdle() && c.nextArrival.Load() <= now {
+			delete(s.known, name)
+		}
+	}
+	s.sweepAt = max(sweepMin, 2*len(s.known))
+}
+
+func (c *Client) isIdle() bool {
+	for i := range c.Held {
+		if c.Held[i].Load() != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// CheckCall returns the error for a call beyond a client's bounds. The call counts already.
+func (s *Tracker) CheckCall(c *Client) error {
+	if limit := s.Limits[Streams]; limit >= 0 && c.Held[Streams].Load() > limit {
+		return s.Reject(c.Name, Streams, limit)
+	}
+	if limit := s.Limits[RequestRate]; limit > 0 && !c.AllowRequest(limit) {
+		return s.Reject(c.Name, RequestRate, limit)
+	}
+	return nil
+}
+
+// EndCall is called when a call has ended.
+func EndCall(c *Client) {
+	if c != nil {
+		c.Held[Streams].Add(-1)
+	}
+}
+
+// Enter returns the client of a call, with one call more.
+func (s *Tracker) Enter(ctx context.Context) *Client {
+	user := authn.UserOf(ctx)
+	if p, ok := peer.FromContext(ctx); ok && user == "" {
+		if at, ok := p.Addr.(interface{ Client() *Client }); ok { // an address from a client listener
+			c := at.Client()
+			c.Held[Streams].Add(1) // its connection keeps it known
+			return c
+		}
+	}
+	return s.Get(Name{rpcinfo.HostOf(rpcinfo.ClientAddress(ctx)), user}, Streams)
+}
+
+// Of returns the client of a call that is under way.
+func (s *Tracker) Of(ctx context.Context) *Client {
+	c := s.Enter(ctx)
+	EndCall(c)
+	return c
+}
+
+// AllowRequest counts a request, and reports whether the client keeps to so many a second. It may make those of a
+// second at once.
+func (c *Client) AllowRequest(perSecond int64) bool {
+	for {
+		now, paid := time.Now().UnixNano(), c.nextArrival.Load()
+		next := max(paid, now) + int64(time.Second)/perSecond
+		if next > now+int64(time.Second) {
+			return false
+		}
+		if c.nextArrival.CompareAndSwap(paid, next) {
+			return true
+		}
+	}
+}
+
+// Take gives a client n more of something, or returns why it gets none. The caller gives it back.
+func (s *Tracker) Take(c *Client, of Resource, n int64) error {
+	if held := c.Held[of].Add(n); s.Limits[of] >= 0 && held > s.Limits[of] {
+		c.Held[of].Add(-n)
+		return s.Reject(c.Name, of, s.Limits[of])
+	}
+	return nil
+}
+
+// Reject returns the error for a client that would have more than it may.
+func (s *Tracker) Reject(who Name, of Resource, limit int64) error {
+	s.Rejected[of].Add(1)
+	text := fmt.Sprintf("this client, %s, would have more than %d %s: see --%s",
+		who, limit, ResourceInfo[of].what, ResourceInfo[of].Setting)
+	s.logged[of].Log(s.logger.Warn, "a client was refused: "+text)
+	return status.Error(codes.ResourceExhausted, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+": "+text)
+}

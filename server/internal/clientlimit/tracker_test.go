@@ -1,0 +1,31 @@
+package clientlimit
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestClientsAreForgotten: whoever comes once from each of many addresses leaves nothing.
+func TestClientsAreForgotten(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := NewTracker(Limits{RequestRate: 1}, nil)
+		stays := s.Get(Name{Address: "stays"}, Connections)
+		for i := range 100 * sweepMin {
+			c := s.Get(Name{Address: fmt.Sprint(i)}, Streams)
+			if i%2 == 0 {
+				c.AllowRequest(1)
+			}
+			EndCall(c)
+			time.Sleep(time.Millisecond)
+		}
+		if n := len(s.known); n > 2*sweepMin {
+			t.Errorf("%d clients are known", n)
+		}
+		if s.Get(Name{Address: "stays"}, Connections) != stays {
+			t.Error("a client with a connection was forgotten")
+		}
+	})
+}

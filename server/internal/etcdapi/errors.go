@@ -1,0 +1,169 @@
+package etcdapi
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// ProposeError is what the client sees when Propose has failed. ctx is the client's own context, without the
+// server's request timeout.
+//
+// A write with an unknown outcome is answered "request timed out". Every other error promises that the write had
+// no effect, and clients retry because of that promise. So the unknown outcome has to be the first case.
+func ProposeError(ctx context.Context, err error) error {
+	switch {
+	case errors.Is(err, balsa.ErrUnknownOutcome):
+		if ended := ContextError(ctx); ended != nil {
+			return ended
+		}
+		return rpctypes.ErrGRPCTimeout
+	case errors.Is(err, balsa.ErrTooLarge):
+		return rpctypes.ErrGRPCRequestTooLarge
+	case errors.Is(err, balsa.ErrOverloaded):
+		return rpctypes.ErrGRPCRequestTooManyRequests
+	}
+	return ReadError(ctx, err)
+}
+
+// ReadError is what the client sees when the node could not serve a read, or certainly did not take a write.
+func ReadError(ctx context.Context, err error) error {
+	if ended := ContextError(ctx); ended != nil {
+		return ended
+	}
+	switch {
+	case errors.Is(err, balsa.ErrNoLeader):
+		return rpctypes.ErrGRPCNoLeader
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return rpctypes.ErrGRPCTimeout
+	case errors.Is(err, balsa.ErrClosed), errors.Is(err, balsa.ErrFailed):
+		return rpctypes.ErrGRPCStopped
+	case errors.Is(err, balsa.ErrOverloaded):
+		return rpctypes.ErrGRPCRequestTooManyRequests
+	case errors.Is(err, balsa.ErrNotCommitted):
+		return rpctypes.ErrGRPCLeaderChanged
+	}
+	return status.Error(codes.Unknown, err.Error())
+}
+
+// ErrNotEnoughStarted has etcd's text, and a code, which etcd forgets.
+var ErrNotEnoughStarted = rpctypes.ErrGRPCMemberNotEnoughStarted
+
+// ChangeError is what the client sees when a change of the members has failed, or may have failed.
+func ChangeError(ctx context.Context, err error) error {
+	var refused *balsa.ChangeError
+	if !errors.As(err, &refused) {
+		return ProposeError(ctx, err)
+	}
+	switch refused.Reason {
+	case balsa.ChangeUnreachable:
+		return rpctypes.ErrGRPCUnhealthy
+	case balsa.ChangeNotReady:
+		return rpctypes.ErrGRPCLearnerNotReady
+	}
+	return status.Error(codes.FailedPrecondition, "balsa: "+refused.Detail)
+}
+
+// TransferError is what the client sees when the lead was not handed over. Clients do not retry upon its code,
+// because only the leader can take the call.
+func TransferError(ctx context.Context, err error) error {
+	if ended := ContextError(ctx); ended != nil {
+		return ended
+	}
+	if errors.Is(err, balsa.ErrClosed) || errors.Is(err, balsa.ErrFailed) {
+		return rpctypes.ErrGRPCStopped
+	}
+	return status.Error(codes.Aborted, "etcdserver: request timed out, leader transfer took too long: "+err.Error())
+}
+
+// ContextError is the error of a request that the client itself has ended. It is nil while the client waits.
+func ContextError(ctx context.Context) error {
+	switch ctx.Err() {
+	case nil:
+		return nil
+	case context.Canceled:
+		return rpctypes.ErrGRPCCanceled
+	}
+	return rpctypes.ErrGRPCDeadlineExceeded
+}
+
+// storeErrors has the error of etcd for each error of the store.
+var storeErrors = []struct{ store, client error }{
+	{kv.ErrEmptyKey, rpctypes.ErrGRPCEmptyKey},
+	{kv.ErrKeyNotFound, rpctypes.ErrGRPCKeyNotFound},
+	{kv.ErrValueProvided, rpctypes.ErrGRPCValueProvided},
+	{kv.ErrLeaseProvided, rpctypes.ErrGRPCLeaseProvided},
+	{kv.ErrTooManyOps, rpctypes.ErrGRPCTooManyOps},
+	{kv.ErrDuplicateKey, rpctypes.ErrGRPCDuplicateKey},
+	{kv.ErrInvalidSortOption, rpctypes.ErrGRPCInvalidSortOption},
+	{kv.ErrCompacted, rpctypes.ErrGRPCCompacted},
+	{kv.ErrFutureRevision, rpctypes.ErrGRPCFutureRev},
+	{kv.ErrLeaseNotFound, rpctypes.ErrGRPCLeaseNotFound},
+	{kv.ErrLeaseExists, rpctypes.ErrGRPCLeaseExist},
+	{kv.ErrLeaseTTLTooLarge, rpctypes.ErrGRPCLeaseTTLTooLarge},
+	{kv.ErrNoSpace, rpctypes.ErrGRPCNoSpace},
+	{kv.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
+	{kv.ErrInvalidAlarm, status.Error(codes.InvalidArgument,
+		"balsa: there are the alarms NOSPACE and CORRUPT, and no others")},
+	{kv.ErrTooManyAlarms, status.Error(codes.ResourceExhausted, "balsa: there are 1000 alarms already; disarm some")},
+	{kv.ErrInvalidCompare, status.Error(codes.InvalidArgument, "etcdserver: invalid comparison in txn request")},
+}
+
+// StoreError is what the client sees when the store refused a request.
+func StoreError(err error) error {
+	for _, e := range storeErrors {
+		if errors.Is(err, e.store) {
+			return e.client
+		}
+	}
+	if client := authError(err); client != nil {
+		return client
+	}
+	return status.Error(codes.Internal, err.Error())
+}
+
+// ClientError is what the client sees of an error of a read. A failed charge passes, for Budget.ClientError.
+func ClientError(err error) error {
+	if _, isClients := status.FromError(err); isClients || IsShortOfMemory(err) {
+		return err
+	}
+	switch err {
+	case context.Canceled, memory.ErrClosed:
+		return rpctypes.ErrGRPCCanceled
+	case context.DeadlineExceeded:
+		return rpctypes.ErrGRPCDeadlineExceeded
+	}
+	return StoreError(err)
+}
+
+var ErrPasswordForNone = status.Error(codes.Unknown, // as in etcd
+	"auth: authentication failed, password was given for no password user")
+
+// CodeOf is the code that the client gets.
+func CodeOf(err error) codes.Code {
+	if s, ok := status.FromError(err); ok {
+		return s.Code()
+	}
+	return status.FromContextError(err).Code()
+}
+
+// IsShortOfMemory reports whether err is that of a charge that did not fit.
+func IsShortOfMemory(err error) bool {
+	_, short := errors.AsType[*memory.Error](err)
+	return short
+}
+
+// IsDropped reports whether the error of a response says that the command was applied, and its response dropped.
+func IsDropped(err error) bool { return IsShortOfMemory(err) || err == memory.ErrClosed }
+
+// IsMemoryError reports whether a call has failed for the memory limit, which etcd does not have.
+func IsMemoryError(err error) bool {
+	return IsShortOfMemory(err) || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
+}

@@ -1,0 +1,61 @@
+package etcdapi
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/endpoint"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// peerURLsMax bounds the peer URLs that a client may record for a member.
+const peerURLsMax = 16
+
+// ParsePeerURLs checks the peer URLs of a request. Peers reach the member at the first one. tls says whether the
+// members speak TLS with each other.
+func ParsePeerURLs(in []string, tls bool) ([]string, error) {
+	if len(in) == 0 {
+		return nil, rpctypes.ErrGRPCMemberBadURLs
+	}
+	if len(in) > peerURLsMax {
+		return nil, badPeerURL("there are %d, at most %d", len(in), peerURLsMax)
+	}
+	var out []string
+	for _, s := range in {
+		s = strings.TrimSpace(s)
+		if err := endpoint.CheckMemberURL(s, tls); errors.Is(err, endpoint.ErrMalformed) {
+			return nil, rpctypes.ErrGRPCMemberBadURLs
+		} else if err != nil {
+			return nil, badPeerURL("%v", err)
+		}
+		out = append(out, s)
+	}
+	return out, nil
+}
+
+// badPeerURL is the error for a URL that etcd would accept.
+func badPeerURL(format string, args ...any) error {
+	text := rpctypes.ErrorDesc(rpctypes.ErrGRPCMemberBadURLs) + ": " + fmt.Sprintf(format, args...)
+	return status.Error(codes.InvalidArgument, text)
+}
+
+// PeerAddress returns the host:port or unix://PATH of a peer URL, or "" if it has none.
+func PeerAddress(peerURL string) string { return endpoint.PeerAddress(peerURL) }
+
+func PeerAddresses(peerURLs []string) (all []string) {
+	for _, u := range peerURLs {
+		all = append(all, PeerAddress(u))
+	}
+	return all
+}
+
+// PeerURL returns the canonical form of a member's URL: http://HOST:PORT, https://HOST:PORT, unix://PATH or
+// unixs://PATH. Member IDs are derived from it, so all members must spell an address the same way. It rejects URLs
+// that no peer could dial.
+func PeerURL(s string) (string, error) { return endpoint.PeerURL(s) }
+
+// SamePeerURL reports whether two peer URLs have the same address, regardless of spelling and TLS.
+func SamePeerURL(a, b string) bool { return endpoint.SamePeer(a, b) }

@@ -1,0 +1,132 @@
+package gateway
+
+import (
+	"encoding/json"
+	"io"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	// bodyCopies is how often JSON is in memory while it is decoded: in a buffer that grows by doubling, as a value, as
+	// a message, and encoded for gRPC.
+	bodyCopies = 5
+	// bodyFreeBytes of a request are covered by the fixed cost of its call.
+	bodyFreeBytes = 2 << 10
+	// bodyReadBytes bounds what is read beyond the end of a request.
+	bodyReadBytes = 16 << 10
+	// objectBytes and elementBytes are the most that a JSON object and an element of a list take when decoded.
+	objectBytes, elementBytes = 256, 48
+)
+
+// chargedBody is the body of an httpCall: one request in JSON, or a sequence of them. It bounds each request, also if
+// that comes in many messages of a websocket, and charges it while it arrives.
+type chargedBody struct {
+	io.ReadCloser
+	call      *httpCall
+	announced int64  // the length of the body, until it is charged; negative if unknown
+	rest      []byte // read beyond the previous request
+	read      int64  // bytes of the current request
+	covered   int64  // how many bytes of it are charged for
+	charged   int64
+}
+
+func (b *chargedBody) Read(p []byte) (n int, err error) {
+	if len(b.rest) > 0 {
+		n = copy(p, b.rest)
+		b.rest = b.rest[n:]
+	} else {
+		b.call.reading.Store(true)
+		n, err = b.ReadCloser.Read(p[:min(len(p), bodyReadBytes)])
+		b.call.reading.Store(false)
+		b.call.moved.Add(int64(n))
+	}
+	limit := int64(b.call.gateway.BodyBytesMax)
+	if b.read += int64(n); b.read > limit {
+		return 0, b.call.reject(rpctypes.ErrGRPCRequestTooLarge)
+	}
+	if b.read > max(b.covered, bodyFreeBytes) {
+		covered := min(limit, 2*b.read)
+		if b.announced >= b.read {
+			covered = min(limit, b.announced)
+		}
+		// The gRPC call takes its copies of the decoded bytes, which are three quarters of those in base64.
+		if err := b.charge(bodyCopies*covered, grpcmem.RequestCopies*covered*3/4); err != nil {
+			return 0, err
+		}
+		b.covered, b.announced = covered, -1
+	}
+	return n, err
+}
+
+// charge makes the current request hold bytes, once there is headroom for the gRPC call besides: see AwaitHeadroom.
+func (b *chargedBody) charge(bytes, headroom int64) error {
+	c := b.call
+	if bytes <= b.charged {
+		c.account.Give(b.charged - bytes)
+	} else if err := c.account.Await(c.ctx, bytes-b.charged+headroom); err != nil {
+		return c.reject(c.gateway.budget.ClientErrorAs(membudget.RejectedRequest, err))
+	} else {
+		c.account.Give(headroom)
+	}
+	b.charged = bytes
+	return nil
+}
+
+// chargedJSON is the gateway's JSON, with a decoder for a chargedBody.
+type chargedJSON struct{ *runtime.JSONPb }
+
+// NewDecoder implements runtime.Marshaler.
+func (j chargedJSON) NewDecoder(r io.Reader) runtime.Decoder {
+	b := r.(*chargedBody)
+	return runtime.DecoderFunc(func(v any) error {
+		err := j.decode(b, v.(proto.Message))
+		if websocket, ok := b.ReadCloser.(*io.PipeReader); ok && err != nil {
+			websocket.Close() // nobody reads after an error, and receiveLines would wait for ever
+		}
+		return err
+	})
+}
+
+func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
+	b.charge(0, 0) // the previous request has been sent
+	var text json.RawMessage
+	values := json.NewDecoder(b) // a new one each time: it never shrinks its buffer
+	if err := values.Decode(&text); err != nil {
+		return err
+	}
+	rest, _ := io.ReadAll(values.Buffered())
+	b.rest, b.read, b.covered = append(rest, b.rest...), 0, 0
+	structs := max(0, decodedJSONBytes(text)-httpFreeBytes)
+	if err := b.charge(b.charged+structs, 0); err != nil {
+		return err
+	}
+	return j.UnmarshalOptions.Unmarshal(text, m)
+}
+
+// decodedJSONBytes is grpcmem.DecodedBytes for valid JSON.
+func decodedJSONBytes(text []byte) (bytes int64) {
+	depth, deepest, quoted := 0, 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			quoted = !quoted
+		case quoted && c == '\\':
+			i++
+		case quoted:
+		case c == '{' || c == '[':
+			bytes += objectBytes
+			depth++
+			deepest = max(deepest, depth)
+		case c == '}' || c == ']':
+			depth--
+		case c == ',':
+			bytes += elementBytes
+		}
+	}
+	return bytes + int64(deepest)*grpcmem.LevelBytes
+}

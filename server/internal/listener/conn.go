@@ -1,0 +1,199 @@
+package listener
+
+import (
+	"container/list"
+	"context"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+)
+
+// rejectedTimeout is how long a connection over its client's limit stays open. Meanwhile probes are served on it, and
+// all other requests get the reason. gRPC clients would not show their users a reason that came in any other way.
+const rejectedTimeout = 2 * time.Second
+
+// clientListener counts its connections in the budget, and against the limit of each client.
+type clientListener struct {
+	net.Listener
+	budget  *ConnBudget
+	clients *clientlimit.Tracker // nil: there is no limit for each client
+}
+
+// Guard returns the door with such a listener.
+func (b *ConnBudget) Guard(d Listener, clients *clientlimit.Tracker) Listener {
+	d.Listener = clientListener{d.Listener, b, clients}
+	return d
+}
+
+// Accept returns the next connection.
+func (l clientListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	c, address := &clientConn{Conn: conn, budget: l.budget}, rpcinfo.HostOf(conn.RemoteAddr().String())
+	if s := l.clients; s != nil {
+		c.client = s.Get(clientlimit.Name{Address: address}, clientlimit.Connections)
+		if limit := s.Limits[clientlimit.Connections]; limit >= 0 &&
+			c.client.Held[clientlimit.Connections].Load() > limit {
+			c.client.Held[clientlimit.Connections].Add(-1)
+			c.rejected = s.Reject(c.client.Name, clientlimit.Connections, limit)
+		}
+	}
+	l.budget.admit(c, address)
+	if c.rejected != nil {
+		time.AfterFunc(rejectedTimeout, func() { c.Close() })
+	}
+	return c, nil
+}
+
+// clientConn is a connection that counts until it is closed.
+type clientConn struct {
+	net.Conn
+	budget   *ConnBudget
+	client   *clientlimit.Client // nil on the metrics port
+	rejected error               // not nil: the connection is over its client's limit
+	once     sync.Once
+
+	calls    atomic.Int32 // in flight
+	lastCall atomic.Int64 // ConnBudget.now when a call last ended; zero: never
+
+	// Guarded by the budget's mutex.
+	element *list.Element // nil once the connection no longer counts
+	holder  *connHolder
+	opened  time.Duration // ConnBudget.now
+	bytes   int64
+	streams int
+}
+
+// Close closes the connection.
+func (c *clientConn) Close() error {
+	err := c.Conn.Close()
+	c.once.Do(func() {
+		c.budget.release(c)
+		if c.client != nil && c.rejected == nil {
+			c.client.Held[clientlimit.Connections].Add(-1)
+		}
+	})
+	return err
+}
+
+// CloseWrite lets a client that is refused read why: see linger.
+func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
+
+// RemoteAddr returns the address of the client. It leads back to c through TLS, gRPC and any other wrapper.
+func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
+
+type clientAddr struct {
+	net.Addr
+	conn *clientConn
+}
+
+// Client lets the client tracker find the connection's client without a map lookup under its mutex.
+func (a clientAddr) Client() *clientlimit.Client { return a.conn.client }
+
+// clientConnAt returns the connection that has a remote address, or nil if no clientListener has accepted it. The
+// methods below accept nil.
+func clientConnAt(remote net.Addr) *clientConn {
+	at, _ := remote.(clientAddr)
+	return at.conn
+}
+
+// ConnOf returns the connection of a gRPC call. It is nil for the gateway's calls.
+func ConnOf(ctx context.Context) *clientConn {
+	if p, ok := peer.FromContext(ctx); ok {
+		return clientConnAt(p.Addr)
+	}
+	return nil
+}
+
+// charge records that the connection takes more memory from now on.
+func (c *clientConn) charge(bytes int64) {
+	if c != nil {
+		c.budget.charge(c, bytes)
+	}
+}
+
+// Use marks the connection as in use until unuse. Without it a connection with a watch would be evicted as idle.
+func (c *clientConn) Use() *clientConn {
+	if c != nil {
+		c.calls.Add(1)
+	}
+	return c
+}
+
+func (c *clientConn) Unuse() {
+	if c != nil {
+		c.lastCall.Store(int64(c.budget.now()))
+		c.calls.Add(-1)
+	}
+}
+
+// Rejection returns the error for calls on a connection that is over its client's limit, or nil.
+func (c *clientConn) Rejection() error {
+	if c == nil {
+		return nil
+	}
+	return c.rejected
+}
+
+type SniffedConnKey struct{}
+
+// RememberConn keeps the connection for its requests.
+func RememberConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, SniffedConnKey{}, c)
+}
+
+// withConn applies to each request what is known of its connection.
+func withConn(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		sniffed := r.Context().Value(SniffedConnKey{}).(*sniffedConn)
+		r.TLS = sniffed.tls // net/http sets it only if it has made the handshake
+		c := clientConnAt(sniffed.RemoteAddr())
+		defer c.Use().Unuse()
+		sniffed.headers.held.Store(0)
+		if c != nil && r.ProtoMajor == 2 {
+			if !c.budget.beginStream(c) {
+				bytes := RejectedStreamBytes + headerMapBytes(r.Header)
+				c.charge(bytes)
+				defer afterStream(w, func() { c.charge(-bytes) })
+				rejectStream(w, r)
+				return
+			}
+			defer afterStream(w, func() { c.budget.endStream(c) })
+		}
+		switch err := c.Rejection(); {
+		case sniffed.relay != nil && isGRPC(r):
+			sniffed.relay.ServeHTTP(w, r)
+		case err != nil && !isProbe(r.URL.Path):
+			w.Header().Set("Connection", "close")
+			http.Error(w, status.Convert(err).Message(), http.StatusTooManyRequests)
+		default:
+			h.ServeHTTP(w, r)
+		}
+	})
+}
+
+// afterStream calls f when a stream of HTTP/2 has closed. After its handler, net/http keeps the request and a goroutine
+// until the client has read the response. The request's context ends before that.
+func afterStream(w http.ResponseWriter, f func()) {
+	//lint:ignore SA1019 nothing else reports the end of the stream
+	closed := w.(http.CloseNotifier).CloseNotify()
+	go func() {
+		<-closed
+		f()
+	}()
+}
+
+func isProbe(path string) bool {
+	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	return first == "health" || first == "livez" || first == "readyz"
+}

@@ -1,0 +1,228 @@
+package listener
+
+import (
+	"container/list"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
+)
+
+// ConnBudget bounds the connections of all client listeners together, by file descriptors and by memory. It is safe
+// for concurrent use.
+//
+// A new connection is always admitted, and an older one is evicted to make room: see victim. If the budget rejected new
+// connections instead, the first client to fill it would lock out all others, and the probes.
+type ConnBudget struct {
+	BytesMax int64
+	start    time.Time
+	logger   *slog.Logger
+	logged   ratelog.Limiter
+
+	Mu          sync.Mutex
+	countMax    int
+	Conns       list.List // of *clientConn, oldest first
+	Bytes       int64
+	StreamBytes int64 // see beginStream
+	Holders     map[string]*connHolder
+	rejected    []*clientConn // those of conns that are over their client's limit, oldest first
+	evictions   int64
+}
+
+// connHolder is what the connections from one address take of the budget.
+type connHolder struct {
+	address            string
+	count              int
+	bytes, streamBytes int64
+	newer              int // scratch of victim
+}
+
+// What a connection takes of the heap and of goroutine stacks, rounded up. docs/reference/limits.md has the method.
+const (
+	SilentConnBytes = 8 << 10  // every connection, from accept on
+	tlsConnBytes    = 40 << 10 // in addition, from the first byte of a TLS handshake on: see also handshakeConn.Read
+	httpConnBytes   = 16 << 10 // in addition, by protocol
+	http2ConnBytes  = 64 << 10
+	GRPCConnBytes   = 48 << 10
+	relayConnBytes  = 136 << 10 // in addition to http2ConnBytes, from the first gRPC call on
+	// HTTP2StreamBytes is for each concurrent request on an HTTP/2 connection that net/http serves, after the first.
+	HTTP2StreamBytes = 64 << 10
+	// RejectedStreamBytes is for each request beyond these, until the client has read its rejection.
+	RejectedStreamBytes = 24 << 10
+)
+
+const (
+	// connMemoryShare is the part of the memory, one in so many, that connections may take.
+	connMemoryShare = 8
+	// Where that is more, they may take a third of the memory beyond connMemoryBase: with 1 GiB, the 2,000 TLS
+	// connections of a large Kubernetes API server must fit.
+	connMemoryBase = 256 << 20
+	// ConnBytesMin keeps a member with very little memory reachable.
+	ConnBytesMin = 4 << 20
+	// largeConnBytes is more than any ordinary connection takes.
+	largeConnBytes = 1 << 20
+	// rejectedMax bounds the connections that are open only to learn why they are rejected.
+	rejectedMax = 64
+)
+
+// NewConnBudget returns the budget of a process that may use MemoryBytes.
+func NewConnBudget(memoryBytes int64, logger *slog.Logger) *ConnBudget {
+	return &ConnBudget{
+		BytesMax: max(memoryBytes/connMemoryShare, (memoryBytes-connMemoryBase)/3, ConnBytesMin),
+		countMax: connsWithin(DescriptorLimit(), 0),
+		start:    time.Now(), logger: logger, Holders: map[string]*connHolder{},
+	}
+}
+
+// now is never zero, which clientConn.lastCall reserves.
+func (b *ConnBudget) now() time.Duration { return time.Since(b.start) + 1 }
+
+// admit adds a connection that was just accepted from address.
+func (b *ConnBudget) admit(c *clientConn, address string) {
+	b.Mu.Lock()
+	h := b.Holders[address]
+	if h == nil {
+		h = &connHolder{address: address}
+		b.Holders[address] = h
+	}
+	h.count++
+	c.holder, c.opened, c.element = h, b.now(), b.Conns.PushBack(c)
+	var oldest *clientConn
+	if c.rejected != nil {
+		if b.rejected = append(b.rejected, c); len(b.rejected) > rejectedMax {
+			oldest = b.rejected[0]
+			b.remove(oldest)
+		}
+	}
+	b.Mu.Unlock()
+	if oldest != nil {
+		oldest.Close()
+	}
+	b.charge(c, SilentConnBytes)
+}
+
+// charge records that c takes more memory, and evicts other connections until all fit.
+func (b *ConnBudget) charge(c *clientConn, bytes int64) {
+	b.Mu.Lock()
+	if c.element != nil {
+		c.bytes += bytes
+		c.holder.bytes += bytes
+		b.Bytes += bytes
+	}
+	b.Mu.Unlock()
+	for b.evict(c) {
+	}
+}
+
+// setCountMax changes how many connections there may be, and evicts the excess.
+func (b *ConnBudget) setCountMax(n int) {
+	b.Mu.Lock()
+	b.countMax = n
+	b.Mu.Unlock()
+	for b.evict(nil) {
+	}
+}
+
+// evict closes one connection if the budget is exceeded, and reports whether it did. It spares keep, unless that is
+// large: a connection that keeps growing would evict all others.
+func (b *ConnBudget) evict(keep *clientConn) bool {
+	b.Mu.Lock()
+	var victim *clientConn
+	var advice string
+	switch {
+	case b.Conns.Len() > b.countMax:
+		victim, advice = b.victim(keep, byCount), raiseDescriptorLimit
+	case b.Bytes > b.BytesMax && keep != nil && keep.element != nil && keep.bytes > largeConnBytes:
+		victim, advice = keep, "raise --memory"
+	case b.Bytes > b.BytesMax:
+		victim, advice = b.victim(keep, byBytes), "raise --memory"
+	}
+	if victim == nil {
+		b.Mu.Unlock()
+		return false
+	}
+	all, held := b.Conns.Len(), victim.holder.count
+	b.remove(victim)
+	b.evictions++
+	b.Mu.Unlock()
+	victim.Close()    // returns when the descriptor is free
+	runtime.Gosched() // otherwise an accept loop with a backlog evicts connections whose goroutines have not run yet
+	b.logged.Log(b.logger.Warn, "connection limit reached; closed a client connection",
+		"remote-addr", victim.RemoteAddr().String(), "connections", all, "connections-of-address", held,
+		"advice", "open fewer connections, or "+advice)
+	return true
+}
+
+// release takes a connection that was closed out of the budget.
+func (b *ConnBudget) release(c *clientConn) {
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	b.remove(c)
+}
+
+// remove may be called again. The caller holds the mutex.
+func (b *ConnBudget) remove(c *clientConn) {
+	if c.element == nil {
+		return
+	}
+	b.Conns.Remove(c.element)
+	c.element = nil
+	b.Bytes -= c.bytes
+	c.holder.bytes -= c.bytes
+	if c.holder.count--; c.holder.count == 0 {
+		delete(b.Holders, c.holder.address)
+	}
+	if c.rejected != nil {
+		b.rejected = slices.DeleteFunc(b.rejected, func(o *clientConn) bool { return o == c })
+	}
+}
+
+// beginStream reserves memory for a request on an HTTP/2 connection that net/http serves. The first is paid for with
+// the connection. The others share half as much as the connections have, and an address gets no more than it leaves
+// free. If beginStream reports true, the caller calls endStream.
+func (b *ConnBudget) beginStream(c *clientConn) bool {
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	if c.streams > 0 {
+		if c.holder.streamBytes+HTTP2StreamBytes > b.BytesMax/2-b.StreamBytes {
+			return false
+		}
+		c.holder.streamBytes += HTTP2StreamBytes
+		b.StreamBytes += HTTP2StreamBytes
+	}
+	c.streams++
+	return true
+}
+
+func (b *ConnBudget) endStream(c *clientConn) {
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	if c.streams--; c.streams > 0 {
+		c.holder.streamBytes -= HTTP2StreamBytes
+		b.StreamBytes -= HTTP2StreamBytes
+	}
+}
+
+// Stats returns how many connections are open, and how many were evicted so far.
+func (b *ConnBudget) Stats() (open int, evictions int64) {
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	return b.Conns.Len(), b.evictions
+}
+
+// CloseAll closes every connection below its TLS, whose goodbye would wait for clients that do not read. The gRPC
+// server does not know connections that have not finished their handshake, and net/http does not know websockets.
+func (b *ConnBudget) CloseAll() {
+	b.Mu.Lock()
+	var all []*clientConn
+	for e := b.Conns.Front(); e != nil; e = e.Next() {
+		all = append(all, e.Value.(*clientConn))
+	}
+	b.Mu.Unlock()
+	for _, c := range all {
+		c.Close()
+	}
+}

@@ -1,0 +1,110 @@
+package listener
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+)
+
+// TestSlowBodies: the server does not wait for a client that stops in the middle of its body. It keeps a client
+// that waits long for its answer.
+func TestSlowBodies(t *testing.T) {
+	t.Parallel()
+	const timeout = 100 * time.Millisecond
+	read := make(chan error, 1)
+	s := httptest.NewServer(TimeBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, err := io.ReadAll(r.Body)
+		read <- err
+		if err == nil {
+			select {
+			case <-r.Context().Done(): // a deadline that is still there ends the request, too
+				t.Errorf("the request ended: %v", r.Context().Err())
+			case <-time.After(3 * timeout):
+			}
+		}
+	}), timeout))
+	defer s.Close()
+	for body, whole := range map[string]bool{"{}": true, "{": false} {
+		conn, err := net.Dial("tcp", s.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n%s", body)
+		select {
+		case err := <-read:
+			if (err == nil) != whole {
+				t.Errorf("%q: %v", body, err)
+			}
+		case <-time.After(patience):
+			t.Fatalf("%q is waited for", body)
+		}
+		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
+			t.Errorf("%q: %v", body, err)
+		}
+	}
+}
+
+// TestAccess has what etcd does not accept: names as people and browsers write them. The rest is compared with
+// etcd elsewhere.
+func TestAccess(t *testing.T) {
+	a := NewAccessPolicy([]string{"https://UI.example/", "http://b.example:80"},
+		[]string{"DB.example", "[::1]", "10.0.0.1:2379"}, false)
+	h := a.Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for _, test := range []struct {
+		host, origin string
+		code         int
+		allowed      string
+	}{
+		{"db.example", "https://ui.example", 200, "https://ui.example"},
+		{"db.example:1", "https://ui.example:443", 200, "https://ui.example:443"},
+		{"[::1]:2379", "http://b.example", 200, "http://b.example"},
+		{"::1", "http://ui.example", 200, ""},
+		{"10.0.0.1", "", 200, ""},
+		{"example", "https://ui.example", 421, ""},
+		{"", "", 421, ""},
+	} {
+		r := httptest.NewRequest("GET", "/", nil)
+		r.Host = test.host
+		r.Header.Set("Origin", test.origin)
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != test.code || got != test.allowed {
+			t.Errorf("%+v: %d %q", test, w.Code, got)
+		}
+	}
+}
+
+// TestWebsocketAccess: a page of a site that is not allowed gets no websocket, for its browser would let it have one.
+func TestWebsocketAccess(t *testing.T) {
+	listed := NewAccessPolicy([]string{"https://ui.example"}, nil, false)
+	for _, test := range []struct {
+		a      *AccessPolicy
+		origin string
+		code   int
+	}{
+		{listed, "https://ui.example", 200},
+		{listed, "https://evil.example", 403},
+		{listed, "null", 403},                   // of a page without a site
+		{listed, "http://db.example:2379", 200}, // the server's own
+		{listed, "", 200},                       // no browser
+		{NewAccessPolicy(nil, nil, false), "https://evil.example", 200},
+	} {
+		r := httptest.NewRequest("GET", "/v3/watch", nil)
+		r.Host = "db.example:2379"
+		r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
+		if test.origin != "" {
+			r.Header.Set("Origin", test.origin)
+		}
+		w := httptest.NewRecorder()
+		test.a.Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
+		if w.Code != test.code {
+			t.Errorf("%q: %d, want %d", test.origin, w.Code, test.code)
+		}
+	}
+}

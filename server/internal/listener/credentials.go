@@ -1,0 +1,42 @@
+package listener
+
+import (
+	"net"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+// transportCredentials tells gRPC which certificate a client has shown. The listener has made the handshake before:
+// gRPC gets only those connections whose first bytes are its own.
+type transportCredentials struct {
+	credentials.TransportCredentials
+	meter *grpcmem.Meter
+}
+
+func NewCredentials(m *grpcmem.Meter) credentials.TransportCredentials {
+	return transportCredentials{insecure.NewCredentials(), m}
+}
+
+// ServerHandshake implements credentials.TransportCredentials.
+func (c transportCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if state := tlsOf(conn); state != nil {
+		return c.wrap(conn), credentials.TLSInfo{
+			State:          *state,
+			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+		}, nil
+	}
+	return c.TransportCredentials.ServerHandshake(c.wrap(conn))
+}
+
+func (c transportCredentials) wrap(conn net.Conn) net.Conn {
+	if gateway := rpcinfo.FromGateway(conn.RemoteAddr()); gateway || fromRelay(conn) {
+		return c.meter.WrapProxy(conn, gateway)
+	}
+	return c.meter.Wrap(conn)
+}
+
+// Clone implements credentials.TransportCredentials.
+func (c transportCredentials) Clone() credentials.TransportCredentials { return c }

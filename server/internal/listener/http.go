@@ -1,0 +1,51 @@
+package listener
+
+import (
+	"encoding/json"
+	"net/http"
+	"time"
+)
+
+func WriteJSON(w http.ResponseWriter, code int, v any) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	w.Write(b)
+}
+
+// BodyTimeout is how long the body of a request may take to come.
+const BodyTimeout = 2 * time.Minute
+
+// TimeBodies keeps clients from sending bodies to h too slowly. chargedBody bounds their size.
+func TimeBodies(h http.Handler, timeout time.Duration) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != 0 {
+			// net/http removes the deadline at the end of the body. The call itself may last longer.
+			http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout))
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// httpIdleTimeout is how long a connection of HTTP/1 may wait for its next request.
+const httpIdleTimeout = 2 * time.Minute
+
+// HeaderBytesMax bounds the header of a request over HTTP/1.
+const HeaderBytesMax = 64 << 10
+
+func NewHTTP(h http.Handler, strangers *Rejections) *http.Server {
+	protocols := onlyHTTP2()
+	protocols.SetHTTP1(true)
+	return &http.Server{
+		Protocols: protocols, HTTP2: &http.HTTP2Config{
+			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
+			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
+		},
+		Handler: withConn(h), ConnContext: RememberConn, ErrorLog: strangers.httpLog(),
+		ReadHeaderTimeout: HandshakeTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: HeaderBytesMax,
+	}
+}

@@ -1,0 +1,171 @@
+// Package listener accepts client connections. It does the TLS handshake, routes each connection to gRPC or net/http,
+// bounds all connections by file descriptors and memory, and applies the CORS and host policy.
+package listener
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// Listener is an address at which clients come in.
+type Listener struct {
+	net.Listener
+	TLS       *tls.Config // nil: there is no TLS here
+	plaintext bool        // connections without TLS may come in all the same
+}
+
+// URLs are where clients come to this door.
+func (d Listener) URLs() (all []string) {
+	scheme := map[string]string{"tcp": "http", "unix": "unix"}[d.Addr().Network()]
+	if d.TLS != nil {
+		all = append(all, scheme+"s://"+d.Addr().String())
+	}
+	if d.TLS == nil || d.plaintext {
+		all = append(all, scheme+"://"+d.Addr().String())
+	}
+	return all
+}
+
+// HTTP returns the listener for a server of HTTP/1 alone.
+func (d Listener) HTTP(strangers *Rejections) net.Listener {
+	if d.TLS != nil {
+		d.TLS = withProtocols(d.TLS, "http/1.1")
+	}
+	sn := NewMux(d, strangers)
+	sn.start(func() { sn.Serve() })
+	sn.start(func() { CloseAccepted(sn.GRPC) })
+	return onlyHTTP{sn}
+}
+
+// onlyHTTP is the listener for those connections of a sniffer that speak HTTP/1.
+type onlyHTTP struct{ *Mux }
+
+func (l onlyHTTP) Accept() (net.Conn, error) { return l.Mux.HTTP.Accept() }
+func (l onlyHTTP) Addr() net.Addr            { return l.Listener.Addr() }
+
+// Set are all those of a server, by what is answered there.
+type Set struct {
+	Clients    []Listener // gRPC and HTTP/1
+	ClientHTTP []Listener // HTTP/1
+	Probes     []Listener // HTTP/1 without calls
+}
+
+func (ds Set) Close() { closeAll(slices.Concat(ds.Clients, ds.ClientHTTP, ds.Probes)) }
+
+// Listen opens a door at each address. If an address is named with and without TLS, its door takes both.
+func Listen(addresses []string, secure *tls.Config) (all []Listener, err error) {
+	at := map[endpoint.Endpoint]int{}
+	for _, address := range addresses {
+		p, err := endpoint.ParseListen(address)
+		if err == nil && p.Secure && secure == nil {
+			err = fmt.Errorf("%s needs a certificate, and Config.ClientTLS has none", address)
+		}
+		i, isOpen := at[endpoint.Endpoint{Network: p.Network, Address: p.Address, Secure: !p.Secure}]
+		isOpen = isOpen && !transport.AnyPort(p.Address) // the system chooses a port for each
+		if err == nil && !isOpen {
+			var l net.Listener
+			if l, err = transport.ListenAt(p.Network, p.Address); err == nil {
+				all, i = append(all, Listener{Listener: l}), len(all)
+				at[p] = i
+			}
+		}
+		if err != nil {
+			closeAll(all)
+			return nil, fmt.Errorf("server: cannot listen for clients: %w", err)
+		}
+		if p.Secure {
+			all[i].TLS, all[i].plaintext = withProtocols(secure, "h2", "http/1.1"), isOpen
+		} else {
+			all[i].plaintext = true
+		}
+	}
+	return all, nil
+}
+
+func closeAll(all []Listener) {
+	for _, d := range all {
+		d.Close()
+	}
+}
+
+// tlsHandshakeByte begins each connection with TLS.
+const tlsHandshakeByte = 0x16
+
+// handshake makes the handshake of TLS with a new connection, if the door has TLS.
+func (d Listener) handshake(c net.Conn) (net.Conn, error) {
+	if d.TLS == nil {
+		return c, nil
+	}
+	begun := &replayConn{Conn: c, prefix: make([]byte, 1)}
+	if _, err := io.ReadFull(c, begun.prefix); err != nil {
+		return nil, io.EOF // it has said nothing, and there is nothing to say about it
+	}
+	if begun.prefix[0] != tlsHandshakeByte {
+		if d.plaintext {
+			return begun, nil
+		}
+		io.WriteString(c, needsTLS)
+		linger(c)
+		return nil, errNoTLS
+	}
+	handshake := &handshakeConn{replayConn: begun, counted: clientConnAt(c.RemoteAddr())}
+	handshake.counted.charge(tlsConnBytes)
+	secure := tls.Server(handshake, d.TLS)
+	if err := secure.Handshake(); err != nil {
+		linger(c)
+		return nil, err
+	}
+	handshake.counted = nil
+	return secure, nil
+}
+
+// handshakeConn is the connection below TLS.
+type handshakeConn struct {
+	*replayConn
+	counted    *clientConn // until the handshake has ended
+	offersHTTP bool        // the client has offered http/1.1
+}
+
+// Read charges what the client sends during the handshake. TLS buffers messages of up to 256 KiB, and keeps the buffer.
+func (c *handshakeConn) Read(b []byte) (int, error) {
+	n, err := c.replayConn.Read(b)
+	c.counted.charge(3 * int64(n))
+	return n, err
+}
+
+// withProtocols returns c with the ALPN protocols, the preferred one first. It notes what each client offers.
+func withProtocols(c *tls.Config, protocols ...string) *tls.Config {
+	c = c.Clone()
+	c.NextProtos = protocols
+	ask := c.GetConfigForClient
+	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if below, ok := hello.Conn.(*handshakeConn); ok {
+			below.offersHTTP = slices.Contains(hello.SupportedProtos, "http/1.1")
+		}
+		if ask == nil {
+			return nil, nil
+		}
+		now, err := ask(hello)
+		if now == nil || err != nil {
+			return nil, err
+		}
+		now = now.Clone()
+		now.NextProtos = protocols
+		return now, nil
+	}
+	return c
+}
+
+// tlsOf returns what TLS says of a connection that a sniffer has let in, or nil if it has no TLS.
+func tlsOf(c net.Conn) *tls.ConnectionState {
+	if sniffed, ok := c.(*sniffedConn); ok {
+		return sniffed.tls
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package listener
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+// testCerts returns files of a server and of a client with certificates of one CA.
+func testCerts(t *testing.T) (server, client *certs.Files) {
+	t.Helper()
+	ca, err := certs.NewCA("test", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	write := func(name string, content []byte) string {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	load := func(name string) *certs.Files {
+		pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, err := certs.Load(certs.Config{
+			Cert: write(name+".crt", pair.Cert), Key: write(name+".key", pair.Key), CA: write("ca.crt", ca.Cert),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return files
+	}
+	return load("server"), load("client")
+}
+
+// TestDoors: what an address can look like, and what the member then answers there and tells others.
+func TestDoors(t *testing.T) {
+	long.Test(t)
+	files, client := testCerts(t)
+	socket := filepath.Join(t.TempDir(), "s")
+	for _, test := range []struct {
+		addresses []string
+		urls      string // without ports
+		clear, ok bool   // clients without and with TLS are let in
+	}{
+		{[]string{"127.0.0.1:0"}, "http://127.0.0.1", true, false},
+		{[]string{"http://127.0.0.1:0"}, "http://127.0.0.1", true, false},
+		{[]string{"https://127.0.0.1:0"}, "https://127.0.0.1", false, true},
+		{[]string{"unix://" + socket}, "unix://" + socket, true, false},
+		{[]string{"unix://" + socket, "unixs://" + socket}, "unixs://" + socket + " unix://" + socket, true, true},
+		{[]string{"unixs://" + socket, "unix://" + socket}, "unixs://" + socket + " unix://" + socket, true, true},
+	} {
+		all, err := Listen(test.addresses, files.Accept())
+		if err != nil || len(all) != 1 {
+			t.Fatalf("%v: %d doors, %v", test.addresses, len(all), err)
+		}
+		d := all[0]
+		var urls []string
+		for _, u := range d.URLs() {
+			urls = append(urls, strings.Split(u, ":"+fmt.Sprint(portOf(d.Addr())))[0])
+		}
+		if got := strings.Join(urls, " "); got != test.urls {
+			t.Errorf("%v: %s, want %s", test.addresses, got, test.urls)
+		}
+		if got := enters(t, d, nil); got != test.clear {
+			t.Errorf("%v, without TLS: %v, want %v", test.addresses, got, test.clear)
+		}
+		if got := enters(t, d, client.Dial("127.0.0.1")); got != test.ok {
+			t.Errorf("%v, with TLS: %v, want %v", test.addresses, got, test.ok)
+		}
+		d.Close()
+	}
+	two, err := Listen([]string{"http://127.0.0.1:0", "https://127.0.0.1:0"}, files.Accept())
+	if err != nil || len(two) != 2 || len(two[0].URLs()) != 1 || len(two[1].URLs()) != 1 {
+		t.Errorf("two ports that the system chooses: %v, %v", two, err)
+	}
+	closeAll(two)
+	for _, address := range []string{"ftp://x:1", "unix://", "https://127.0.0.1:0"} {
+		if all, err := Listen([]string{"127.0.0.1:0", address}, nil); err == nil {
+			closeAll(all)
+			t.Errorf("%s was accepted", address)
+		}
+	}
+}
+
+// TestHTTPWithAndWithoutTLS: probes are answered on one port with and without TLS, if both URLs are named.
+func TestHTTPWithAndWithoutTLS(t *testing.T) {
+	files, client := testCerts(t)
+	address := loopback.Address(t)
+	all, err := Listen([]string{"http://" + address, "https://" + address}, files.Accept())
+	if err != nil {
+		t.Fatal(err)
+	}
+	strangers := NewRejections(slog.Default())
+	s := NewHTTP(http.HandlerFunc(func(w http.ResponseWriter,
+		r *http.Request) {
+		fmt.Fprint(w, rpcinfo.VerifiedCommonName(r.TLS))
+	}),
+		strangers)
+	served := make(chan error)
+	go func() { served <- s.Serve(all[0].HTTP(strangers)) }()
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	for url, want := range map[string]string{"http://" + address: "", "https://" + address: "client"} {
+		r, err := web.Get(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text, _ := io.ReadAll(r.Body); r.StatusCode != 200 || string(text) != want {
+			t.Errorf("%s: %s %s", url, r.Status, text)
+		}
+		r.Body.Close()
+	}
+	web.CloseIdleConnections()
+	s.Close()
+	if err := <-served; err != http.ErrServerClosed {
+		t.Error(err)
+	}
+}
+
+func portOf(a net.Addr) int {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return tcp.Port
+	}
+	return 0
+}
+
+// enters reports whether the door hears the request of a client.
+func enters(t *testing.T, d Listener, secure *tls.Config) bool {
+	t.Helper()
+	c, err := net.Dial(d.Addr().Network(), d.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := d.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted.SetDeadline(time.Now().Add(time.Second)) // one side may wait for the other
+	sent := make(chan bool)
+	go func() {
+		if secure != nil {
+			c = tls.Client(c, secure)
+		}
+		io.WriteString(c, "GET")
+		c.Close()
+		close(sent)
+	}()
+	defer func() { accepted.Close(); <-sent }()
+	greeted, err := d.handshake(accepted)
+	if err != nil {
+		return false
+	}
+	heard, _ := io.ReadAll(greeted)
+	return string(heard) == "GET"
+}
+
+// TestSocketLeftBehind: the socket of a server that was killed is no obstacle, and that of one that runs is.
+func TestSocketLeftBehind(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	killed, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	killed.(*net.UnixListener).SetUnlinkOnClose(false)
+	if _, err := Listen([]string{"unix://" + socket}, nil); err == nil {
+		t.Error("the socket of a server that runs was taken")
+	}
+	killed.Close()
+	again, err := Listen([]string{"unix://" + socket}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeAll(again)
+	if err := os.WriteFile(socket, []byte("data"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Listen([]string{"unix://" + socket}, nil); err == nil {
+		t.Error("a file was taken for a socket")
+	}
+	if b, _ := os.ReadFile(socket); string(b) != "data" {
+		t.Error("a file was deleted")
+	}
+}
+
+// TestManyStrangers: the log has some of them, and says how many there were.
+func TestManyStrangers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := NewRejections(slog.New(slog.NewTextHandler(&log, nil)))
+		for range 3 * ratelog.Burst {
+			s.record("a:1", errNoTLS)
+		}
+		time.Sleep(ratelog.Period)
+		s.record("a:1", errNoTLS)
+		if got := strings.Count(log.String(), "refused"); got != ratelog.Burst+1 {
+			t.Errorf("%d lines", got)
+		}
+		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {
+			t.Errorf("the log does not say how many there were:\n%s", &log)
+		}
+	})
+}

@@ -1,0 +1,261 @@
+package listener
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+)
+
+// Preface is the beginning of an HTTP/2 connection (RFC 9113, section 3.4). gRPC always speaks HTTP/2. No HTTP/1
+// request begins like this, because PRI is no method that a server knows.
+const Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+
+const (
+	// HandshakeTimeout is how long a connection may take to send its first bytes.
+	HandshakeTimeout = 10 * time.Second
+	// acceptedMax bounds the connections that wait for their server to accept them.
+	acceptedMax = 64
+)
+
+// Mux splits the connections of one listener into those for the gRPC server and those for net/http.
+type Mux struct {
+	Listener   Listener
+	rejections *Rejections
+	GRPC, HTTP *Queue
+
+	closed context.Context // done once Close has begun
+	cancel context.CancelFunc
+	wait   sync.WaitGroup
+	mu     sync.Mutex // orders take and Close
+}
+
+func NewMux(d Listener, strangers *Rejections) *Mux {
+	s := &Mux{Listener: d, rejections: strangers, GRPC: NewQueue(d.Addr()), HTTP: NewQueue(d.Addr())}
+	s.closed, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Serve accepts connections until Close, or until the listener fails for good.
+func (s *Mux) Serve() error {
+	pause := 5 * time.Millisecond
+	for {
+		c, err := s.Listener.Accept()
+		if err != nil {
+			if s.closed.Err() != nil {
+				return nil
+			}
+			if !temporary(err) {
+				return err
+			}
+			time.Sleep(pause) // out of file descriptors: the next Accept would fail at once
+			pause = min(2*pause, time.Second)
+			continue
+		}
+		pause = 5 * time.Millisecond
+		s.take(c)
+	}
+}
+
+func temporary(err error) bool {
+	var t interface{ Temporary() bool }
+	return errors.As(err, &t) && t.Temporary()
+}
+
+// take finds out what a connection speaks, without holding up the next connection.
+func (s *Mux) take(c net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed.Err() != nil { // Close would not wait for a goroutine that starts now
+		c.Close()
+		return
+	}
+	s.start(func() { s.route(c) })
+}
+
+func (s *Mux) route(c net.Conn) {
+	// Without this, Close would wait for clients that send nothing.
+	unhook := context.AfterFunc(s.closed, func() { c.SetDeadline(time.Now()) })
+	c.SetDeadline(time.Now().Add(HandshakeTimeout))
+	greeted, err := s.Listener.handshake(c)
+	if err != nil {
+		s.rejections.record(c.RemoteAddr().String(), err)
+		unhook()
+		c.Close()
+		return
+	}
+	seen, isHTTP2, err := sniff(greeted)
+	if !unhook() || err != nil {
+		c.Close()
+		return
+	}
+	c.SetDeadline(time.Time{})
+	told := &sniffedConn{replayConn: replayConn{greeted, seen}}
+	mayBeHTTP := false
+	if secure, ok := greeted.(*tls.Conn); ok {
+		state := secure.ConnectionState()
+		told.tls = &state
+		mayBeHTTP = state.NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
+	}
+	to, bytes := s.HTTP, int64(httpConnBytes)
+	switch {
+	case isHTTP2 && mayBeHTTP:
+		told.relay, bytes = newGRPCRelay(told, s.GRPC), http2ConnBytes
+	case isHTTP2:
+		to, bytes = s.GRPC, GRPCConnBytes
+	default:
+		told.headers.conn = clientConnAt(c.RemoteAddr())
+	}
+	clientConnAt(c.RemoteAddr()).charge(bytes)
+	to.Push(told)
+}
+
+// start runs f for the sniffer; Close waits for it.
+func (s *Mux) start(f func()) {
+	s.wait.Add(1)
+	go func() {
+		defer s.wait.Done()
+		f()
+	}()
+}
+
+// sniff reads until the bytes are a preface, or cannot become one. It returns what it has read.
+func sniff(r io.Reader) (seen []byte, isHTTP2 bool, err error) {
+	buf := make([]byte, len(Preface))
+	for n := 0; n < len(Preface); {
+		k, err := r.Read(buf[n:])
+		n += k
+		if string(buf[:n]) != Preface[:n] {
+			return buf[:n], false, nil
+		}
+		if err != nil && n < len(Preface) {
+			return nil, false, err
+		}
+	}
+	return buf, true, nil
+}
+
+// Close closes the listener, and every connection that no server has accepted. It may be called again.
+func (s *Mux) Close() error {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	err := s.Listener.Close()
+	s.GRPC.Close()
+	s.HTTP.Close()
+	s.wait.Wait()
+	return err
+}
+
+// Queue is the net.Listener of one of the two protocols.
+type Queue struct {
+	addr  net.Addr
+	conns chan net.Conn
+
+	Closed chan struct{}
+	once   sync.Once
+}
+
+func NewQueue(addr net.Addr) *Queue {
+	return &Queue{addr: addr, conns: make(chan net.Conn, acceptedMax), Closed: make(chan struct{})}
+}
+
+// Push hands the connection to the lane's server, or closes it if that has stopped.
+func (l *Queue) Push(c net.Conn) {
+	select {
+	case l.conns <- c:
+	case <-l.Closed:
+		c.Close()
+		return
+	}
+	select {
+	case <-l.Closed:
+		l.drain() // Close may have drained before c was there
+	default:
+	}
+}
+
+// Accept returns the next connection that speaks the lane's protocol.
+func (l *Queue) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.Closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close ends Accept. The sniffer closes the listener below.
+func (l *Queue) Close() error {
+	l.once.Do(func() { close(l.Closed) })
+	l.drain()
+	return nil
+}
+
+// Addr is the address of the listener below.
+func (l *Queue) Addr() net.Addr { return l.addr }
+
+func (l *Queue) drain() {
+	for {
+		select {
+		case c := <-l.conns:
+			c.Close()
+		default:
+			return
+		}
+	}
+}
+
+// replayConn is a connection of which something was read already. It returns those bytes again.
+type replayConn struct {
+	net.Conn
+	prefix []byte // owned by Read, which only one goroutine calls at a time
+}
+
+func (c *replayConn) Read(b []byte) (int, error) {
+	if len(c.prefix) == 0 {
+		return c.Conn.Read(b)
+	}
+	n := copy(b, c.prefix)
+	c.prefix = c.prefix[n:]
+	return n, nil
+}
+
+// CloseWrite ends what the client reads. net/http calls it before it closes a connection whose client still sends.
+func (c *replayConn) CloseWrite() error { return closeWrite(c.Conn) }
+
+// sniffedConn is a connection that a sniffer has given to a server.
+type sniffedConn struct {
+	replayConn
+	tls     *tls.ConnectionState // nil without TLS
+	relay   *grpcRelay           // nil unless net/http serves HTTP/2 here
+	headers headerMeter
+}
+
+func (c *sniffedConn) Read(b []byte) (int, error) {
+	n, err := c.replayConn.Read(b)
+	c.headers.read(b[:n])
+	return n, err
+}
+
+// Close closes the connection.
+func (c *sniffedConn) Close() error {
+	if c.relay != nil {
+		c.relay.close()
+	}
+	return c.Conn.Close()
+}
+
+// CloseAccepted closes all connections.
+func CloseAccepted(l net.Listener) {
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			return
+		}
+		c.Close()
+	}
+}

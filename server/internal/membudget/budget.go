@@ -1,0 +1,220 @@
+// Package membudget keeps a member below its memory limit. It sizes the budget that calls and watches charge, and sheds
+// load near the limit.
+package membudget
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	runtimemetrics "runtime/metrics"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// A member stays below its memory limit in two ways.
+//
+// Each call charges what it allocates to its memory.Account, and is rejected if a charge does not fit into the budget.
+// Package grpcmem charges headers, requests and responses; the store, the watches and the gateway charge the rest.
+//
+// Everything else is measured after each garbage collection: caches, connections, and a store in memory. It shrinks the
+// budget, and near the limit the member admits no calls that need much memory: see shed.go.
+
+// Budget is the memory that calls may hold. It is safe for concurrent use.
+type Budget struct {
+	memory.Budget
+	Meter       grpcmem.Meter
+	total       int64        // bytes that the process may use: the setting
+	Limit       int64        // bytes for Go's part of the process: see GoLimit
+	CapacityMax atomic.Int64 // unless zero, a bound of the capacity; tests share their heap, and need one
+	Shedding    atomic.Int32 // a shedding
+	Rejected    [rejectionKinds]atomic.Int64
+
+	read    func() heap
+	collect func()
+}
+
+// rejection is a reason why a call was refused.
+type rejection int
+
+const (
+	RejectedResponse rejection = iota
+	RejectedRequest
+	rejectedRead
+	RejectedWrite
+	rejectionKinds
+)
+
+var RejectionNames = [rejectionKinds]string{"answer", "request", "read", "write"}
+
+const (
+	// measureEvery is how often the heap is looked at.
+	measureEvery = 50 * time.Millisecond
+	// collectAfter is how old the last collection may be while calls are refused. Without a new one, a member that
+	// refuses everything allocates nothing, and would never notice that it has memory again.
+	collectAfter = time.Second
+	// collectShare is how much longer than such a collection the pause before the next one is. A large heap takes long.
+	collectShare = 20
+	// stalledAfter is for how long a client may hold memory without progress while other calls lack it.
+	stalledAfter = 3 * time.Second
+	// streamsShare is the part of the limit for the fixed cost of streaming calls: a third.
+	streamsShare = 3
+)
+
+// Config configures a budget.
+type Config struct {
+	TotalBytes      int64 // the memory limit of the process
+	GoBytes         int64 // TotalBytes without the store's cache outside the Go heap
+	MaxRequestBytes int
+	Received, Sent  prometheus.Counter // of gRPC bytes
+	Logger          *slog.Logger
+}
+
+// New returns a budget whose capacity is set from the current heap.
+func New(c Config) *Budget {
+	b := &Budget{
+		total: c.TotalBytes, Limit: min(resources.GoLimit(c.GoBytes), debug.SetMemoryLimit(-1)),
+		read: readHeap, collect: runtime.GC,
+	}
+	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
+	b.Meter.ClientStreams = map[string]bool{}
+	b.Meter.Streams.SetRoom(b.Limit / streamsShare)
+	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
+	b.Meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
+	b.measured(b.read())
+	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Room() {
+		c.Logger.Warn("the largest requests will be rejected at the memory limit", "max-request-bytes",
+			c.MaxRequestBytes, "request-bytes-that-fit", b.Room()/grpcmem.RequestCopies, "advice", "raise --memory")
+	}
+	return b
+}
+
+// tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
+// store grows, and by what cannot be refused, such as events for watchers.
+func (b *Budget) tight() bool { return b.Held() > 2*b.Room() }
+
+// ClientError turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
+func (b *Budget) ClientError(err error) error { return b.ClientErrorAs(RejectedResponse, err) }
+
+func (b *Budget) ClientErrorAs(what rejection, err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, memory.ErrClosed) {
+		return rpctypes.ErrGRPCCanceled
+	}
+	short, ok := errors.AsType[*memory.Error](err)
+	if !ok {
+		return err
+	}
+	b.Rejected[what].Add(1)
+	advice := "try again later"
+	switch {
+	case short.Temporary():
+	case what == RejectedRequest:
+		advice = "send a smaller request"
+	default:
+		advice = "ask for fewer keys at a time (a limit, fewer operations, or RangeStream)"
+	}
+	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit of %s: %v: %s, or raise --memory",
+		memory.Text(b.total), short, advice)
+}
+
+// heap is what the runtime says about the memory of the process.
+type heap struct {
+	collections uint64
+	live        int64 // what the last collection left, and what the runtime takes besides the heap
+}
+
+// heapSamples are what live is the sum of, after the number of collections.
+var heapSamples = []string{
+	"/gc/cycles/total:gc-cycles", "/gc/heap/live:bytes",
+	"/memory/classes/heap/stacks:bytes", "/memory/classes/os-stacks:bytes", "/memory/classes/other:bytes",
+	"/memory/classes/metadata/mcache/free:bytes", "/memory/classes/metadata/mcache/inuse:bytes",
+	"/memory/classes/metadata/mspan/free:bytes", "/memory/classes/metadata/mspan/inuse:bytes",
+	"/memory/classes/metadata/other:bytes", "/memory/classes/profiling/buckets:bytes",
+}
+
+func readHeap() heap {
+	samples := make([]runtimemetrics.Sample, len(heapSamples))
+	for i, name := range heapSamples {
+		samples[i].Name = name
+	}
+	runtimemetrics.Read(samples)
+	h := heap{collections: samples[0].Value.Uint64()}
+	for _, s := range samples[1:] {
+		h.live += int64(s.Value.Uint64())
+	}
+	return h
+}
+
+// measured is called after a collection. Half of what is free may be held. The other half is for garbage: the less
+// there is of it, the more often the collector has to run.
+func (b *Budget) measured(h heap) {
+	rest := max(0, h.live-b.Allocated()) // the store, and all that is in no budget
+	b.SetRoom(min(max(0, b.Limit-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit)))
+	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
+}
+
+// Run measures until ctx ends, and tells operators what was refused.
+func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
+	tick := time.NewTicker(measureEvery)
+	defer tick.Stop()
+	var last heap
+	var collected, evicted time.Time
+	logged := ratelog.Limiter{Single: true}
+	pause := collectAfter
+	var told, seen int64
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		now, all := b.read(), b.rejectedTotal()
+		if now.collections != last.collections {
+			last, collected = now, time.Now()
+			b.measured(now)
+		} else if (all > seen || b.tight() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
+			seen = all
+			began := time.Now()
+			b.collect()
+			pause = max(collectAfter, collectShare*time.Since(began))
+		}
+		if time.Since(evicted) >= stalledAfter {
+			if clients := b.EvictStalled(); len(clients) > 0 {
+				log.Warn("closed connections of stalled clients that held memory which other calls need",
+					"connections", len(clients), "first-client", clients[0])
+			}
+			evicted = time.Now()
+		}
+		if all == told {
+			continue
+		}
+		if _, ok := logged.Allow(); ok {
+			log.Warn("rejected calls at the memory limit", "calls", all-told,
+				"limit-bytes", b.Limit, "live-bytes", now.live, "held-bytes", b.Held(),
+				"room-bytes", b.Room(), "refuses", shedding(b.Shedding.Load()).String())
+			told = all
+		}
+	}
+}
+
+func (b *Budget) rejectedTotal() (n int64) {
+	for i := range b.Rejected {
+		n += b.Rejected[i].Load()
+	}
+	return n
+}

@@ -1,0 +1,22 @@
+package membudget
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+)
+
+// streamWait is how long a stream waits for the memory of a response. Stalled clients are evicted well before that.
+const streamWait = 5 * stalledAfter
+
+// AwaitResponse calls charge, which waits for memory.Wait. For a stream it repeats that until streamWait has passed.
+func AwaitResponse(ctx context.Context, stream bool, charge func() error) error {
+	err := charge()
+	for waited := memory.Wait; stream && waited < streamWait && memory.Temporary(err); waited += memory.Wait {
+		if ctx.Err() != nil {
+			return memory.ErrClosed
+		}
+		err = charge()
+	}
+	return err
+}

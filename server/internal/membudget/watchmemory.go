@@ -1,0 +1,169 @@
+package membudget
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/watch"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// WatchMemory is the part of the memory budget that watches use. It implements watch.Budget.
+//
+// Events are charged to the budget until they are sent. Watchers last, so they would starve other calls there. Like the
+// store they reduce the budget's capacity instead, through the measured heap, and they may take as much as that leaves.
+type WatchMemory struct {
+	Budget   *Budget
+	Events   atomic.Int64  // bytes that streams hold for events
+	Watchers atomic.Int64  // bytes that watchers take
+	served   atomic.Uint64 // how many large charges for events have succeeded
+
+	capacities [capacitySamples]int64 // the budget's recent capacities; only sample uses them
+	peak       atomic.Int64           // the largest of these
+
+	collecting sync.Mutex
+	collectAt  time.Time // the earliest time of the next remeasure
+}
+
+const (
+	// servedBytesMin is from which size on a charge for events shows that streams take turns. Smaller ones also succeed
+	// while clients that do not read hold nearly everything.
+	servedBytesMin = 32 << 10
+	// capacitySamples is for how many seconds a capacity counts in Room.
+	capacitySamples = 10
+
+	// WatchStreamBytes is what a stream takes in package watch, with the events that it has without a charge.
+	WatchStreamBytes = 6 << 10
+	// watcherBytes is what a watcher takes without its keys. WatcherSlotBytes are in maps that never shrink.
+	watcherBytes, WatcherSlotBytes = 512, 128
+	// watchersBytesMin is how much watchers may take, however small the budget is.
+	watchersBytesMin = 4 << 20
+	// largeWatcherBytes is from which size on a watcher gets only half of that room, so that small ones still fit.
+	largeWatcherBytes = 8 << 10
+)
+
+// eventsCapacity is how much of a capacity events may take. The rest is for the encoded responses, which are charged
+// while the events are held: without it all streams could wait for each other.
+func eventsCapacity(room int64) int64 { return room / 3 * 2 }
+
+// Take implements watch.Budget.
+func (m *WatchMemory) Take(bytes int64) bool {
+	// Half as much as all events take stays free: see eventsCapacity.
+	if events := m.Events.Add(bytes); !m.Budget.TakeWithin(bytes, m.Budget.Room()-events/2) {
+		m.Events.Add(-bytes)
+		return false
+	}
+	if bytes >= servedBytesMin {
+		m.served.Add(1)
+	}
+	return true
+}
+
+// Give implements watch.Budget.
+func (m *WatchMemory) Give(bytes int64) {
+	m.Budget.Give(bytes)
+	m.Events.Add(-bytes)
+}
+
+// Room implements watch.Budget. It is the recent peak: a large delete lowers the capacity just when watchers read it,
+// and they would be ended for events that fit a moment later.
+func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Room(), m.peak.Load())) }
+
+// Sample records the budget's capacity. One goroutine calls it once per second.
+func (m *WatchMemory) Sample() {
+	copy(m.capacities[1:], m.capacities[:])
+	m.capacities[0] = m.Budget.Room()
+	m.peak.Store(slices.Max(m.capacities[:]))
+}
+
+// WatcherCost is the memory of a watcher. With authentication on, its keys are kept twice.
+func WatcherCost(key, end []byte) int64 { return watcherBytes + 2*int64(len(key)+len(end)) }
+
+// AddWatcher charges for a watcher or its stream, or returns the client's error.
+func (m *WatchMemory) AddWatcher(bytes int64) error {
+	room := max(m.Budget.Room(), watchersBytesMin)
+	if bytes >= largeWatcherBytes {
+		room /= 2
+	}
+	if held := m.Watchers.Add(bytes); held > room {
+		m.Watchers.Add(-bytes)
+		m.Budget.Rejected[RejectedRequest].Add(1)
+		return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: watchers take %s, and this one would "+
+			"exceed the %s for them: cancel watchers, use shorter keys, or raise --memory",
+			memory.Text(held-bytes), memory.Text(room))
+	}
+	return nil
+}
+
+func (m *WatchMemory) RemoveWatcher(bytes int64) { m.Watchers.Add(-bytes) }
+
+const (
+	// stallMax is how long a stream waits for memory while no other stream gets any. While streams take turns, it waits
+	// for stallTurnsMax.
+	stallMax, stallTurnsMax = 5 * time.Second, time.Minute
+	// stallPauseMax is the longest pause between two attempts.
+	stallPauseMax = 250 * time.Millisecond
+)
+
+var errWatchStalled = status.Error(codes.ResourceExhausted, "balsa: memory limit: this member has no memory for the "+
+	"next events of this watch: watch again later or at another member, or raise --memory")
+
+// Stall is one stream's wait for memory. It is bounded, or a client could not tell it from keys that never change.
+type Stall struct {
+	*WatchMemory
+	began, moved time.Time // when the wait began, and when another stream was last seen to get memory
+	seen         uint64    // WatchMemory.served at that time
+}
+
+// Next is Stream.Next. If again is not nil, the stream waits for memory, and the caller calls next again when that
+// fires. If the stream has waited too long, the error is the client's.
+func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, again <-chan time.Time, err error) {
+	r, ok = stream.Next()
+	if !stream.Stalled() {
+		s.began = time.Time{}
+		return r, ok, nil, nil
+	}
+	pause, err := s.pause()
+	if err != nil || ok {
+		return r, err == nil, nil, err
+	}
+	return r, false, time.After(pause), nil
+}
+
+// pause returns how long to wait before the next attempt, or the client's error if the stream has waited too long.
+func (s *Stall) pause() (time.Duration, error) {
+	now := time.Now()
+	if s.began.IsZero() {
+		s.began, s.moved = now, now
+	}
+	if served := s.served.Load(); served != s.seen {
+		s.seen, s.moved = served, now
+	}
+	if now.Sub(s.moved) > collectAfter {
+		s.remeasure(now)
+	}
+	waited := now.Sub(s.began)
+	if now.Sub(s.moved) > stallMax || waited > stallTurnsMax {
+		s.Budget.Rejected[RejectedResponse].Add(1)
+		return 0, errWatchStalled
+	}
+	return memory.Retry + rand.N(1+min(waited/2, stallPauseMax)), nil
+}
+
+// remeasure runs the garbage collector, unless that was done recently. The capacity is from the last collection, which
+// may have counted events that are sent by now, and streams that wait allocate nothing that would cause another one.
+func (m *WatchMemory) remeasure(now time.Time) {
+	if !m.collecting.TryLock() {
+		return
+	}
+	defer m.collecting.Unlock()
+	if now.After(m.collectAt) {
+		m.Budget.collect()
+		m.collectAt = time.Now().Add(max(collectAfter, collectShare*time.Since(now)))
+	}
+}

@@ -1,0 +1,70 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// LevelTimeout is how long a member may take to report its level.
+const LevelTimeout = 3 * time.Second
+
+func HasPublished(m kv.MemberAttributes) bool { return m.Name != "" || len(m.ClientURLs) > 0 }
+
+func IsPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
+	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool {
+		return a.ID == uint64(id) && HasPublished(a)
+	})
+}
+
+// LevelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
+type LevelReporter struct{ Store *kv.Store }
+
+// FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
+func (r LevelReporter) FeatureLevels() (known, inUse uint32) {
+	return kv.LevelMax, uint32(r.Store.Level())
+}
+
+// FeatureLevelOf returns the level of a learner of 0.1.0 or 0.2.0, or zero if it is unknown. Such a learner does not
+// report how far it has applied the log. But it publishes itself after a linearizable read, so until then its level
+// does not count.
+func (r LevelReporter) FeatureLevelOf(
+	ctx context.Context, n *balsa.Node[kv.Command, kv.Response], id balsa.NodeID,
+) uint32 {
+	ctx, cancel := context.WithTimeout(ctx, LevelTimeout)
+	defer cancel()
+	switch level, err := LevelOf(ctx, n, id); {
+	case errors.Is(err, balsa.ErrNoConversation):
+		return 1
+	case err == nil && IsPublished(r.Store.Members(), id):
+		return uint32(level)
+	}
+	return 0
+}
+
+// LevelOf asks a member for the highest level that it understands.
+func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
+	var level wrapperspb.UInt32Value
+	err := CallLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)
+	return int(level.Value), err
+}
+
+// CallLevels calls a method of a member's levelsService. It opens a connection for that: the shared one may pause after
+// a failure, and would then report on a process that has been replaced since.
+func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, request, response any) error {
+	c, err := dialPeer(n, id)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.Invoke(ctx, "/balsa.Levels/"+method, request, response); err != nil {
+		return c.Explain(err)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+// Package raftnode is the server's interface to its Raft node and key-value store, and carries gRPC calls between
+// members over the peer port.
+package raftnode
+
+import (
+	"context"
+	"io"
+	"net"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/recording"
+	"github.com/balsa-raft/balsa/watch"
+)
+
+// Node is what the services need of a *balsa.Node[kv.Command, kv.Response].
+type Node interface {
+	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Read(ctx context.Context, level balsa.Level) (balsa.Index, error)
+	Behind() error
+	ChangeMembers(ctx context.Context, change balsa.Change) error
+	Transfer(ctx context.Context, to balsa.NodeID) error
+	Status() balsa.Status
+	CompactSoon()
+	Record(ctx context.Context, w io.Writer, o recording.Options) error
+	Connections() []balsa.Connection
+	Done() <-chan struct{}
+	Err() error
+	Close() error
+	// Dial and Listener are for calls between members: see between.
+	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
+	Listener() net.Listener
+}
+
+// Store is what the services need of a *kv.Store: reads of what this member has applied.
+type Store interface {
+	Range(r kv.RangeRequest) (kv.RangeResponse, error)
+	// RangeContext and ReadTxnContext charge the response to the call's account, and Measure says how much that is.
+	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
+	ReadTxnContext(ctx context.Context, r kv.TxnRequest) (kv.TxnResponse, error)
+	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
+	// Auth returns the users and their rights: see kv.Store.Auth.
+	Auth() *auth.State
+	// Members returns what the members have published, in no particular order.
+	Members() []kv.MemberAttributes
+	// Page reads a range in parts.
+	Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, error)
+	watch.History
+	// Notify puts a token into c, if there is room, after something may have changed.
+	Notify(c chan<- struct{})
+	lease.Store
+	VisitLeaseKeys(id int64, visit func(key string) bool)
+	CountLeaseKeys(id int64) int64
+	// Level says which members can read what the store holds: see levels.
+	Level() int
+	// Hash hashes all that members have to agree on.
+	Hash() uint32
+	// HashKV hashes the keys' history up to a revision, 0 for the latest.
+	HashKV(revision int64) (kv.HashKVResponse, error)
+	// Revisions is the store's whole history as it is now.
+	Revisions() *kv.Revisions
+	// Weigh visits keys, and says what each counts for in Size.
+	Weigh(from, end string, most int, visit func(kv.Weight)) (next string)
+	// Size is about how many bytes the store holds.
+	Size() int64
+	// Alarms returns the alarms that are on, and QuotaAlarms the members whose quota has raised one. AlarmIs says
+	// whether a request would change nothing.
+	Alarms() []kv.Alarm
+	QuotaAlarms() []uint64
+	AlarmIs(r kv.AlarmRequest) bool
+	// Refuses returns the error with which an alarm would answer a command, or nil.
+	Refuses(c kv.Command) error
+	// Trim frees a part of what compactions have made superfluous, and says whether there is more.
+	Trim() bool
+	Counts() kv.Counts
+}

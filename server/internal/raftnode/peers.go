@@ -1,0 +1,166 @@
+package raftnode
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+)
+
+// PeerTransport lets the members' servers call each other without the log. It speaks gRPC over balsa.Node.Dial, which
+// goes through the peers' port. NewPeerTransport registers what this server answers, and conn is for calls to the
+// others.
+type PeerTransport struct {
+	node Node
+	grpc *grpc.Server
+
+	mu     sync.Mutex
+	Conns  map[balsa.NodeID]*PeerConn // of members that were called, until they are removed
+	closed bool
+}
+
+const (
+	// peerIdle is how long a connection to another member stays open when nobody calls.
+	peerIdle = time.Minute
+	// peerPing and peerPingTimeout find out that a machine has vanished while a call waits for it: how long it may
+	// be silent before it is pinged, and how long it has to answer.
+	peerPing        = 10 * time.Second
+	peerPingTimeout = 3 * time.Second
+	// peerBackoffMax is the longest pause between two attempts to connect. It is short, because the other member
+	// may be back.
+	peerBackoffMax = 500 * time.Millisecond
+)
+
+// NewPeerTransport returns a server without services. The caller registers them before serve.
+func NewPeerTransport(n Node) *PeerTransport {
+	b := &PeerTransport{node: n, Conns: map[balsa.NodeID]*PeerConn{}}
+	b.grpc = grpc.NewServer(
+		grpc.ConnectionTimeout(listener.HandshakeTimeout),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2}),
+	)
+	return b
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (b *PeerTransport) RegisterService(desc *grpc.ServiceDesc, service any) {
+	b.grpc.RegisterService(desc, service)
+}
+
+// Serve answers other members until the node is closed.
+func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
+
+// PeerConn is a connection to the server of another member. It connects when there is a call, and again after a
+// failure.
+type PeerConn struct {
+	*grpc.ClientConn
+	failure atomic.Pointer[error] // why the last attempt to connect has failed; nil if it has not
+}
+
+// Conn returns the connection to another member. All callers share it, and none may close it.
+func (b *PeerTransport) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed {
+		return nil, balsa.ErrClosed
+	}
+	if c := b.Conns[to]; c != nil {
+		return c, nil
+	}
+	b.dropRemoved()
+	c, err := dialPeer(b.node, to)
+	if err != nil {
+		return nil, err
+	}
+	b.Conns[to] = c
+	return c, nil
+}
+
+func dialPeer(n Node, to balsa.NodeID) (*PeerConn, error) {
+	c := &PeerConn{}
+	connect := func(ctx context.Context, _ string) (net.Conn, error) {
+		conn, err := n.Dial(ctx, to)
+		if err != nil {
+			cause := err
+			if inner := errors.Unwrap(err); inner != nil {
+				cause = inner // without the member's name, which the caller adds
+			}
+			c.failure.Store(&cause)
+			return nil, err
+		}
+		c.failure.Store(nil)
+		return conn, nil
+	}
+	var err error
+	c.ClientConn, err = grpc.NewClient("passthrough:///"+etcdapi.HexID(uint64(to)),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(connect),
+		grpc.WithIdleTimeout(peerIdle),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: peerPing, Timeout: peerPingTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff: backoff.Config{
+				BaseDelay: peerBackoffMax / 10, Multiplier: 2, Jitter: 0.2, MaxDelay: peerBackoffMax,
+			},
+			MinConnectTimeout: listener.HandshakeTimeout,
+		}))
+	return c, err
+}
+
+// dropRemoved closes the connections to servers that are no longer members. The caller holds the mutex.
+func (b *PeerTransport) dropRemoved() {
+	members := map[balsa.NodeID]bool{}
+	for _, m := range b.node.Status().Members {
+		members[m.ID] = true
+	}
+	for id, c := range b.Conns {
+		if !members[id] {
+			delete(b.Conns, id)
+			c.Close()
+		}
+	}
+}
+
+// Explain returns why a call on the connection has failed: gRPC does not pass on the error of the attempt to connect.
+func (c *PeerConn) Explain(err error) error {
+	code := status.Code(err)
+	if failure := c.failure.Load(); failure != nil && (code == codes.Unavailable || code == codes.DeadlineExceeded) {
+		return *failure
+	}
+	return err
+}
+
+// IsPermanent reports whether a call to another member would fail again in the same way.
+func IsPermanent(err error) bool {
+	code := status.Code(err)
+	return code == codes.ResourceExhausted || code == codes.Unimplemented || code == codes.InvalidArgument
+}
+
+// Close ends all calls, in both directions.
+func (b *PeerTransport) Close() {
+	b.mu.Lock()
+	b.closed = true
+	conns := b.Conns
+	b.Conns = nil
+	b.mu.Unlock()
+	for _, c := range conns {
+		c.Close()
+	}
+	b.grpc.Stop()
+}
+
+// Peers are the other members.
+type Peers interface {
+	// Conn returns a connection to another member's services for members, which is not the caller's to close.
+	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
+}

@@ -1,0 +1,138 @@
+package ranges
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// An answer with many keys is encoded while it is read from the store, part by part. So it is in memory once, and not
+// as the store's keys, as messages and as bytes. Each part is free as soon as it is sent.
+
+const (
+	// PartBytes is how much memory a part of an encoded answer takes. With a larger value it takes more.
+	PartBytes = 256 << 10
+	// PageBytes is about how much is read from the store at a time. An answer that is no larger is not encoded in
+	// parts.
+	PageBytes = 32 << 10
+	// keyOverheadBytes is by how much a key and its value can get longer at most when they are encoded.
+	keyOverheadBytes = 64
+)
+
+// partBuffers keeps the memory of parts that were sent for the next ones.
+var partBuffers = sync.Pool{New: func() any {
+	b := make([]byte, 0, PartBytes)
+	return &b
+}}
+
+// Encoder encodes what a pager reads.
+type Encoder struct {
+	Pages *Pager
+	KVs   []kv.KeyValue // read, and not encoded yet; none at the end
+	Keys  int64         // encoded so far
+}
+
+// Next returns the next keys, encoded as the field kvs of a RangeResponse.
+func (p *Encoder) Next() (data []byte, err error) {
+	need := SpaceFor(p.KVs)
+	if need > PartBytes {
+		data = make([]byte, 0, need)
+	} else {
+		data = (*partBuffers.Get().(*[]byte))[:0]
+	}
+	for len(p.KVs) > 0 && SpaceFor(p.KVs) <= cap(data)-len(data) {
+		data = appendKeys(data, p.KVs)
+		p.Keys += int64(len(p.KVs))
+		if p.KVs, err = p.Pages.Next(PageBytes); err != nil {
+			return nil, err
+		}
+	}
+	return data, nil
+}
+
+func SpaceFor(kvs []kv.KeyValue) (bytes int) {
+	for i := range kvs {
+		bytes += len(kvs[i].Key) + len(kvs[i].Value) + keyOverheadBytes
+	}
+	return bytes
+}
+
+// EncodedBytes is how many bytes the keys take in an answer.
+func EncodedBytes(kvs []kv.KeyValue) (bytes int64) {
+	for i := range kvs {
+		n := proto.Size(etcdapi.KeyValue(&kvs[i]))
+		bytes += int64(1 + protowire.SizeBytes(n))
+	}
+	return bytes
+}
+
+// kvsField is the number of the field kvs in RangeResponse.
+const kvsField = 2
+
+func appendKeys(data []byte, kvs []kv.KeyValue) []byte {
+	var message mvccpb.KeyValue // one for all
+	for i := range kvs {
+		etcdapi.FillKeyValue(&message, &kvs[i])
+		data = protowire.AppendTag(data, kvsField, protowire.BytesType)
+		data = binary.AppendUvarint(data, uint64(proto.Size(&message)))
+		data, _ = proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, &message) // cannot fail
+	}
+	return data
+}
+
+// PartPool takes the parts that gRPC has sent.
+type PartPool struct{}
+
+// Get implements mem.BufferPool. Nobody calls it, because each part is one buffer.
+func (PartPool) Get(n int) *[]byte { return new(make([]byte, n)) }
+
+// Put implements mem.BufferPool.
+func (PartPool) Put(data *[]byte) {
+	if cap(*data) == PartBytes {
+		partBuffers.Put(data)
+	}
+}
+
+// Response is a RangeResponse whose keys are encoded already. It is sent as that, or as a part of a stream.
+type Response struct {
+	Rest     *pb.RangeResponse // without keys
+	Keys     int64
+	KVs      mem.BufferSlice
+	Charged  int64 // to the call's account, for kvs
+	InStream bool
+}
+
+// Marshal returns the bytes of the message, with its fields in their order.
+func (r *Response) Marshal() (mem.BufferSlice, error) {
+	head, err := proto.Marshal(&pb.RangeResponse{Header: r.Rest.Header})
+	if err != nil {
+		return nil, err
+	}
+	tail, err := proto.Marshal(&pb.RangeResponse{More: r.Rest.More, Count: r.Rest.Count})
+	if err != nil {
+		return nil, err
+	}
+	if r.InStream { // a RangeStreamResponse, whose only field is the RangeResponse
+		bytes := len(head) + r.KVs.Len() + len(tail)
+		head = append(binary.AppendUvarint(protowire.AppendTag(nil, 1, protowire.BytesType), uint64(bytes)), head...)
+	}
+	all := append(mem.BufferSlice{mem.SliceBuffer(head)}, r.KVs...)
+	return append(all, mem.SliceBuffer(tail)), nil
+}
+
+// Free forgets an answer that is not sent. It may be nil.
+func (r *Response) Free() {
+	if r != nil {
+		r.KVs.Free()
+	}
+}
+
+// Size is the length of the message, for the log of slow requests.
+func (r *Response) Size() int { return r.KVs.Len() + proto.Size(r.Rest) }

@@ -1,0 +1,29 @@
+package resources
+
+import (
+	"errors"
+	"testing"
+)
+
+// TestAuditLeavesRoom: the log must not be what makes the cluster refuse writes. On a disk of its own it may take all.
+func TestAuditLeavesRoom(t *testing.T) {
+	t.Parallel()
+	d := NewDisk(t.TempDir())
+	there := DiskSpace{Free: 10 << 30, Total: 20 << 30}
+	d.Measure = func(string) (DiskSpace, error) { return there, nil }
+	d.NextSnapshotBytes = func() int64 { return 1 << 30 }
+	may := d.AuditSpaceCheck("log/audit.log")
+	expect := func(what string, want error) {
+		t.Helper()
+		if err := may(1 << 20); !errors.Is(err, want) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	expect("before the disk was looked at", nil)
+	d.Refresh()
+	expect("with room", nil)
+	there.Free = d.Status().Needs + there.Reserve()
+	expect("before the alarm", errAuditSpace)
+	there.Total++
+	expect("on another disk", nil)
+}

@@ -1,0 +1,101 @@
+package resources
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+)
+
+// fakeDisk is a disk of 512 MiB, of which 64 are the reserve.
+type fakeDisk struct{ free atomic.Int64 }
+
+const fakeReserve = 64 << 20
+
+func (f *fakeDisk) measure(string) (DiskSpace, error) {
+	return DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
+}
+
+// TestNextSnapshotNeedsRoom: what counts is the room beside the next snapshot. One that is being written has taken a
+// part of that, and one that is about to be removed gives it back.
+func TestNextSnapshotNeedsRoom(t *testing.T) {
+	f := &fakeDisk{}
+	d := &Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: func() int64 { return 1000 }}
+	folder := filepath.Join(d.Dir, snapshotsDir)
+	if err := os.Mkdir(folder, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write := func(name string, bytes int) {
+		if err := os.WriteFile(filepath.Join(folder, name), make([]byte, bytes), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.free.Store(fakeReserve + 600)
+	for _, step := range []struct {
+		name  string
+		bytes int
+		short bool
+	}{{"old", 900, true}, {"new", 300, true}, {"new", 400, false}, {"new", 1000, false}} {
+		write(step.name, step.bytes)
+		if r := d.Refresh(); r.IsInsufficient() != step.short || d.Status().IsInsufficient() != step.short {
+			t.Errorf("with %d bytes of the %s one: %+v", step.bytes, step.name, r)
+		}
+	}
+}
+
+// TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not begun, or is given up.
+func TestSnapshotsSpareTheLog(t *testing.T) {
+	const size = 10 << 20
+	f := &fakeDisk{}
+	d := &Disk{Measure: f.measure, NextSnapshotBytes: func() int64 { return size }}
+	for _, test := range []struct {
+		free, written int64
+		want          error
+	}{
+		{fakeReserve/4 + size, 0, nil},
+		{fakeReserve/4 + size - 1, 0, errNoSnapshotSpace},
+		{fakeReserve/4 + size/2, size / 2, nil},
+		{fakeReserve/4 + size/2 - 1, size / 2, errNoSnapshotSpace}, // somebody else was faster
+		{fakeReserve / 4, 2 * size, nil},
+		{fakeReserve/4 - 1, 2 * size, errNoSnapshotSpace},
+	} {
+		f.free.Store(test.free)
+		if err := d.MaySnapshot(test.written); err != test.want {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+// TestOffersRaiseNoAlarm: a snapshot for another member is made only if the disk is not short after it.
+func TestOffersRaiseNoAlarm(t *testing.T) {
+	const size, merges = 1 << 30, 1 << 20
+	f := &fakeDisk{}
+	constant := func(n int64) func() int64 { return func() int64 { return n } }
+	d := &Disk{Dir: "data", Measure: f.measure, NextSnapshotBytes: constant(0), FullSnapshotBytes: constant(size),
+		MergeBytes: constant(merges)}
+	for _, written := range []int64{0, size / 2} {
+		f.free.Store(size - written + merges + fakeReserve + fakeReserve/4)
+		if err := d.MaySnapshot(written); err != nil {
+			t.Errorf("with room, after %d bytes: %v", written, err)
+		}
+		f.free.Add(-1)
+		if err := d.MaySnapshot(written); !errors.Is(err, errNoSnapshotSpace) {
+			t.Errorf("without room, after %d bytes: %v", written, err)
+		}
+		if f.free.Add(1 - (size - written)); !d.Refresh().IsAmple() {
+			t.Errorf("the rest leaves %v", d.Refresh())
+		}
+	}
+}
+
+// TestRealDisk: the system tells how much room there is, also for a folder that is still to be made.
+func TestRealDisk(t *testing.T) {
+	r := NewDisk(filepath.Join(t.TempDir(), "not", "there")).Tightest(1000)
+	if !r.Known {
+		t.Skip("this system does not tell")
+	}
+	if r.Total <= 0 || r.Free < 0 || r.Free > r.Total || r.Needs != r.Reserve() {
+		t.Errorf("%+v", r)
+	}
+}

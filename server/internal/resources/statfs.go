@@ -1,0 +1,19 @@
+//go:build darwin || linux
+
+package resources
+
+import "syscall"
+
+// measureDisk says how much room this process has on the disk of a folder.
+func measureDisk(folder string) (DiskSpace, error) {
+	var at syscall.Statfs_t
+	if err := syscall.Statfs(folder, &at); err != nil {
+		return DiskSpace{}, err
+	}
+	return spaceOf(&at), nil
+}
+
+func spaceOf(at *syscall.Statfs_t) DiskSpace {
+	size := blockBytes(at)
+	return DiskSpace{Free: int64(at.Bavail) * size, Total: int64(at.Blocks) * size}
+}

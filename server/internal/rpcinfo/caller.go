@@ -1,0 +1,90 @@
+package rpcinfo
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+)
+
+// A call over HTTP comes from this member's own gateway, which says in the call's metadata where the client is. Nobody
+// else is believed: see ClientAddress.
+const (
+	MetadataAddress     = "balsa-http-client"
+	MetadataCertificate = "balsa-http-certificate-bin" // a name may have any letters
+)
+
+// GatewayMetadata is the metadata that the gateway adds to each call. It comes after whatever the client has sent under
+// the same names, and so each name needs a value, empty or not.
+func GatewayMetadata(_ context.Context, r *http.Request) metadata.MD {
+	return metadata.Pairs(MetadataAddress, r.RemoteAddr, MetadataCertificate, VerifiedCommonName(r.TLS))
+}
+
+// VerifiedCommonName returns the common name in a client's certificate, if a CA vouches for it.
+func VerifiedCommonName(t *tls.ConnectionState) string {
+	if t == nil || len(t.VerifiedChains) == 0 {
+		return ""
+	}
+	return t.VerifiedChains[0][0].Subject.CommonName
+}
+
+// ClientAddress returns the address and port of a call's client.
+func ClientAddress(ctx context.Context) string {
+	if OverHTTP(ctx) {
+		return lastOf(ctx, MetadataAddress)
+	}
+	if p, ok := peer.FromContext(ctx); ok {
+		return p.Addr.String()
+	}
+	return ""
+}
+
+// ClientCommonName returns the common name in the certificate that the client has shown.
+func ClientCommonName(ctx context.Context) string {
+	if OverHTTP(ctx) {
+		return lastOf(ctx, MetadataCertificate)
+	}
+	if p, ok := peer.FromContext(ctx); ok {
+		if t, ok := p.AuthInfo.(credentials.TLSInfo); ok {
+			return VerifiedCommonName(&t.State)
+		}
+	}
+	return ""
+}
+
+func lastOf(ctx context.Context, name string) string {
+	all := metadata.ValueFromIncomingContext(ctx, name)
+	if len(all) == 0 {
+		return ""
+	}
+	return all[len(all)-1]
+}
+
+// HostOf returns an address without its port. All clients at Unix sockets have the empty one.
+func HostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// Call is a client's call that has ended, as the metrics and the log of slow requests want it.
+type Call struct {
+	Ctx               context.Context
+	Method            string // in full, as in "/etcdserverpb.KV/Put"
+	Request, Response any    // nil for calls that last
+	Took              time.Duration
+	Err               error
+}
+
+// OverHTTP reports whether a call comes from the gateway.
+func OverHTTP(ctx context.Context) bool {
+	p, ok := peer.FromContext(ctx)
+	return ok && FromGateway(p.Addr)
+}
+
+// FromGateway reports whether a remote address is the gateway's: only its connection is a net.Pipe.
+func FromGateway(remote net.Addr) bool { return remote.Network() == "pipe" }

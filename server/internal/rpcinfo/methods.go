@@ -1,0 +1,202 @@
+// Package rpcinfo describes RPCs: the table of all gRPC methods with their admission and authorization rules, and the
+// address and certificate of a call's client.
+package rpcinfo
+
+import (
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// This file decides which calls a member answers, and to whom. The table methods has a row for each method of gRPC.
+// mayAnswer and mayCall apply it before each handler. routes has the paths of HTTP/1.
+//
+// To add a method, write it in the file of its service and add its row here. A server does not start without the row.
+
+// Method is a method of gRPC that clients can call: where it is answered, by which members, what it does, and for whom.
+type Method struct {
+	ServedBy   servedBy
+	Needs      requirement
+	Effect     effect
+	Permission Permission
+	// Label is what etcd calls the method in metrics of its own: the type in etcd_server_request_duration_seconds, or
+	// for a call that lasts the API in etcd_network_server_stream_failures_total. Empty: it is in neither.
+	Label string
+}
+
+// servedBy says which members answer a method.
+type servedBy int
+
+const (
+	// voters: all but learners, as in etcd.
+	voters servedBy = iota + 1
+	// AnyMember: learners, too.
+	AnyMember
+	// anyIfSerializable: learners answer serializable reads only.
+	anyIfSerializable
+)
+
+// requirement says what a member must know, or whom it must ask, before it answers.
+type requirement int
+
+const (
+	// NeedsNothing: the method is answered at once, in any state.
+	NeedsNothing requirement = iota + 1
+	// NeedsLocalView: it is answered from what this member knows. But a client that wants a leader is refused while
+	// this member knows of none. The same holds for each need below.
+	NeedsLocalView
+	// NeedsCatchUp: this member waits until it has all that it served before its last start.
+	NeedsCatchUp
+	// NeedsQuorum: the handler asks the leader, or a majority.
+	NeedsQuorum
+	// NeedsLeadership: only the leader answers. Any other member says at once that it is not the leader.
+	NeedsLeadership
+	// needsByRequest: NeedsCatchUp for a serializable request, majority for any other. The handler checks the request
+	// first, and then calls ready.
+	needsByRequest
+	// NeedsProposal: the handler calls propose, which checks the request first, and then needs a majority.
+	NeedsProposal
+)
+
+// effect says what a method changes, and so which alarms forbid it: see kv.Store.Refuses.
+type effect int
+
+const (
+	// Reads: nothing is changed, and no alarm forbids it.
+	Reads effect = iota + 1
+	// Grows: the store changes, and may grow. Both alarms forbid it, NOSPACE and CORRUPT.
+	Grows
+	// Frees: the store changes, and does not grow. CORRUPT forbids it.
+	Frees
+	// Administers: members, leader or alarms change. No alarm forbids it: it is how people end alarms.
+	Administers
+)
+
+// Permission says who may call a method while authentication is on.
+type Permission int
+
+const (
+	// Anyone: clients that do not say who they are, too.
+	Anyone Permission = iota + 1
+	// AnyUser: clients that have proved who they are.
+	AnyUser
+	// Admin: users with the role root.
+	Admin
+	// PerMessage: it depends on the request, and for a stream on each message: see permission.
+	PerMessage
+	// PerOperation: the handler does several things in the name of the user, and each of them needs its own right.
+	PerOperation
+)
+
+// Methods are all methods that clients can call, by full name. In JSON they can be called below /v3/: see gateway.
+var Methods = map[string]*Method{
+	"/etcdserverpb.KV/Range":       {anyIfSerializable, needsByRequest, Reads, PerMessage, "Range"},
+	"/etcdserverpb.KV/RangeStream": {voters, needsByRequest, Reads, PerMessage, ""},
+	"/etcdserverpb.KV/Put":         {voters, NeedsProposal, Grows, PerMessage, "Put"},
+	"/etcdserverpb.KV/DeleteRange": {voters, NeedsProposal, Frees, PerMessage, "DeleteRange"},
+	"/etcdserverpb.KV/Txn":         {voters, NeedsProposal, Grows, PerMessage, "Txn"}, // or needsByRequest, reads
+	"/etcdserverpb.KV/Compact":     {voters, NeedsProposal, Frees, Admin, "Compaction"},
+
+	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, "watch"}, // each watcher is NeedsCatchUp
+
+	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, AnyUser, "LeaseGrant"},
+	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, AnyUser, "LeaseRevoke"},
+	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, "lease-keepalive"},
+	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, NeedsQuorum, Reads, PerMessage, ""},
+	"/etcdserverpb.Lease/LeaseLeases":     {voters, NeedsCatchUp, Reads, PerMessage, ""},
+
+	"/v3lockpb.Lock/Lock":             {voters, NeedsQuorum, Grows, PerOperation, ""},
+	"/v3lockpb.Lock/Unlock":           {voters, NeedsQuorum, Frees, PerOperation, ""},
+	"/v3electionpb.Election/Campaign": {voters, NeedsQuorum, Grows, PerOperation, ""},
+	"/v3electionpb.Election/Proclaim": {voters, NeedsQuorum, Grows, PerOperation, ""},
+	"/v3electionpb.Election/Leader":   {voters, NeedsQuorum, Reads, PerOperation, ""},
+	"/v3electionpb.Election/Observe":  {voters, NeedsQuorum, Reads, PerOperation, ""},
+	"/v3electionpb.Election/Resign":   {voters, NeedsQuorum, Frees, PerOperation, ""},
+
+	"/etcdserverpb.Cluster/MemberList":    {voters, needsByRequest, Reads, AnyUser, ""},
+	"/etcdserverpb.Cluster/MemberAdd":     {voters, NeedsQuorum, Administers, Admin, ""},
+	"/etcdserverpb.Cluster/MemberRemove":  {voters, NeedsQuorum, Administers, Admin, ""},
+	"/etcdserverpb.Cluster/MemberUpdate":  {voters, NeedsQuorum, Administers, Admin, ""},
+	"/etcdserverpb.Cluster/MemberPromote": {voters, NeedsQuorum, Administers, Admin, ""},
+
+	"/etcdserverpb.Maintenance/Status":     {AnyMember, NeedsLocalView, Reads, AnyUser, ""},
+	"/etcdserverpb.Maintenance/MoveLeader": {voters, NeedsLeadership, Administers, Admin, ""},
+	"/etcdserverpb.Maintenance/Defragment": {voters, NeedsNothing, Reads, Admin, ""},
+	"/etcdserverpb.Maintenance/Alarm":      {voters, NeedsQuorum, Administers, PerMessage, "Alarm"},
+	"/etcdserverpb.Maintenance/Downgrade":  {voters, NeedsQuorum, Administers, Admin, ""},
+	"/etcdserverpb.Maintenance/Hash":       {voters, NeedsCatchUp, Reads, Admin, ""},
+	"/etcdserverpb.Maintenance/HashKV":     {voters, NeedsCatchUp, Reads, Admin, ""},
+	"/etcdserverpb.Maintenance/Snapshot":   {AnyMember, needsByRequest, Reads, Admin, ""}, // see awaitNewest
+
+	"/etcdserverpb.Auth/AuthStatus":           {voters, NeedsQuorum, Reads, Anyone, ""},
+	"/etcdserverpb.Auth/AuthEnable":           {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/AuthDisable":          {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/Authenticate":         {voters, NeedsQuorum, Reads, Anyone, ""},
+	"/etcdserverpb.Auth/UserAdd":              {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/UserGet":              {voters, NeedsQuorum, Reads, PerMessage, ""},
+	"/etcdserverpb.Auth/UserList":             {voters, NeedsQuorum, Reads, Admin, ""},
+	"/etcdserverpb.Auth/UserDelete":           {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/UserChangePassword":   {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/UserGrantRole":        {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/UserRevokeRole":       {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/RoleAdd":              {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/RoleGet":              {voters, NeedsQuorum, Reads, PerMessage, ""},
+	"/etcdserverpb.Auth/RoleList":             {voters, NeedsQuorum, Reads, Admin, ""},
+	"/etcdserverpb.Auth/RoleDelete":           {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/RoleGrantPermission":  {voters, NeedsProposal, Administers, Admin, ""},
+	"/etcdserverpb.Auth/RoleRevokePermission": {voters, NeedsProposal, Administers, Admin, ""},
+
+	"/balsa.usage.Usage/Space":    {AnyMember, needsByRequest, Reads, Admin, ""}, // always serializable
+	"/balsa.usage.Usage/Requests": {AnyMember, NeedsNothing, Reads, Admin, ""},
+	"/balsa.usage.Usage/Members":  {AnyMember, NeedsNothing, Reads, AnyUser, ""},
+
+	"/balsa.usage.Recorder/Record": {AnyMember, NeedsCatchUp, Reads, Admin, ""},
+
+	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, ""},
+	"/grpc.health.v1.Health/List":  {AnyMember, NeedsNothing, Reads, Anyone, ""},
+	"/grpc.health.v1.Health/Watch": {AnyMember, NeedsNothing, Reads, Anyone, ""},
+}
+
+// ServedByLearner reports whether a learner answers the request.
+func (m *Method) ServedByLearner(request any) bool {
+	r, isRange := request.(*pb.RangeRequest)
+	return m.ServedBy == AnyMember || m.ServedBy == anyIfSerializable && isRange && r.Serializable
+}
+
+// This file makes every request and response of every method pass through package grpcmem.
+
+// Classes has the methods that are not grpcmem.Short.
+var Classes = map[string]grpcmem.Class{
+	pb.Watch_Watch_FullMethodName:     grpcmem.Long,
+	"/v3lockpb.Lock/Lock":             grpcmem.Long,
+	"/v3electionpb.Election/Campaign": grpcmem.Long,
+	"/v3electionpb.Election/Observe":  grpcmem.Long,
+	"/grpc.health.v1.Health/Watch":    grpcmem.Long,
+
+	pb.Lease_LeaseKeepAlive_FullMethodName: grpcmem.Vital,
+	"/grpc.health.v1.Health/Check":         grpcmem.Vital,
+}
+
+func (m *Method) IsReadOnly(request any) bool {
+	r, isTxn := request.(*pb.TxnRequest)
+	return m.Effect == Reads || isTxn && IsReadOnlyTxn(r)
+}
+
+func IsReadOnlyTxn(r *pb.TxnRequest) bool {
+	for _, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
+		for _, o := range branch {
+			if nested := o.GetRequestTxn(); o.GetRequestRange() == nil && (nested == nil || !IsReadOnlyTxn(nested)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// RecordMethod needs NeedsCatchUp: a member that has just started may not know yet that authentication is on.
+const RecordMethod = "/balsa.usage.Recorder/Record"
+
+// LargeReads are the methods that are refused first.
+var LargeReads = map[string]bool{
+	pb.KV_Range_FullMethodName: true, pb.KV_RangeStream_FullMethodName: true,
+	pb.Maintenance_Snapshot_FullMethodName: true, pb.Lease_LeaseLeases_FullMethodName: true,
+}

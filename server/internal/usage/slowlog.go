@@ -1,0 +1,244 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"path"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// SlowLog tells operators of calls that took long.
+type SlowLog struct {
+	logger    *slog.Logger
+	threshold time.Duration // a call that takes longer is slow
+
+	mu         sync.Mutex
+	limiter    ratelog.Limiter
+	suppressed int           // how many slow calls had no line of their own
+	worst      time.Duration // the longest of those
+
+	recent []*usagepb.SlowRequest // the last slow calls, in no particular order
+	next   int                    // the place in recent of the next one
+
+	flood chan struct{} // gets a token with the first call that is left out
+}
+
+const (
+	// slowRecentMax is how many slow calls are kept for "balsa top", and slowAge for how long.
+	slowRecentMax = 64
+	slowAge       = 5 * time.Minute
+	// slowKeyMax is how many bytes of a key are shown.
+	slowKeyMax = 100
+)
+
+// NewSlowLog returns a log of the calls that take longer than least.
+func NewSlowLog(logger *slog.Logger, least time.Duration) *SlowLog {
+	return &SlowLog{logger: logger, threshold: least, flood: make(chan struct{}, 1)}
+}
+
+// BlockingMethods are the calls that answer once, but wait for something other than their own work. They are never
+// slow.
+var BlockingMethods = map[string]bool{
+	"/v3lockpb.Lock/Lock":             true,
+	"/v3electionpb.Election/Campaign": true,
+	"/balsa.usage.Usage/Space":        true, // it rests between its steps
+}
+
+// IsSlow reports whether a call that has ended was slow.
+func (l *SlowLog) IsSlow(c *rpcinfo.Call) bool {
+	return c.Took > l.threshold && c.Request != nil && !BlockingMethods[c.Method]
+}
+
+// Record takes in a slow call.
+func (l *SlowLog) Record(c *rpcinfo.Call, waitedFor string) {
+	s := describe(c)
+	s.WaitedFor = waitedFor
+	if l.admit(s, c.Took) {
+		l.logger.Warn("slow request", s.attributes(c)...)
+	}
+}
+
+// slowCall is what the log says about a slow call.
+type slowCall struct {
+	*usagepb.SlowRequest
+	operations []any // how many a transaction has
+}
+
+func describe(c *rpcinfo.Call) slowCall {
+	s := slowCall{SlowRequest: &usagepb.SlowRequest{
+		EndedUnixMs: time.Now().UnixMilli(), TookMs: c.Took.Milliseconds(), Method: path.Base(c.Method),
+	}}
+	s.Client = clientOf(c.Ctx)
+	switch r := c.Request.(type) {
+	case *pb.RangeRequest:
+		s.Key, s.End = printableKey(r.Key), printableKey(r.RangeEnd)
+	case *pb.PutRequest:
+		s.Key = printableKey(r.Key)
+	case *pb.DeleteRangeRequest:
+		s.Key, s.End = printableKey(r.Key), printableKey(r.RangeEnd)
+	case *pb.TxnRequest:
+		s.Key, s.End = firstRange(r)
+		s.operations = []any{
+			"compares", len(r.Compare), "success_operations", len(r.Success), "failure_operations", len(r.Failure),
+		}
+	}
+	switch r := c.Response.(type) {
+	case *pb.RangeResponse:
+		s.Keys = int64(len(r.GetKvs()))
+	case *ranges.Response:
+		s.Keys = r.Keys
+	case *pb.DeleteRangeResponse:
+		s.Keys = r.GetDeleted()
+	case *pb.TxnResponse:
+		s.Keys = txnKeys(r)
+	}
+	return s
+}
+
+// clientOf says where a call's client is.
+func clientOf(ctx context.Context) string {
+	address := rpcinfo.ClientAddress(ctx)
+	host := rpcinfo.HostOf(address)
+	if host == "" {
+		address, host = "a Unix socket", "a Unix socket"
+	}
+	if rpcinfo.OverHTTP(ctx) {
+		return host + " over HTTP"
+	}
+	return address
+}
+
+// attributes are the values in the log line.
+func (s slowCall) attributes(c *rpcinfo.Call) []any {
+	all := []any{"client", s.Client, "method", s.Method}
+	if s.Key != "" {
+		all = append(all, "key", s.Key)
+	}
+	if s.End != "" {
+		all = append(all, "end", s.End)
+	}
+	all = append(all, s.operations...)
+	all = append(all, "request_bytes", messageSize(c.Request), "response_bytes", messageSize(c.Response),
+		"keys", s.Keys, "took", inMilliseconds(c.Took))
+	if s.WaitedFor != "" {
+		all = append(all, "waited_for", s.WaitedFor)
+	}
+	if c.Err != nil {
+		all = append(all, "error", c.Err)
+	}
+	return all
+}
+
+func inMilliseconds(d time.Duration) string { return d.Round(time.Millisecond).String() }
+
+func messageSize(m any) int {
+	switch m := m.(type) {
+	case *ranges.Response:
+		return m.Size()
+	case proto.Message:
+		return proto.Size(m)
+	}
+	return 0
+}
+
+// printableKey is a key for people: printable, and not too long for a line.
+func printableKey(key []byte) string {
+	more := ""
+	if len(key) > slowKeyMax {
+		key, more = key[:slowKeyMax], "..."
+	}
+	quoted := strconv.Quote(string(key))
+	return quoted[1:len(quoted)-1] + more
+}
+
+// firstRange is the first key or range that a transaction names.
+func firstRange(r *pb.TxnRequest) (key, end string) {
+	for _, op := range slices.Concat(r.Success, r.Failure) {
+		switch op := op.GetRequest().(type) {
+		case *pb.RequestOp_RequestRange:
+			return printableKey(op.RequestRange.GetKey()), printableKey(op.RequestRange.GetRangeEnd())
+		case *pb.RequestOp_RequestPut:
+			return printableKey(op.RequestPut.GetKey()), ""
+		case *pb.RequestOp_RequestDeleteRange:
+			return printableKey(op.RequestDeleteRange.GetKey()), printableKey(op.RequestDeleteRange.GetRangeEnd())
+		}
+	}
+	if len(r.Compare) > 0 {
+		return printableKey(r.Compare[0].GetKey()), printableKey(r.Compare[0].GetRangeEnd())
+	}
+	return "", ""
+}
+
+// txnKeys is how many keys a transaction has read and deleted.
+func txnKeys(r *pb.TxnResponse) (n int64) {
+	for _, op := range r.GetResponses() {
+		n += int64(len(op.GetResponseRange().GetKvs()))
+		n += op.GetResponseDeleteRange().GetDeleted() + txnKeys(op.GetResponseTxn())
+	}
+	return n
+}
+
+// admit remembers a slow call, and reports whether it may have a line of its own.
+func (l *SlowLog) admit(s slowCall, took time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.recent) < slowRecentMax {
+		l.recent = append(l.recent, s.SlowRequest)
+	} else {
+		l.recent[l.next%slowRecentMax] = s.SlowRequest
+		l.next++
+	}
+	if l.suppressed == 0 { // otherwise the summary of this window is still due
+		if _, ok := l.limiter.Allow(); ok {
+			return true
+		}
+	}
+	if l.suppressed++; l.suppressed == 1 {
+		l.flood <- struct{}{} // there is room: suppressed was 0, so run has taken the last token
+	}
+	l.worst = max(l.worst, took)
+	return false
+}
+
+// Run logs, at the end of a period, how many calls had no line of their own in it.
+func (l *SlowLog) Run(ctx context.Context) {
+	for {
+		select {
+		case <-l.flood:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-time.After(time.Until(l.limiter.WindowEnd())):
+		case <-ctx.Done():
+		}
+		l.mu.Lock()
+		leftOut, worst := l.suppressed, l.worst
+		l.suppressed, l.worst = 0, 0
+		l.mu.Unlock()
+		l.logger.Warn("more slow requests, which have no lines of their own",
+			"requests", leftOut, "slowest", inMilliseconds(worst))
+	}
+}
+
+// Slowest returns the slow calls of the last minutes, the longest first.
+func (l *SlowLog) Slowest() []*usagepb.SlowRequest {
+	l.mu.Lock()
+	all := slices.Clone(l.recent)
+	l.mu.Unlock()
+	since := time.Now().Add(-slowAge).UnixMilli()
+	all = slices.DeleteFunc(all, func(s *usagepb.SlowRequest) bool { return s.EndedUnixMs < since })
+	slices.SortFunc(all, func(a, b *usagepb.SlowRequest) int { return cmp.Compare(b.TookMs, a.TookMs) })
+	return all
+}

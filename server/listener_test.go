@@ -1,0 +1,132 @@
+package server
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+)
+
+// testCerts returns files of a server and of a client with certificates of one CA.
+func testCerts(t *testing.T) (server, client *certs.Files) {
+	t.Helper()
+	ca, err := certs.NewCA("test", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	write := func(name string, content []byte) string {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	load := func(name string) *certs.Files {
+		pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, err := certs.Load(certs.Config{
+			Cert: write(name+".crt", pair.Cert), Key: write(name+".key", pair.Key), CA: write("ca.crt", ca.Cert),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return files
+	}
+	return load("server"), load("client")
+}
+
+// startTLS starts a member that wants certificates of its clients.
+func startTLS(t *testing.T) (s *testServer, client *certs.Files) {
+	t.Helper()
+	files, client := testCerts(t)
+	return start(t, func(c *Config) {
+		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
+		c.HostWhitelist = []string{"elsewhere"} // which counts only without TLS, as in etcd
+	}), client
+}
+
+// TestTLS: gRPC and HTTP share a port with TLS, too, also for clients of HTTP that could speak HTTP/2.
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	s, client := startTLS(t)
+	conn, err := grpc.NewClient("passthrough:///"+s.address(),
+		grpc.WithTransportCredentials(credentials.NewTLS(client.Dial("127.0.0.1"))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got := (caller{t, conn}).call("Put", `key:"a"`); !strings.HasPrefix(got, "header:") {
+		t.Errorf("gRPC: %s", got)
+	}
+	for _, http2 := range []bool{false, true} {
+		web := http.Client{Transport: &http.Transport{
+			TLSClientConfig: client.Dial("127.0.0.1"), ForceAttemptHTTP2: http2,
+		}}
+		r, err := web.Post("https://"+s.address()+"/v3/kv/range", "", strings.NewReader(`{"key":"YQ=="}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(r.Body)
+		if r.Body.Close(); !strings.Contains(string(body), `"count":"1"`) {
+			t.Errorf("HTTP: %s %s", r.Status, body)
+		}
+		web.CloseIdleConnections()
+	}
+}
+
+// TestStrangers: a client that is not let in costs its own connection, and is told why.
+func TestStrangers(t *testing.T) {
+	t.Parallel()
+	s, client := startTLS(t)
+	r, err := http.Get("http://" + s.address() + "/health")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, _ := io.ReadAll(r.Body); r.StatusCode != 400 || !strings.Contains(string(text), "write https://") {
+		t.Errorf("without TLS: %s %s", r.Status, text)
+	}
+	r.Body.Close()
+	c, err := tls.Dial("tcp", s.address(), &tls.Config{InsecureSkipVerify: true})
+	if err == nil {
+		fmt.Fprint(c, listener.Preface)
+		_, err = c.Read(make([]byte, 1))
+		c.Close()
+	}
+	if err == nil || !strings.Contains(err.Error(), "certificate required") {
+		t.Errorf("without a certificate: %v", err)
+	}
+	silent, err := net.Dial("tcp", s.address()) // the others do not wait for it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	defer web.CloseIdleConnections()
+	if r, err := web.Get("https://" + s.address() + "/health"); err != nil || r.StatusCode != 200 {
+		t.Errorf("a client of the cluster: %v", err)
+	} else {
+		r.Body.Close()
+	}
+	eventually(t, "both to be counted", func() bool {
+		r, err := web.Get("https://" + s.address() + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Body.Close()
+		text, _ := io.ReadAll(r.Body)
+		return strings.Contains(string(text), "balsa_client_strangers_total 2\n")
+	})
+}

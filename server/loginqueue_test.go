@@ -1,0 +1,62 @@
+package server
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/peer"
+)
+
+// callFrom is the context of a call from an address.
+func callFrom(ctx context.Context, ip string) context.Context {
+	return peer.NewContext(ctx, &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(ip), Port: 1}})
+}
+
+// TestOneClientKeepsNobodyOut: a client tries to log in without a pause. Another one has its turn soon.
+func TestOneClientKeepsNobodyOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := authn.NewPasswords(BcryptCostMin)
+		for range cap(p.Working) {
+			p.Working <- struct{}{}
+		}
+		var mu sync.Mutex
+		var served []string
+		refused := 0
+		login := func(ip string) {
+			err := p.Work(callFrom(t.Context(), ip), func() {
+				mu.Lock()
+				defer mu.Unlock()
+				served = append(served, ip)
+			})
+			if err == rpctypes.ErrGRPCRequestTooManyRequests {
+				mu.Lock()
+				defer mu.Unlock()
+				refused++
+			} else if err != nil {
+				t.Error(err)
+			}
+		}
+		for range 2 * authn.LoginsWaitingMax {
+			go login("10.0.0.1")
+		}
+		synctest.Wait()
+		go login("10.0.0.2")
+		synctest.Wait()
+		for range cap(p.Working) {
+			<-p.Working
+		}
+		synctest.Wait()
+		if most := authn.LoginsWaitingMax / 4; len(served) != most+1 || refused != 2*authn.LoginsWaitingMax-most {
+			t.Errorf("%d were served, and %d refused", len(served), refused)
+		}
+		if before := slices.Index(served, "10.0.0.2"); before < 0 || before > 2*cap(p.Working) {
+			t.Errorf("%d had their turn before the other client", before)
+		}
+	})
+}

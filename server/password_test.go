@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// TestLoginsAreBounded: of many logins at once, some wait, and one more is refused early.
+func TestLoginsAreBounded(t *testing.T) {
+	t.Parallel()
+	p := authn.NewPasswords(BcryptCostMin)
+	hash, err := p.Hash(t.Context(), "right")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range cap(p.Working) {
+		p.Working <- struct{}{}
+	}
+	ctx, giveUp := context.WithCancel(t.Context())
+	ended := make(chan error, authn.LoginsWaitingMax)
+	for i := range authn.LoginsWaitingMax {
+		from := callFrom(ctx, fmt.Sprint("10.0.0.", i/authn.ClientLoginsMax))
+		go func() { ended <- p.Check(from, "ann", hash, "right") }()
+	}
+	eventually(t, "all logins to wait", func() bool { return len(p.Waiting) == authn.LoginsWaitingMax })
+	if err := p.Check(t.Context(), "ann", hash, "right"); err != rpctypes.ErrGRPCRequestTooManyRequests {
+		t.Errorf("one more: %v", err)
+	}
+	giveUp()
+	for range authn.LoginsWaitingMax {
+		if err := <-ended; err != rpctypes.ErrGRPCCanceled {
+			t.Fatal(err)
+		}
+	}
+	<-p.Working
+	if err := p.Check(t.Context(), "ann", hash, "right"); err != nil {
+		t.Error(err)
+	}
+	p.Working <- struct{}{}
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := p.Check(canceled, "ann", hash, "right"); err != nil {
+		t.Errorf("a password that was right a moment ago is checked again: %v", err)
+	}
+	for _, other := range []struct {
+		user, password string
+		hash           []byte
+	}{{"ann", "wrong", hash}, {"ann", "right", nil}, {"bob", "right", hash}, {"ann", "right", hash[:20]}} {
+		if err := p.Check(canceled, other.user, other.hash, other.password); err != rpctypes.ErrGRPCCanceled {
+			t.Errorf("%+v: %v", other, err)
+		}
+	}
+}
+
+// TestPasswords: users that do not exist are told what others are told who are wrong.
+func TestPasswords(t *testing.T) {
+	t.Parallel()
+	p := authn.NewPasswords(BcryptCostMin)
+	hash, err := p.Hash(t.Context(), "right")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for password, hash := range map[string][]byte{"wrong": hash, "right": nil, "": nil} {
+		if err := p.Check(t.Context(), "ann", hash, password); !errors.Is(err, auth.ErrAuthFailed) {
+			t.Errorf("%q: %v", password, err)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// TestServersCallEachOther: the members' servers call each other over a connection that all callers share. It
+// finds a member again that was restarted.
+func TestServersCallEachOther(t *testing.T) {
+	t.Parallel()
+	one := startFounder(t, nil)
+	two := one.join(t, false)
+	to := balsa.NodeID(two.config.ID)
+	call := func(options ...grpc.CallOption) error {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		c, err := one.peers.Conn(to)
+		if err != nil {
+			return err
+		}
+		if again, _ := one.peers.Conn(to); again != c {
+			t.Error("callers do not share the connection")
+		}
+		var level wrapperspb.UInt32Value
+		if err := c.Invoke(ctx, "/balsa.Levels/Understood", &emptypb.Empty{}, &level, options...); err != nil {
+			return c.(*raftnode.PeerConn).Explain(err)
+		}
+		if level.Value != kv.LevelMax {
+			t.Errorf("it understands level %d", level.Value)
+		}
+		return nil
+	}
+	if err := call(); err != nil {
+		t.Fatal(err)
+	}
+	if err := two.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the cause of a failure", func() bool {
+		err := call()
+		if err == nil {
+			t.Fatal("a server that is closed answers")
+		}
+		return strings.Contains(err.Error(), "connection refused") && !strings.Contains(err.Error(), "rpc error")
+	})
+	two = open(t, two.config)
+	if err := call(grpc.WaitForReady(true)); err != nil {
+		t.Errorf("after a restart: %v", err)
+	}
+
+	<-two.Ready()
+	if err := one.changeMembers(t.Context(), func(r roster, _ bool) (balsa.Change, error) {
+		return balsa.Change{Members: r.without(two.config.ID)}, nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "one member", func() bool { return len(one.Status().Members) == 1 })
+	if _, err := one.peers.Conn(7); err != nil || len(one.between.Conns) != 1 {
+		t.Errorf("%v; there are connections to %d members, and the first was removed", err, len(one.between.Conns))
+	}
+	if err := one.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := call(); !errors.Is(err, balsa.ErrClosed) {
+		t.Errorf("called by a server that is closed: %v", err)
+	}
+}

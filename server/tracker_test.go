@@ -1,0 +1,421 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+)
+
+// dialFrom connects from another address of this machine, as another client.
+func dialFrom(t *testing.T, s *testServer, host string) *grpc.ClientConn {
+	t.Helper()
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(host)}}
+	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return d.DialContext(ctx, "tcp", address)
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// dialLazy connects as a client that takes in little of what its program does not read. Others take more and more.
+func dialLazy(t *testing.T, s *testServer) *grpc.ClientConn {
+	t.Helper()
+	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// expectRefused checks that a client was refused, and told of the setting.
+func expectRefused(t *testing.T, s *testServer, of clientlimit.Resource, err error) {
+	t.Helper()
+	text, setting := fmt.Sprint(err), "--"+clientlimit.ResourceInfo[of].Setting
+	if !strings.Contains(text, "etcdserver: too many requests: this client, 127.0.0.1, ") ||
+		!strings.HasSuffix(text, setting) {
+		t.Errorf("want etcd's error and %s, got %v", setting, err)
+	}
+	if s.clients.Rejected[of].Load() == 0 {
+		t.Errorf("no refusal is counted for %s", setting)
+	}
+}
+
+// TestClientConnections: a client that opens too many connections is told so, whatever it speaks, and others come in.
+func TestClientConnections(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(c *Config) { c.MaxClientConnections = 2 })
+	var open []net.Conn
+	for range 2 {
+		c, err := net.Dial("tcp", s.address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		open = append(open, c)
+	}
+	eventually(t, "two connections", func() bool {
+		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+			clientlimit.Streams).Held[clientlimit.Connections].Load() == 2
+	})
+	_, err := pb.NewKVClient(s.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
+	if err == nil || !strings.Contains(err.Error(), "this client, 127.0.0.1, would have more than 2 connections: see "+
+		"--max-client-connections") {
+		t.Errorf("over gRPC: %v", err)
+	}
+	c, err := net.Dial("tcp", s.address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(c, "GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
+	answer, err := io.ReadAll(c)
+	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 429 ") ||
+		!strings.HasSuffix(string(answer), "--max-client-connections\n") {
+		t.Errorf("over HTTP: %q %v", answer, err)
+	}
+	if code, text := httpGet(t, s, "/livez"); code != 200 {
+		t.Errorf("a probe from the same address: %d %s", code, text)
+	}
+	other := pb.NewKVClient(dialFrom(t, s, "127.0.0.2"))
+	if _, err := other.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
+		t.Errorf("another client: %v", err)
+	}
+	open[0].Close()
+	eventually(t, "in the place of one that has gone", func() bool {
+		_, err := pb.NewKVClient(s.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
+		return err == nil
+	})
+}
+
+// TestClientConnectionsWithTLS: a client that speaks TLS gets the reason, too. The log and a metric have it, whatever
+// else was refused just before.
+func TestClientConnectionsWithTLS(t *testing.T) {
+	t.Parallel()
+	log := &logBuffer{}
+	files, client := testCerts(t)
+	s := start(t, func(c *Config) {
+		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
+		c.MaxClientConnections, c.Logger = 1, slog.New(slog.NewTextHandler(log, nil))
+	})
+	s.clients.Reject(clientlimit.Name{Address: "10.0.0.1"}, clientlimit.Watches, 1)
+	first, err := net.Dial("tcp", s.address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer first.Close()
+	eventually(t, "the first connection", func() bool {
+		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+			clientlimit.Streams).Held[clientlimit.Connections].Load() == 1
+	})
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	r, err := web.Get("https://" + s.address() + "/version")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Body.Close(); r.StatusCode != http.StatusTooManyRequests {
+		t.Errorf("a second connection: %s", r.Status)
+	}
+	if n := s.clients.Rejected[clientlimit.Connections].Load(); n != 1 ||
+		!strings.Contains(log.String(), "would have more than 1 connections") {
+		t.Errorf("%d are counted, and the log has\n%s", n, log)
+	}
+}
+
+// TestClientStreams: a client with too many calls under way is refused the next one, and others are answered.
+func TestClientStreams(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(c *Config) { c.MaxClientStreams = 3 })
+	ctx, cancel := context.WithCancel(t.Context())
+	for range 3 {
+		w, err := pb.NewWatchClient(s.conn).Watch(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		create(t, w, "a")
+	}
+	put := func(conn *grpc.ClientConn) error {
+		_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("a")})
+		return err
+	}
+	err := put(s.conn)
+	expectRefused(t, s, clientlimit.Streams, err)
+	if status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("the code is %v", status.Code(err))
+	}
+	if code, answer := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 429 ||
+		!strings.Contains(answer, "--max-client-streams") {
+		t.Errorf("over HTTP it is the same client, and gets %d %s", code, answer)
+	}
+	if err := put(dialFrom(t, s, "127.0.0.2")); err != nil {
+		t.Errorf("another client: %v", err)
+	}
+	health := grpc_health_v1.NewHealthClient(s.conn)
+	if _, err := health.Check(t.Context(), &grpc_health_v1.HealthCheckRequest{}); err != nil {
+		t.Errorf("a health check: %v", err)
+	}
+	cancel()
+	eventually(t, "after the others have ended", func() bool { return put(s.conn) == nil })
+}
+
+// TestClientWatches: a client with too many watches is refused the next one. The others go on.
+func TestClientWatches(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(c *Config) { c.MaxClientWatches = 3 })
+	ctx, leave := context.WithCancel(t.Context())
+	first, err := pb.NewWatchClient(s.conn).Watch(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	second, err := pb.NewWatchClient(s.conn).Watch(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	create(t, first, "a")
+	create(t, first, "a")
+	create(t, second, "a")
+	refused := create(t, second, "a")
+	if !refused.Canceled {
+		t.Fatal("a fourth watch")
+	}
+	expectRefused(t, s, clientlimit.Watches, fmt.Errorf("%s", refused.CancelReason))
+	other, err := pb.NewWatchClient(dialFrom(t, s, "127.0.0.2")).Watch(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if create(t, other, "a").Canceled {
+		t.Error("another client has no watch")
+	}
+	if err := second.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
+		CancelRequest: &pb.WatchCancelRequest{}}}); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := second.Recv(); err != nil || !r.Canceled {
+		t.Fatal(r, err)
+	}
+	if create(t, second, "a").Canceled {
+		t.Error("no watch in the place of one that was canceled")
+	}
+	leave()
+	eventually(t, "in the place of those whose call has ended", func() bool { return !create(t, second, "a").Canceled })
+	if create(t, second, "a").Canceled || !create(t, second, "a").Canceled {
+		t.Error("a call that has ended leaves other than its two places")
+	}
+}
+
+// create asks for a watch and returns the answer.
+func create(t *testing.T, w pb.Watch_WatchClient, key string) *pb.WatchResponse {
+	t.Helper()
+	err := w.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte(key)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := w.Recv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// TestClientRequestRate: a client may make the calls of a second at once, and then so many a second.
+func TestClientRequestRate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &clientlimit.Client{}
+		ask := func() (n int) {
+			for c.AllowRequest(100) {
+				n++
+			}
+			return n
+		}
+		if n := ask(); n != 100 {
+			t.Errorf("%d at once", n)
+		}
+		time.Sleep(250 * time.Millisecond)
+		if n := ask(); n != 25 {
+			t.Errorf("%d after a quarter of a second", n)
+		}
+		time.Sleep(time.Hour)
+		if n := ask(); n != 100 {
+			t.Errorf("%d after an hour", n)
+		}
+	})
+	s := start(t, func(c *Config) { c.MaxClientRequestRate = 1 })
+	get := func(conn *grpc.ClientConn) error {
+		_, err := pb.NewKVClient(conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
+		return err
+	}
+	if err := get(s.conn); err != nil {
+		t.Error(err)
+	}
+	expectRefused(t, s, clientlimit.RequestRate, get(s.conn))
+	if err := get(dialFrom(t, s, "127.0.0.2")); err != nil {
+		t.Errorf("another client: %v", err)
+	}
+}
+
+// TestClientAnswers: a client that does not read is refused further reads. Others read, and it can write.
+func TestClientAnswers(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const size = 1 << 20
+	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = 4 * size })
+	kv := pb.NewKVClient(s.conn)
+	for i := range 8 {
+		put := &pb.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, size)}
+		if _, err := kv.Put(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
+	}
+	everything := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
+	get := func(conn *grpc.ClientConn) error {
+		_, err := pb.NewKVClient(conn).Range(t.Context(), everything, grpc.MaxCallRecvMsgSize(1<<30))
+		return err
+	}
+	if err := get(s.conn); err != nil {
+		t.Errorf("an answer that is larger than the bound, and the only one: %v", err)
+	}
+	s.expectNothingHeld(t)
+	me := s.clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
+	eventually(t, "nothing is left of it", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+
+	// The windows of an ordinary connection grow until it takes in whole ranges that nobody reads.
+	narrow := pb.NewKVClient(dialLazy(t, s))
+	slow, cancel := context.WithCancel(t.Context())
+	for range 4 * size / streamBytes {
+		if _, err := narrow.RangeStream(slow, everything); err != nil {
+			t.Fatal(err)
+		}
+	}
+	eventually(t, "ranges in parts wait", func() bool { return me.Held[clientlimit.ResponseBytes].Load() >= 4*size })
+	parts, err := kv.RangeStream(t.Context(), everything)
+	if err == nil {
+		_, err = parts.Recv()
+	}
+	expectRefused(t, s, clientlimit.ResponseBytes, err)
+	cancel()
+	eventually(t, "nothing is left of them", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+
+	lazy := dialLazy(t, s)
+	for range 6 {
+		stream, err := lazy.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, pb.KV_Range_FullMethodName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := stream.SendMsg(&pb.RangeRequest{Key: []byte("0")}); err != nil {
+			t.Fatal(err)
+		}
+		stream.CloseSend() // and nobody reads
+	}
+	eventually(t, "the answers wait", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
+	expectRefused(t, s, clientlimit.ResponseBytes, get(s.conn))
+	if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
+		t.Errorf("a write: %v", err)
+	}
+	if err := get(dialFrom(t, s, "127.0.0.2")); err != nil {
+		t.Errorf("another client: %v", err)
+	}
+	lazy.Close()
+	eventually(t, "the connection has gone", func() bool {
+		return get(s.conn) == nil
+	})
+}
+
+// TestSmallReadsBesideALargeAnswer: an answer may be larger than the bound if it is the only one. Its client reads
+// single keys and counts meanwhile, but not without an end.
+func TestSmallReadsBesideALargeAnswer(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
+	kv := pb.NewKVClient(s.conn)
+	for i := range 8 {
+		put := &pb.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, size)}
+		if _, err := kv.Put(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
+	}
+	everything := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
+	lazy := dialLazy(t, s)
+	large, err := lazy.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, pb.KV_Range_FullMethodName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := large.SendMsg(everything); err != nil {
+		t.Fatal(err)
+	}
+	large.CloseSend() // and nobody reads
+	me := s.clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
+	eventually(t, "the answer waits", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
+
+	one := &pb.RangeRequest{Key: []byte("0")}
+	count := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true}
+	for _, small := range []*pb.RangeRequest{one, count} {
+		if _, err := kv.Range(t.Context(), small); err != nil {
+			t.Errorf("%v: %v", small, err)
+		}
+	}
+	_, err = kv.Range(t.Context(), everything)
+	expectRefused(t, s, clientlimit.ResponseBytes, err)
+
+	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any answer can be: these are many
+	_, err = kv.Range(t.Context(), one)
+	expectRefused(t, s, clientlimit.ResponseBytes, err)
+	if _, err := kv.Range(t.Context(), count); err != nil {
+		t.Errorf("a count takes no memory: %v", err)
+	}
+}
+
+// TestClientAnswersOverHTTP: a user who does not read answers over HTTP is refused further reads there.
+func TestClientAnswersOverHTTP(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const size = 1 << 20
+	s := start(t, func(c *Config) { c.MaxClientAnswerBytes, c.BcryptCost = size, BcryptCostMin })
+	c, root, _ := s.withUsers(t)
+	for i := range 16 {
+		c.mustCall("Put", fmt.Sprintf(`key:"%d" value:"%s"`, i, strings.Repeat("v", size)), "token", root)
+	}
+	ask := func() *http.Response {
+		r, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+s.address()+"/v3/kv/range",
+			strings.NewReader(`{"key":"AA==","range_end":"AA=="}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Authorization", root)
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer
+	}
+	unread := ask()
+	defer unread.Body.Close()
+	again := ask()
+	defer again.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(again.Body, 1000))
+	if unread.StatusCode != 200 || again.StatusCode != 429 ||
+		!strings.Contains(string(text), "--max-client-answer-bytes") {
+		t.Errorf("%s, and then %s %s", unread.Status, again.Status, text)
+	}
+}
