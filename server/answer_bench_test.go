@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -18,7 +20,7 @@ func fill(t testing.TB, s *testServer, n, valueBytes int) {
 			put := &kv.PutRequest{Key: fmt.Appendf(nil, "/k/%09d", i), Value: make([]byte, valueBytes)}
 			txn.Success = append(txn.Success, kv.Op{Put: put})
 		}
-		if _, err := s.member.node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil {
+		if _, err := s.Member.Node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,17 +32,17 @@ func BenchmarkLargeRange(b *testing.B) {
 		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {
 			s := start(b, nil)
 			fill(b, s, 100_000, valueBytes)
-			service := &kvService{member: s.member}
+			service := &rpc.KVService{Member: s.Member}
 			request := &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0"), Serializable: true}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			answered, calls := 0, 0
 			for b.Loop() {
-				c := &callContext{Context: b.Context()}
+				c := &member.CallContext{Context: b.Context()}
 				if _, err := service.Range(c, request); err != nil {
 					b.Fatal(err)
 				}
-				encoded, err := c.encoded.Marshal()
+				encoded, err := c.Encoded.Marshal()
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -203,7 +203,7 @@ func TestAuditCalls(t *testing.T) {
 func TestAuditedRefusals(t *testing.T) {
 	t.Parallel()
 	s, end := startAudited(t, AuditRefusals)
-	s.passwords.Cost = BcryptCostMin
+	s.Passwords.Cost = BcryptCostMin
 	c, root, ann := s.withUsers(t)
 	c.mustCall("UserAdd", `name:"bob" options:{no_password:true}`, "token", root)
 	c.call("Lock", `name:"z"`, "token", ann)

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -69,7 +70,7 @@ func TestUsersAtEveryMember(t *testing.T) {
 	first := startFounder(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
 	for _, s := range servers {
-		s.passwords.Cost = BcryptCostMin
+		s.Passwords.Cost = BcryptCostMin
 	}
 	_, root, ann := servers[0].withUsers(t)
 	at := func(i int) caller { return caller{t, servers[i%3].conn} }
@@ -221,7 +222,7 @@ func TestWatchFromBeforeUsers(t *testing.T) {
 	stream, _ := caller{t, s.conn}.watch("a", "")
 	c, root, _ := s.withUsers(t)
 	c.mustCall("Put", `key:"a" value:"secret"`, "token", root)
-	if r, err := stream.Recv(); status.Convert(err).Message() != status.Convert(errWatchAgain).Message() {
+	if r, err := stream.Recv(); status.Convert(err).Message() != status.Convert(rpc.ErrWatchReauth).Message() {
 		t.Errorf("%v %v", r, err)
 	}
 }
@@ -267,12 +268,12 @@ func TestSlowPasswords(t *testing.T) {
 	t.Parallel()
 	s := start(t, fastPasswords)
 	c, root, _ := s.withUsers(t)
-	for range cap(s.passwords.Working) {
-		s.passwords.Working <- struct{}{}
+	for range cap(s.Passwords.Working) {
+		s.Passwords.Working <- struct{}{}
 	}
 	answer := make(chan string, 1)
 	go func() { answer <- c.call("Authenticate", `name:"ann" password:"wrong"`) }()
-	eventually(t, "a login that waits", func() bool { return len(s.passwords.Waiting) == 1 })
+	eventually(t, "a login that waits", func() bool { return len(s.Passwords.Waiting) == 1 })
 	c.mustCall("Put", `key:"k"`, "token", root)
 	c.login("ann", "a") // it was right a moment ago
 	select {
@@ -280,7 +281,7 @@ func TestSlowPasswords(t *testing.T) {
 		t.Errorf("%s", got)
 	case <-time.After(10 * time.Millisecond):
 	}
-	<-s.passwords.Working
+	<-s.Passwords.Working
 	if got := <-answer; !strings.Contains(got, "authentication failed, invalid user ID or password") {
 		t.Errorf("%s", got)
 	}

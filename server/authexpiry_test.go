@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/golang-jwt/jwt/v5"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -30,7 +31,7 @@ func startWithJWT(t *testing.T) (s *testServer, sign func(claim string, value an
 		}
 	})
 	return s, func(claim string, value any) string {
-		claims := jwt.MapClaims{"username": "root", "revision": s.store.Auth().Revision(), claim: value}
+		claims := jwt.MapClaims{"username": "root", "revision": s.Store.Auth().Revision(), claim: value}
 		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte("shared"))
 		if err != nil {
 			t.Fatal(err)
@@ -64,9 +65,9 @@ func TestJWTTimes(t *testing.T) {
 
 // expire moves the end of a cached token into the past.
 func (s *testServer) expire(token string) {
-	s.tokens.Mu.RLock()
-	defer s.tokens.Mu.RUnlock()
-	s.tokens.Cache[token].SetExpiry(time.Now().Add(-time.Second))
+	s.Tokens.Mu.RLock()
+	defer s.Tokens.Mu.RUnlock()
+	s.Tokens.Cache[token].SetExpiry(time.Now().Add(-time.Second))
 }
 
 // TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.
@@ -110,7 +111,7 @@ func TestExpiredTokenOnOpenStream(t *testing.T) {
 			CreateRequest: &pb.WatchCreateRequest{Key: []byte("b")}}})
 		r, err := watches.Recv()
 		if kind == "jwt" && r.GetCancelReason() != rpctypes.ErrGRPCInvalidAuthToken.Error() ||
-			kind == "simple" && status.Code(err) != status.Code(errWatchAgain) {
+			kind == "simple" && status.Code(err) != status.Code(rpc.ErrWatchReauth) {
 			t.Errorf("%s: a new watcher: %v, %v", kind, r, err)
 		}
 		if got := c.call("Range", `key:"a"`, "token", ann); got != old {

@@ -56,7 +56,7 @@ func TestStrangersAfterAStart(t *testing.T) {
 		}
 	}
 	s := open(t, configs[0])
-	if s.store.Auth().Enabled() {
+	if s.Store.Auth().Enabled() {
 		t.Fatal("it knows at once that authentication is on, so this shows nothing")
 	}
 	var all sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -29,7 +30,7 @@ func benchPut() *pb.PutRequest {
 
 func BenchmarkPutHandler(b *testing.B) {
 	s := benchServer(b)
-	service := &kvService{member: s.member}
+	service := &rpc.KVService{Member: s.Member}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	b.ReportAllocs()
@@ -76,9 +77,10 @@ func BenchmarkEnded(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			(&interceptor{s.member}).ended(&rpcinfo.Call{Ctx: context.Background(), Method: "/etcdserverpb.KV/Put",
+			(&rpc.Interceptor{Member: s.Member}).Ended(&rpcinfo.Call{Ctx: context.Background(),
+				Method:  "/etcdserverpb.KV/Put",
 				Request: request, Response: response, Took: time.Millisecond, Err: nil},
-				s.metrics.Calls.CallStarted("/etcdserverpb.KV/Put"))
+				s.Metrics.Calls.CallStarted("/etcdserverpb.KV/Put"))
 		}
 	})
 }

@@ -18,7 +18,7 @@ func TestSheddingOverGRPC(t *testing.T) {
 	client := pb.NewKVClient(s.conn)
 	var err error
 	for began := time.Now(); err == nil && time.Since(began) < patience; {
-		s.budget.Shedding.Store(int32(membudget.ShedWrites)) // until the next collection, which may come at once
+		s.Budget.Shedding.Store(int32(membudget.ShedWrites)) // until the next collection, which may come at once
 		_, err = client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)})
 	}
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "memory is nearly full") {

@@ -1,113 +1,11 @@
 package server
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
-
-// TestCompactorKeepsItsWindow: a leader that keeps an hour compacts once an hour, for the first time after one
-// hour, and each time what was there an hour ago. There is a new revision every minute, from 1 on.
-func TestCompactorKeepsItsWindow(t *testing.T) {
-	for _, test := range []struct {
-		config memberConfig
-		hours  int
-		want   string
-	}{
-		{memberConfig{CompactionPeriod: time.Hour}, 4, "1h0m0s:1 2h0m0s:61 3h0m0s:121 4h0m0s:181"},
-		{memberConfig{CompactionPeriod: 2 * time.Hour}, 4, "2h0m0s:1 3h0m0s:61 4h0m0s:121"},
-		{memberConfig{CompactionPeriod: 10 * time.Minute}, 1, "10m0s:1 20m0s:11 30m0s:21 40m0s:31 50m0s:41 1h0m0s:51"},
-		{memberConfig{CompactionRevisions: 50}, 1, "50m0s:1 55m0s:6 1h0m0s:11"},
-		{memberConfig{CompactionRevisions: 1000}, 4, ""},
-	} {
-		c, got := newCompactor(test.config), ""
-		for now := time.Duration(0); now <= time.Duration(test.hours)*time.Hour; now += c.interval() {
-			if to := c.step(now, 1+int64(now/time.Minute)); to > 0 {
-				got += fmt.Sprintf(" %v:%d", now, to)
-				c.compactedAt(to)
-			}
-		}
-		if got != test.want && got != " "+test.want {
-			t.Errorf("%v, %d: got%s, want %s",
-				test.config.CompactionPeriod, test.config.CompactionRevisions, got, test.want)
-		}
-	}
-	if c := newCompactor(memberConfig{}); c != nil {
-		t.Error("there is a compactor though nothing is to be compacted")
-	}
-}
-
-// compacting is a member of the simulated cluster.
-type compacting struct {
-	*compactor
-	begun time.Duration // by true time
-	ahead time.Duration // of its clock, of true time
-	next  time.Duration // when it looks again
-	jumps int
-}
-
-// TestCompactorsOfACluster: members restart, lead one after another, look late, and have clocks that jump. The
-// leader never compacts what is younger than the period, except by an interval for each jump, and what is much
-// older does not stay.
-func TestCompactorsOfACluster(t *testing.T) {
-	for seed := range uint64(200) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		period := time.Duration(1+r.IntN(1000)) * time.Duration([]time.Duration{time.Second, time.Minute,
-			time.Hour}[r.IntN(3)])
-		interval := newCompactor(memberConfig{CompactionPeriod: period}).interval()
-		var members [3]*compacting
-		begin := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(memberConfig{CompactionPeriod: period}), begun: now,
-				next: now}
-		}
-		for i := range members {
-			begin(i, 0)
-		}
-		revisionAt := func(at time.Duration) int64 { return 1 + int64(at/(interval/4)) }
-		leader, compacted := 0, int64(0)
-		lastRestart := time.Duration(0)
-		for now := time.Duration(0); now < 20*period; now += interval / 8 {
-			switch r.IntN(2000) {
-			case 0:
-				begin(r.IntN(3), now)
-				lastRestart = now
-			case 1:
-				m := members[r.IntN(3)]
-				m.ahead += time.Duration(r.Int64N(int64(10 * period)))
-				m.jumps++
-			case 2, 3, 4, 5:
-				leader = r.IntN(3)
-			}
-			for i, m := range members {
-				if m.next > now {
-					continue
-				}
-				m.next += interval + time.Duration(r.Int64N(int64(interval/8)))
-				to := m.step(now-m.begun+m.ahead, revisionAt(now))
-				if len(m.seen) > samplesMax+2 {
-					t.Fatalf("seed %d: %d revisions are remembered", seed, len(m.seen))
-				}
-				if to == 0 || i != leader {
-					continue
-				}
-				if young := revisionAt(max(0, now-period+time.Duration(m.jumps)*interval)); to > young {
-					t.Fatalf("seed %d: after %v, with %v to keep, revision %d is compacted, and only %d is old",
-						seed, now, period, to, young)
-				}
-				m.compactedAt(to)
-				compacted = max(compacted, to)
-			}
-			// A member that looks late counts a little less time than has passed.
-			if late := 3*period + 10*interval; now-lastRestart > late && compacted < revisionAt(now-late) {
-				t.Fatalf("seed %d: after %v, with %v to keep, only %d of %d revisions are compacted",
-					seed, now, period, compacted, revisionAt(now))
-			}
-		}
-	}
-}
 
 // TestMemberCompacts: a member that is told to keep a moment of history compacts by itself. It is no failure
 // if clients compact as well.
@@ -122,17 +20,17 @@ func TestMemberCompacts(t *testing.T) {
 			t.Fatal(err)
 		}
 		last = r.Header.Revision
-		_, compacted := s.store.Revision()
+		_, compacted := s.Store.Revision()
 		return compacted > 1
 	})
 	eventually(t, "the last revision to be compacted", func() bool {
-		_, compacted := s.store.Revision()
+		_, compacted := s.Store.Revision()
 		return compacted == last
 	})
-	if !s.compact(t.Context(), 2) {
+	if !s.Compact(t.Context(), 2) {
 		t.Error("what a client has compacted counts as a failure")
 	}
-	if s.compact(t.Context(), last+1) {
+	if s.Compact(t.Context(), last+1) {
 		t.Error("a revision that there is not counts as compacted")
 	}
 	if r, err := client.Range(t.Context(), &pb.RangeRequest{Key: []byte("a")}); err != nil || len(r.Kvs) != 1 {

@@ -14,12 +14,15 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"golang.org/x/crypto/bcrypt"
 )
@@ -369,12 +372,12 @@ func (c Config) peers() []balsa.Member {
 }
 
 // memberConfig returns the settings that the member needs. c has its defaults filled in.
-func (c Config) memberConfig() memberConfig {
+func (c Config) memberConfig() member.Config {
 	initial := map[uint64][]string{}
 	for _, m := range c.Members {
 		initial[m.ID] = m.PeerURLs
 	}
-	return memberConfig{
+	return member.Config{
 		ID:                       c.ID,
 		Name:                     c.Name,
 		Dir:                      c.Dir,
@@ -402,10 +405,10 @@ func (c Config) memberConfig() memberConfig {
 		AuthTokenTTL:             c.AuthTokenTTL,
 		BcryptCost:               c.BcryptCost,
 		ClientCertAuth:           c.ClientCertAuth,
-		metrics:                  c.metrics,
-		disk:                     c.disk,
-		signer:                   c.signer,
-		audit:                    c.audit,
+		Metrics:                  c.metrics,
+		Disk:                     c.disk,
+		Signer:                   c.signer,
+		Audit:                    c.audit,
 		InitialPeerURLs:          initial,
 		OnDisk:                   c.OpenStore != nil,
 		MemoryBytes:              c.memory(),
@@ -422,4 +425,49 @@ func (c Config) memberConfig() memberConfig {
 
 func (c Config) access() *listener.AccessPolicy {
 	return listener.NewAccessPolicy(c.CORS, c.HostWhitelist, c.Page != nil)
+}
+
+const auditBytesDefault = 1 << 30
+
+func (c *Config) checkAudit() error {
+	for _, kind := range c.AuditCalls {
+		if !slices.Contains(AuditKinds(), kind) {
+			return fmt.Errorf("server: Config.AuditCalls has %q: choose of %s", kind, strings.Join(AuditKinds(), ", "))
+		}
+	}
+	if c.AuditLogBytes < audit.BytesMin {
+		return fmt.Errorf("server: Config.AuditLogBytes is %d, and must be at least %d",
+			c.AuditLogBytes, audit.BytesMin)
+	}
+	return nil
+}
+
+// progress tells the metrics and the configuration how far the node is.
+func (c Config) progress(p balsa.Progress) {
+	c.metrics.ObserveProgress(p)
+	if c.Progress != nil {
+		c.Progress(p)
+	}
+}
+
+// seek returns further addresses at which the other members may be: all of their peer URLs, of which Raft knows
+// one, and what config.Seek finds.
+func (c Config) seek(st raftnode.Store) func(context.Context) []string {
+	return func(ctx context.Context) (places []string) {
+		for _, m := range st.Members() {
+			if m.ID != c.ID {
+				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
+			}
+		}
+		for _, m := range c.Members {
+			if m.ID != c.ID {
+				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
+			}
+		}
+		if c.Seek != nil {
+			places = append(places, c.Seek(ctx)...)
+		}
+		slices.Sort(places)
+		return slices.Compact(places)
+	}
 }

@@ -32,7 +32,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ds, err := config.openDoors()
+	ds, err := config.openListeners()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	}
 	s := newServer(config, n, st)
 	// the count follows the process's limit
-	s.member.conns.BytesMax = countMax * (listener.SilentConnBytes + listener.GRPCConnBytes)
+	s.member.Conns.BytesMax = countMax * (listener.SilentConnBytes + listener.GRPCConnBytes)
 	defer s.serve(ds).Close()
 	<-s.Ready()
 	address := s.Addrs()[0].String()
@@ -53,7 +53,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	create(t, w, "k")
 
 	flood := func(what string, open func() (net.Conn, error), flooded net.Addr) {
-		_, before := s.member.conns.Stats()
+		_, before := s.member.Conns.Stats()
 		const conns = countMax * (listener.SilentConnBytes + listener.GRPCConnBytes) / listener.SilentConnBytes
 		for range conns {
 			c, err := open()
@@ -73,7 +73,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 			}
 			r.Body.Close()
 		}
-		if _, now := s.member.conns.Stats(); now == before {
+		if _, now := s.member.Conns.Stats(); now == before {
 			t.Errorf("%s: nothing was evicted", what)
 		}
 		if _, err := pb.NewKVClient(dial(t, address)).Put(t.Context(), &pb.PutRequest{Key: []byte("k")}); err != nil {
@@ -112,9 +112,9 @@ func TestUnfinishedHeadersAreCharged(t *testing.T) {
 	const lines = 8000
 	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {
-		s.conns.Mu.Lock()
-		charged := s.conns.Bytes
-		s.conns.Mu.Unlock()
+		s.Conns.Mu.Lock()
+		charged := s.Conns.Bytes
+		s.Conns.Mu.Unlock()
 		if charged >= lines*listener.HeaderLineBytes {
 			break
 		}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,54 +10,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
-
-// hashOf is a member's answer: a hash, and the revision and compaction at which it was made.
-func hashOf(id balsa.NodeID, hash uint32, revision, compacted int64) memberHash {
-	return memberHash{member: id, reached: true,
-		HashKVResponse: kv.HashKVResponse{Hash: hash, HashRevision: revision, CompactRevision: compacted}}
-}
-
-func TestJudge(t *testing.T) {
-	silent := func(id balsa.NodeID) memberHash { return memberHash{member: id, err: errors.New("connection refused")} }
-	for _, test := range []struct {
-		name string
-		all  []memberHash
-		want string // same, differing, unknown
-	}{
-		{"alone", []memberHash{hashOf(1, 7, 5, 2)}, "[1] [] []"},
-		{"all the same", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 7, 5, 2), hashOf(3, 7, 5, 2)}, "[1 2 3] [] []"},
-		{"one is corrupt", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 7, 5, 2)}, "[1 3] [2] []"},
-		{"it is the one that asks", []memberHash{hashOf(1, 8, 5, 2), hashOf(2, 7, 5, 2), hashOf(3, 7, 5, 2)},
-			"[2 3] [1] []"},
-		{"one is silent", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 7, 5, 2), silent(3)}, "[1 2] [] [3]"},
-		{"two differ and one is silent", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), silent(3)},
-			"[] [1 2] [3]"},
-		{"all are silent", []memberHash{hashOf(1, 7, 5, 2), silent(2), silent(3)}, "[1] [] [2 3]"},
-		{"another revision", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 4, 2), hashOf(3, 7, 5, 2)}, "[1 3] [] [2]"},
-		{"another compaction", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 3), hashOf(3, 8, 5, 3)},
-			"[1] [] [2 3]"},
-		{"no majority", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 7, 5, 2), hashOf(4, 8, 5, 2)},
-			"[] [1 2 3 4] []"},
-		{"three kinds", []memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 9, 5, 2)}, "[] [1 2 3] []"},
-		{"a majority of those that answer is none",
-			[]memberHash{hashOf(1, 7, 5, 2), hashOf(2, 8, 5, 2), hashOf(3, 8, 5, 2), silent(4)}, "[] [1 2 3] [4]"},
-	} {
-		c := judge(test.all)
-		var unknown []balsa.NodeID
-		for _, m := range c.unknown {
-			unknown = append(unknown, m.member)
-			if m.err == nil {
-				t.Errorf("%s: no reason why %d is unknown", test.name, m.member)
-			}
-		}
-		slices.Sort(c.same)
-		if got := fmt.Sprint(c.same, c.differing, unknown); got != test.want {
-			t.Errorf("%s: got %s, want %s", test.name, got, test.want)
-		}
-	}
-}
 
 // startThree starts a cluster of three, the leader first, and writes a key.
 func startThree(t *testing.T, change func(*Config)) []*testServer {
@@ -98,14 +52,14 @@ func (s *testServer) put(t *testing.T) {
 func (s *testServer) corrupt(t *testing.T) {
 	t.Helper()
 	put := balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("never written")}}}
-	if err := s.store.(*kv.Store).Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{put})); err != nil {
+	if err := s.Store.(*kv.Store).Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{put})); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func (s *testServer) corruptAlarms() []uint64 {
 	var ids []uint64
-	for _, a := range s.store.Alarms() {
+	for _, a := range s.Store.Alarms() {
 		if a.Type == kv.AlarmCorrupt {
 			ids = append(ids, a.Member)
 		}
@@ -119,7 +73,7 @@ func TestCorruptMemberIsFound(t *testing.T) {
 	t.Parallel()
 	all := startThree(t, func(c *Config) { c.CorruptCheckInterval = 50 * time.Millisecond })
 	for range 3 {
-		all[0].checkMembers(t.Context(), 0)
+		all[0].CheckMembers(t.Context(), 0)
 	}
 	for _, s := range all {
 		if got := s.corruptAlarms(); len(got) > 0 {
@@ -142,18 +96,18 @@ func TestUnknownIsNotTheSame(t *testing.T) {
 	if err := leader.grant(t, 1); err != nil { // alarms are possible from now on, whoever is down
 		t.Fatal(err)
 	}
-	if !leader.checkMembers(t.Context(), 0) {
+	if !leader.CheckMembers(t.Context(), 0) {
 		t.Error("not all members are compared, though all answer")
 	}
 	if err := all[1].Server.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if leader.checkMembers(t.Context(), 0) || len(leader.corruptAlarms()) > 0 {
+	if leader.CheckMembers(t.Context(), 0) || len(leader.corruptAlarms()) > 0 {
 		t.Errorf("a member that is down counts as compared, or as corrupt: %x", leader.corruptAlarms())
 	}
 	all[2].corrupt(t)
 	leader.put(t)
-	leader.checkMembers(t.Context(), 0)
+	leader.CheckMembers(t.Context(), 0)
 	if got := leader.corruptAlarms(); !slices.Equal(got, []uint64{0}) {
 		t.Errorf("two members differ and the third is down: alarms for %x, want one for nobody", got)
 	}
@@ -168,7 +122,7 @@ func TestComparedAtCompactions(t *testing.T) {
 	all[0].put(t)
 	all[1].corrupt(t)
 	all[0].put(t)
-	current, _ := all[0].store.Revision()
+	current, _ := all[0].Store.Revision()
 	if _, err := pb.NewKVClient(all[0].conn).Compact(t.Context(),
 		&pb.CompactionRequest{Revision: current}); err != nil {
 		t.Fatal(err)
@@ -203,7 +157,7 @@ func TestComparedAtStart(t *testing.T) {
 		other.Close()
 		t.Fatal("a member serves other data than the others")
 	}
-	if !errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
+	if !errors.Is(err, member.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
 		!strings.Contains(err.Error(), all[1].config.Name) {
 		t.Errorf("%v", err)
 	}
@@ -217,7 +171,7 @@ func TestComparedAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatalf("alone: %v", err)
 	}
-	if took := time.Since(begin); took > startCompareTimeout/2 {
+	if took := time.Since(begin); took > member.StartCompareTimeout/2 {
 		t.Errorf("it waited %v for members that do not run", took)
 	}
 	if err := alone.Close(); err != nil {
@@ -231,12 +185,12 @@ func TestSlowHashesAreCompared(t *testing.T) {
 	t.Parallel()
 	all := startThree(t, nil)
 	for i, s := range all {
-		if err := s.hashes.begin(t.Context()); err != nil {
+		if err := s.Hashes.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.AfterFunc(time.Second+time.Duration(i)*100*time.Millisecond, s.hashes.end)
+		time.AfterFunc(time.Second+time.Duration(i)*100*time.Millisecond, s.Hashes.Release)
 	}
-	if c, err := all[0].compare(t.Context(), 0, time.Millisecond); err != nil || len(c.same) != 3 {
+	if c, err := all[0].Compare(t.Context(), 0, time.Millisecond); err != nil || len(c.Same) != 3 {
 		t.Errorf("%+v, %v", c, err)
 	}
 }

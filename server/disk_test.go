@@ -2,13 +2,12 @@ package server
 
 import (
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -27,82 +26,10 @@ func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	t.Helper()
 	f := &fakeDisk{}
 	f.free.Store(512 << 20)
-	prepare := func(m *member) {
-		m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: m.store.Size}
+	prepare := func(m *member.Member) {
+		m.Quota.Disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: m.Store.Size}
 	}
 	inQuotaTestOf(t, prepare, func(q *quotaTest) { test(q, f) })
-}
-
-func (q *quotaTest) mustSay(n int, text string) {
-	q.Helper()
-	if got := strings.Count(q.said.String(), text); got != n {
-		q.Errorf("%q is said %d times, want %d\n%s", text, got, n, q.said)
-	}
-}
-
-// TestDiskAlarm: a warning comes first, then the alarm. It ends when there is clearly room again, and has been for a
-// while. Deletes go on.
-func TestDiskAlarm(t *testing.T) {
-	put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
-	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.mustBe(time.Minute)
-		q.mustSay(0, "gets full")
-		f.free.Store(2 * fakeReserve)
-		q.mustBe(time.Minute)
-		q.mustSay(1, "gets full")
-		if err := q.mayWrite(q.Context(), put); err != nil {
-			q.Errorf("after the warning: %v", err)
-		}
-		f.free.Store(fakeReserve - 1)
-		q.mustBe(2*quotaEvery, 1)
-		q.mustSay(1, diskIsShort)
-		if err := q.mayWrite(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("on a full disk: %v", err)
-		}
-		del := kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("b")}}
-		if err := q.mayWrite(q.Context(), del); err != nil {
-			q.Errorf("a delete on a full disk: %v", err)
-		}
-		f.free.Store(fakeReserve + 1000) // that is not clearly room
-		q.mustBe(time.Hour, 1)
-		f.free.Store(2 * fakeReserve)
-		q.mustBe(roomFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
-		q.mustSay(1, "gets full")
-	})
-}
-
-// TestDiskWithoutAlarm: while no alarm can be raised, a member whose disk is short refuses by itself.
-func TestDiskWithoutAlarm(t *testing.T) {
-	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.n.fails = errors.New("no log today")
-		f.free.Store(0)
-		q.mustBe(time.Minute)
-		q.mustSay(6, diskIsShortAlone)
-		if err := q.mayWrite(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("on a full disk: %v", err)
-		}
-		if err := q.n.Err(); err != nil {
-			q.Errorf("a member of which nobody knows that its disk is full has left: %v", err)
-		}
-	})
-}
-
-// TestPassLead: a leader whose disk is short hands over to a voter that answers and has no alarm itself.
-func TestPassLead(t *testing.T) {
-	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.ask(2, false, true)
-		f.free.Store(fakeReserve - 1)
-		q.mustBe(time.Minute, 1, 2)
-		if to := q.n.passedTo.Load(); to != 0 {
-			q.Errorf("member %d leads, whose disk is full or which is silent", to)
-		}
-		q.ask(2, true, true)
-		q.mustBe(passAgainAfter+quotaEvery, 1)
-		if to := q.n.passedTo.Load(); to != 2 {
-			q.Errorf("member %d leads, want 2", to)
-		}
-	})
 }
 
 // TestLeave: a member whose disk is full leaves once the others are a majority without it, and then has no alarm. If
@@ -122,105 +49,15 @@ func TestLeave(t *testing.T) {
 			q.Fatalf("the member has left, and the others needed it: %v", err)
 		}
 		q.n.connect(2, 3)
-		q.mustBe(fullFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
-		s := &Server{member: q.member}
+		q.mustBe(member.FullFor-member.QuotaEvery, 1)
+		q.mustBe(3 * member.QuotaEvery)
+		s := &Server{member: q.Member}
 		if err := s.Err(); !errors.Is(err, ErrDiskFull) || !IsDiskFull(err) {
 			q.Errorf("the member has stopped with %v", err)
 		}
 		q.mustBe(time.Hour) // the alarm does not come back
-		if err := q.mayWrite(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
+		if err := q.CheckQuota(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("after it has left: %v", err)
 		}
 	})
 }
-
-// TestCompactWhenShort: the log is compacted early if the disk gets short or the store has shrunk, and only if that
-// gives back more than a little.
-func TestCompactWhenShort(t *testing.T) {
-	const worth = fakeReserve / 4
-	for _, test := range []struct {
-		free     int64
-		written  uint64 // to the log since the last snapshot
-		snapshot int64
-		want     int64
-	}{
-		{512 << 20, 10 * worth, 0, 0},
-		{512 << 20, 10 * worth, worth, 0},
-		{512 << 20, 0, 2 * worth, 1},
-		{2 * fakeReserve, 0, 0, 0},
-		{2 * fakeReserve, worth - 1, 0, 0},
-		{2 * fakeReserve, worth, 0, 1},
-		{fakeReserve / 2, worth, 0, 1}, // also when there is an alarm
-		{worth, worth, 0, 0},           // there is no room for the snapshot itself
-	} {
-		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-			q.fill(50)
-			q.n.log(1000, 0)
-			time.Sleep(2 * quotaEvery)
-			q.n.log(1000+test.written, test.snapshot)
-			f.free.Store(test.free)
-			time.Sleep(compactAgainAfter / 2)
-			if got := q.n.compacted.Load(); got != test.want {
-				q.Errorf("%+v: the log was compacted %d times", test, got)
-			}
-			time.Sleep(compactAgainAfter)
-			if got := q.n.compacted.Load(); got != 2*test.want {
-				q.Errorf("%+v: there was no snapshot, and %d attempts", test, got)
-			}
-		})
-	}
-}
-
-// TestSmallStoreKeepsLittleLog: a store on disk that still needs whole snapshots gets one long before 64 MiB of log.
-// It gets no other before as much is written again, also if that one has cut nothing.
-func TestSmallStoreKeepsLittleLog(t *testing.T) {
-	for _, test := range []struct {
-		snapshot int64
-		written  uint64
-		want     int64
-	}{
-		{1000, outgrownLeast, 1}, {1000, outgrownLeast - 1, 0}, {outgrownLeast / 4, outgrownLeast, 0},
-		{0, outgrownLeast, 0}, // its snapshots are small ones, and come by themselves
-	} {
-		f := &fakeDisk{}
-		f.free.Store(512 << 20)
-		prepare := func(m *member) {
-			m.config.OnDisk = true
-			m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure,
-				NextSnapshotBytes: func() int64 { return test.snapshot }}
-		}
-		inQuotaTestOf(t, prepare, func(q *quotaTest) {
-			q.n.log(1000, 0)
-			time.Sleep(2 * quotaEvery)
-			q.n.log(1000+test.written, 0)
-			if time.Sleep(5 * compactAgainAfter); q.n.compacted.Load() != test.want {
-				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
-			}
-		})
-	}
-}
-
-// TestOfferLeavesNothingToGain: the size of the last whole snapshot is no reason for small ones.
-func TestOfferLeavesNothingToGain(t *testing.T) {
-	f := &fakeDisk{}
-	f.free.Store(512 << 20)
-	prepare := func(m *member) {
-		m.quota.disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure,
-			NextSnapshotBytes: func() int64 { return 0 }}
-		m.store = sizedStore{m.store, fakeReserve}
-	}
-	inQuotaTestOf(t, prepare, func(q *quotaTest) {
-		q.n.log(1000, fakeReserve)
-		if time.Sleep(compactAgainAfter); q.n.compacted.Load() != 0 {
-			q.Errorf("the log was compacted %d times", q.n.compacted.Load())
-		}
-	})
-}
-
-type sizedStore struct {
-	raftnode.Store
-	size int64
-}
-
-func (s sizedStore) Size() int64 { return s.size }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"errors"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -26,9 +26,9 @@ func (s *testServer) downgrade(t *testing.T, action pb.DowngradeRequest_Downgrad
 // mustKeepWayBack checks that a downgrade keeps clients from what 0.1.0 cannot read.
 func (s *testServer) mustKeepWayBack(t *testing.T) {
 	t.Helper()
-	if err := s.grant(t, 1); status.Code(err) != codes.FailedPrecondition || s.store.Level() != 1 {
+	if err := s.grant(t, 1); status.Code(err) != codes.FailedPrecondition || s.Store.Level() != 1 {
 		t.Fatalf("%s: while a downgrade is enabled a lease ends with %v, and the store has level %d",
-			s.config.Name, err, s.store.Level())
+			s.config.Name, err, s.Store.Level())
 	}
 }
 
@@ -95,19 +95,21 @@ func TestDowngradeOutlivesRestarts(t *testing.T) {
 	t.Parallel()
 	all := startThree(t, atLevel1(t))
 	all[2].shutDown(t)
-	if err := errors.Join(removeDowngradeFile(all[2].config.Dir), all[0].downgrade(t, pb.DowngradeRequest_CANCEL),
+	if err := errors.Join(member.RemoveDowngradeFile(all[2].config.Dir),
+		all[0].downgrade(t, pb.DowngradeRequest_CANCEL),
 		all[1].downgrade(t, pb.DowngradeRequest_ENABLE)); err != nil {
 		t.Fatal(err)
 	}
 	all[2] = openReady(t, all[2].config)[0]
 	for _, s := range all {
-		eventually(t, "the downgrade to reach "+s.config.Name, s.downgradeEnabled)
+		eventually(t, "the downgrade to reach "+s.config.Name, s.DowngradeEnabled)
 	}
 	for _, s := range all {
 		s.shutDown(t)
 	}
 	for _, s := range all[:2] { // the member that adopted the downgrade is enough
-		if !hasDowngradeFile(s.config.Dir, s.config.Cluster()) || removeDowngradeFile(s.config.Dir) != nil {
+		if !member.HasDowngradeFile(s.config.Dir, s.config.Cluster()) ||
+			member.RemoveDowngradeFile(s.config.Dir) != nil {
 			t.Fatalf("%s has not stored the downgrade", s.config.Name)
 		}
 	}
@@ -119,7 +121,7 @@ func TestDowngradeOutlivesRestarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range all {
-		eventually(t, "the level to be raised", func() bool { return s.store.Level() == kv.LevelMax })
+		eventually(t, "the level to be raised", func() bool { return s.Store.Level() == kv.LevelMax })
 	}
 }
 
@@ -127,11 +129,11 @@ func TestDowngradeOutlivesRestarts(t *testing.T) {
 func TestCancelIsNotUndone(t *testing.T) {
 	t.Parallel()
 	all := startThree(t, atLevel1(t))
-	if err := all[0].setDowngrade(t.Context(), false); err != nil {
+	if err := all[0].SetDowngrade(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	all[0].mustKeepWayBack(t)
-	if all[0].downgradeEnabled() {
+	if all[0].DowngradeEnabled() {
 		t.Error("the member has enabled the downgrade again")
 	}
 }
@@ -141,7 +143,7 @@ func TestCancelIsNotUndone(t *testing.T) {
 func TestForcedClusterHasAllFeatures(t *testing.T) {
 	t.Parallel()
 	all := startThree(t, atLevel1(t))
-	if err := all[0].setDowngrade(t.Context(), true); err != nil {
+	if err := all[0].SetDowngrade(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range all {
@@ -152,16 +154,6 @@ func TestForcedClusterHasAllFeatures(t *testing.T) {
 		t.Fatal(err)
 	}
 	openReady(t, c)[0].mustHaveAllFeatures(t)
-}
-
-// TestDowngradeThatCannotBeStored: it is not reported as enabled, because a restart would lose it.
-func TestDowngradeThatCannotBeStored(t *testing.T) {
-	t.Parallel()
-	s := &member{config: memberConfig{Dir: filepath.Join(t.TempDir(), "missing")}, node: &oldPeer{},
-		levels: newLevels()}
-	if err := s.capLevels(t.Context(), true); status.Code(err) != codes.Internal || s.levels.capped.Load() {
-		t.Errorf("enabled: %v, %v", s.levels.capped.Load(), err)
-	}
 }
 
 // TestDowngradeMeetsTheRaise: either a downgrade is enabled, or the level is raised, and never both.
@@ -186,9 +178,9 @@ func TestDowngradeMeetsTheRaise(t *testing.T) {
 		if downgraded == nil {
 			enabled++
 		}
-		raised := s.raiseLevel(t.Context())
-		if (raised == nil) == (downgraded == nil) || s.store.Level() == 1 != (downgraded == nil) {
-			t.Fatalf("the raise: %v; the downgrade: %v; the store has level %d", raised, downgraded, s.store.Level())
+		raised := s.RaiseLevel(t.Context())
+		if (raised == nil) == (downgraded == nil) || s.Store.Level() == 1 != (downgraded == nil) {
+			t.Fatalf("the raise: %v; the downgrade: %v; the store has level %d", raised, downgraded, s.Store.Level())
 		}
 		s.shutDown(t)
 	}

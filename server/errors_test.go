@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -106,7 +107,7 @@ func TestRequireLeader(t *testing.T) {
 		}
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * viewAgeMax)
+	time.Sleep(2 * member.ViewAgeMax)
 	for _, call := range calls {
 		got, want := c.call(call[0], call[1], "hasleader", "true"), "Unavailable: etcdserver: no leader"
 		if got != want {
@@ -126,7 +127,7 @@ func TestRequireLeader(t *testing.T) {
 func TestTimeouts(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.timeout = 30 * time.Millisecond
+	s.Timeout = 30 * time.Millisecond
 	wait := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
 		<-ctx.Done()
 		return balsa.Result[kv.Response]{}, fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, ctx.Err())

@@ -14,14 +14,14 @@ func TestFailedLoginsInTheLog(t *testing.T) {
 	s := start(t, func(c *Config) { c.BcryptCost, c.Logger = BcryptCostMin, slog.New(slog.NewTextHandler(log, nil)) })
 	c, _, _ := s.withUsers(t)
 	before := len(log.String())
-	for range cap(s.passwords.Waiting) {
-		s.passwords.Waiting <- struct{}{}
+	for range cap(s.Passwords.Waiting) {
+		s.Passwords.Waiting <- struct{}{}
 	}
 	if got := c.call("Authenticate", `name:"bob" password:"x"`); !strings.Contains(got, "too many requests") {
 		t.Errorf("a login beyond those that may wait: %s", got)
 	}
-	for range cap(s.passwords.Waiting) {
-		<-s.passwords.Waiting
+	for range cap(s.Passwords.Waiting) {
+		<-s.Passwords.Waiting
 	}
 	if got := log.String()[before:]; strings.Contains(got, "login") {
 		t.Errorf("a login that nobody has looked at is in the log: %s", got)

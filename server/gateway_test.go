@@ -77,9 +77,9 @@ func awaitStreams(t *testing.T, s *testServer, want int) {
 	t.Helper()
 	got := -1
 	for end := time.Now().Add(patience); got != want && time.Now().Before(end); time.Sleep(time.Millisecond) {
-		s.streams.mu.Lock()
-		got = len(s.streams.open)
-		s.streams.mu.Unlock()
+		s.Streams.Mu.Lock()
+		got = len(s.Streams.Open)
+		s.Streams.Mu.Unlock()
 	}
 	if got != want {
 		t.Fatalf("%d streams are open, and not %d", got, want)

@@ -51,10 +51,10 @@ func watchOverWebsocket(t *testing.T, s *testServer) (expectAlive func()) {
 func (s *testServer) evictUntil(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	eventually(t, what, func() bool {
-		s.budget.Force(1)
-		s.budget.TakeWithin(1, 1)
-		s.budget.Give(1)
-		s.budget.EvictStalled()
+		s.Budget.Force(1)
+		s.Budget.TakeWithin(1, 1)
+		s.Budget.Give(1)
+		s.Budget.EvictStalled()
 		return condition()
 	})
 }
@@ -85,8 +85,8 @@ func TestStalledHTTPClientIsEvictedAlone(t *testing.T) {
 	r, _ := http.NewRequest("POST", "/v3/watch",
 		strings.NewReader(`{"create_request":{"key":"YQ==","start_revision":1}}`))
 	go s.Calls().ServeHTTP(w, r)
-	eventually(t, "the event to be queued", func() bool { return s.budget.Allocated() >= 1<<20 })
-	s.evictUntil(t, "the event to be released", func() bool { return s.budget.Allocated() == 0 })
+	eventually(t, "the event to be queued", func() bool { return s.Budget.Allocated() >= 1<<20 })
+	s.evictUntil(t, "the event to be released", func() bool { return s.Budget.Allocated() == 0 })
 	expectAlive()
 	if w.expired.Err() == nil {
 		t.Error("the stalled client was not evicted")
@@ -133,9 +133,9 @@ func TestSecondRequestIsNotDecoded(t *testing.T) {
 func TestGrowingConnectionEvictsItself(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.conns.Mu.Lock()
-	s.conns.BytesMax = listener.ConnBytesMin
-	s.conns.Mu.Unlock()
+	s.Conns.Mu.Lock()
+	s.Conns.BytesMax = listener.ConnBytesMin
+	s.Conns.Mu.Unlock()
 	expectAlive := watchOverWebsocket(t, s)
 	conn, err := net.Dial("tcp", s.address())
 	if err != nil {
@@ -173,13 +173,13 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 	t.Parallel()
 	s, conn := dialHTTP2(t, 0)
 	held := func() int64 {
-		s.conns.Mu.Lock()
-		defer s.conns.Mu.Unlock()
-		return s.conns.Bytes + s.conns.StreamBytes
+		s.Conns.Mu.Lock()
+		defer s.Conns.Mu.Unlock()
+		return s.Conns.Bytes + s.Conns.StreamBytes
 	}
-	s.conns.Mu.Lock()
-	s.conns.BytesMax = listener.ConnBytesMin // so that half of the requests are rejected
-	s.conns.Mu.Unlock()
+	s.Conns.Mu.Lock()
+	s.Conns.BytesMax = listener.ConnBytesMin // so that half of the requests are rejected
+	s.Conns.Mu.Unlock()
 	const requests = 34
 	for i := range uint32(requests) {
 		conn.Write(http2Frame(1, 5, 2*i+1, "\x82\x87\x04\x08/version\x01\x01a"))
@@ -206,7 +206,7 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 func TestRejectionsThroughTheRelay(t *testing.T) {
 	t.Parallel()
 	s, client := startTLS(t)
-	s.budget.Meter.Streams.SetRoom(0)
+	s.Budget.Meter.Streams.SetRoom(0)
 	conn, err := grpc.NewClient("passthrough:///"+s.address(),
 		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
 	if err != nil {

@@ -89,7 +89,7 @@ func TestLeasesAtEveryMember(t *testing.T) {
 		}
 		r, err := h.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
 		if err != nil || r.TTL < 30 || r.TTL > 60 || r.GrantedTTL != 60 || len(r.Keys) != 1 ||
-			r.Header.MemberId != s.view.selfID {
+			r.Header.MemberId != s.View.SelfID {
 			t.Errorf("its time to live is %v, %v", r, err)
 		}
 		r, err = h.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id + 1, Keys: true})
@@ -115,7 +115,7 @@ func TestLeaseOutlivesItsKeeper(t *testing.T) {
 			}
 		}
 	}
-	before, _ := servers[1].store.Revision()
+	before, _ := servers[1].Store.Revision()
 	left := func() int {
 		r, err := h.LeaseLeases(t.Context(), &pb.LeaseLeasesRequest{})
 		if err != nil {

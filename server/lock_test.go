@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -109,7 +110,7 @@ func TestLockOfALeaseThatHasEnded(t *testing.T) {
 	if _, err := pb.NewKVClient(s.conn).DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: key}); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-ended; status.Convert(err).Message() != errLockExpired.Error() {
+	if err := <-ended; status.Convert(err).Message() != rpc.ErrLockExpired.Error() {
 		t.Errorf("answered %v", err)
 	}
 }

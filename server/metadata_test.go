@@ -85,8 +85,8 @@ func TestReplace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Members) != 3 || r.Member.ID == three.config.ID || len(two.store.Members()) != 2 {
-		t.Errorf("%v; %v is known", r, two.store.Members())
+	if len(r.Members) != 3 || r.Member.ID == three.config.ID || len(two.Store.Members()) != 2 {
+		t.Errorf("%v; %v is known", r, two.Store.Members())
 	}
 	var header metadata.MD
 	if _, err := cluster.MemberList(t.Context(), &pb.MemberListRequest{}, grpc.Header(&header)); err != nil {

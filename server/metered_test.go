@@ -24,18 +24,18 @@ import (
 
 // setRoom gives the budget a capacity that does not move with the heap of the test process.
 func (s *testServer) setRoom(bytes int64) {
-	s.budget.CapacityMax.Store(bytes)
-	for s.budget.Room() != bytes { // a measurement may be in progress
-		s.budget.SetRoom(bytes)
+	s.Budget.CapacityMax.Store(bytes)
+	for s.Budget.Room() != bytes { // a measurement may be in progress
+		s.Budget.SetRoom(bytes)
 		time.Sleep(time.Millisecond)
 	}
 }
 
 func (s *testServer) awaitHeld(t *testing.T, least int64) {
 	t.Helper()
-	for began := time.Now(); s.budget.Held() < least; time.Sleep(time.Millisecond) {
+	for began := time.Now(); s.Budget.Held() < least; time.Sleep(time.Millisecond) {
 		if time.Since(began) > patience {
-			t.Fatalf("%d bytes are held, and not %d", s.budget.Held(), least)
+			t.Fatalf("%d bytes are held, and not %d", s.Budget.Held(), least)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestLargeHeaders(t *testing.T) {
 	if fits, long := get(100<<10), get(grpcmem.HeaderBytesMax); fits != nil || long == nil {
 		t.Errorf("within the bound: %v; beyond it: %v", fits, long)
 	}
-	s.metrics.Calls.ClientVersions.Range(func(said, _ any) bool {
+	s.Metrics.Calls.ClientVersions.Range(func(said, _ any) bool {
 		if len(said.(string)) > metrics.ClientVersionBytesMax {
 			t.Errorf("a label has %d bytes", len(said.(string)))
 		}
@@ -197,13 +197,13 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 			s.setRoom(12 << 20)
 			stall(t, s)
 			s.awaitHeld(t, 4<<20+1<<19)
-			for began := time.Now(); ; s.budget.EvictStalled() {
+			for began := time.Now(); ; s.Budget.EvictStalled() {
 				_, err := client.Put(t.Context(), large)
 				if err == nil {
 					break
 				}
 				if expectMemoryLimit(t, "a put", err); time.Since(began) > patience {
-					t.Fatalf("%d bytes stay held", s.budget.Held())
+					t.Fatalf("%d bytes stay held", s.Budget.Held())
 				}
 			}
 			s.expectNothingHeld(t)
@@ -215,7 +215,7 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 func TestStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.budget.Meter.Streams.SetRoom(1 << 20)
+	s.Budget.Meter.Streams.SetRoom(1 << 20)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var err error

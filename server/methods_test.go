@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -46,7 +47,7 @@ var validRequests = map[string]proto.Message{
 
 // cutOff leaves the server without a leader and a majority.
 func (s *testServer) cutOff() {
-	s.timeout = 100 * time.Millisecond
+	s.Timeout = 100 * time.Millisecond
 	s.node.loseLeader()
 	s.node.failRead(balsa.ErrNoLeader)
 	s.node.failPropose(fmt.Errorf("%w: %w", balsa.ErrNotCommitted, balsa.ErrNoLeader))
@@ -116,7 +117,7 @@ func TestMethods(t *testing.T) {
 			t.Parallel()
 			s := start(t, nil)
 			test.enter(s)
-			time.Sleep(2 * viewAgeMax)
+			time.Sleep(2 * member.ViewAgeMax)
 			refusal := regexp.MustCompile(test.refusal)
 			for name, m := range rpcinfo.Methods {
 				want := test.refused(m)
@@ -157,7 +158,7 @@ func TestMethodsAreThere(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	for name := range rpcinfo.Methods {
-		if s.metrics.Calls.Methods[name] == nil {
+		if s.Metrics.Calls.Methods[name] == nil {
 			t.Errorf("there is no method %s", name)
 		}
 	}

@@ -3,17 +3,14 @@ package server
 import (
 	"context"
 	"fmt"
-	"os"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	"github.com/prometheus/client_golang/prometheus"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/tap"
@@ -218,44 +215,6 @@ func TestClientVersionsAreBounded(t *testing.T) {
 	}
 }
 
-var (
-	describedName = regexp.MustCompile(`fqName: "([^"]*)".*variableLabels: \{([^}]*)\}`)
-	pageRow       = regexp.MustCompile("(?m)^\\| `((?:balsa|etcd|grpc|os)_[a-z_]+)` \\| ([^|]*)\\|")
-)
-
-// TestMetricsPage: docs/reference/metrics.md has each metric with its labels, and no other.
-func TestMetricsPage(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := metrics.New(true)
-	metrics.Register(m, reader{&member{metrics: m}})
-	var want, got []string
-	for _, c := range m.Own {
-		descs := make(chan *prometheus.Desc, 1000)
-		c.Describe(descs)
-		close(descs)
-		for d := range descs {
-			found := describedName.FindStringSubmatch(d.String())
-			want = append(want, found[1]+" "+found[2])
-		}
-	}
-	for _, row := range pageRow.FindAllStringSubmatch(string(text), -1) {
-		got = append(got, row[1]+" "+strings.NewReplacer("`", "", " ", "").Replace(row[2]))
-	}
-	for _, w := range want {
-		if !slices.Contains(got, w) {
-			t.Errorf("docs/reference/metrics.md lacks %s", w)
-		}
-	}
-	for _, g := range got {
-		if !slices.Contains(want, g) {
-			t.Errorf("docs/reference/metrics.md has %s, which there is none of", g)
-		}
-	}
-}
-
 // BenchmarkCounted is what a call costs to count.
 func BenchmarkCounted(b *testing.B) {
 	s := start(b, nil)
@@ -266,9 +225,9 @@ func BenchmarkCounted(b *testing.B) {
 	request := benchPut()
 	b.ReportAllocs()
 	for b.Loop() {
-		s.metrics.Calls.Tap(ctx, info)
-		counted := s.metrics.Calls.CallStarted(pb.KV_Put_FullMethodName)
-		(&interceptor{s.member}).ended(&rpcinfo.Call{
+		s.Metrics.Calls.Tap(ctx, info)
+		counted := s.Metrics.Calls.CallStarted(pb.KV_Put_FullMethodName)
+		(&rpc.Interceptor{Member: s.Member}).Ended(&rpcinfo.Call{
 			Ctx: ctx, Method: pb.KV_Put_FullMethodName, Request: request, Took: time.Millisecond,
 		}, counted)
 	}

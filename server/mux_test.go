@@ -118,9 +118,9 @@ func TestConnectionsLeaveNothing(t *testing.T) {
 		c.Close()
 	}
 	eventually(t, "the connections to be forgotten", func() bool {
-		s.conns.Mu.Lock()
-		defer s.conns.Mu.Unlock()
-		return s.conns.Conns.Len() == 0 && s.conns.Bytes == 0 && len(s.conns.Holders) == 0
+		s.Conns.Mu.Lock()
+		defer s.Conns.Mu.Unlock()
+		return s.Conns.Conns.Len() == 0 && s.Conns.Bytes == 0 && len(s.Conns.Holders) == 0
 	})
 }
 
@@ -134,7 +134,7 @@ func TestRefusedWithUnreadBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clear.serveHTTP(clear.http, clear.conns.Guard(web[0], clear.clients))
+	clear.serveHTTP(clear.http, clear.Conns.Guard(web[0], clear.Clients))
 	secure := start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -25,11 +26,11 @@ func TestServersCallEachOther(t *testing.T) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		c, err := one.peers.Conn(to)
+		c, err := one.Peers.Conn(to)
 		if err != nil {
 			return err
 		}
-		if again, _ := one.peers.Conn(to); again != c {
+		if again, _ := one.Peers.Conn(to); again != c {
 			t.Error("callers do not share the connection")
 		}
 		var level wrapperspb.UInt32Value
@@ -60,14 +61,15 @@ func TestServersCallEachOther(t *testing.T) {
 	}
 
 	<-two.Ready()
-	if err := one.changeMembers(t.Context(), func(r roster, _ bool) (balsa.Change, error) {
-		return balsa.Change{Members: r.without(two.config.ID)}, nil
+	if err := one.ChangeMembers(t.Context(), func(r member.Roster, _ bool) (balsa.Change, error) {
+		return balsa.Change{Members: r.Without(two.config.ID)}, nil
 	}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "one member", func() bool { return len(one.Status().Members) == 1 })
-	if _, err := one.peers.Conn(7); err != nil || len(one.between.Conns) != 1 {
-		t.Errorf("%v; there are connections to %d members, and the first was removed", err, len(one.between.Conns))
+	if _, err := one.Peers.Conn(7); err != nil || len(one.peerTransport.Conns) != 1 {
+		t.Errorf("%v; there are connections to %d members, and the first was removed", err,
+			len(one.peerTransport.Conns))
 	}
 	if err := one.Server.Close(); err != nil {
 		t.Fatal(err)

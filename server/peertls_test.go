@@ -24,7 +24,7 @@ func TestServersSpeakTLS(t *testing.T) {
 		two := open(t, joining)
 		<-two.Ready()
 		eventually(t, "both to know what all understand", func() bool {
-			_, err := one.peers.Conn(balsa.NodeID(two.config.ID))
+			_, err := one.Peers.Conn(balsa.NodeID(two.config.ID))
 			return err == nil && one.voters() == 2
 		})
 		two.put(t)

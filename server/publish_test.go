@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
@@ -68,9 +69,9 @@ func TestPublishRetries(t *testing.T) {
 	defer inner.Close()
 	n := &flakyNode{Node: inner}
 	n.refuse.Store(2)
-	m := &member{config: config.memberConfig(), node: n, store: st, metrics: &metrics.Metrics{}, levels: newLevels(),
-		timeout: 5e9}
-	if !m.publish(context.Background()) {
+	m := &member.Member{Config: config.memberConfig(), Node: n, Store: st, Metrics: &metrics.Metrics{},
+		Levels: member.NewLevels(), Timeout: 5e9}
+	if !m.Publish(context.Background()) {
 		t.Fatal("not published")
 	}
 	if got := n.calls.Load(); got != 3 {
@@ -80,7 +81,7 @@ func TestPublishRetries(t *testing.T) {
 	if len(got) != 1 || got[0].Name != "default" || got[0].ID != config.ID || len(got[0].ClientURLs) != 1 {
 		t.Errorf("members: %v", got)
 	}
-	if !m.publish(context.Background()) || n.calls.Load() != 3 {
+	if !m.Publish(context.Background()) || n.calls.Load() != 3 {
 		t.Errorf("published again: %d proposals", n.calls.Load())
 	}
 	// A store that has not caught up shows an old name. The read before the look makes it catch up.
@@ -89,16 +90,16 @@ func TestPublishRetries(t *testing.T) {
 	if _, err := inner.Propose(context.Background(), kv.Command{Publish: &other}); err != nil {
 		t.Fatal(err)
 	}
-	m.store, m.node = stale, &catchUpNode{n, stale}
-	if !m.publish(context.Background()) || st.Members()[0].Name != "default" {
+	m.Store, m.Node = stale, &catchUpNode{n, stale}
+	if !m.Publish(context.Background()) || st.Members()[0].Name != "default" {
 		t.Errorf("members: %v", st.Members())
 	}
-	m.store, m.node = st, n
-	m.config.Name = "other"
+	m.Store, m.Node = st, n
+	m.Config.Name = "other"
 	n.refuse.Store(1 << 30)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if m.publish(ctx) {
+	if m.Publish(ctx) {
 		t.Error("published although it was stopped")
 	}
 }
@@ -138,18 +139,5 @@ func TestFollowerRemovesItself(t *testing.T) {
 	if len(proposed) > 0 {
 		t.Errorf("the removed member proposes %+v", <-proposed)
 	}
-	eventually(t, "the leader to forget what it has published", func() bool { return len(leader.store.Members()) == 2 })
-}
-
-// TestPublishedAnew: a member that answers clients at other URLs than before publishes them.
-func TestPublishedAnew(t *testing.T) {
-	t.Parallel()
-	l := &lagging{}
-	s := l.member()
-	l.now = world{[]balsa.Member{{ID: 1, Address: "one:1"}},
-		[]kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
-	l.before = l.now
-	if !s.publish(t.Context()) || len(l.proposed) != 1 || l.proposed[0].Publish == nil {
-		t.Errorf("proposed: %+v; want the new URLs", l.proposed)
-	}
+	eventually(t, "the leader to forget what it has published", func() bool { return len(leader.Store.Members()) == 2 })
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -18,8 +17,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -71,13 +70,6 @@ func (n *ownNode) connect(to ...balsa.NodeID) {
 	n.connected.Store(&all)
 }
 
-// log sets how much was written to the log, and how large the last snapshot is.
-func (n *ownNode) log(written uint64, snapshot int64) {
-	st := n.Status()
-	st.LogWritten, st.SnapshotBytes = written, snapshot
-	n.status.Store(&st)
-}
-
 func (n *ownNode) set(leader balsa.NodeID, isLearner bool) {
 	n.status.Store(&balsa.Status{
 		ID: 1, Leader: leader, FirstIndex: 1, Members: []balsa.Member{{ID: 1, Learner: isLearner}, {ID: 2}, {ID: 3}},
@@ -96,21 +88,15 @@ func (n *ownNode) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Resp
 // bubble.
 type quotaTest struct {
 	*testing.T
-	*member
+	*member.Member
 	n    *ownNode
 	said *bytes.Buffer
 }
 
 const testQuota = 100_000
 
-// inQuotaTest runs test while a quotaKeeper runs.
-func inQuotaTest(t *testing.T, test func(q *quotaTest)) {
-	t.Helper()
-	inQuotaTestOf(t, func(*member) {}, test)
-}
-
 // inQuotaTestOf lets prepare change the member first.
-func inQuotaTestOf(t *testing.T, prepare func(*member), test func(q *quotaTest)) {
+func inQuotaTestOf(t *testing.T, prepare func(*member.Member), test func(q *quotaTest)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := &ownNode{st: kv.New()}
@@ -119,40 +105,25 @@ func inQuotaTestOf(t *testing.T, prepare func(*member), test func(q *quotaTest))
 		// The store has the level from its first command on, so no member is asked.
 		n.Propose(t.Context(), kv.Command{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace}, Off: true}})
 		said := &bytes.Buffer{}
-		m := &member{
-			config: memberConfig{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, node: n, store: n.st,
-			view:   newView(n),
-			levels: newLevels(), quota: newQuota(testQuota, math.MaxInt64), timeout: patience,
+		m := &member.Member{
+			Config: member.Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, Node: n, Store: n.st,
+			View:   member.NewView(n),
+			Levels: member.NewLevels(), Quota: member.NewQuota(testQuota, math.MaxInt64), Timeout: patience,
 		}
 		prepare(m)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { (&quotaKeeper{member: m}).run(ctx) })
+		running.Go(func() { (&member.QuotaMonitor{Member: m}).Run(ctx) })
 		defer running.Wait()
 		defer stop()
 		test(&quotaTest{t, m, n, said})
 	})
 }
 
-// fill makes the store take so many percent of the quota, even if the quota forbids it.
-func (q *quotaTest) fill(percent int) {
-	for _, c := range []kv.Command{
-		{Put: &kv.PutRequest{Key: []byte("k"), Value: make([]byte, testQuota*percent/100-300)}},
-		{Compact: &kv.CompactRequest{Revision: q.revision() + 1}},
-	} {
-		q.n.Propose(q.Context(), c)
-	}
-}
-
-func (q *quotaTest) revision() int64 {
-	current, _ := q.store.Revision()
-	return current
-}
-
 func (q *quotaTest) ask(member uint64, off, quota bool) {
 	q.Helper()
 	alarm := kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: member}, Off: off, Quota: quota}
-	if err := q.setAlarm(q.Context(), alarm); err != nil {
+	if err := q.SetAlarm(q.Context(), alarm); err != nil {
 		q.Fatal(err)
 	}
 }
@@ -163,157 +134,11 @@ func (q *quotaTest) mustBe(after time.Duration, want ...uint64) {
 	time.Sleep(after)
 	synctest.Wait()
 	var got []uint64
-	for _, a := range q.store.Alarms() {
+	for _, a := range q.Store.Alarms() {
 		got = append(got, a.Member)
 	}
 	if !slices.Equal(got, want) {
 		q.Errorf("%v later there are alarms of members %v, want %v\n%s", after, got, want, q.said)
-	}
-}
-
-// TestQuotaAlarmEndsByItself: the alarm comes with the first write that does not fit, or when writes through other
-// members have made the store grow. It ends when there has been room for a while.
-func TestQuotaAlarmEndsByItself(t *testing.T) {
-	big := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota/10)}}
-	inQuotaTest(t, func(q *quotaTest) {
-		q.fill(95)
-		if err := q.mayWrite(q.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}); err != nil {
-			q.Errorf("there is room, and a write is refused: %v", err)
-		}
-		q.mustBe(2 * quotaEvery)
-		if err := q.mayWrite(q.Context(), big); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("what does not fit is answered with %v", err)
-		}
-		q.mustBe(0, 1)
-		if err := q.mayWrite(q.Context(),
-			kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}}); err != nil {
-			q.Errorf("in a full store a delete is refused: %v", err)
-		}
-		q.mustBe(time.Hour, 1) // 95 % is no room
-		if q.n.st.Trim() {
-			q.Fatal("there is something to trim")
-		}
-		q.n.Propose(q.Context(), kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}})
-		q.n.Propose(q.Context(), kv.Command{Compact: &kv.CompactRequest{Revision: q.revision()}})
-		q.mustBe(roomFor-quotaEvery, 1)
-		q.mustBe(3 * quotaEvery)
-		if err := q.mayWrite(q.Context(), big); err != nil {
-			q.Errorf("after the end of the alarm: %v", err)
-		}
-	})
-	inQuotaTest(t, func(q *quotaTest) {
-		q.fill(101)
-		q.mustBe(2*quotaEvery, 1)
-		q.ask(1, true, false) // a person ends it, and the store is still full
-		q.mustBe(2*quotaEvery, 1)
-	})
-}
-
-// TestAlarmByHandStays: an alarm that a person has raised stays however much room there is, also if the quota
-// raises it too.
-func TestAlarmByHandStays(t *testing.T) {
-	inQuotaTest(t, func(q *quotaTest) {
-		q.ask(1, false, false)
-		q.ask(9, false, false) // which is no member
-		q.ask(1, false, true)
-		q.mustBe(time.Hour, 1, 9)
-		if left := q.store.QuotaAlarms(); len(left) > 0 {
-			q.Errorf("the quota still has alarms of %v", left)
-		}
-		put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
-		if err := q.mayWrite(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
-			q.Errorf("under an alarm a write is answered with %v", err)
-		}
-		q.ask(1, true, false)
-		q.ask(9, true, false)
-		q.mustBe(0)
-	})
-}
-
-// TestLeaderEndsAlarmsOfOthers: a member that is removed, or does not answer for long, does not hold up the
-// cluster for ever. A member that answers ends its alarm itself.
-func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
-	inQuotaTest(t, func(q *quotaTest) {
-		q.n.set(2, false)
-		q.ask(2, false, true) // is heard
-		q.ask(3, false, true) // is not
-		q.ask(9, false, true) // is no member
-		q.mustBe(time.Hour, 2, 3, 9)
-		q.n.set(1, false)
-		q.mustBe(2*quotaEvery, 2, 3)
-		q.mustBe(silentFor-3*quotaEvery, 2, 3)
-		q.n.set(2, false) // a new leader counts from the beginning
-		q.mustBe(2*quotaEvery, 2, 3)
-		q.n.set(1, false)
-		q.mustBe(silentFor-2*quotaEvery, 2, 3)
-		q.mustBe(4*quotaEvery, 2)
-		q.mustBe(time.Hour, 2)
-	})
-}
-
-// TestQuotaWithoutAlarm: if the alarm cannot be raised, a member refuses writes by itself, and no client waits for
-// the next attempt.
-func TestQuotaWithoutAlarm(t *testing.T) {
-	inQuotaTest(t, func(q *quotaTest) {
-		q.fill(99)
-		q.n.fails = errors.New("no log today")
-		for range 100 {
-			began := time.Now()
-			put := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota)}}
-			if err := q.mayWrite(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(began) > 0 {
-				q.Fatalf("%v after %v", err, time.Since(began))
-			}
-		}
-		if n := strings.Count(q.said.String(), "could not be told"); n != 1 {
-			q.Errorf("it is said %d times that there is no alarm\n%s", n, q.said)
-		}
-		q.mustBe(0)
-	})
-}
-
-// TestQuotaWarnings: each warning is logged once, and again only after the store has fallen clearly below its
-// mark.
-func TestQuotaWarnings(t *testing.T) {
-	inQuotaTest(t, func(q *quotaTest) {
-		for _, step := range []struct{ percent, warnings int }{{79, 0}, {82, 1}, {79, 1}, {83, 1}, {92, 2}, {88, 2},
-			{93, 2}, {84, 2}, {91, 3}, {20, 3}, {95, 4}} {
-			q.fill(step.percent)
-			q.mustBe(3 * quotaEvery)
-			if n := strings.Count(q.said.String(), "% of its quota"); n != step.warnings {
-				q.Errorf("at %d %% there have been %d warnings, want %d\n%s", step.percent, n, step.warnings, q.said)
-			}
-		}
-	})
-}
-
-// TestLearnersStopNobody: a learner raises no alarm, because it would stop all other members.
-func TestLearnersStopNobody(t *testing.T) {
-	inQuotaTest(t, func(q *quotaTest) {
-		q.n.set(2, true)
-		q.fill(150)
-		q.mustBe(time.Minute)
-		q.n.set(2, false)
-		q.mustBe(2*quotaEvery, 1)
-		q.n.set(2, true)
-		q.mustBe(roomFor + 2*quotaEvery)
-	})
-}
-
-func TestQuotaLimit(t *testing.T) {
-	for _, test := range []struct {
-		configured, memory, limit int64
-		refuses                   bool
-	}{
-		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
-			true}, {-1, 9 << 30, 9 << 30, false},
-	} {
-		q := newQuota(test.configured, test.memory)
-		if q.limit != test.limit || q.fits(math.MaxInt64) == test.refuses || !q.fits(500) {
-			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
-		}
-	}
-	if n := resources.MemoryBytes(); n < 64<<20 || n == math.MaxInt64 {
-		t.Errorf("this process may use %d bytes", n)
 	}
 }
 
@@ -351,11 +176,11 @@ func TestFullCluster(t *testing.T) {
 		if !full(s) {
 			t.Errorf("member %d takes a write", i)
 		}
-		if size := s.store.Size(); size > 50_000_000 {
+		if size := s.Store.Size(); size > 50_000_000 {
 			t.Errorf("member %d has %d bytes", i, size)
 		}
 	}
-	got, want := all[2].store.Alarms(), (kv.Alarm{Type: kv.AlarmNoSpace, Member: configs[1].ID})
+	got, want := all[2].Store.Alarms(), (kv.Alarm{Type: kv.AlarmNoSpace, Member: configs[1].ID})
 	if !slices.Equal(got, []kv.Alarm{want}) {
 		t.Errorf("the alarms are %v, want %v", got, want)
 	}
@@ -375,13 +200,13 @@ func TestFullCluster(t *testing.T) {
 	if got := c.call("DeleteRange", `key:"k"`); !strings.Contains(got, "deleted:1") {
 		t.Error(got)
 	}
-	current, _ := all[1].store.Revision()
+	current, _ := all[1].Store.Revision()
 	c.call("Compact", fmt.Sprintf("revision:%d", current))
 	for i, s := range all { // nobody writes
-		eventually(t, fmt.Sprintf("the space of member %d", i), func() bool { return s.store.Size() < 10_000 })
+		eventually(t, fmt.Sprintf("the space of member %d", i), func() bool { return s.Store.Size() < 10_000 })
 	}
 	eventually(t, "a write to be taken", func() bool { return put(all[0], "new") == nil })
-	if alarms := all[0].store.Alarms(); len(alarms) > 0 {
+	if alarms := all[0].Store.Alarms(); len(alarms) > 0 {
 		t.Errorf("there are still alarms: %v", alarms)
 	}
 }

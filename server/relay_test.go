@@ -66,7 +66,7 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 	expectRefused(t, s, clientlimit.Streams, err) // which names the client's address
 	cancel()
 	eventually(t, "the cancelled watches to end", func() bool {
-		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
 			clientlimit.ResponseBytes).Held[clientlimit.Streams].Load() == 0
 	})
 	s.withUsers(t)
@@ -76,9 +76,9 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 	conn.Close()
 	s.conn.Close()
 	eventually(t, "the budget to be empty", func() bool {
-		s.conns.Mu.Lock()
-		defer s.conns.Mu.Unlock()
-		return s.conns.Bytes == 0 && s.conns.StreamBytes == 0
+		s.Conns.Mu.Lock()
+		defer s.Conns.Mu.Unlock()
+		return s.Conns.Bytes == 0 && s.Conns.StreamBytes == 0
 	})
 }
 

@@ -11,8 +11,11 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/httpapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -24,16 +27,16 @@ const closeGrace = time.Second
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
-	config    Config
-	member    *member
-	grpc      *grpc.Server
-	between   *raftnode.PeerTransport
-	health    *health.Server
-	gateway   *gateway.Gateway
-	http      *http.Server // for clients
-	probes    *http.Server // for Config.ListenHTTP
-	sniffers  []*listener.Mux
-	strangers *listener.Rejections
+	config        Config
+	member        *member.Member
+	grpc          *grpc.Server
+	peerTransport *raftnode.PeerTransport
+	health        *health.Server
+	gateway       *gateway.Gateway
+	http          *http.Server // for clients
+	probes        *http.Server // for Config.ListenHTTP
+	muxes         []*listener.Mux
+	rejections    *listener.Rejections
 
 	ready  chan struct{} // closed once the member is published
 	stop   context.CancelFunc
@@ -55,7 +58,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err := config.checkDisk(); err != nil {
 		return nil, err
 	}
-	ds, err := config.openDoors()
+	ds, err := config.openListeners()
 	if err != nil {
 		return nil, err
 	}
@@ -79,10 +82,10 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	}
 	s := newServer(config, n, st)
 	if config.InitialCorruptCheck {
-		if err := s.member.compareAtStart(ctx); err != nil {
+		if err := s.member.CompareAtStart(ctx); err != nil {
 			ds.Close()
-			s.member.node.Close()
-			s.between.Close()
+			s.member.Node.Close()
+			s.peerTransport.Close()
 			s.gateway.Close()
 			s.config.audit.Close()
 			s.wait.Wait()
@@ -94,59 +97,52 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 
 // newServer starts the services for other members, over a node that runs. It owns the node from here on.
 func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
-	if err := removeSnapshot(config.Dir); err != nil {
+	if err := rpc.RemoveTempSnapshot(config.Dir); err != nil {
 		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
 	s := &Server{
-		config: config, between: raftnode.NewPeerTransport(n), health: health.NewServer(), ready: make(chan struct{}),
-		strangers: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
+		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(),
+		ready:      make(chan struct{}),
+		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
-	s.member = newMember(config.memberConfig(), n, st, s.between, s.start)
-	s.gateway = gateway.New(s.member.budget, s.member.clients, config.MaxRequestBytes)
-	registerPeerServices(s.between, s.member)
-	s.start(s.between.Serve)
+	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
+	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
+	rpc.RegisterPeerServices(s.peerTransport, s.member)
+	s.start(s.peerTransport.Serve)
 	return s
 }
-
-// closedOnce is a node that a member can close when it leaves, and the server again.
-type closedOnce struct {
-	raftnode.Node
-	close func() error
-}
-
-func (n closedOnce) Close() error { return n.close() }
 
 // serve starts the services for clients. It owns the doors from here on.
 func (s *Server) serve(ds listener.Set) *Server {
 	c := s.config
-	s.grpc = newGRPC(s.member, grpcOptions{
+	s.grpc = rpc.NewServer(s.member, rpc.Options{
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
 		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
 	}, s.health, s.start)
-	options := httpOptions{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
-	clients, probes := httpHandlers(s.member, s.gateway, options, ds.ClientHTTP)
-	s.http, s.probes = listener.NewHTTP(clients, s.strangers), listener.NewHTTP(probes, s.strangers)
+	options := httpapi.Options{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
+	clients, probes := httpapi.Handlers(s.member, s.gateway, options, ds.ClientHTTP)
+	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
 	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
 	for _, d := range ds.Clients {
-		s.serveClients(s.member.conns.Guard(d, s.member.clients))
+		s.serveClients(s.member.Conns.Guard(d, s.member.Clients))
 	}
 	for _, d := range ds.ClientHTTP {
-		s.serveHTTP(s.http, s.member.conns.Guard(d, s.member.clients))
+		s.serveHTTP(s.http, s.member.Conns.Guard(d, s.member.Clients))
 	}
 	for _, d := range ds.Probes {
-		s.serveHTTP(s.probes, s.member.conns.Guard(d, nil))
+		s.serveHTTP(s.probes, s.member.Conns.Guard(d, nil))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
-	s.member.startLoops(ctx, s.start, s.ready)
+	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
 	return s
 }
 
 func (s *Server) serveClients(d listener.Listener) {
-	sn := listener.NewMux(d, s.strangers)
-	s.sniffers = append(s.sniffers, sn)
+	sn := listener.NewMux(d, s.rejections)
+	s.muxes = append(s.muxes, sn)
 	s.start(func() { s.grpc.Serve(sn.GRPC) })
 	s.start(func() { s.http.Serve(sn.HTTP) })
 	s.start(func() {
@@ -160,7 +156,7 @@ func (s *Server) serveClients(d listener.Listener) {
 }
 
 func (s *Server) serveHTTP(h *http.Server, d listener.Listener) {
-	s.start(func() { h.Serve(d.HTTP(s.strangers)) })
+	s.start(func() { h.Serve(d.HTTP(s.rejections)) })
 	s.config.Logger.Info("serving client traffic", "address", d.Addr().String(), "traffic", "http",
 		"tls", d.TLS != nil)
 }
@@ -177,9 +173,9 @@ func (s *Server) start(f func()) {
 // watchNode tells clients and operators if the member stops by itself.
 func (s *Server) watchNode(ctx context.Context) {
 	select {
-	case <-s.member.node.Done():
+	case <-s.member.Node.Done():
 		s.health.Shutdown()
-		s.member.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
 		s.config.Logger.Error("this member has stopped", "error", s.Err())
 	case <-ctx.Done():
 	}
@@ -188,7 +184,7 @@ func (s *Server) watchNode(ctx context.Context) {
 // Addrs returns the addresses on which clients are answered, in the order of Config.ListenClients.
 func (s *Server) Addrs() []net.Addr {
 	var out []net.Addr
-	for _, sn := range s.sniffers {
+	for _, sn := range s.muxes {
 		out = append(out, sn.Listener.Addr())
 	}
 	return out
@@ -198,11 +194,11 @@ func (s *Server) Addrs() []net.Addr {
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Status is this member's view of the cluster.
-func (s *Server) Status() balsa.Status { return s.member.node.Status() }
+func (s *Server) Status() balsa.Status { return s.member.Node.Status() }
 
 // Others returns the client URLs of the other members, as far as this member knows them.
 func (s *Server) Others() (urls []string) {
-	for _, m := range s.member.store.Members() {
+	for _, m := range s.member.Store.Members() {
 		if m.ID != s.config.ID {
 			urls = append(urls, m.ClientURLs...)
 		}
@@ -212,13 +208,13 @@ func (s *Server) Others() (urls []string) {
 }
 
 // Done is closed when the member has stopped, by Close or by itself; Err says why.
-func (s *Server) Done() <-chan struct{} { return s.member.node.Done() }
+func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
 
 // Err says why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It is nil
 // while it runs.
 func (s *Server) Err() error {
-	err := s.member.node.Err()
-	if left := s.member.quota.disk.Stopped.Load(); left != nil && err != nil {
+	err := s.member.Node.Err()
+	if left := s.member.Quota.Disk.Stopped.Load(); left != nil && err != nil {
 		return left
 	}
 	return err
@@ -230,10 +226,10 @@ func (s *Server) Err() error {
 func (s *Server) Close() error {
 	s.close.Do(func() {
 		s.health.Shutdown() // first, so that load balancers send no more clients here
-		s.handOver()
-		s.member.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.transferLeadership()
+		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
 		s.stop()
-		for _, sn := range s.sniffers {
+		for _, sn := range s.muxes {
 			sn.Close()
 		}
 		grace, cancel := context.WithTimeout(context.Background(), closeGrace)
@@ -252,10 +248,10 @@ func (s *Server) Close() error {
 		case <-grace.Done():
 		}
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
-		err := s.member.node.Close()
-		s.member.conns.CloseAll()
+		err := s.member.Node.Close()
+		s.member.Conns.CloseAll()
 		s.grpc.Stop()
-		s.between.Close()
+		s.peerTransport.Close()
 		s.gateway.Close()
 		s.http.Close()
 		s.probes.Close()
@@ -268,15 +264,15 @@ func (s *Server) Close() error {
 	return s.result
 }
 
-// handOver lets another member lead before this one stops answering. Otherwise every call to any member would wait
-// for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
-func (s *Server) handOver() {
-	if st := s.member.node.Status(); s.member.node.Err() != nil || st.Leader != st.ID {
+// transferLeadership lets another member lead before this one stops answering. Otherwise every call to any member would
+// wait for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
+func (s *Server) transferLeadership() {
+	if st := s.member.Node.Status(); s.member.Node.Err() != nil || st.Leader != st.ID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
 	defer cancel()
-	if err := s.member.node.Transfer(ctx, 0); err != nil {
+	if err := s.member.Node.Transfer(ctx, 0); err != nil {
 		s.config.Logger.Info("failed to transfer leadership", "error", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,10 +16,24 @@ import (
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 )
+
+// TestUnimplemented: a call of a method that no service has is answered with an error that names the method and
+// Balsa.
+func TestUnimplemented(t *testing.T) {
+	err := dial(t, start(t, nil).address()).Invoke(t.Context(), "/etcdserverpb.Future/Call", &emptypb.Empty{},
+		&emptypb.Empty{})
+	if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), "balsa: etcdserverpb.Future/Call") {
+		t.Error(err)
+	}
+}
 
 // patience is how long a test waits for something that takes milliseconds on a machine with time for it.
 const patience = 30 * time.Second
@@ -137,7 +152,7 @@ func (n *faultyNode) loseLeader() {
 // testServer is a member of a cluster of one, and a connection to it.
 type testServer struct {
 	*Server
-	*member
+	*member.Member
 	config Config
 	node   *faultyNode
 	conn   *grpc.ClientConn
@@ -195,7 +210,7 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	}
 	n := &faultyNode{Node: inner}
 	inside := newServer(config, n, over(st)).serve(listener.Set{Clients: clients})
-	s := &testServer{Server: inside, member: inside.member, config: config, node: n}
+	s := &testServer{Server: inside, Member: inside.member, config: config, node: n}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Errorf("Close: %v", err)
@@ -234,7 +249,7 @@ func TestRestart(t *testing.T) {
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if got := second.store.Members(); len(got) != 1 || got[0].Name != "default" {
+	if got := second.Store.Members(); len(got) != 1 || got[0].Name != "default" {
 		t.Errorf("members: %v", got)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/internal/usage"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -102,20 +104,21 @@ func TestWhatIsSlow(t *testing.T) {
 		return st
 	}
 	s.node.status.Store(&calm)
-	s.view.ask()
+	s.View.Update()
 	for _, test := range []struct {
 		method  string
 		request any
 		took    time.Duration
-		context *callContext
+		context *member.CallContext
 		want    string
 	}{
 		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, slowRequestDefault, nil, "fast"},
-		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &callContext{term: term}, "the cluster"},
-		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &callContext{term: term - 1}, "a leader"},
+		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &member.CallContext{Term: term}, "the cluster"},
+		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &member.CallContext{Term: term - 1}, "a leader"},
 		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second,
-			&callContext{term: term, agreed: 900 * time.Millisecond}, "the cluster"},
-		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second, &callContext{term: term, agreed: 1}, "this member"},
+			&member.CallContext{Term: term, ReadIndexTook: 900 * time.Millisecond}, "the cluster"},
+		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second, &member.CallContext{Term: term, ReadIndexTook: 1},
+			"this member"},
 		{"/etcdserverpb.Watch/Watch", nil, time.Hour, nil, "fast"},
 		{"/etcdserverpb.Lease/LeaseKeepAlive", nil, time.Hour, nil, "fast"},
 		{"/v3lockpb.Lock/Lock", &pb.PutRequest{}, time.Hour, nil, "fast"},
@@ -126,15 +129,15 @@ func TestWhatIsSlow(t *testing.T) {
 			c.Ctx = test.context
 		}
 		got := "fast"
-		if s.slow.IsSlow(c) {
-			got = (&interceptor{s.member}).waitedFor(c)
+		if s.SlowLog.IsSlow(c) {
+			got = (&rpc.Interceptor{Member: s.Member}).WaitedFor(c)
 		}
 		if got != test.want {
 			t.Errorf("%s of %v: %s, want %s", test.method, test.took, got, test.want)
 		}
 	}
 	for method := range usage.BlockingMethods {
-		if s.metrics.Calls.Methods[method] == nil {
+		if s.Metrics.Calls.Methods[method] == nil {
 			t.Errorf("there is no method %s", method)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/server/internal/resources"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -20,7 +21,7 @@ import (
 func TestSnapshot(t *testing.T) {
 	s := start(t, nil)
 	conn := dial(t, s.address())
-	for _, value := range []string{"one", "two", string(make([]byte, 3*snapshotBlobBytes))} {
+	for _, value := range []string{"one", "two", string(make([]byte, 3*rpc.SnapshotBlobBytes))} {
 		if _, err := pb.NewKVClient(conn).Put(t.Context(),
 			&pb.PutRequest{Key: []byte("a"), Value: []byte(value)}); err != nil {
 			t.Fatal(err)
@@ -37,13 +38,13 @@ func TestSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, _ := s.store.HashKV(0)
+	want, _ := s.Store.HashKV(0)
 	_, read, err := backup.Read(path, backup.Options{})
 	if err != nil || read.Hash != want.Hash || !read.Verified || read.Revision != saved.Revision ||
 		read.Versions != 3 || saved.Versions != 3 || done != saved.Bytes {
 		t.Errorf("saved %+v, read %+v, %v, want hash %d", saved, read, err, want.Hash)
 	}
-	if _, err := os.Stat(filepath.Join(s.config.Dir, snapshotFile)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(s.config.Dir, rpc.SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file is still there: %v", err)
 	}
 }
@@ -60,15 +61,15 @@ func (s snapshots) Send(*pb.SnapshotResponse) error { return nil }
 // TestSnapshotsWait: snapshots are sent one at a time. A call that waits for its turn gives up with its client.
 func TestSnapshotsWait(t *testing.T) {
 	s := start(t, nil)
-	service := newSnapshotter(s.member, s.start)
-	service.sending <- struct{}{}
+	service := rpc.NewSnapshotter(s.Member, s.start)
+	service.Sending <- struct{}{}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := service.send(snapshots{ctx: ctx}); status.Code(err) != codes.DeadlineExceeded {
+	if err := service.Send(snapshots{ctx: ctx}); status.Code(err) != codes.DeadlineExceeded {
 		t.Errorf("beside another one: %v", err)
 	}
-	<-service.sending
-	if err := service.send(snapshots{ctx: t.Context()}); err != nil {
+	<-service.Sending
+	if err := service.Send(snapshots{ctx: t.Context()}); err != nil {
 		t.Errorf("after it: %v", err)
 	}
 }
@@ -76,17 +77,17 @@ func TestSnapshotsWait(t *testing.T) {
 // TestSnapshotLeavesRoom: if a disk is nearly full, the rest is left to the log.
 func TestSnapshotLeavesRoom(t *testing.T) {
 	s := start(t, nil)
-	service := newSnapshotter(s.member, s.start)
+	service := rpc.NewSnapshotter(s.Member, s.start)
 	if _, err := pb.NewKVClient(dial(t, s.address())).Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
 		t.Fatal(err)
 	}
-	service.disk = &resources.Disk{NextSnapshotBytes: s.store.Size, Measure: func(string) (resources.DiskSpace, error) {
+	service.Disk = &resources.Disk{NextSnapshotBytes: s.Store.Size, Measure: func(string) (resources.DiskSpace, error) {
 		return resources.DiskSpace{Free: resources.ReserveBytesMax, Total: 1 << 40}, nil
 	}}
-	if err := service.send(snapshots{ctx: t.Context()}); !errors.Is(err, errNoSpace) {
+	if err := service.Send(snapshots{ctx: t.Context()}); !errors.Is(err, rpc.ErrNoSpace) {
 		t.Errorf("on a full disk: %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(s.config.Dir, snapshotFile)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(s.config.Dir, rpc.SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file is still there: %v", err)
 	}
 }
@@ -94,12 +95,12 @@ func TestSnapshotLeavesRoom(t *testing.T) {
 // TestSnapshotStalls: a client that takes nothing does not keep the next ones waiting.
 func TestSnapshotStalls(t *testing.T) {
 	s := start(t, nil)
-	service := newSnapshotter(s.member, s.start)
-	service.stallMax = 10 * time.Millisecond
+	service := rpc.NewSnapshotter(s.Member, s.start)
+	service.StallMax = 10 * time.Millisecond
 	release := make(chan struct{})
 	defer close(release)
-	err := service.whileTaken(t.Context(), func(taken func()) error { taken(); <-release; return nil })
-	if !errors.Is(err, errStalled) {
+	err := service.UntilStalled(t.Context(), func(taken func()) error { taken(); <-release; return nil })
+	if !errors.Is(err, rpc.ErrStalled) {
 		t.Errorf("a stalled client: %v", err)
 	}
 }
@@ -112,7 +113,7 @@ func TestSnapshotAfterACrash(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	left := filepath.Join(config.Dir, snapshotFile)
+	left := filepath.Join(config.Dir, rpc.SnapshotFile)
 	if err := os.WriteFile(left, []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}

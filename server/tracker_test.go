@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -57,7 +58,7 @@ func expectRefused(t *testing.T, s *testServer, of clientlimit.Resource, err err
 		!strings.HasSuffix(text, setting) {
 		t.Errorf("want etcd's error and %s, got %v", setting, err)
 	}
-	if s.clients.Rejected[of].Load() == 0 {
+	if s.Clients.Rejected[of].Load() == 0 {
 		t.Errorf("no refusal is counted for %s", setting)
 	}
 }
@@ -76,7 +77,7 @@ func TestClientConnections(t *testing.T) {
 		open = append(open, c)
 	}
 	eventually(t, "two connections", func() bool {
-		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
 			clientlimit.Streams).Held[clientlimit.Connections].Load() == 2
 	})
 	_, err := pb.NewKVClient(s.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
@@ -118,14 +119,14 @@ func TestClientConnectionsWithTLS(t *testing.T) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 		c.MaxClientConnections, c.Logger = 1, slog.New(slog.NewTextHandler(log, nil))
 	})
-	s.clients.Reject(clientlimit.Name{Address: "10.0.0.1"}, clientlimit.Watches, 1)
+	s.Clients.Reject(clientlimit.Name{Address: "10.0.0.1"}, clientlimit.Watches, 1)
 	first, err := net.Dial("tcp", s.address())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close()
 	eventually(t, "the first connection", func() bool {
-		return s.clients.Get(clientlimit.Name{Address: "127.0.0.1"},
+		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
 			clientlimit.Streams).Held[clientlimit.Connections].Load() == 1
 	})
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
@@ -136,7 +137,7 @@ func TestClientConnectionsWithTLS(t *testing.T) {
 	if r.Body.Close(); r.StatusCode != http.StatusTooManyRequests {
 		t.Errorf("a second connection: %s", r.Status)
 	}
-	if n := s.clients.Rejected[clientlimit.Connections].Load(); n != 1 ||
+	if n := s.Clients.Rejected[clientlimit.Connections].Load(); n != 1 ||
 		!strings.Contains(log.String(), "would have more than 1 connections") {
 		t.Errorf("%d are counted, and the log has\n%s", n, log)
 	}
@@ -297,13 +298,13 @@ func TestClientAnswers(t *testing.T) {
 		t.Errorf("an answer that is larger than the bound, and the only one: %v", err)
 	}
 	s.expectNothingHeld(t)
-	me := s.clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
+	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
 	eventually(t, "nothing is left of it", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
 
 	// The windows of an ordinary connection grow until it takes in whole ranges that nobody reads.
 	narrow := pb.NewKVClient(dialLazy(t, s))
 	slow, cancel := context.WithCancel(t.Context())
-	for range 4 * size / streamBytes {
+	for range 4 * size / rpc.StreamBytes {
 		if _, err := narrow.RangeStream(slow, everything); err != nil {
 			t.Fatal(err)
 		}
@@ -365,7 +366,7 @@ func TestSmallReadsBesideALargeAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	large.CloseSend() // and nobody reads
-	me := s.clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
+	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
 	eventually(t, "the answer waits", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
 
 	one := &pb.RangeRequest{Key: []byte("0")}

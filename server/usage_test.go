@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -28,7 +29,7 @@ func TestUsage(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	const keys = 3*scanStep/2 + 7 // the scan has to rest
+	const keys = 3*rpc.ScanStep/2 + 7 // the scan has to rest
 	for i := 0; i < keys; {
 		var ops strings.Builder
 		for range 128 {
@@ -49,8 +50,8 @@ func TestUsage(t *testing.T) {
 	for _, p := range answer.Prefixes {
 		got[string(p.Prefix)] = p
 	}
-	if all := answer.Prefixes[0]; len(all.Prefix) != 0 || all.Keys != keys || all.Bytes != s.store.Size() {
-		t.Errorf("all is %v, want %d keys of %d bytes", all, keys, s.store.Size())
+	if all := answer.Prefixes[0]; len(all.Prefix) != 0 || all.Keys != keys || all.Bytes != s.Store.Size() {
+		t.Errorf("all is %v, want %d keys of %d bytes", all, keys, s.Store.Size())
 	}
 	if a, b := got["/app/0/"], got["/app/1/"]; a.GetKeys() != (keys+1)/2 || b.GetKeys() != keys/2 || a.OldBytes != 0 {
 		t.Errorf("/app/0/: %v; /app/1/: %v", a, b)
@@ -101,46 +102,36 @@ func TestRequestsOfClients(t *testing.T) {
 func TestSpaceIsRemembered(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	u := newUsage(s.member)
+	u := rpc.NewUsage(s.Member)
 	ask := func(prefix string) int64 {
 		t.Helper()
-		answer, err := u.space(context.Background(), &usagepb.Question{Prefix: []byte(prefix)})
+		answer, err := u.Space(context.Background(), &usagepb.Question{Prefix: []byte(prefix)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return answer.Prefixes[0].Keys
 	}
 	ask("")
-	u.spaces[0].until = time.Now().Add(time.Hour)
+	u.Spaces[0].Until = time.Now().Add(time.Hour)
 	caller{t, s.conn}.call("Put", `key: "a" value: "1"`)
 	if n := ask(""); n != 0 {
 		t.Errorf("%d keys: they were counted again", n)
 	}
-	u.spaces[0].until = time.Now().Add(-1)
-	if n := ask(""); n != 1 || len(u.spaces) != 1 {
-		t.Errorf("%d keys, and %d answers are kept", n, len(u.spaces))
+	u.Spaces[0].Until = time.Now().Add(-1)
+	if n := ask(""); n != 1 || len(u.Spaces) != 1 {
+		t.Errorf("%d keys, and %d answers are kept", n, len(u.Spaces))
 	}
 	for i := range 20 {
 		ask(fmt.Sprint("p", i))
 	}
-	if len(u.spaces) != spacesMax {
-		t.Errorf("%d answers are kept", len(u.spaces))
+	if len(u.Spaces) != rpc.SpacesMax {
+		t.Errorf("%d answers are kept", len(u.Spaces))
 	}
 	// Other calls wait while an answer is made, and can give up.
-	u.turn <- struct{}{}
+	u.Turn <- struct{}{}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := u.space(ctx, &usagepb.Question{}); status.Code(err) != codes.Canceled {
+	if _, err := u.Space(ctx, &usagepb.Question{}); status.Code(err) != codes.Canceled {
 		t.Errorf("who waits for a scan gets %v", err)
-	}
-}
-
-func TestAfterPrefix(t *testing.T) {
-	t.Parallel()
-	for prefix, want := range map[string]string{"": "", "a": "b", "/a/": "/a0", "a\xff\xff": "b", "\xff": "",
-		"a\xfe": "a\xff"} {
-		if got := afterPrefix(prefix); got != want {
-			t.Errorf("after %q comes %q, want %q", prefix, got, want)
-		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -27,12 +28,12 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.create(&pb.WatchCreateRequest{Key: []byte("small")})
 	w.expect("0 @2 created")
 
-	s.watchMemory.Events.Add(1 << 50)
+	s.WatchMemory.Events.Add(1 << 50)
 	w.create(&pb.WatchCreateRequest{Key: []byte("large"), StartRevision: 1})
 	w.expect("1 @2 created")
 	c.call("Put", `key: "small" value: "1"`)
 	w.expect("0 @3 PUT small=1")
-	s.watchMemory.Events.Add(-1 << 50)
+	s.WatchMemory.Events.Add(-1 << 50)
 	w.expect("1 @2 PUT large=" + large)
 
 	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
@@ -43,7 +44,7 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.expect("2 @3 created")
 	s.conn.Close()
 	eventually(t, "no memory for watches", func() bool {
-		return s.watchMemory.Watchers.Load() == 0 && s.watchMemory.Events.Load() == 0 && s.budget.Held() == 0
+		return s.WatchMemory.Watchers.Load() == 0 && s.WatchMemory.Events.Load() == 0 && s.Budget.Held() == 0
 	})
 }
 
@@ -84,7 +85,7 @@ func TestKeysOfALargeLease(t *testing.T) {
 func TestListsAreCharged(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	leases, users := &leaseService{member: s.member}, &authService{member: s.member}
+	leases, users := &rpc.LeaseService{Member: s.Member}, &rpc.AuthService{Member: s.Member}
 	id := newHolder(t, s).grant(600)
 	writeMany(t, s, id, 10, 2<<10)
 	client, ctx := pb.NewAuthClient(s.conn), t.Context()
@@ -105,7 +106,7 @@ func TestListsAreCharged(t *testing.T) {
 		},
 	} {
 		var account memory.Account
-		account.Open(&s.budget.Budget)
+		account.Open(&s.Budget.Budget)
 		if _, err := call(memory.With(ctx, &account)); err != nil || account.Used() == 0 {
 			t.Errorf("%s has charged %d bytes: %v", name, account.Used(), err)
 		}
@@ -115,7 +116,7 @@ func TestListsAreCharged(t *testing.T) {
 		}
 	}
 	for _, p := range askSpace(t, s, &usagepb.Question{}).Prefixes {
-		if len(p.Prefix) > usageKeyBytesMax {
+		if len(p.Prefix) > rpc.UsageKeyBytesMax {
 			t.Errorf("the usage has a prefix of %d bytes", len(p.Prefix))
 		}
 	}

@@ -78,7 +78,7 @@ const (
 
 // Tracker are those who have something of this member now, and some who had. It is safe for concurrent use.
 type Tracker struct {
-	Limits   [resourceCount]int64 // negative: none. See also answersMax
+	Limits   [resourceCount]int64 // negative: none. See also ResponseBytesMax
 	logger   *slog.Logger
 	Rejected [resourceCount]atomic.Int64
 	logged   [resourceCount]ratelog.Limiter

@@ -23,7 +23,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Metrics is what this member counts and times as it happens. metricsread.go has what is read only when somebody
+// Metrics is what this member counts and times as it happens. collector.go has what is read only when somebody
 // asks for the metrics. Names, labels and buckets are etcd's, so that etcd's dashboards and alerts work as they
 // are. The names of Balsa's own metrics begin with balsa_. docs/reference/metrics.md describes them all.
 //

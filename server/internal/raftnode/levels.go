@@ -55,7 +55,7 @@ func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
 	return int(level.Value), err
 }
 
-// CallLevels calls a method of a member's levelsService. It opens a connection for that: the shared one may pause after
+// CallLevels calls a method of a member's LevelsService. It opens a connection for that: the shared one may pause after
 // a failure, and would then report on a process that has been replaced since.
 func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, request, response any) error {
 	c, err := dialPeer(n, id)

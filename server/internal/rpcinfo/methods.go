@@ -8,7 +8,7 @@ import (
 )
 
 // This file decides which calls a member answers, and to whom. The table methods has a row for each method of gRPC.
-// mayAnswer and mayCall apply it before each handler. routes has the paths of HTTP/1.
+// admit and mayCall apply it before each handler. routes has the paths of HTTP/1.
 //
 // To add a method, write it in the file of its service and add its row here. A server does not start without the row.
 

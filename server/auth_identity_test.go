@@ -1,0 +1,127 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+)
+
+// showing returns the certificate that ca gives somebody with a name.
+func showing(t *testing.T, ca *certs.CA, name string) tls.Certificate {
+	t.Helper()
+	pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cert
+}
+
+// TestCertificates: the name in a client's certificate says who it is, if the configuration says so, and if the client
+// does not say something else.
+func TestCertificates(t *testing.T) {
+	t.Parallel()
+	ca, pool := papers.NewCA(t), x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca.Cert)
+	own := showing(t, ca, "server")
+	for _, counts := range []bool{true, false} {
+		s := start(t, func(c *Config) {
+			fastPasswords(c)
+			c.ClientCertAuth = counts
+		})
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.serveClients(listener.Listener{Listener: l, TLS: &tls.Config{
+			Certificates: []tls.Certificate{own}, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
+			NextProtos: []string{"http/1.1", "h2"},
+		}})
+		_, root, _ := s.withUsers(t)
+		as := func(name string) caller {
+			cert := showing(t, ca, name)
+			conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(
+				credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			return caller{t, conn}
+		}
+		for name, want := range map[string]string{"ann": "header", "somebody": denied, "": unknown} {
+			if !counts {
+				want = unknown
+			}
+			if got := as(name).call("Range", `key:"a"`); got[:min(6, len(got))] != want[:6] {
+				t.Errorf("certificates count: %v, %q: %s, want %s", counts, name, got, want)
+			}
+		}
+		as("ann").mustCall("Put", `key:"a"`, "token", root)
+		if counts { // a certificate's user goes on while others come and go
+			var others sync.WaitGroup
+			admin := as("root")
+			others.Go(func() {
+				for range 20 {
+					admin.call("UserAdd", `name:"guest" options:{no_password:true}`)
+					admin.call("UserDelete", `name:"guest"`)
+				}
+			})
+			for range 100 {
+				admin.mustCall("Put", `key:"a"`)
+			}
+			others.Wait()
+		}
+		cert := showing(t, ca, "ann")
+		overHTTP := http.Client{Transport: &http.Transport{
+			TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool},
+		}}
+		answer, err := overHTTP.Post("https://"+l.Addr().String()+"/v3/kv/range", "",
+			strings.NewReader(`{"key":"YQ=="}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		overHTTP.CloseIdleConnections()
+		if answer.StatusCode != http.StatusBadRequest {
+			t.Errorf("a certificate counts for a call over HTTP: %s", answer.Status)
+		}
+	}
+}
+
+// TestLoginWithAnOldToken: clients log in again when their token has ended, and still send it then. No other member is
+// asked about it: that can take a second.
+func TestLoginWithAnOldToken(t *testing.T) {
+	t.Parallel()
+	s := start(t, fastPasswords)
+	c, _, ann := s.withUsers(t)
+	asked := 0
+	s.Tokens.RemainingAtPeers = func(context.Context, string) time.Duration {
+		asked++
+		return 0
+	}
+	s.Tokens.Cache[ann].Expiry.Store(1)
+	c.mustCall("Authenticate", `name:"ann" password:"a"`, "token", ann)
+	c.mustCall("AuthStatus", ``, "token", ann)
+	if asked > 0 {
+		t.Errorf("the other members were asked %d times", asked)
+	}
+	s.Tokens.Cache[ann].Expiry.Store(1) // the login has made the same token, if it was in the same second
+	if got := c.call("Range", `key:"a"`, "token", ann); got != old || asked == 0 {
+		t.Errorf("%s; they were asked %d times", got, asked)
+	}
+}

@@ -1,0 +1,166 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+func waitingRoomOf(t *testing.T, f *fakeDisk) *diskWaiter {
+	return &diskWaiter{disk: &resources.Disk{Dir: t.TempDir(), Measure: f.measure}, log: slog.New(slog.DiscardHandler)}
+}
+
+// TestAwaitRoom: the wait ends once the reserve is free, or with the context, and lasts as long as it is told to.
+func TestAwaitRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeDisk{}
+		w := waitingRoomOf(t, f)
+		time.AfterFunc(time.Hour, func() { f.free.Store(fakeReserve - 1) })
+		time.AfterFunc(2*time.Hour-diskPollInterval/2, func() { f.free.Store(fakeReserve) })
+		began := time.Now()
+		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(began) != 2*time.Hour {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		began = time.Now()
+		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(began) != time.Minute {
+			t.Errorf("with room, after %v: %v", time.Since(began), err)
+		}
+		w.next = 1 << 20
+		if r := w.disk.Tightest(w.next); r.Surplus() >= 0 {
+			t.Errorf("a member that has left is back too early: %+v", r)
+		}
+		f.free.Store(0)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := w.wait(ctx, 0); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("without room: %v", err)
+		}
+	})
+}
+
+// TestRoomToComeBack: a member that has left waits until its disk is clearly no reason for an alarm any more. Any other
+// member waits for the reserve.
+func TestRoomToComeBack(t *testing.T) {
+	r := resources.DiskStatus{DiskSpace: resources.DiskSpace{Total: 512 << 20}, Needs: fakeReserve + 1000}
+	left := fmt.Errorf("this member has stopped: %w", &resources.DiskFullError{Status: r})
+	if w := newDiskWaiter(Config{}, left); w.next != 1000+fakeReserve/4 {
+		t.Errorf("beside the reserve it waits for %d bytes", w.next)
+	}
+	if w := newDiskWaiter(Config{}, syscall.ENOSPC); w.next != 0 {
+		t.Errorf("after a failed write, beside the reserve it waits for %d bytes", w.next)
+	}
+}
+
+// TestWaitingRoomAnswers: probes are told that the process lives, and why it is not ready.
+func TestWaitingRoomAnswers(t *testing.T) {
+	f := &fakeDisk{}
+	f.free.Store(3 << 20)
+	h := waitingRoomOf(t, f).handler()
+	for _, test := range []struct {
+		path string
+		code int
+		text string
+	}{
+		{"/livez", 200, "ok"},
+		{"/readyz", 503, WaitsForRoom + "the disk is full"},
+		{"/readyz", 503, "has 3 MiB free, and this member starts again when there are 64 MiB"},
+		{"/health", 503, `"health":"false","reason":"the disk is full`},
+		{"/health?serializable=true", 200, `"health":"true"`},
+		{"/metrics", 200, "balsa_disk_needed_bytes 6.7108864e+07"},
+		{"/v3/kv/range", 503, "the disk is full"},
+	} {
+		r := httptest.NewRecorder()
+		h.ServeHTTP(r, httptest.NewRequest(http.MethodGet, test.path, nil))
+		if r.Code != test.code || !strings.Contains(r.Body.String(), test.text) {
+			t.Errorf("%s: %d %s", test.path, r.Code, r.Body)
+		}
+	}
+}
+
+// TestWaitingRoomAddresses: while a member waits, its addresses answer HTTP and refuse gRPC. Then they are free.
+func TestWaitingRoomAddresses(t *testing.T) {
+	config := testConfig(t)
+	config.ListenClients = []string{loopback.Address(t)}
+	config.ListenHTTP = []string{loopback.Address(t)}
+	w := waitingRoomOf(t, &fakeDisk{})
+	w.open(config)
+	for _, address := range append(config.ListenHTTP, config.ListenClients...) {
+		r, err := http.Get("http://" + address + "/livez")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := io.ReadAll(r.Body)
+		r.Body.Close()
+		if string(text) != "ok\n" {
+			t.Errorf("%s answers %s", address, text)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := pb.NewKVClient(dial(t, config.ListenClients[0])).Range(ctx, &pb.RangeRequest{Key: []byte("a")})
+	if status.Code(err) != codes.Unavailable {
+		t.Errorf("a call is answered with %v", err)
+	}
+	w.close()
+	open(t, config)
+}
+
+// TestWaitingRoomWithTLS: probes with TLS hear that the member lives, also where it answers those without.
+func TestWaitingRoomWithTLS(t *testing.T) {
+	files, client := testCerts(t)
+	both := func(address string) []string { return []string{"http://" + address, "https://" + address} }
+	config := Config{
+		ClientTLS: files.Accept(), ListenClients: both(loopback.Address(t)), ListenHTTP: both(loopback.Address(t)),
+	}
+	w := waitingRoomOf(t, &fakeDisk{})
+	w.open(config)
+	defer w.close()
+	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	defer web.CloseIdleConnections()
+	for _, u := range append(config.ListenClients, config.ListenHTTP...) {
+		r, err := web.Get(u + "/livez")
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		if r.Body.Close(); r.StatusCode != http.StatusOK {
+			t.Errorf("%s: %s", u, r.Status)
+		}
+	}
+}
+
+// TestOpenOnAFullDisk: a member whose disk is full is not opened, and the error says how much room it needs.
+func TestOpenOnAFullDisk(t *testing.T) {
+	f := &fakeDisk{}
+	f.free.Store(15 << 20)
+	c := Config{disk: &resources.Disk{Dir: "data", Measure: f.measure}}
+	err := c.checkDisk()
+	if !IsDiskFull(err) || !strings.Contains(err.Error(), "data has 15 MiB free, and a start needs 16 MiB") {
+		t.Errorf("on a full disk: %v", err)
+	}
+	f.free.Store(16 << 20)
+	if err := c.checkDisk(); err != nil {
+		t.Errorf("with a little room: %v", err)
+	}
+	failed := fmt.Errorf("%w: %w", balsa.ErrFailed, &fs.PathError{Err: syscall.ENOSPC})
+	if !IsDiskFull(failed) || IsDiskFull(balsa.ErrClosed) || IsDiskFull(nil) {
+		t.Error("a failed write on a full disk is not recognised")
+	}
+}

@@ -1,0 +1,343 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+// grant proposes a lease, which is of level 2.
+func (s *testServer) grant(t *testing.T, id int64) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := pb.NewLeaseClient(s.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 60})
+	return err
+}
+
+// mustRefuse checks that no lease is granted, and that the error says why. An earlier refusal may still count for
+// a moment.
+func (s *testServer) mustRefuse(t *testing.T, want string) {
+	t.Helper()
+	var err error
+	defer func() {
+		if t.Failed() {
+			t.Logf("last: %v", err)
+		}
+	}()
+	eventually(t, want, func() bool {
+		err = s.grant(t, 1)
+		if err == nil || s.Store.Level() != 1 {
+			t.Fatalf("a lease is granted, or %v; the store has level %d", err, s.Store.Level())
+		}
+		return status.Code(err) == codes.FailedPrecondition && strings.Contains(status.Convert(err).Message(), want)
+	})
+}
+
+// atLevel1 has a new member start with a downgrade enabled, so that its cluster is like one of 0.1.0.
+func atLevel1(t testing.TB) func(*Config) {
+	return func(c *Config) {
+		if err := os.WriteFile(filepath.Join(c.Dir, member.DowngradeFile), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (s *testServer) shutDown(t *testing.T) {
+	t.Helper()
+	if err := s.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func openReady(t *testing.T, configs ...Config) (all []*testServer) {
+	t.Helper()
+	for _, c := range configs {
+		all = append(all, open(t, c))
+	}
+	for _, s := range all {
+		select {
+		case <-s.Ready():
+		case <-time.After(patience):
+			t.Fatalf("%s is not ready after %v", s.config.Name, patience)
+		}
+	}
+	return all
+}
+
+// mustHaveAllFeatures checks that a member that is ready has the highest level, and takes commands of each.
+func (s *testServer) mustHaveAllFeatures(t *testing.T) {
+	t.Helper()
+	if got := s.Store.Level(); got != kv.LevelMax {
+		t.Fatalf("%s is at level %d", s.config.Name, got)
+	}
+	id := int64(s.config.ID >> 1)
+	for _, command := range []kv.Command{
+		{LeaseGrant: &kv.LeaseGrantRequest{ID: id, TTL: 60}},
+		{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: 1}, Off: true}},
+		{Auth: &auth.Change{Op: auth.RoleAdd, Role: s.config.Name}},
+	} {
+		if _, err := s.Propose(t.Context(), &emptypb.Empty{}, command); status.Code(err) == codes.FailedPrecondition {
+			t.Errorf("%s: %+v: %v", s.config.Name, command, err)
+		}
+	}
+}
+
+// crashBeforePublish runs the founders until each is known to have started, and stops them before any has published.
+func crashBeforePublish(t *testing.T, configs []Config) {
+	var nodes []raftnode.Node
+	for _, c := range configs {
+		if KeepOnDisk != nil {
+			KeepOnDisk(&c)
+		}
+		c, err := c.withDefaults()
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, _, err := openNode(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		nodes = append(nodes, n)
+	}
+	eventually(t, "all founders to be known", func() bool {
+		return !slices.ContainsFunc(nodes, func(n raftnode.Node) bool {
+			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
+		})
+	})
+}
+
+// TestNewClusterNeedsOnlyAQuorum: two of three founders have all features when they are ready.
+func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]func(*testing.T, []Config){
+		"one never starts": func(*testing.T, []Config) {},
+		"one dies at once": crashBeforePublish,
+		"restored from level 1, and one dies at once": func(t *testing.T, configs []Config) {
+			old := start(t, atLevel1(t))
+			old.put(t)
+			old.shutDown(t)
+			for _, c := range configs {
+				store, _, err := backup.Read(old.config.Dir, backup.Options{})
+				if err == nil {
+					_, err = backup.Restore(c.Founder(), store, backup.RestoreOptions{})
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			crashBeforePublish(t, configs)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			configs := foundersOf(t, 3)
+			before(t, configs)
+			for _, s := range openReady(t, configs[:2]...) {
+				s.mustHaveAllFeatures(t)
+			}
+		})
+	}
+}
+
+// TestUpgradedClusterWaitsForAllMembers: a cluster that has run at level 1 stays there while a member that has data is
+// down, also a learner, and also if an empty member joins. Then it raises the level by itself, and needs only a quorum.
+func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
+	t.Parallel()
+	one := startFounder(t, func(c *Config) {
+		atLevel1(t)(c)
+		c.MaxLearners = 3
+	})
+	down := one.join(t, true)
+	down.shutDown(t)
+	err := errors.Join(member.RemoveDowngradeFile(down.config.Dir), one.downgrade(t, pb.DowngradeRequest_CANCEL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	one.join(t, true)
+	unstarted := one.add(t, true) // which does not count
+	_, err = pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
+	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
+		t.Errorf("revoked a lease that there is not: %v", err)
+	}
+	one.mustRefuse(t, fmt.Sprintf("start %s (%x), which does not answer (", down.config.Name, down.config.ID))
+	down = openReady(t, down.config)[0]
+	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
+	down.shutDown(t)
+	one.mustHaveAllFeatures(t)
+	if m := one.Roster().Find(unstarted.ID); m == nil {
+		t.Error("the member that has not started is none, and nothing was tried")
+	}
+}
+
+// TestRaisedLevelIsInvisible: clients see the same before and after, and the level survives a restart. Not even an
+// alarm keeps a cluster at level 2.
+func TestRaisedLevelIsInvisible(t *testing.T) {
+	t.Parallel()
+	s := start(t, atLevel1(t))
+	s.put(t)
+	visible := func() (all []string) {
+		for _, method := range []string{"HashKV", "AuthStatus", "MemberList", "LeaseLeases", "UserList", "Alarm"} {
+			all = append(all, caller{t, s.conn}.call(method, ""))
+		}
+		return all
+	}
+	alarm := &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmCorrupt, Member: 1}}
+	if _, err := s.node.Propose(t.Context(), kv.Command{Alarm: alarm}); err != nil || s.Store.Level() != 2 {
+		t.Fatalf("level %d: %v", s.Store.Level(), err)
+	}
+	before := visible()
+	eventually(t, "the level to be raised", func() bool { return s.Store.Level() == kv.LevelMax })
+	eventually(t, "the file to be removed", func() bool { return !member.HasDowngradeFile(s.config.Dir, 0) })
+	s.shutDown(t)
+	s = openReady(t, s.config)[0]
+	if after := visible(); !slices.Equal(before, after) || s.Store.Level() != kv.LevelMax {
+		t.Errorf("at level %d clients see\n%q\nand before\n%q", s.Store.Level(), after, before)
+	}
+}
+
+// releasedServer is a member that runs the program of 0.1.0, in a process of its own.
+type releasedServer struct {
+	t    *testing.T
+	cmd  *exec.Cmd
+	said *logBuffer
+}
+
+// logBuffer is what a process has written so far.
+type logBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *logBuffer) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(b)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+// startReleased starts the member of a configuration of foundersOf as another program.
+func startReleased(t *testing.T, program string, c Config) *releasedServer {
+	t.Helper()
+	var initial []string
+	for _, m := range c.Members {
+		initial = append(initial, m.Name+"="+m.PeerURLs[0])
+	}
+	self, _ := c.member(c.ID)
+	r := &releasedServer{t: t, said: &logBuffer{}}
+	r.cmd = exec.Command(program, "server", "--name", c.Name, "--data-dir", c.Dir,
+		"--listen-client-urls", "http://"+loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
+		"--initial-advertise-peer-urls", self.PeerURLs[0],
+		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", foundersToken)
+	r.cmd.Stdout, r.cmd.Stderr = r.said, r.said
+	if err := r.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		r.cmd.Process.Kill()
+		r.cmd.Wait()
+	})
+	return r
+}
+
+func (r *releasedServer) awaitReady() *releasedServer {
+	r.t.Helper()
+	eventually(r.t, "the released program",
+		func() bool { return strings.Contains(r.said.String(), "ready to serve client requests") })
+	return r
+}
+
+// stop ends the process as systemctl does.
+func (r *releasedServer) stop() {
+	r.t.Helper()
+	r.cmd.Process.Signal(syscall.SIGTERM)
+	if err := r.cmd.Wait(); err != nil {
+		r.t.Fatalf("%v\n%s", err, r.said)
+	}
+}
+
+// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, also a founder of a new cluster, the cluster takes no
+// command that 0.1.0 cannot read, and each member can go back. When all members are upgraded, it raises its level.
+// After that 0.1.0 exits with an error, and the data directory is intact.
+func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
+	long.Test(t)
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
+	configs := foundersOf(t, 3)
+	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
+	// A new cluster would not wait for a founder that starts late. So the one of 0.1.0 is part of the first quorum.
+	three := startReleased(t, old, configs[2])
+	one := openReady(t, configs[0])[0]
+	two := openReady(t, configs[1])[0]
+	three.awaitReady()
+	one.mustRefuse(t, "upgrade "+id(2))
+	two.mustRefuse(t, "upgrade "+id(2))
+
+	if err := two.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	back := startReleased(t, old, configs[1]).awaitReady()
+	one.mustRefuse(t, "upgrade "+id(1))
+	three.stop()
+	upgraded := open(t, configs[2])
+	<-upgraded.Ready()
+	upgraded.mustRefuse(t, "upgrade "+id(1))
+	back.stop()
+	one.mustRefuse(t, "start "+id(1))
+	two = open(t, configs[1])
+	<-two.Ready()
+	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
+	eventually(t, "a lease to be granted", func() bool {
+		err := one.grant(t, 7)
+		return err == nil || strings.HasSuffix(err.Error(), kv.ErrLeaseExists.Error()) // after an unknown outcome
+	})
+
+	if err := two.Server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	late := startReleased(t, old, configs[1])
+	err := late.cmd.Wait()
+	if err == nil || !strings.Contains(late.said.String(),
+		"is not a command that this program can read") { // docs/operating.md has its words
+		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.said)
+	}
+	again := open(t, configs[1])
+	<-again.Ready()
+	eventually(t, "the lease to be there", func() bool {
+		_, there := again.Store.(*kv.Store).Lease(7)
+		return there
+	})
+}

@@ -1,0 +1,89 @@
+// Package httpapi serves the HTTP endpoints: health checks, metrics, version, debug routes, the web UI and the JSON
+// gateway.
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+)
+
+// Options configure the HTTP endpoints. server.Config documents them.
+type Options struct {
+	Page             func(calls http.Handler) http.Handler
+	NoGateway, Pprof bool
+	Access           *listener.AccessPolicy
+}
+
+// endpoints serves the HTTP endpoints of a member.
+type endpoints struct {
+	*member.Member
+	gateway *gateway.Gateway
+	options Options
+}
+
+// Handlers returns the handlers of the client listeners and of the metrics listeners. If there are httpOnly
+// listeners, only they serve /debug/.
+func Handlers(
+	m *member.Member, g *gateway.Gateway, o Options, httpOnly []listener.Listener,
+) (clients, probes http.Handler) {
+	s := &endpoints{m, g, o}
+	return s.clientHandler(newMux(s.routes(httpOnly))), newMux(s.probeRoutes())
+}
+
+// clientHandler serves the same HTTP endpoints as etcd's client port.
+func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", s.orPage(probes))
+	if !s.options.NoGateway {
+		mux.Handle("/v3/", s.gateway.WithWebsockets())
+	}
+	return s.options.Access.Guard(listener.TimeBodies(mux, listener.BodyTimeout))
+}
+
+// orPage answers with the page, if there is one, what probes has no path for.
+func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
+	if s.options.Page == nil {
+		return probes
+	}
+	page := s.options.Page(s.gateway.Handler)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, pattern := probes.Handler(r); pattern != "" {
+			probes.ServeHTTP(w, r)
+			return
+		}
+		page.ServeHTTP(w, r)
+	})
+}
+
+func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
+	mux := http.NewServeMux()
+	for path, answer := range routes {
+		mux.HandleFunc(path, answer)
+	}
+	return mux
+}
+
+// get refuses every method that is not a read.
+func get(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			w.Header().Set("Allow", http.MethodGet)
+			http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
+			return
+		}
+		h(w, r)
+	}
+}
+
+func (s *endpoints) serveVersion(w http.ResponseWriter, _ *http.Request) {
+	listener.WriteJSON(w, http.StatusOK, struct {
+		Server  string `json:"etcdserver"`
+		Cluster string `json:"etcdcluster"`
+		Storage string `json:"storage"`
+		Balsa   string `json:"balsa,omitempty"`
+	}{etcdapi.EtcdVersion, etcdapi.ClusterVersion, etcdapi.ClusterVersion, s.Config.Version})
+}

@@ -1,0 +1,154 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// healthCheck is a part of /livez or /readyz, and has a path of its own below them. Names and texts are etcd's.
+type healthCheck struct {
+	name string
+	run  func(context.Context) error
+}
+
+type healthChecks []healthCheck
+
+// livez says that the process should not be killed.
+//
+// A member that has not caught up since its start counts as alive, although serializable reads wait. It may be
+// waiting for other members to start. If all of them were killed for that reason, none would ever lead.
+func (s *endpoints) livez() healthChecks {
+	return healthChecks{{"serializable_read", func(context.Context) error { return s.Node.Err() }}}
+}
+
+// readyz says that the member should be sent requests.
+func (s *endpoints) readyz() healthChecks {
+	return healthChecks{
+		{"data_corruption", s.checkCorrupt},
+		{"serializable_read", func(context.Context) error { return cmp.Or(s.Node.Err(), s.Node.Behind()) }},
+		{"linearizable_read", s.checkRead},
+		{"non_learner", s.checkVoter},
+	}
+}
+
+// checkRead makes a linearizable read. Without a leader it fails at once, because probes wait less long than a
+// read does, and would not hear the reason.
+func (s *endpoints) checkRead(ctx context.Context) error {
+	if !s.View.HasLeader() {
+		return rpctypes.ErrGRPCNoLeader
+	}
+	waiting, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	return nil
+}
+
+func (s *endpoints) checkCorrupt(context.Context) error {
+	if len(member.AlarmsOf(s.Store, pb.AlarmType_CORRUPT)) > 0 {
+		return errors.New("alarm activated: CORRUPT")
+	}
+	return nil
+}
+
+func (s *endpoints) checkVoter(context.Context) error {
+	if s.View.Learner() {
+		return errors.New("not supported for learner")
+	}
+	return nil
+}
+
+// serveAll makes the checks that ?exclude= does not name.
+func (checks healthChecks) serveAll(w http.ResponseWriter, r *http.Request) {
+	excluded := r.URL.Query()["exclude"]
+	isExcluded := func(c healthCheck) bool { return slices.Contains(excluded, c.name) }
+	slices.DeleteFunc(slices.Clone(checks), isExcluded).serve(w, r)
+}
+
+// serve makes the checks. It always tells what has failed, and with ?verbose also what has not.
+func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
+	var report strings.Builder
+	failed := false
+	for _, c := range checks {
+		if err := c.run(r.Context()); err != nil {
+			failed = true
+			fmt.Fprintf(&report, "[-]%s failed: %v\n", c.name, err)
+		} else {
+			fmt.Fprintf(&report, "[+]%s ok\n", c.name)
+		}
+	}
+	if failed {
+		http.Error(w, report.String(), http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if r.URL.Query().Has("verbose") {
+		fmt.Fprint(w, report.String())
+	}
+	fmt.Fprint(w, "ok\n")
+}
+
+// serveHealth says whether this member can serve a linearizable read or, with ?serializable=true, whether it is
+// alive. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
+func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	reason := s.alarmed(query["exclude"])
+	if reason == "" {
+		reason = s.unhealthy(r.Context(), query.Get("serializable") == "true")
+	}
+	health, code, count := "true", http.StatusOK, s.Metrics.Healthy
+	if reason != "" {
+		health, code, count = "false", http.StatusServiceUnavailable, s.Metrics.Unhealthy
+	}
+	count.Inc()
+	listener.WriteJSON(w, code, struct {
+		Health string `json:"health"`
+		Reason string `json:"reason"`
+	}{health, reason})
+}
+
+// alarmed names an alarm that is on and not excluded, or returns nothing. The words are etcd's.
+func (s *endpoints) alarmed(excluded []string) string {
+	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
+			return "ALARM " + name
+		}
+	}
+	return ""
+}
+
+// unhealthy returns the reason why this member is not healthy, or nothing. The words are etcd's. With serializable
+// it says only whether the process works, because an old kubeadm restarts members that fail this check: see livez.
+func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
+	select {
+	case <-s.Node.Done():
+		return "SERVER STOPPED: " + s.Node.Err().Error()
+	default:
+	}
+	if serializable {
+		return ""
+	}
+	if !s.View.HasLeader() {
+		return "RAFT NO LEADER"
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
+		return "RANGE ERROR:" + err.Error()
+	}
+	return ""
+}

@@ -1,0 +1,53 @@
+package member
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// AlarmsOf returns the alarms of one type that this member knows of. The type NONE stands for all.
+func AlarmsOf(st raftnode.Store, of pb.AlarmType) (found []*pb.AlarmMember) {
+	for _, a := range st.Alarms() {
+		if of == pb.AlarmType_NONE || of == pb.AlarmType(a.Type) {
+			found = append(found, &pb.AlarmMember{MemberID: a.Member, Alarm: pb.AlarmType(a.Type)})
+		}
+	}
+	return found
+}
+
+// SetAlarm raises or ends an alarm for the whole cluster, unless that is so already. Its errors are the client's.
+//
+// While a member runs 0.1.0, no alarm can be raised, because 0.1.0 cannot read it in the log.
+// Then there is no alarm to end, either.
+func (s *Member) SetAlarm(ctx context.Context, r kv.AlarmRequest) error {
+	if err := r.Check(); err != nil {
+		return etcdapi.StoreError(err)
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	if s.Store.AlarmIs(r) {
+		return nil
+	}
+	command := kv.Command{Alarm: &r}
+	proposed, err := s.checkLevel(ctx, command)
+	if err != nil {
+		return err
+	}
+	defer proposed()
+	result, err := s.Node.Propose(waiting, command)
+	if err != nil {
+		return etcdapi.ProposeError(ctx, err)
+	}
+	if result.Value.Err != nil {
+		return etcdapi.StoreError(result.Value.Err)
+	}
+	return nil
+}

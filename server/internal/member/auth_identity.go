@@ -1,0 +1,90 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+)
+
+// certificateName returns the common name in the client's certificate, if that says who the client is. It never does
+// for a call over HTTP: the gateway makes the call, over a connection that has no certificate.
+func (s *Member) certificateName(ctx context.Context) string {
+	if !s.Config.ClientCertAuth {
+		return ""
+	}
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return ""
+	}
+	info, _ := p.AuthInfo.(credentials.TLSInfo)
+	return rpcinfo.VerifiedCommonName(&info.State)
+}
+
+// proposeForCaller proposes a command in the name of the client whose call it is. This member may not have known when
+// the call began that authentication is on. Then the command was refused as nobody's, and is proposed again.
+func (s *Member) proposeForCaller(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	result, err := s.Node.Propose(ctx, c)
+	if c.Caller != nil || err != nil || result.Value.Err != auth.ErrUserEmpty {
+		return result, err
+	}
+	who := s.identify(ctx, s.Store.Auth())
+	if who.Err != nil {
+		result.Value.Err = who.Err
+	}
+	if who.Caller.User == "" {
+		return result, nil
+	}
+	c.Caller, auditing.NoteOf(ctx).User = &who.Caller, who.Caller.User
+	return s.Node.Propose(ctx, c)
+}
+
+// IdentifyFor is identify for a call of a method. If that is for everybody, only the audit log and the bounds of
+// clients want to know who it is. Then no other member is asked about a token: that would hold up the login that
+// replaces it.
+func (s *Member) IdentifyFor(ctx context.Context, a *auth.State, m *rpcinfo.Method) *authn.Identity {
+	if m.Permission == rpcinfo.Anyone && s.Tokens.Signer.UsesClusterKey() {
+		if token := authn.TokenOf(ctx); token != "" && s.Tokens.Remaining(token) == 0 {
+			return &authn.Identity{}
+		}
+	}
+	return s.identify(ctx, a)
+}
+
+// identify finds out who makes a call. A token counts more than a certificate, as in etcd.
+func (s *Member) identify(ctx context.Context, a *auth.State) *authn.Identity {
+	if token := authn.TokenOf(ctx); token != "" {
+		seen, err := s.Tokens.Check(ctx, a, token)
+		if err != nil {
+			return &authn.Identity{Err: err}
+		}
+		return &authn.Identity{Caller: seen.Caller, Token: seen}
+	}
+	if name := s.certificateName(ctx); name != "" {
+		return &authn.Identity{Caller: auth.Caller{User: name, Revision: a.Revision()}}
+	}
+	return &authn.Identity{}
+}
+
+// TokenExpired reports whether the token with which a stream was opened is no longer valid. If it is still valid, this
+// counts as a use.
+func (s *Member) TokenExpired(ctx context.Context) bool {
+	who, a := authn.IdentityOf(ctx), s.Store.Auth()
+	if who == nil || who.Token == nil || !a.Enabled() {
+		return false
+	}
+	if who.Token.Valid(time.Now()) && bytes.Equal(who.Token.Key, s.Tokens.Signer.ClusterKey(a)) {
+		s.Tokens.Touch(who.Token)
+		return false
+	}
+	_, err := s.Tokens.Check(ctx, a, authn.TokenOf(ctx)) // it may have been used at another member
+	return err != nil
+}

@@ -1,0 +1,25 @@
+package member
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+)
+
+// TestUserOf: whatever is made of a call's context knows the user.
+func TestUserOf(t *testing.T) {
+	call := &CallContext{Context: t.Context(), Identity: &authn.Identity{Caller: auth.Caller{User: "ann"}}}
+	derived, cancel := context.WithTimeout(context.WithoutCancel(call), time.Minute)
+	defer cancel()
+	for _, ctx := range []context.Context{call, derived} {
+		if got := authn.UserOf(ctx); got != "ann" {
+			t.Errorf("the call is of %q", got)
+		}
+	}
+	if got := authn.UserOf(&CallContext{Context: t.Context()}); got != "" {
+		t.Errorf("without authentication the call is of %q", got)
+	}
+}

@@ -1,0 +1,57 @@
+package member
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// tokenRemainingAtPeers returns for how long a token counts at the other members.
+func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.Duration {
+	select {
+	case s.Tokens.PeerLookups <- struct{}{}:
+		defer func() { <-s.Tokens.PeerLookups }()
+	default:
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, authn.PeerLookupTimeout)
+	defer cancel()
+	members := s.Node.Status().Members
+	left := make([]time.Duration, len(members))
+	var asked sync.WaitGroup
+	for i, m := range members {
+		if m.ID != balsa.NodeID(s.Config.ID) {
+			asked.Go(func() {
+				var answer durationpb.Duration
+				conn, err := s.Peers.Conn(m.ID)
+				if err == nil && conn.Invoke(ctx, "/balsa.Tokens/Left", wrapperspb.String(token), &answer) == nil {
+					left[i] = answer.AsDuration()
+				}
+			})
+		}
+	}
+	asked.Wait()
+	most := time.Duration(0)
+	for _, d := range left {
+		most = max(most, d)
+	}
+	return min(most, s.Tokens.TTL)
+}
+
+// TokensService tells other members for how long a token counts here.
+func TokensService(m *Member) *grpc.ServiceDesc {
+	const name = "balsa.Tokens"
+	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(name, "Left", func(_ context.Context, token *wrapperspb.StringValue) (*durationpb.Duration,
+			error) {
+			return durationpb.New(m.Tokens.Remaining(token.Value)), nil
+		}),
+	}}
+}

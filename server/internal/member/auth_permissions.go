@@ -1,0 +1,218 @@
+package member
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/requests"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Authorize returns an error unless the client may call the method with the request. Each handler runs after it, and
+// for a call that lasts it decides on each message. It returns who the client is, or nil while authentication is off.
+//
+// This member may lag: somebody may have been given the right a moment ago. So before it refuses a call it reads what
+// is new. In the other direction see awaitAuthState and Reauthorize, and kv.Permits for what is written.
+func (s *Member) Authorize(
+	ctx context.Context, m *rpcinfo.Method, request any, who *authn.Identity,
+) (*authn.Identity, error) {
+	if err := s.awaitAuthState(ctx, m); err != nil {
+		return nil, err
+	}
+	a := s.Store.Auth()
+	if !a.Enabled() {
+		return nil, nil
+	}
+	who, err := s.decide(ctx, a, m, request, who)
+	if err == nil {
+		return who, nil
+	}
+	if s.AwaitReadable(ctx, false) == nil {
+		if newest := s.Store.Auth(); newest != a {
+			who, err = s.decide(ctx, newest, m, request, nil)
+		}
+	}
+	return who, etcdapi.ClientError(err)
+}
+
+// awaitAuthState waits until this member knows who may call the method, if nobody checks that again. Otherwise
+// everybody could govern the cluster through a member that has just started, or lags, and takes authentication to be
+// off.
+func (s *Member) awaitAuthState(ctx context.Context, m *rpcinfo.Method) error {
+	switch {
+	case m.Permission == rpcinfo.Anyone, m.Permission == rpcinfo.PerMessage && m.Needs == rpcinfo.NeedsProposal:
+		return nil // kv.Permits decides on the second kind when the command is executed
+	case m.Effect == rpcinfo.Administers, m.Permission == rpcinfo.Admin && m.Needs == rpcinfo.NeedsProposal:
+		return s.AwaitReadable(ctx, false)
+	case m.Needs == rpcinfo.NeedsQuorum, m.Needs == rpcinfo.NeedsProposal:
+		return s.AwaitReadable(ctx, true) // leases: what was served before the last start counts
+	}
+	return nil // the handler waits if it has to, and then comes Reauthorize
+}
+
+// Reauthorize is mayCall after a read. A right that was taken away before the data came does not count, even if it was
+// there when the call began. who is nil if it is not known yet who makes the call.
+func (s *Member) Reauthorize(
+	ctx context.Context, m *rpcinfo.Method, request any, before *auth.State, who *authn.Identity,
+) error {
+	a := s.Store.Auth()
+	if a == before || !a.Enabled() || m.Effect != rpcinfo.Reads && !readsOnly(request) {
+		return nil
+	}
+	_, err := s.decide(ctx, a, m, request, who)
+	return etcdapi.ClientError(err)
+}
+
+func readsOnly(request any) bool {
+	r, ok := request.(*pb.TxnRequest)
+	return ok && rpcinfo.IsReadOnlyTxn(r)
+}
+
+// decide applies the table methods. who is nil if it is not known yet who makes the call.
+func (s *Member) decide(
+	ctx context.Context, a *auth.State, m *rpcinfo.Method, request any, who *authn.Identity,
+) (*authn.Identity, error) {
+	if !a.Enabled() {
+		return nil, nil
+	}
+	if who == nil {
+		who = s.IdentifyFor(ctx, a, m)
+	}
+	if m.Permission == rpcinfo.Anyone || m.Permission == rpcinfo.PerOperation {
+		return who, nil
+	}
+	return who, s.Permits(a, who, m.Permission, request)
+}
+
+// Permits returns an error unless the user has a right. Its errors are those of package auth.
+func (s *Member) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Permission, request any) error {
+	if who.Err != nil {
+		return who.Err
+	}
+	var err error
+	switch needed {
+	case rpcinfo.AnyUser:
+		err = a.Authenticated(who.Caller)
+	case rpcinfo.Admin:
+		err = a.MayAdminister(who.Caller)
+	default:
+		err = s.permitsMessage(a, &who.Caller, request)
+	}
+	if err == auth.ErrAuthOldRevision && who.Token != nil && s.Tokens.Signer.UsesClusterKey() {
+		return auth.ErrInvalidAuthToken // etcd forgets such a token at once
+	}
+	return err
+}
+
+// permitsMessage has the rights that a request needs, for methods with PerMessage.
+func (s *Member) permitsMessage(a *auth.State, c *auth.Caller, request any) error {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		return a.MayRead(*c, r.Key, r.RangeEnd)
+	case *pb.WatchCreateRequest:
+		return a.MayRead(*c, r.Key, r.RangeEnd)
+	case *pb.PutRequest:
+		return kv.Permits(a, &kv.Command{Put: requests.Put(r), Caller: c})
+	case *pb.DeleteRangeRequest:
+		return kv.Permits(a, &kv.Command{DeleteRange: requests.DeleteRange(r), Caller: c})
+	case *pb.TxnRequest:
+		if len(r.Compare)+len(r.Success)+len(r.Failure) == 0 {
+			return nil // as in etcd
+		}
+		return kv.Permits(a, &kv.Command{Txn: requests.Txn(r), Caller: c})
+	case *pb.LeaseKeepAliveRequest:
+		return s.permitsLease(a, c, r.ID, a.MayWrite)
+	case *pb.LeaseTimeToLiveRequest:
+		if !r.Keys {
+			return a.Authenticated(*c)
+		}
+		return s.permitsLease(a, c, r.ID, a.MayRead)
+	case *pb.LeaseLeasesRequest:
+		return s.permitsAllLeases(a, c)
+	case *pb.AlarmRequest:
+		if r.Action == pb.AlarmRequest_GET {
+			return a.Authenticated(*c)
+		}
+	case *pb.AuthUserGetRequest:
+		if r.Name == c.User {
+			return a.Authenticated(*c)
+		}
+	case *pb.AuthRoleGetRequest:
+		if u, ok := a.User(c.User); ok && u.Has(r.Role) {
+			return a.Authenticated(*c)
+		}
+	}
+	return a.MayAdminister(*c) // also for a request that nobody has thought of
+}
+
+// permitsLease returns an error unless the user has a right to all keys of a lease.
+func (s *Member) permitsLease(
+	a *auth.State, c *auth.Caller, id int64, may func(auth.Caller, []byte, []byte) error,
+) (err error) {
+	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
+		return err
+	}
+	s.Store.VisitLeaseKeys(id, func(key string) bool {
+		err = may(*c, []byte(key), nil)
+		return err == nil
+	})
+	return err
+}
+
+// permitsAllLeases is for the list of all leases. As in etcd, it needs the right to read all of their keys.
+func (s *Member) permitsAllLeases(a *auth.State, c *auth.Caller) error {
+	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
+		return err
+	}
+	for last := uint64(0); ; {
+		some := s.Store.LeasesAfter(last, LeasesPerRead)
+		for _, l := range some {
+			if err := s.permitsLease(a, c, l.ID, a.MayRead); err != nil {
+				return err
+			}
+			last = l.Grant
+		}
+		if len(some) < LeasesPerRead {
+			return nil
+		}
+	}
+}
+
+// AuthorizeOperation returns an error unless the user whose call it is has the right to a request that the server makes
+// for the call. It is for methods with PerOperation.
+func (s *Member) AuthorizeOperation(ctx context.Context, request any) error {
+	a := s.Store.Auth()
+	err := s.permitsPart(ctx, a, request)
+	if err != nil && s.AwaitReadable(ctx, false) == nil {
+		if newest := s.Store.Auth(); newest != a {
+			err = s.permitsPart(ctx, newest, request)
+		}
+	}
+	return etcdapi.ClientError(err)
+}
+
+// AuthorizeKeys returns an error unless the user whose call it is may read all keys of a response. Keys and rights may
+// be newer than they were when the call was let in.
+func (s *Member) AuthorizeKeys(ctx context.Context, keys [][]byte) error {
+	for _, key := range keys {
+		if err := s.AuthorizeOperation(ctx, &pb.RangeRequest{Key: key}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Member) permitsPart(ctx context.Context, a *auth.State, request any) error {
+	if !a.Enabled() {
+		return nil
+	}
+	who := authn.IdentityOf(ctx)
+	if who == nil { // the call began while authentication was off, or this member did not know that it is on
+		who = s.identify(ctx, a)
+	}
+	return s.Permits(a, who, rpcinfo.PerMessage, request)
+}

@@ -1,0 +1,79 @@
+package member
+
+import (
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// A certificate ends soon if less than expiresSoonShare of its time is left, and less than expiresSoonMax. Programs
+	// that renew certificates have done so before.
+	expiresSoonShare = 5
+	expiresSoonMax   = 30 * 24 * time.Hour
+
+	// expiryCheckInterval is how often the log looks at the certificates, and expiryReminder how often it repeats
+	// itself.
+	expiryCheckInterval = time.Minute
+	expiryReminder      = 24 * time.Hour
+)
+
+func expiresSoon(c *x509.Certificate, now time.Time) bool {
+	return c.NotAfter.Sub(now) < min(c.NotAfter.Sub(c.NotBefore)/expiresSoonShare, expiresSoonMax)
+}
+
+// earliestExpiries calls visit with the certificate of each side that ends first.
+func (c Config) earliestExpiries(visit func(side string, first *x509.Certificate)) {
+	for _, side := range slices.Sorted(maps.Keys(c.Certificates)) {
+		all := c.Certificates[side]()
+		if len(all) > 0 {
+			visit(side, slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }))
+		}
+	}
+}
+
+// expiryMonitor warns in the log of certificates that end soon. Only its look uses it.
+type expiryMonitor struct {
+	config Config
+	warned map[string]expiryWarning // by side
+}
+
+type expiryWarning struct {
+	of *x509.Certificate
+	at time.Time
+}
+
+func (s *Member) watchCertificates(ctx context.Context) {
+	e := &expiryMonitor{config: s.Config, warned: map[string]expiryWarning{}}
+	tick := time.NewTicker(expiryCheckInterval)
+	defer tick.Stop()
+	for {
+		e.check(time.Now())
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (e *expiryMonitor) check(now time.Time) {
+	e.config.earliestExpiries(func(side string, c *x509.Certificate) {
+		told := e.warned[side]
+		hasEnded := !now.Before(c.NotAfter)
+		isNews := !c.Equal(told.of) || hasEnded && told.at.Before(c.NotAfter) || now.Sub(told.at) >= expiryReminder
+		if !expiresSoon(c, now) || !isNews {
+			return
+		}
+		e.warned[side] = expiryWarning{c, now}
+		level, text := slog.LevelWarn, "a certificate of this member ends soon: exchange its files"
+		if hasEnded {
+			level, text = slog.LevelError, "a certificate of this member has ended, and nobody accepts it any more"
+		}
+		e.config.Logger.Log(context.Background(), level, text, "side", side, "subject", c.Subject.String(),
+			"ends", c.NotAfter)
+	})
+}

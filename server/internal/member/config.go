@@ -1,0 +1,52 @@
+package member
+
+import (
+	"crypto/x509"
+	"log/slog"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+)
+
+// Config has the settings of a member. Fields without a comment are those of server.Config, with its defaults
+// filled in.
+type Config struct {
+	ID                 uint64
+	Name, Dir, Version string
+	Logger             *slog.Logger
+
+	AdvertiseClientURLs, PeerURLs []string
+	InitialPeerURLs               map[uint64][]string // of the initial members, by ID
+	AdvertisePeer, ListenPeer     string
+	PeerTLS                       *balsa.TLS
+	Certificates                  map[string]func() []*x509.Certificate
+
+	HeartbeatInterval, ElectionTimeout time.Duration
+	ClockDrift                         float64
+
+	MaxTxnOps, MaxRequestBytes, MaxLearners int
+	ClientLimits                            clientlimit.Limits
+	MemoryBytes, QuotaBackendBytes          int64
+	GoMemoryBytes                           int64 // MemoryBytes without the store's cache outside the Go heap
+	OnDisk                                  bool  // the store keeps its keys on disk
+
+	CompactionPeriod                               time.Duration
+	CompactionRevisions                            int64
+	CorruptCheckInterval, CompactHashCheckInterval time.Duration
+	SlowRequest, WatchProgressInterval             time.Duration
+
+	AuthTokenTTL   time.Duration
+	BcryptCost     int
+	ClientCertAuth bool
+
+	// The server creates these before it opens the node.
+	Metrics *metrics.Metrics
+	Disk    *resources.Disk
+	Signer  authn.Signer
+	Audit   *auditing.Auditor // nil without an audit log
+}

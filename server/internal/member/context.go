@@ -1,0 +1,36 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+)
+
+// CallContext is the context of a call that answers once. It belongs to the goroutine of the call.
+type CallContext struct {
+	context.Context
+	Began         time.Time
+	Term          uint64          // the term that this member knew when the call began
+	Identity      *authn.Identity // nil while authentication is off
+	ReadIndexTook time.Duration   // how long a read waited until this member was fresh enough; 0 for writes
+	// Encoded is a large answer to a range. It takes the place of the handler's response.
+	Encoded  *ranges.Response
+	Memory   *grpcmem.Call
+	Rejected error // why the request was not decoded
+	audit    auditing.Note
+}
+
+// Value implements context.Context. It has the identity for UserOf.
+func (c *CallContext) Value(key any) any {
+	if key == (authn.IdentityKey{}) && c.Identity != nil {
+		return c.Identity
+	}
+	if key == (auditing.NoteKey{}) {
+		return &c.audit
+	}
+	return c.Context.Value(key)
+}

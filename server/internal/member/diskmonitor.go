@@ -1,0 +1,171 @@
+package member
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+)
+
+const (
+	// FullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
+	// have learnt of each other's alarms by then.
+	FullFor = time.Second
+	// compactAgainAfter is the pause between two snapshots that are written to make room.
+	compactAgainAfter = 10 * time.Second
+	// A log has outgrown the store when outgrownTimes its size were written to it, and at least outgrownLeast.
+	outgrownTimes, outgrownLeast = 8, 20 << 20
+	// passAgainAfter is the pause after a failed attempt to hand over the lead.
+	passAgainAfter = 5 * time.Second
+)
+
+// What is logged when the disk is short.
+const (
+	diskIsShort = "the disk of this member is nearly full: the cluster takes no writes that make the data grow. " +
+		"Make room on the disk, or compact the history and delete keys"
+	diskIsShortAlone = "the disk of this member is nearly full, and it takes no writes that make the data grow. " +
+		"The others could not be told"
+)
+
+// diskMonitor is what a QuotaMonitor remembers of the disk.
+type diskMonitor struct {
+	warned       bool
+	first        balsa.Index // of the log, which the last snapshot has changed
+	written      int64       // to the log, up to then
+	asked        int64       // the same, up to the last early snapshot, which may have cut nothing
+	compactAfter time.Time
+	passAfter    time.Time
+	fullSince    time.Time
+}
+
+// checkDisk looks at the disk. If it gets short, checkDisk warns, and makes what room it can.
+func (k *QuotaMonitor) checkDisk() {
+	r := k.Quota.Disk.Refresh()
+	switch {
+	case !r.IsLow():
+		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
+	case !k.disk.warned:
+		k.disk.warned = true
+		k.Config.Logger.Warn("the disk of this member gets full. When it is, the cluster takes no writes that make "+
+			"the data grow. Make room on the disk, or compact the history and delete keys", r.LogAttrs()...)
+	}
+	if r.Known {
+		k.compactLog(r)
+	}
+}
+
+// compactLog has the log compacted if the store has shrunk to less than half, or the disk gets short, and if that gives
+// back more than a little. Otherwise nothing would come back after clients have deleted keys: a snapshot waits until
+// the log has grown by as much as the last one has.
+func (k *QuotaMonitor) compactLog(r resources.DiskStatus) {
+	st, next := k.Node.Status(), k.Quota.Disk.NextSnapshotBytes()
+	switch k.disk.first {
+	case st.FirstIndex:
+	case 0: // the log that was there at the start may all be from after the last snapshot
+		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)-st.LogBytes
+	default:
+		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)
+	}
+	// SnapshotBytes is of the last whole one. With next, which is 0 for small ones, there would be a gain for ever.
+	gain, least := st.SnapshotBytes-k.Store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
+	if r.IsLow() {
+		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
+	}
+	due := gain >= least || k.outgrows(int64(st.LogWritten)-max(k.disk.written, k.disk.asked), next)
+	if !due || time.Now().Before(k.disk.compactAfter) || !k.Quota.Disk.Fits(next) {
+		return
+	}
+	k.disk.compactAfter, k.disk.asked = time.Now().Add(compactAgainAfter), int64(st.LogWritten)
+	k.Node.CompactSoon()
+}
+
+// outgrows reports whether so much log is far more than the whole snapshot of a store on disk. Without this, a small
+// cluster that has used no lease would keep 80 MiB of log.
+func (k *QuotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
+	return k.Config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
+}
+
+// transferLeadership hands the lead over while the disk is short, to a member that has room. A leader's disk holds up
+// all.
+func (k *QuotaMonitor) transferLeadership(ctx context.Context) {
+	st := k.Node.Status()
+	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
+		return
+	}
+	short := k.Store.QuotaAlarms()
+	for _, p := range st.Peers {
+		if !p.Active || slices.Contains(short, uint64(p.ID)) || !votes(st.Members, p.ID) {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, k.Timeout)
+		err := k.Node.Transfer(ctx, p.ID)
+		cancel()
+		if err == nil {
+			k.Config.Logger.Info("another member leads now, because the disk of this one is nearly full",
+				"member-id", p.ID.Hex())
+			return
+		}
+	}
+	k.disk.passAfter = time.Now().Add(passAgainAfter)
+}
+
+func votes(members []balsa.Member, id balsa.NodeID) bool {
+	return slices.ContainsFunc(members, func(m balsa.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
+}
+
+// stopIfDiskFull stops this member if its disk is full and the others can go on without it. Somebody else has filled
+// the disk then, since no member lets the data grow so far, and the alarm would hold up the cluster until there is
+// room. A member that the others need stays for as long as its log has room.
+func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
+	if !k.Quota.Disk.Status().IsFull() || !k.hasQuorumWithoutSelf() {
+		k.disk.fullSince = time.Time{}
+		return false
+	}
+	if k.disk.fullSince.IsZero() {
+		k.disk.fullSince = time.Now()
+	}
+	if time.Since(k.disk.fullSince) < FullFor || !k.catchUp(ctx) || !k.hasQuorumWithoutSelf() {
+		return false
+	}
+	if !k.View.Learner() {
+		k.disarm(ctx, k.Config.ID, "this member leaves, because its disk is full")
+	}
+	k.Quota.Disk.Stopped.Store(&resources.DiskFullError{Status: k.Quota.Disk.Status()})
+	k.Node.Close()
+	return true
+}
+
+// hasQuorumWithoutSelf reports whether the others are a majority without this member. Members with an alarm do not
+// count: they may be about to leave as well. While alarms cannot be raised nobody knows of them, and nobody is spared.
+func (k *QuotaMonitor) hasQuorumWithoutSelf() bool {
+	st, short := k.Node.Status(), k.Store.QuotaAlarms()
+	if !slices.Contains(short, k.Config.ID) && !k.View.Learner() {
+		return false
+	}
+	voters, others := 0, 0
+	for _, m := range st.Members {
+		if votes(st.Members, m.ID) {
+			voters++
+		}
+	}
+	for _, c := range k.Node.Connections() {
+		if c.Connected && votes(st.Members, c.ID) && !slices.Contains(short, uint64(c.ID)) {
+			others++
+		}
+	}
+	return others > voters/2
+}
+
+// releaseForever answers clients that are refused once this member has left.
+func (k *QuotaMonitor) releaseForever(ctx context.Context) {
+	for {
+		select {
+		case tried := <-k.Quota.rejections:
+			close(tried)
+		case <-ctx.Done():
+			return
+		}
+	}
+}

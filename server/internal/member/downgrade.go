@@ -1,0 +1,151 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
+	`and 0.1.0 does not understand this: end it with "balsa downgrade cancel"`)
+
+// versionText is how etcd reads a version.
+var versionText = regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?)?$`)
+
+func (s *Member) HandleDowngrade(ctx context.Context, r *pb.DowngradeRequest) error {
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	switch r.Action {
+	case pb.DowngradeRequest_VALIDATE:
+		return s.checkDowngrade(ctx, waiting, r.Version)
+	case pb.DowngradeRequest_ENABLE:
+		if err := s.checkDowngrade(ctx, waiting, r.Version); err != nil {
+			return err
+		}
+		if err := s.capLevels(waiting, true); err != nil {
+			return err
+		}
+		// The level may have been raised before the members heard of the downgrade, which then has no effect. A member
+		// that did not respond may have used up waiting.
+		again, cancel := s.Deadline(ctx)
+		defer cancel()
+		err := s.checkRollback(ctx, again)
+		if s.Store.Level() > 1 {
+			_ = s.capLevels(again, false) // for members of 0.2.0, which would go on rejecting users and roles
+		}
+		return err
+	case pb.DowngradeRequest_CANCEL:
+		return s.capLevels(waiting, false) // as in etcd, it is no error if there was nothing to cancel
+	}
+	return status.Errorf(codes.InvalidArgument, "balsa: %s is no action of a downgrade", r.Action)
+}
+
+// checkDowngrade returns the error if a downgrade to the version is not possible.
+func (s *Member) checkDowngrade(ctx, waiting context.Context, version string) error {
+	parts := versionText.FindStringSubmatch(version)
+	switch {
+	case parts == nil:
+		return rpctypes.ErrGRPCWrongDowngradeVersionFormat
+	case parts[1] != etcdapi.DowngradeVersion:
+		return rpctypes.ErrGRPCInvalidDowngradeTargetVersion
+	case s.DowngradeEnabled():
+		return rpctypes.ErrGRPCDowngradeInProcess
+	}
+	return s.checkRollback(ctx, waiting)
+}
+
+// checkRollback fails if 0.1.0 cannot read the store.
+func (s *Member) checkRollback(ctx, waiting context.Context) error {
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	if level := s.Store.Level(); level > 1 {
+		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: the cluster is at "+
+			"feature level %d; to go back to 0.2.0, restart the members with it, without a downgrade command", level)
+	}
+	return nil
+}
+
+// capLevels enables or cancels the downgrade on this member, and then on all others that respond.
+//
+// A member that misses an enable is no danger: it surveys the others before it raises the level. One that misses a
+// cancel keeps the downgrade enabled, which status and the errors of clients show.
+func (s *Member) capLevels(ctx context.Context, capped bool) error {
+	if err := s.SetDowngrade(ctx, capped); err != nil {
+		return err
+	}
+	var told sync.WaitGroup
+	st := s.Node.Status()
+	for _, m := range st.Members {
+		if m.ID == st.ID {
+			continue
+		}
+		told.Go(func() {
+			err := raftnode.CallLevels(ctx, s.Node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
+			if err != nil && !errors.Is(err, balsa.ErrNoConversation) {
+				s.Config.Logger.Warn("failed to send downgrade state to member",
+					"member-id", etcdapi.HexID(uint64(m.ID)), "enabled", capped, "error", err)
+			}
+		})
+	}
+	told.Wait()
+	return nil
+}
+
+// SetDowngrade enables or cancels the downgrade on this member. It waits for a proposal that raises the level: after
+// that none is in flight here.
+func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
+	endTurn, err := s.Levels.acquire(ctx)
+	if err != nil {
+		return etcdapi.ContextError(ctx)
+	}
+	defer endTurn()
+	if enabled {
+		err = writeDowngradeFile(s.Config.Dir, s.Node.Status().Cluster)
+	} else {
+		err = RemoveDowngradeFile(s.Config.Dir)
+	}
+	if err != nil {
+		return status.Errorf(codes.Internal, "balsa: failed to store the downgrade state: %v", err)
+	}
+	s.Levels.capped.Store(enabled)
+	s.Levels.cancelled, s.Levels.rejectedAt = !enabled, time.Time{}
+	s.Config.Logger.Info("changed downgrade state", "enabled", enabled)
+	return nil
+}
+
+// adoptDowngrade enables the downgrade that another member has enabled. The caller has the turn. After a cancel it does
+// nothing: otherwise members that the cancel has not reached yet would enable it again on those that it has.
+func (s *Member) adoptDowngrade() {
+	if s.Levels.cancelled || s.Store.Level() > 1 {
+		return
+	}
+	s.Levels.capped.Store(true)
+	s.Config.Logger.Info("adopted enabled downgrade from another member")
+	if err := writeDowngradeFile(s.Config.Dir, s.Node.Status().Cluster); err != nil {
+		s.Config.Logger.Warn("failed to store the downgrade state; a restart of this member loses it", "error", err)
+	}
+}
+
+// DowngradeEnabled reports whether this member holds the cluster at level 1. Above that there is nothing to hold.
+func (s *Member) DowngradeEnabled() bool { return s.Levels.capped.Load() && s.Store.Level() == 1 }
+
+// DowngradeInfo is the part of Status about downgrades.
+func (s *Member) DowngradeInfo() *pb.DowngradeInfo {
+	if s.DowngradeEnabled() {
+		return &pb.DowngradeInfo{Enabled: true, TargetVersion: etcdapi.DowngradeVersion + ".0"}
+	}
+	return &pb.DowngradeInfo{}
+}

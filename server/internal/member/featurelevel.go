@@ -1,0 +1,271 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// levels is a member's state for raising the feature level.
+type levels struct {
+	semaphore chan struct{} // a semaphore: one call at a time surveys the members and proposes, or changes capped
+
+	// Only the call that has the turn uses these.
+	rejected   survey // the last survey, if it led to a rejection
+	rejectedAt time.Time
+	cancelled  bool // a downgrade was cancelled since the start: see adoptDowngrade
+
+	capped atomic.Bool // a downgrade is enabled: see DowngradeEnabled
+}
+
+const (
+	// rejectionAge is how long a survey that led to a rejection is reused. Clients retry at once, and the members would
+	// be asked just as often.
+	rejectionAge = 500 * time.Millisecond
+	// levelRetry is the pause between a member's attempts to raise the level.
+	levelRetry = 2 * time.Second
+)
+
+func NewLevels() *levels { return &levels{semaphore: make(chan struct{}, 1)} }
+
+// acquire waits for the turn. The caller calls the function that it returns to give the turn back.
+func (l *levels) acquire(ctx context.Context) (end func(), err error) {
+	select {
+	case l.semaphore <- struct{}{}:
+		return func() { <-l.semaphore }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// RaiseLevel records kv.LevelMax, unless the store has it. The error is that of checkLevel or of the proposal.
+func (s *Member) RaiseLevel(ctx context.Context) error {
+	// A Caller makes it a command of level 3, which 0.2.0 reads, too. It changes no revision, no user and no hash of
+	// keys, and neither alarms nor authentication reject it.
+	command := kv.Command{Publish: s.attributes(), Caller: &auth.Caller{}}
+	proposed, err := s.checkLevel(ctx, command)
+	if err != nil {
+		return err
+	}
+	defer proposed()
+	if s.Store.Level() >= kv.LevelMax {
+		return nil
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if _, err := s.Node.Propose(waiting, command); err != nil {
+		return err
+	}
+	s.Config.Logger.Info("recorded feature level", "feature-level", kv.LevelMax)
+	return nil
+}
+
+// raiseLevelAtStart comes before a member publishes itself. A member that completes an upgrade thus raises the level
+// before it is ready. In a new cluster it fails until the level is recorded or a member objects: any other Publish
+// would make the cluster wait for all its members.
+func (s *Member) raiseLevelAtStart(ctx context.Context) error {
+	if err := s.RaiseLevel(ctx); s.clusterIsNew() && status.Code(err) != codes.FailedPrecondition {
+		return err
+	}
+	return nil
+}
+
+// clusterIsNew reports whether no member has ever become ready. Members of every version publish themselves before
+// that, and a restore drops what they have published. It needs a linearizable read first: a member that joins starts
+// with an empty store, too.
+func (s *Member) clusterIsNew() bool {
+	return !slices.ContainsFunc(s.Store.Members(), raftnode.HasPublished)
+}
+
+// keepRaisingLevel tries to raise the level until it is recorded. Every member does so, because the leader may run a
+// version that does not.
+func (s *Member) keepRaisingLevel(ctx context.Context, ready <-chan struct{}) {
+	select {
+	case <-ready:
+	case <-ctx.Done():
+		return
+	}
+	for logged := ""; s.Store.Level() < kv.LevelMax; {
+		select {
+		case <-time.After(levelRetry):
+		case <-ctx.Done():
+			return
+		case <-s.Node.Done():
+			return
+		}
+		if why := status.Convert(s.RaiseLevel(ctx)); why.Code() == codes.FailedPrecondition && why.Message() != logged {
+			logged = why.Message()
+			s.Config.Logger.Info("feature level not raised", "feature-level", s.Store.Level(), "reason", logged)
+		}
+	}
+	if err := RemoveDowngradeFile(s.Config.Dir); err != nil {
+		s.Config.Logger.Warn("failed to remove obsolete downgrade file", "error", err)
+	}
+}
+
+func nothingToDo() {}
+
+// checkLevel returns an error, which tells the client what has to be done, unless the members can read the command. If
+// there is no error, the caller calls proposed when the proposal has ended. Commands up to the recorded level cost
+// nothing here.
+func (s *Member) checkLevel(ctx context.Context, command kv.Command) (proposed func(), err error) {
+	level := command.Level()
+	if level == 1 || level <= s.Store.Level() {
+		return nothingToDo, nil
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	endTurn, err := s.Levels.acquire(waiting)
+	if err != nil {
+		return nil, etcdapi.ReadError(ctx, err)
+	}
+	// Another member may have raised the level during the survey.
+	if err := s.checkLevelLocked(ctx, waiting, command); err != nil && level > s.Store.Level() {
+		endTurn()
+		return nil, err
+	}
+	return endTurn, nil
+}
+
+// checkLevelLocked is checkLevel for the call that has the turn.
+func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Command) error {
+	// Read the newest members and the newest store: another member may have let such a command pass.
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	level, l := command.Level(), s.Levels
+	switch {
+	case level <= s.Store.Level():
+		return nil
+	case command.LeaseRevoke != nil:
+		// There has never been a lease. This would be the log's first command about leases.
+		return etcdapi.StoreError(kv.ErrLeaseNotFound)
+	case s.DowngradeEnabled():
+		return errDowngradeEnabled
+	}
+	// An old survey can reject a command but never admit one. The error is made for each command, because it names
+	// that command's level.
+	if time.Since(l.rejectedAt) < rejectionAge {
+		if err := s.judge(l.rejected, level); err != nil {
+			return err
+		}
+	}
+	members := s.survey(waiting)
+	for waiting.Err() == nil && !members.covers(s.Node.Status().Members) {
+		members = s.survey(waiting) // a member that did not count may have started, and been promoted
+	}
+	if slices.ContainsFunc(members, support.downgrades) {
+		s.adoptDowngrade()
+	}
+	err := s.judge(members, level)
+	if err != nil && waiting.Err() == nil { // a caller's short deadline says nothing about the members
+		l.rejected, l.rejectedAt = members, time.Now()
+	}
+	return err
+}
+
+// survey is what all members support at one time.
+type survey []support
+
+// covers reports whether the members are still those that were surveyed.
+func (s survey) covers(members []balsa.Member) bool {
+	return slices.EqualFunc(s, members, func(asked support, m balsa.Member) bool { return asked.Member == m })
+}
+
+// support is a member's response to a survey.
+type support struct {
+	balsa.Member
+	level int   // the highest that it supports
+	err   error // why it has not said
+}
+
+// downgrades reports whether the member has a downgrade enabled. 0.1.0, which also has level 1, does not respond.
+func (m support) downgrades() bool { return m.err == nil && m.level == 1 }
+
+// survey asks all other members for their levels.
+func (s *Member) survey(ctx context.Context) survey {
+	ctx, cancel := context.WithTimeout(ctx, raftnode.LevelTimeout)
+	defer cancel()
+	st := s.Node.Status()
+	members := make(survey, len(st.Members))
+	var asked sync.WaitGroup
+	for i, m := range st.Members {
+		members[i] = support{Member: m, level: kv.LevelMax}
+		if m.ID != st.ID {
+			asked.Go(func() { members[i].level, members[i].err = raftnode.LevelOf(ctx, s.Node, m.ID) })
+		}
+	}
+	asked.Wait()
+	return members
+}
+
+// judge returns nil if a survey admits the level. Otherwise the error says what has to be done.
+func (s *Member) judge(members survey, level int) error {
+	var todo []string
+	voters, confirmed := 0, 0
+	for _, m := range members {
+		switch {
+		case m.downgrades():
+			return errDowngradeEnabled
+		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrNoConversation):
+			todo = append(todo, "upgrade member "+m.ID.Hex())
+		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
+			todo = append(todo, fmt.Sprintf("start member %x, which does not answer (%v)", m.ID, m.err))
+		}
+		if !m.Learner && !m.Promoting {
+			if voters++; m.err == nil {
+				confirmed++
+			}
+		}
+	}
+	if len(todo) > 0 {
+		return status.Errorf(codes.FailedPrecondition,
+			"balsa: there are no %s before every member understands them: %s",
+			etcdapi.Brings(level), s.named(strings.Join(todo, "; ")))
+	}
+	// Members that do not respond may run 0.1.0. If they were half of the voters, the command would stop the cluster.
+	if confirmed <= voters/2 {
+		return status.Errorf(codes.Unavailable, "balsa: only %d of %d voters have confirmed that they support %s: "+
+			"try again", confirmed, voters, etcdapi.Brings(level))
+	}
+	return nil
+}
+
+// hasStarted is false for a member that was added and has most likely never run.
+func (s *Member) hasStarted(m balsa.Member) bool {
+	return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
+}
+
+// LevelsService tells other members the highest level that this member understands. They can also cap it: see
+// downgrade.go.
+func LevelsService(m *Member) *grpc.ServiceDesc {
+	const name = "balsa.Levels"
+	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
+			if m.DowngradeEnabled() {
+				return wrapperspb.UInt32(1), nil
+			}
+			return wrapperspb.UInt32(kv.LevelMax), nil
+		}),
+		etcdapi.UnaryMethod(name, "Cap", func(ctx context.Context, capped *wrapperspb.BoolValue) (*emptypb.Empty,
+			error) {
+			return &emptypb.Empty{}, m.SetDowngrade(ctx, capped.Value)
+		}),
+	}}
+}

@@ -1,0 +1,103 @@
+package member
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The end of a lease deletes all its keys in one command, and nobody can reject that: see tombstones.go. So with the
+// store in memory, a lease takes no more keys than there is memory for their tombstones. To count them takes long, so
+// that is done only now and then.
+
+const (
+	// putsPerCount is at one of how many puts the keys of its lease are counted. Chance chooses it: a client may write
+	// to its leases by turns.
+	putsPerCount = 4096
+	// leaseFullFor is how long a lease counts as full before its keys are counted again.
+	leaseFullFor = 5 * time.Second
+	// fullLeasesMax is how many are remembered. Each has many keys, so there are few.
+	fullLeasesMax = 1024
+)
+
+// fullLeases is the leases that were found full. It is safe for concurrent use.
+type fullLeases struct {
+	mu    sync.Mutex
+	found map[int64]fullLease
+}
+
+type fullLease struct {
+	keys    int64
+	counted time.Time
+}
+
+// checkLeaseSize refuses an operation that may put a key under a lease that is full.
+func (s *Member) checkLeaseSize(op kv.Op) error {
+	if s.Config.OnDisk {
+		return nil
+	}
+	if op.Put != nil && op.Put.Lease != 0 {
+		return s.checkLeaseSizeOf(op.Put.Lease)
+	}
+	if op.Txn == nil {
+		return nil
+	}
+	for _, branch := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range branch {
+			if err := s.checkLeaseSize(op); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Member) checkLeaseSizeOf(lease int64) error {
+	keys, count := s.FullLeases.look(lease, time.Now())
+	if count {
+		if keys = s.Store.CountLeaseKeys(lease); keys <= ManyKeys || keys*tombstoneBytes <= s.Budget.Room() {
+			keys = 0
+		}
+		s.FullLeases.Note(lease, keys, time.Now())
+	}
+	if keys == 0 {
+		return nil
+	}
+	s.Budget.Rejected[membudget.RejectedWrite].Add(1)
+	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
+		"on each member to delete them at once: nothing was written, use another lease, or delete keys of this one",
+		uint64(lease), keys, keys*tombstoneBytes>>20+1)
+}
+
+// look returns the keys of a lease that is full, or zero, and whether the caller has to count them anew.
+func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l, full := f.found[lease]
+	if !full {
+		return 0, rand.N(putsPerCount) == 0
+	}
+	if count = now.Sub(l.counted) > leaseFullFor; count {
+		f.found[lease] = fullLease{l.keys, now} // else all that come meanwhile would count, too
+	}
+	return l.keys, count
+}
+
+// Note notes the keys of a lease that is full, or zero for another one.
+func (f *fullLeases) Note(lease, keys int64, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if keys == 0 {
+		delete(f.found, lease)
+		return
+	}
+	if f.found == nil || len(f.found) >= fullLeasesMax {
+		f.found = map[int64]fullLease{}
+	}
+	f.found[lease] = fullLease{keys, now}
+}

@@ -1,0 +1,207 @@
+// Package member is the core of a server, independent of the transport: the write path, read consistency,
+// authorization, leases, membership changes, and the background loops for quota, compaction, feature levels and
+// corruption checks.
+package member
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/usage"
+	"github.com/balsa-raft/balsa/watch"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
+)
+
+// Member is what all services share. It is immutable, and what it points to is safe for concurrent use.
+type Member struct {
+	Config         Config
+	Node           raftnode.Node
+	Store          raftnode.Store
+	View           *view
+	Metrics        *metrics.Metrics
+	Watches        *watch.Hub
+	Streams        *streams
+	Peers          raftnode.Peers
+	lessor         *lessor
+	forwarder      *forwarder
+	Levels         *levels
+	Quota          *quota
+	Budget         *membudget.Budget
+	Clients        *clientlimit.Tracker
+	Conns          *listener.ConnBudget
+	RangeScheduler *ranges.Scheduler
+	Hashes         hashSemaphore
+	FullLeases     *fullLeases
+	dropLog        *ratelog.Limiter // about responses that were dropped
+	// WatchMemory is what watches take of the budget.
+	WatchMemory *membudget.WatchMemory
+	// Tokens and passwords prove who a client is.
+	Tokens    *authn.Tokens
+	Passwords *authn.Passwords
+	// RecentKeys and slow are about calls that have ended.
+	RecentKeys *usage.RecentKeys
+	SlowLog    *usage.SlowLog
+	// Timeout is how long a request may wait for the cluster: etcd's 5 s, and twice the election timeout.
+	Timeout time.Duration
+}
+
+// New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for
+// when it closes.
+func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func())) *Member {
+	b := membudget.New(membudget.Config{
+		TotalBytes: config.MemoryBytes, GoBytes: config.GoMemoryBytes, MaxRequestBytes: config.MaxRequestBytes,
+		Received: config.Metrics.Calls.ReceivedBytes, Sent: config.Metrics.Calls.SentBytes, Logger: config.Logger,
+	})
+	s := &Member{
+		Config: config, Node: n, Store: st, Peers: others,
+		View:           NewView(n),
+		Metrics:        config.Metrics,
+		Watches:        watch.NewHub(st),
+		Streams:        newStreams(),
+		lessor:         newLessor(config, n, st, start),
+		Levels:         NewLevels(),
+		Quota:          config.quota(),
+		Budget:         b,
+		WatchMemory:    &membudget.WatchMemory{Budget: b},
+		Clients:        clientlimit.NewTracker(config.ClientLimits, config.Logger),
+		Conns:          listener.NewConnBudget(config.MemoryBytes, config.Logger),
+		RangeScheduler: ranges.NewScheduler(),
+		Hashes:         newHashSemaphore(),
+		FullLeases:     &fullLeases{},
+		dropLog:        &ratelog.Limiter{},
+		Tokens:         authn.NewTokens(config.Signer, config.AuthTokenTTL),
+		Passwords:      authn.NewPasswords(config.BcryptCost),
+		RecentKeys:     &usage.RecentKeys{},
+		SlowLog:        usage.NewSlowLog(config.Logger, config.SlowRequest),
+		Timeout:        5*time.Second + 2*config.ElectionTimeout,
+	}
+	s.Watches.SetBudget(s.WatchMemory)
+	s.Levels.capped.Store(HasDowngradeFile(config.Dir, n.Status().Cluster))
+	s.Tokens.RemainingAtPeers = s.tokenRemainingAtPeers
+	s.forwarder = newForwarder(config, s.View, st, others)
+	metrics.Register(s.Metrics, collector{s})
+	return s
+}
+
+// StartLoops starts the background loops, which run until ctx ends. It closes ready once the member is published.
+func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan struct{}) {
+	start(func() {
+		if s.Publish(ctx) {
+			s.Config.Logger.Info("ready to serve client requests")
+			close(ready)
+			s.followPeerURLs(ctx)
+		}
+	})
+	start(func() { s.keepRaisingLevel(ctx, ready) })
+	start(func() { s.Conns.TrackDescriptors(ctx) })
+	start(func() { s.forgetRemoved(ctx) })
+	start(func() { s.followStore(ctx) })
+	start(func() { s.lessor.run(ctx) })
+	start(func() { s.forwarder.run(ctx) })
+	start(func() { s.watchCertificates(ctx) })
+	start(func() { s.followLeader(ctx) })
+	start(func() {
+		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
+		select {
+		case <-ready:
+			s.trimStore(ctx)
+		case <-ctx.Done():
+		}
+	})
+	start(func() { (&QuotaMonitor{Member: s}).Run(ctx) })
+	start(func() { s.compactOld(ctx) })
+	start(func() { s.watchCorruption(ctx) })
+	start(func() { s.SlowLog.Run(ctx) })
+	start(func() { s.Budget.Run(ctx, s.Config.Logger) })
+}
+
+// Propose replicates a command and returns the store's answer to it. The errors it returns are the client's.
+func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
+	command.Caller = authn.CallerOf(ctx)
+	if err := command.Check(s.TxnLimits()); err != nil {
+		return nil, etcdapi.StoreError(err)
+	}
+	if size := proto.Size(request); size > s.Config.MaxRequestBytes {
+		s.setReason(ctx, fmt.Sprintf(etcdapi.TooLarge, strconv.Itoa(size), strconv.Itoa(s.Config.MaxRequestBytes)))
+		return nil, rpctypes.ErrGRPCRequestTooLarge
+	}
+	done, err := s.admit(ctx, kv.Op{Put: command.Put, DeleteRange: command.DeleteRange, Txn: command.Txn})
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if err := s.RequireLeader(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.CheckQuota(ctx, command); err != nil {
+		return nil, err
+	}
+	if err := s.checkLeaseSize(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
+		return nil, err
+	}
+	if err := s.checkLongKeys(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {
+		return nil, err
+	}
+	proposed, err := s.checkLevel(ctx, command)
+	if err != nil {
+		return nil, err
+	}
+	defer proposed()
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	s.Metrics.Pending.Add(1)
+	result, err := s.proposeForCaller(waiting, command)
+	s.Metrics.Pending.Add(-1)
+	if err != nil {
+		s.Metrics.Failed.Add(1)
+		return nil, etcdapi.ProposeError(ctx, err)
+	}
+	if etcdapi.IsDropped(result.Value.Err) {
+		return nil, s.ResponseDropped(ctx, result.Value.Err)
+	}
+	if result.Value.Err != nil {
+		return nil, etcdapi.StoreError(result.Value.Err)
+	}
+	return &result.Value, nil
+}
+
+// admit rejects a write that this member has no memory or time for, before it has any effect. The caller calls done at
+// the end.
+func (s *Member) admit(ctx context.Context, op kv.Op) (done func(), err error) {
+	if err := s.checkRescans(ctx, op.Txn); err != nil {
+		return nil, err
+	}
+	if err := s.chargeTombstones(ctx, op); err != nil {
+		return nil, err
+	}
+	return s.Reserve(ctx, op)
+}
+
+func (s *Member) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.Config.MaxTxnOps} }
+
+// Deadline bounds how long a request may wait for the cluster. If the client's own deadline is earlier, it stays
+// as it is, which costs nothing.
+func (s *Member) Deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) <= s.Timeout {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, s.Timeout)
+}
+
+func (s *Member) isLeader() bool {
+	s.View.Refresh()
+	return s.View.Leader.Load() == s.View.SelfID
+}

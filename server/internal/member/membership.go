@@ -1,0 +1,238 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/transport"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Roster is the members of the cluster at one moment, as clients of etcd see them.
+//
+// Raft takes a new voter for a learner until it has caught up, and then makes it a voter by itself. Clients see a
+// voter from the beginning, as in etcd: a client that has added a voter does not look for a learner, and would not
+// promote it. A member that is being removed is not in the roster.
+type Roster struct {
+	Members []*pb.Member   // by id
+	want    []balsa.Member // the same members for Change.Members, which would change nothing
+	leaving []uint64
+	version uint64
+}
+
+// Roster returns the members that this member knows.
+func (s *Member) Roster() Roster {
+	known := map[uint64]kv.MemberAttributes{}
+	for _, a := range s.Store.Members() {
+		known[a.ID] = a
+	}
+	st := s.Node.Status()
+	r := Roster{version: st.MembersVersion}
+	for _, m := range st.Members {
+		id := uint64(m.ID)
+		if m.Leaving {
+			r.leaving = append(r.leaving, id)
+			continue
+		}
+		r.want = append(r.want, m)
+		r.Members = append(r.Members, &pb.Member{
+			ID: id, Name: known[id].Name, IsLearner: IsLearner(m),
+			ClientURLs: known[id].ClientURLs, PeerURLs: s.peerURLsOf(m, known[id].PeerURLs),
+		})
+	}
+	slices.SortFunc(r.Members, func(a, b *pb.Member) int {
+		if a.ID < b.ID {
+			return -1
+		}
+		return 1
+	})
+	return r
+}
+
+// IsLearner reports whether clients see m as a learner. Raft also calls a voter a learner while it is being removed.
+func IsLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
+
+// peerURLsOf returns all of a member's peer URLs. The URLs that are recorded, or that were given when the cluster
+// first started, count only if they contain the address that Raft knows: address and URLs do not change in one
+// step.
+func (s *Member) peerURLsOf(m balsa.Member, recorded []string) []string {
+	atAddress := func(u string) bool { return etcdapi.PeerAddress(u) == m.Address }
+	for _, urls := range [][]string{recorded, s.Config.InitialPeerURLs[uint64(m.ID)]} {
+		if slices.ContainsFunc(urls, atAddress) {
+			return s.withTLSScheme(urls)
+		}
+	}
+	return []string{transport.URLOf(m.Address, s.Config.PeerTLS != nil)}
+}
+
+// withTLSScheme returns peer URLs with https or unixs if the members speak nothing but TLS. The URLs may be older.
+func (s *Member) withTLSScheme(urls []string) []string {
+	if t := s.Config.PeerTLS; t == nil || t.OrClear {
+		return urls
+	}
+	secure := slices.Clone(urls)
+	for i, u := range secure {
+		if scheme, rest, _ := strings.Cut(u, ":"); scheme == "http" || scheme == "unix" {
+			secure[i] = scheme + "s:" + rest
+		}
+	}
+	return secure
+}
+
+func (r Roster) Find(id uint64) *pb.Member {
+	if i := slices.IndexFunc(r.Members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
+		return r.Members[i]
+	}
+	return nil
+}
+
+// anyAt reports whether a member other than id is reached at one of the URLs.
+func (r Roster) anyAt(urls []string, id uint64) bool {
+	return slices.ContainsFunc(r.Members, func(m *pb.Member) bool {
+		return m.ID != id && slices.ContainsFunc(m.PeerURLs, func(u string) bool {
+			return slices.ContainsFunc(urls, func(o string) bool { return etcdapi.SamePeerURL(u, o) })
+		})
+	})
+}
+
+func (r Roster) Learners() (n int) {
+	for _, m := range r.Members {
+		if m.IsLearner {
+			n++
+		}
+	}
+	return n
+}
+
+// started returns how many voters there are without id, and how many of them have started. A member that has not
+// started has published no name.
+func (r Roster) started(id uint64) (voters, started int) {
+	for _, m := range r.Members {
+		if m.ID == id || m.IsLearner {
+			continue
+		}
+		voters++
+		if m.Name != "" {
+			started++
+		}
+	}
+	return voters, started
+}
+
+// A voter may be added, promoted or removed only if a majority of the resulting voters has started. These are
+// etcd's rules, word for word. Balsa does not need them for safety, because a server that has not started counts
+// for nothing. They keep an operator from adding one server after another and starting none.
+
+func (r Roster) mayAdd() bool {
+	voters, started := r.started(0)
+	return started == 1 && voters == 1 || started > (voters+1)/2
+}
+
+func (r Roster) mayPromote() bool {
+	voters, started := r.started(0)
+	return started+1 > (voters+1)/2
+}
+
+func (r Roster) mayRemove(id uint64) bool {
+	voters, started := r.started(id)
+	return started > voters/2
+}
+
+// notEnoughStarted is the error of a change that these rules forbid. It is nil if the client wants to force the
+// change.
+func (s *Member) notEnoughStarted(ctx context.Context, now Roster) error {
+	if forced(ctx) {
+		return nil
+	}
+	why := "there would be no voter"
+	if waiting := now.names(func(m balsa.Member) bool { return now.Find(uint64(m.ID)).Name == "" }); waiting != "" {
+		why = "too few of the voters would have started; not started yet: " + waiting
+	}
+	s.setReason(ctx, why)
+	return etcdapi.ErrNotEnoughStarted
+}
+
+// Without returns the members without id, for Change.Members.
+func (r Roster) Without(id uint64) []balsa.Member {
+	return slices.DeleteFunc(slices.Clone(r.want), func(m balsa.Member) bool { return uint64(m.ID) == id })
+}
+
+// With returns the members with id changed by set, for Change.Members.
+func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
+	want := slices.Clone(r.want)
+	for i := range want {
+		if uint64(want[i].ID) == id {
+			set(&want[i])
+		}
+	}
+	return want
+}
+
+// ChangeMembers begins a change of the members. decide says which one, given the members as they are now. Its
+// result has no members if there is nothing to do.
+//
+// If another change has come in between, or may have, decide is called once more, with again set. What it wants
+// may be there already by then. The errors of ChangeMembers are the client's.
+func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, again bool) (balsa.Change, error)) error {
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	for again := false; ; again = true {
+		if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+			return etcdapi.ReadError(ctx, err)
+		}
+		r := s.Roster()
+		change, err := decide(r, again)
+		if err != nil || len(change.Members) == 0 {
+			return err
+		}
+		change.Base = r.version
+		// Every call changes one member, and must not wait for the server of another change, which may never
+		// start.
+		change.Begin, change.Apart, change.Force = true, true, forced(ctx)
+		if err = s.Node.ChangeMembers(waiting, change); err == nil {
+			return nil
+		}
+		var refused *balsa.ChangeError
+		stale := errors.As(err, &refused) && refused.Reason == balsa.ChangeStale
+		if !stale && !errors.Is(err, balsa.ErrSuperseded) {
+			if refused != nil {
+				s.setReason(ctx, refused.Detail)
+			}
+			return etcdapi.ChangeError(ctx, err)
+		}
+	}
+}
+
+// awaitPause is how often awaitMember looks whether a change is done. A change takes a few round trips.
+const awaitPause = 2 * time.Millisecond
+
+// awaitMember waits until done is true of a member, as this member knows it. If there is no such member, done is
+// given the zero Member.
+func (s *Member) awaitMember(ctx context.Context, id uint64, done func(balsa.Member) bool) error {
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	for {
+		var m balsa.Member
+		for _, known := range s.Node.Status().Members {
+			if uint64(known.ID) == id {
+				m = known
+			}
+		}
+		if done(m) {
+			return nil
+		}
+		select {
+		case <-time.After(awaitPause):
+		case <-waiting.Done():
+			return etcdapi.ReadError(ctx, waiting.Err())
+		case <-s.Node.Done():
+			return etcdapi.ReadError(ctx, s.Node.Err())
+		}
+	}
+}

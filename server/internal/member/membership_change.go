@@ -1,0 +1,145 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// AddMember returns as soon as the new server is a member, and the member that it replaces is not. It does not wait for
+// a new voter to vote: that server has not even started.
+func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, error) {
+	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.Config.PeerTLS != nil)
+	if err != nil {
+		return nil, err
+	}
+	old, err := replaced(ctx)
+	if err != nil {
+		return nil, err
+	}
+	address := etcdapi.PeerAddress(urls[0])
+	slices.Sort(urls) // as etcd does here, and nowhere else
+	id := etcdapi.NewMemberID(urls, time.Now())
+	err = s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+		voter := !r.IsLearner
+		switch {
+		case again && now.Find(id) != nil:
+			return balsa.Change{}, nil
+		case now.Find(id) != nil:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberExist
+		case old != 0 && now.Find(old) == nil:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case now.anyAt(urls, old):
+			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
+		case old != 0 && !now.Find(old).IsLearner && !now.mayRemove(old), old == 0 && voter && !now.mayAdd():
+			if err := s.notEnoughStarted(ctx, now); err != nil {
+				return balsa.Change{}, err
+			}
+		case !voter && now.Learners() >= s.Config.MaxLearners:
+			return balsa.Change{}, rpctypes.ErrGRPCTooManyLearners
+		}
+		joining := balsa.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
+		return balsa.Change{Members: append(now.Without(old), joining)}, nil
+	})
+	if err == nil && old != 0 {
+		err = s.awaitRemoved(ctx, old)
+	}
+	if err == nil {
+		err = s.recordPeerURLs(ctx, id, urls)
+	}
+	return &pb.Member{ID: id, PeerURLs: urls, IsLearner: r.IsLearner}, err
+}
+
+func (s *Member) RemoveMember(ctx context.Context, id uint64) error {
+	err := s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+		m := now.Find(id)
+		switch {
+		case m == nil && again && !slices.Contains(now.leaving, id):
+			return balsa.Change{}, nil
+		case m == nil && !again:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case m != nil && !m.IsLearner && !now.mayRemove(id):
+			if err := s.notEnoughStarted(ctx, now); err != nil {
+				return balsa.Change{}, err
+			}
+		}
+		return balsa.Change{Members: now.Without(id)}, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.awaitRemoved(ctx, id)
+}
+
+// awaitRemoved waits until the server is no longer a member, and then deletes what it has published. If it is this
+// server, the leader deletes that: see forgetRemoved.
+func (s *Member) awaitRemoved(ctx context.Context, id uint64) error {
+	err := s.awaitMember(ctx, id, func(m balsa.Member) bool { return m.ID == 0 })
+	if id == s.Config.ID && errors.Is(s.Node.Err(), balsa.ErrRemoved) {
+		return nil // it may stop before awaitMember sees the removal
+	}
+	if err != nil || id == s.Config.ID {
+		return err
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if err := s.deleteRemoved(waiting); err != nil {
+		s.Config.Logger.Debug("what a removed member has published is forgotten later", "error", err)
+	}
+	return nil
+}
+
+func (s *Member) PromoteMember(ctx context.Context, id uint64) error {
+	err := s.ChangeMembers(ctx, func(now Roster, again bool) (balsa.Change, error) {
+		m := now.Find(id)
+		switch {
+		case m == nil:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case !m.IsLearner && again:
+			return balsa.Change{}, nil
+		case !m.IsLearner:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotLearner
+		case !now.mayPromote():
+			if err := s.notEnoughStarted(ctx, now); err != nil {
+				return balsa.Change{}, err
+			}
+		}
+		return balsa.Change{Members: now.With(id, func(m *balsa.Member) { m.Learner = false }), Ready: true}, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.awaitMember(ctx, id, func(m balsa.Member) bool { return !m.Learner })
+}
+
+func (s *Member) UpdateMember(ctx context.Context, r *pb.MemberUpdateRequest) error {
+	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.Config.PeerTLS != nil)
+	if err != nil {
+		return err
+	}
+	address := etcdapi.PeerAddress(urls[0])
+	err = s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+		switch {
+		case now.Find(r.ID) == nil:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case now.anyAt(urls, r.ID):
+			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
+		}
+		var change balsa.Change
+		want := now.With(r.ID, func(m *balsa.Member) { m.Address = address })
+		if !slices.Equal(want, now.want) {
+			change.Members = want
+		}
+		return change, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.recordPeerURLs(ctx, r.ID, urls)
+}

@@ -1,0 +1,125 @@
+package member
+
+import (
+	"context"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/transport"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+)
+
+// forced reports whether the client wants to force a change of the members.
+func forced(ctx context.Context) bool {
+	wanted := metadata.ValueFromIncomingContext(ctx, etcdapi.MetadataForce)
+	return len(wanted) > 0 && wanted[0] == "true"
+}
+
+// replaced returns the member that MemberAdd is to remove, or 0 for none.
+func replaced(ctx context.Context) (uint64, error) {
+	wanted := metadata.ValueFromIncomingContext(ctx, etcdapi.MetadataReplaces)
+	if len(wanted) == 0 {
+		return 0, nil
+	}
+	id, err := strconv.ParseUint(wanted[0], 16, 64)
+	if err != nil || id == 0 {
+		return 0, status.Errorf(codes.InvalidArgument, "balsa: %s is %q: it must be a member's id in hexadecimal",
+			etcdapi.MetadataReplaces, wanted[0])
+	}
+	return id, nil
+}
+
+// SetMembershipHeader tells the client that this is Balsa, and which change of the members is under way.
+func (s *Member) SetMembershipHeader(ctx context.Context) {
+	st := s.Node.Status()
+	md := metadata.Pairs(etcdapi.MetadataVersion, strings.Map(printable, s.Config.Version))
+	for _, m := range st.Members {
+		if m.Promoting {
+			md.Append(etcdapi.MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
+		}
+	}
+	if address := s.peerAddress(); address != "" {
+		md.Set(etcdapi.MetadataPeerAddress, address)
+	}
+	if st.MembersPending != "" {
+		md.Set(etcdapi.MetadataPending, s.named(st.MembersPending))
+	}
+	grpc.SetHeader(ctx, md) // it fails only outside of a call
+}
+
+// SetLevelHeader tells the client which level this member understands, and which one it must understand.
+func (s *Member) SetLevelHeader(ctx context.Context) {
+	grpc.SetHeader(ctx, metadata.Pairs(
+		etcdapi.MetadataLevel, strconv.Itoa(kv.LevelMax), etcdapi.MetadataLevelInUse, strconv.Itoa(s.Store.Level()),
+	))
+}
+
+// setReason tells the client more about an error than its text, which is etcd's.
+func (s *Member) setReason(ctx context.Context, reason string) {
+	grpc.SetTrailer(ctx, metadata.Pairs(etcdapi.MetadataReason, s.named(reason)))
+}
+
+// memberInText is how the library names a member: in hexadecimal. Leaders of 0.1.0 write n and the decimal
+// number instead.
+var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b|\bn\d+\b`)
+
+// named adds the names of members to a text of the library's.
+func (s *Member) named(text string) string {
+	names := map[uint64]string{}
+	for _, a := range s.Store.Members() {
+		names[a.ID] = a.Name
+	}
+	return strings.Map(printable, memberInText.ReplaceAllStringFunc(text, func(found string) string {
+		digits, base := found[1:], 10
+		if hex, ok := strings.CutPrefix(found, "member "); ok {
+			digits, base = hex, 16
+		}
+		id, err := strconv.ParseUint(digits, base, 64)
+		switch {
+		case err != nil:
+			return found
+		case names[id] != "":
+			return names[id] + " (" + etcdapi.HexID(id) + ")"
+		case base == 16:
+			return found // it says all that is known, or is no member: "member added"
+		}
+		return etcdapi.HexID(id)
+	}))
+}
+
+// printable replaces characters that metadata cannot carry.
+func printable(r rune) rune {
+	if r < ' ' || r > '~' {
+		return '?'
+	}
+	return r
+}
+
+// names lists members as the library's texts do: see named.
+func (r Roster) names(which func(m balsa.Member) bool) string {
+	var all []string
+	for _, m := range r.want {
+		if which(m) {
+			all = append(all, "member "+m.ID.Hex())
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// peerAddress is where peers reach this member. It is empty if the configuration only says to listen on all
+// addresses.
+func (s *Member) peerAddress() string {
+	for _, address := range []string{s.Config.AdvertisePeer, s.Config.ListenPeer} {
+		if transport.CheckAdvertise(address) == nil {
+			return address
+		}
+	}
+	return ""
+}

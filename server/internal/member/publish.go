@@ -1,0 +1,198 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+)
+
+// The pause before publishing again; it doubles up to the maximum.
+const (
+	publishPauseMin = 50 * time.Millisecond
+	publishPauseMax = 2 * time.Second
+)
+
+// Publish tells the cluster this member's name and client URLs, and tries until it has succeeded. Success shows
+// that the cluster takes writes. publish returns false if ctx ends first.
+func (s *Member) Publish(ctx context.Context) bool {
+	self := s.attributes()
+	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
+		err := s.PublishOnce(ctx, self)
+		if err == nil {
+			s.Config.Logger.Info("published local member to cluster through raft",
+				"local-member-id", etcdapi.HexID(self.ID), "name", self.Name, "client-urls", self.ClientURLs,
+				"cluster-id", etcdapi.HexID(s.Node.Status().Cluster))
+			return true
+		}
+		s.Config.Logger.Log(ctx, slog.LevelDebug, "could not publish local member yet", "error", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return false
+		case <-s.Node.Done():
+			return false
+		}
+	}
+}
+
+// attributes are what this member publishes.
+func (s *Member) attributes() *kv.MemberAttributes {
+	return &kv.MemberAttributes{ID: s.Config.ID, Name: s.Config.Name, ClientURLs: s.Config.AdvertiseClientURLs}
+}
+
+func (s *Member) PublishOnce(ctx context.Context, self *kv.MemberAttributes) error {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	// What the store holds before it has caught up may have been replaced since.
+	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
+		return err
+	}
+	if err := s.raiseLevelAtStart(ctx); err != nil {
+		return err
+	}
+	if !published(s.Store.Members(), self) { // otherwise it was told after an earlier start
+		result, err := s.Node.Propose(ctx, kv.Command{Publish: self})
+		if err := errors.Join(err, result.Value.Err); err != nil {
+			return err
+		}
+	}
+	if err := s.publishPeerURLs(ctx); err != nil {
+		return err
+	}
+	return s.deleteRemoved(ctx)
+}
+
+// publishPeerURLs records this member's peer URLs as they were given at this start, if there are several. It
+// leaves recorded URLs alone if one of them is where the cluster reaches this member: they are newer than the
+// flags.
+func (s *Member) publishPeerURLs(ctx context.Context) error {
+	urls := s.givenPeerURLs()
+	atAddress := s.atOwnAddress()
+	recorded := slices.ContainsFunc(s.Store.Members(), func(m kv.MemberAttributes) bool {
+		return m.ID == s.Config.ID && slices.ContainsFunc(m.PeerURLs, atAddress)
+	})
+	if len(urls) < 2 || recorded || !slices.ContainsFunc(urls, atAddress) {
+		return nil
+	}
+	result, err := s.Node.Propose(ctx, kv.Command{PeerURLs: &kv.MemberPeerURLs{ID: s.Config.ID, URLs: urls}})
+	return errors.Join(err, result.Value.Err)
+}
+
+// recordPeerURLs records all of a member's peer URLs, if there are several now or were before.
+func (s *Member) recordPeerURLs(ctx context.Context, id uint64, urls []string) error {
+	hasRecord := func(a kv.MemberAttributes) bool { return a.ID == id && len(a.PeerURLs) > 0 }
+	if len(urls) == 1 && !slices.ContainsFunc(s.Store.Members(), hasRecord) {
+		return nil // Raft knows the address
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	result, err := s.Node.Propose(waiting, kv.Command{PeerURLs: &kv.MemberPeerURLs{ID: id, URLs: urls}})
+	if err != nil {
+		return etcdapi.ProposeError(ctx, err)
+	}
+	return result.Value.Err
+}
+
+// givenPeerURLs are this member's peer URLs as they were given at this start.
+func (s *Member) givenPeerURLs() []string {
+	if len(s.Config.PeerURLs) > 0 {
+		return s.Config.PeerURLs
+	}
+	return s.Config.InitialPeerURLs[s.Config.ID]
+}
+
+// atOwnAddress returns a function that says whether a peer URL has the address at which the cluster reaches this
+// member.
+func (s *Member) atOwnAddress() func(peerURL string) bool {
+	address := ""
+	for _, m := range s.Node.Status().Members {
+		if uint64(m.ID) == s.Config.ID {
+			address = m.Address
+		}
+	}
+	return func(u string) bool { return etcdapi.PeerAddress(u) == address }
+}
+
+// moveTimeout is how long the cluster may take, after a start, to follow a member that has moved.
+const moveTimeout = time.Minute
+
+// followPeerURLs waits until the cluster has followed a member that has moved, and then records its peer URLs, if
+// there are several.
+func (s *Member) followPeerURLs(ctx context.Context) {
+	if len(s.givenPeerURLs()) < 2 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	for !slices.ContainsFunc(s.givenPeerURLs(), s.atOwnAddress()) {
+		select {
+		case <-time.After(publishPauseMax):
+		case <-ctx.Done():
+			return
+		case <-s.Node.Done():
+			return
+		}
+	}
+	if err := s.publishPeerURLs(ctx); err != nil {
+		s.Config.Logger.Warn("the peer URLs of this member are not recorded", "error", err)
+	}
+}
+
+func published(all []kv.MemberAttributes, self *kv.MemberAttributes) bool {
+	return slices.ContainsFunc(all, func(m kv.MemberAttributes) bool {
+		return m.ID == self.ID && m.Name == self.Name && slices.Equal(m.ClientURLs, self.ClientURLs)
+	})
+}
+
+// forgetEvery is how often a leader looks for records of removed members. Usually there are none, because the
+// member that is asked for a removal deletes them, too.
+const forgetEvery = time.Second
+
+// forgetRemoved deletes what removed members have published, while this member leads. A member that is asked to
+// remove itself cannot do it, and one that is asked to remove another may stop before it does. Without the leader
+// such a record would be listed among the client URLs for ever.
+func (s *Member) forgetRemoved(ctx context.Context) {
+	again := time.NewTicker(forgetEvery)
+	defer again.Stop()
+	for {
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return
+		case <-s.Node.Done():
+			return
+		}
+		if st := s.Node.Status(); st.Leader != st.ID {
+			continue
+		}
+		waiting, cancel := context.WithTimeout(ctx, s.Timeout)
+		if err := s.deleteRemoved(waiting); err != nil {
+			s.Config.Logger.Debug("what a removed member has published is forgotten later", "error", err)
+		}
+		cancel()
+	}
+}
+
+// deleteRemoved deletes the records of servers that are no longer members.
+//
+// It cannot delete the record of a member that was just added. A record is written after the addition. So a member
+// that has applied the record knows a configuration with the new member, or a later one.
+func (s *Member) deleteRemoved(ctx context.Context) error {
+	known := s.Store.Members() // before the status: otherwise it could have a member that was added after the status
+	members := s.Node.Status().Members
+	for _, a := range known {
+		if slices.ContainsFunc(members, func(m balsa.Member) bool { return uint64(m.ID) == a.ID }) {
+			continue
+		}
+		if _, err := s.Node.Propose(ctx, kv.Command{Forget: &kv.ForgetMember{ID: a.ID}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,330 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Each member has a limit for its store, and one for its disk (disk.go), and judges by itself. It refuses what does
+// not fit before that is
+// proposed, and raises the alarm NOSPACE. Then no member takes writes that make the store grow; otherwise members
+// with more room would fill this store all the same. While a member of 0.1.0 keeps the alarm from being
+// raised, each member goes by its own limit alone.
+//
+// The member ends its alarm when there is room again. If the member is gone, the leader ends it.
+
+// quota is this member's limit. A QuotaMonitor raises and ends the alarm.
+type quota struct {
+	Limit      int64           // in bytes, never 0
+	unlimited  bool            // nothing is refused
+	Disk       *resources.Disk // its room is a limit as well
+	rejections chan chan struct{}
+}
+
+const (
+	// QuotaEvery is how often the store is compared with its limit.
+	QuotaEvery = 200 * time.Millisecond
+	// recoveredPercent is how full a store may be at most to have room again, and recoveredFor how long that must last.
+	// An alarm that came and went with each write would be worse than one that stays.
+	recoveredPercent = 90
+	recoveredFor     = 5 * time.Second
+	// silentFor is how long the leader has not heard of a member before it ends the member's alarm. A member that
+	// restarts is back before that.
+	silentFor = time.Minute
+	// raiseAgainAfter is the pause after a failed attempt to raise the alarm. Clients whose writes are refused
+	// wait for each attempt.
+	raiseAgainAfter = 10 * time.Second
+)
+
+// quotaWarnings are the percentages of the limit at which operators are warned. A warning is repeated only after
+// the store has fallen warnAgainBelow percent below it.
+var quotaWarnings = []int64{90, 80}
+
+const warnAgainBelow = 5
+
+// NewQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
+func NewQuota(configured, memory int64) *quota {
+	q := &quota{Limit: configured, Disk: &resources.Disk{}, rejections: make(chan chan struct{})}
+	switch {
+	case configured < 0:
+		q.Limit, q.unlimited = memory, true
+	case configured == 0:
+		q.Limit = memory / 3 * 2 // the rest is for work on the store, and for garbage
+	}
+	return q
+}
+
+// quota is the limit of the store that the configuration describes, and of its disk.
+func (c Config) quota() *quota {
+	q := NewQuota(c.QuotaBackendBytes, c.MemoryBytes)
+	if c.OnDisk {
+		q = diskQuota(c.QuotaBackendBytes, c.Disk)
+	}
+	q.Disk = c.Disk
+	return q
+}
+
+// diskQuota is NewQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
+// diskMonitor watches.
+func diskQuota(configured int64, d *resources.Disk) *quota {
+	if configured > 0 {
+		return NewQuota(configured, 0)
+	}
+	q := NewQuota(-1, math.MaxInt64)
+	if space, err := d.Measure(d.Dir); err == nil {
+		q.Limit = space.Total
+	}
+	return q
+}
+
+func (q *quota) fits(size int64) bool { return q.unlimited || size <= q.Limit }
+
+func (q *quota) hasRecovered(size int64) bool {
+	return q.unlimited || size <= q.Limit/100*recoveredPercent
+}
+
+// CheckQuota returns the client's error for a command that an alarm forbids, or that this member has no room for. It
+// keeps such a command out of the log. If an alarm is raised after that, the store refuses the command.
+func (s *Member) CheckQuota(ctx context.Context, command kv.Command) error {
+	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
+	growth := command.Growth() + kept
+	fits := func() bool {
+		if growth == 0 {
+			return true
+		}
+		room := s.Quota.Disk.Status()
+		room.Needs += kept // the disk's reserve is for writes of the size of a request
+		return s.Quota.fits(s.Store.Size()+growth) && !room.IsInsufficient()
+	}
+	if s.Store.Refuses(command) == nil && fits() {
+		return nil
+	}
+	// What this member knows may be old: the alarm may have ended, or the keys be gone.
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	if err := s.Store.Refuses(command); err != nil {
+		return etcdapi.StoreError(err)
+	}
+	if fits() {
+		return nil
+	}
+	s.Quota.awaitAlarm(waiting)
+	return rpctypes.ErrGRPCNoSpace
+}
+
+// keptBytes is the size of the values that puts with ignore_value write again. A small request can keep gigabytes.
+func (s *Member) keptBytes(ctx context.Context, op kv.Op) int64 {
+	if op.Put != nil && op.Put.IgnoreValue {
+		_, encoded := s.Store.Measure(ctx, kv.Op{Range: &kv.RangeRequest{Key: op.Put.Key}}, math.MaxInt64)
+		return encoded
+	}
+	if op.Txn == nil {
+		return 0
+	}
+	var branches [2]int64
+	for i, ops := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range ops {
+			branches[i] += s.keptBytes(ctx, op)
+		}
+	}
+	return max(branches[0], branches[1])
+}
+
+// awaitAlarm waits until the alarm is raised, or cannot be raised. A client that is refused then finds the alarm when
+// it looks for the reason.
+func (q *quota) awaitAlarm(ctx context.Context) {
+	tried := make(chan struct{})
+	select {
+	case q.rejections <- tried:
+	case <-ctx.Done():
+		return
+	}
+	select {
+	case <-tried:
+	case <-ctx.Done():
+	}
+}
+
+// QuotaMonitor raises and ends the alarm of this member's quota. On the leader it also ends the alarms of members
+// that cannot. Only the goroutine of run uses it.
+type QuotaMonitor struct {
+	*Member
+	warned         int64 // the highest of quotaWarnings that was logged
+	recoveredSince time.Time
+	raiseAfter     time.Time
+	silent         map[uint64]time.Time // members with an alarm, and since when the leader has not heard of them
+	disk           diskMonitor
+}
+
+func (k *QuotaMonitor) Run(ctx context.Context) {
+	k.Config.Logger.Info("the store has a limit", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
+	tick := time.NewTicker(QuotaEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case tried := <-k.Quota.rejections:
+			k.raise(ctx)
+			close(tried)
+			k.releaseWaiting()
+		case <-tick.C:
+			k.warn()
+			k.checkDisk()
+			k.checkOwnAlarm(ctx)
+			k.disarmOthers(ctx)
+			k.transferLeadership(ctx)
+			if k.stopIfDiskFull(ctx) {
+				k.releaseForever(ctx)
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// releaseWaiting answers the clients that were refused meanwhile.
+func (k *QuotaMonitor) releaseWaiting() {
+	for {
+		select {
+		case tried := <-k.Quota.rejections:
+			close(tried)
+		default:
+			return
+		}
+	}
+}
+
+// warn tells operators when the store gets full.
+func (k *QuotaMonitor) warn() {
+	if k.Quota.unlimited && k.Config.OnDisk {
+		return // see checkDisk
+	}
+	size := k.Store.Size()
+	percent, reached := int64(float64(size)/float64(k.Quota.Limit)*100), int64(0)
+	if i := slices.IndexFunc(quotaWarnings, func(mark int64) bool { return percent >= mark }); i >= 0 {
+		reached = quotaWarnings[i]
+	}
+	switch {
+	case reached > k.warned:
+		of, then := "its quota", "When it is full, the cluster takes no writes that make it grow."
+		if k.Quota.unlimited {
+			of = "the memory that this process may use"
+			then = "There is no quota that would stop writes before the process is killed."
+		}
+		text := fmt.Sprintf("the store takes %d %% of %s. %s Compact its history, delete keys, or give it more room",
+			percent, of, then)
+		k.Config.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.Quota.Limit)
+	case percent >= k.warned-warnAgainBelow:
+		return
+	}
+	k.warned = reached
+}
+
+// own is the alarm that this member's quota raises.
+func (k *QuotaMonitor) own() kv.AlarmRequest {
+	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.Config.ID}, Quota: true}
+}
+
+// checkOwnAlarm raises the alarm if the store has outgrown its limit, which writes through other members can cause. It
+// ends the alarm when there is room. A learner counts for nothing, and stops nobody.
+func (k *QuotaMonitor) checkOwnAlarm(ctx context.Context) {
+	fits := func() bool {
+		return k.View.Learner() || k.Quota.fits(k.Store.Size()) && !k.Quota.Disk.Refresh().IsInsufficient()
+	}
+	hasRoom := func() bool {
+		return k.View.Learner() || k.Quota.hasRecovered(k.Store.Size()) && k.Quota.Disk.Refresh().IsAmple()
+	}
+	raised := slices.Contains(k.Store.QuotaAlarms(), k.Config.ID)
+	switch {
+	case !raised:
+		k.recoveredSince = time.Time{}
+		if !fits() && k.catchUp(ctx) && !fits() {
+			k.raise(ctx)
+		}
+	case !hasRoom():
+		k.recoveredSince = time.Time{}
+	case k.recoveredSince.IsZero():
+		k.recoveredSince = time.Now()
+	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasRoom():
+		k.disarm(ctx, k.Config.ID, "there is room again")
+	}
+}
+
+// catchUp waits until this member knows the newest state. Before that, its store can be fuller than the others' or
+// have more room.
+func (k *QuotaMonitor) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, k.Timeout)
+	defer cancel()
+	_, err := k.Node.Read(ctx, balsa.Linearizable)
+	return err == nil
+}
+
+func (k *QuotaMonitor) raise(ctx context.Context) {
+	alarm := k.own()
+	if k.Store.AlarmIs(alarm) || time.Now().Before(k.raiseAfter) {
+		return
+	}
+	what := "the store is full: the cluster takes no writes that make it grow. " +
+		"Compact its history, delete keys, or give it more room"
+	alone := "the store of this member is full, and it takes no writes that make it grow. " +
+		"The others could not be told"
+	details := []any{"size-bytes", k.Store.Size(), "quota-bytes", k.Quota.Limit}
+	if r := k.Quota.Disk.Status(); r.IsInsufficient() {
+		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
+	}
+	if err := k.SetAlarm(ctx, alarm); err != nil {
+		k.raiseAfter = time.Now().Add(raiseAgainAfter)
+		what = alone
+		details = append(details, "error", err)
+	}
+	k.Config.Logger.Error(what, details...)
+}
+
+func (k *QuotaMonitor) disarm(ctx context.Context, member uint64, why string) {
+	alarm := k.own()
+	alarm.Member, alarm.Off = member, true
+	if err := k.SetAlarm(ctx, alarm); err != nil {
+		k.Config.Logger.Debug("an alarm is ended later", "member-id", etcdapi.HexID(member), "error", err)
+		return
+	}
+	k.Config.Logger.Info("the alarm NOSPACE has ended: "+why, "member-id", etcdapi.HexID(member))
+}
+
+// disarmOthers ends, on the leader, the alarms of quotas whose members are removed, or have been silent for long. If
+// such a member comes back and is full, it raises its alarm again.
+func (k *QuotaMonitor) disarmOthers(ctx context.Context) {
+	st := k.Node.Status()
+	silent := map[uint64]time.Time{}
+	if st.Leader == st.ID {
+		for _, id := range k.Store.QuotaAlarms() {
+			isMember := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return uint64(m.ID) == id })
+			isActive := func(p balsa.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
+			isHeard := id == k.Config.ID || slices.ContainsFunc(st.Peers, isActive)
+			since, known := k.silent[id]
+			switch {
+			case !isMember:
+				k.disarm(ctx, id, "it was of a member that has been removed")
+			case isHeard:
+			case !known:
+				silent[id] = time.Now()
+			case time.Since(since) < silentFor:
+				silent[id] = since
+			default:
+				k.disarm(ctx, id, "it was of a member that does not answer")
+			}
+		}
+	}
+	k.silent = silent
+}

@@ -1,0 +1,315 @@
+package member
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// ownNode is a node that applies what is proposed to its own store at once.
+type ownNode struct {
+	raftnode.Node
+	st     *kv.Store
+	status atomic.Pointer[balsa.Status]
+	fails  error
+
+	connected atomic.Pointer[[]balsa.Connection]
+	passedTo  atomic.Uint64 // whom the lead was handed over to
+	compacted atomic.Int64  // how often
+	closed    atomic.Bool
+}
+
+func (n *ownNode) Read(context.Context, balsa.Level) (balsa.Index, error) { return 1, nil }
+func (n *ownNode) Status() balsa.Status                                   { return *n.status.Load() }
+func (n *ownNode) CompactSoon()                                           { n.compacted.Add(1) }
+func (n *ownNode) Connections() []balsa.Connection                        { return *n.connected.Load() }
+
+func (n *ownNode) Transfer(_ context.Context, to balsa.NodeID) error {
+	n.passedTo.Store(uint64(to))
+	st := n.Status()
+	st.Leader = to
+	n.status.Store(&st)
+	return nil
+}
+
+func (n *ownNode) Close() error {
+	n.closed.Store(true)
+	return nil
+}
+
+func (n *ownNode) Err() error {
+	if n.closed.Load() {
+		return balsa.ErrClosed
+	}
+	return nil
+}
+
+// connect sets which members the node is connected with.
+func (n *ownNode) connect(to ...balsa.NodeID) {
+	var all []balsa.Connection
+	for _, id := range to {
+		all = append(all, balsa.Connection{ID: id, Connected: true})
+	}
+	n.connected.Store(&all)
+}
+
+// log sets how much was written to the log, and how large the last snapshot is.
+func (n *ownNode) log(written uint64, snapshot int64) {
+	st := n.Status()
+	st.LogWritten, st.SnapshotBytes = written, snapshot
+	n.status.Store(&st)
+}
+
+func (n *ownNode) set(leader balsa.NodeID, isLearner bool) {
+	n.status.Store(&balsa.Status{
+		ID: 1, Leader: leader, FirstIndex: 1, Members: []balsa.Member{{ID: 1, Learner: isLearner}, {ID: 2}, {ID: 3}},
+		Peers: []balsa.PeerStatus{{ID: 2, Active: true}, {ID: 3}},
+	})
+}
+
+func (n *ownNode) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	if n.fails != nil {
+		return balsa.Result[kv.Response]{}, n.fails
+	}
+	return balsa.Result[kv.Response]{}, n.st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}}))
+}
+
+// quotaTest is member 1 of several, which leads, with a quota of 100,000 bytes. Its clock is that of the synctest
+// bubble.
+type quotaTest struct {
+	*testing.T
+	*Member
+	n    *ownNode
+	said *bytes.Buffer
+}
+
+const testQuota = 100_000
+
+// inQuotaTest runs test while a QuotaMonitor runs.
+func inQuotaTest(t *testing.T, test func(q *quotaTest)) {
+	t.Helper()
+	inQuotaTestOf(t, func(*Member) {}, test)
+}
+
+// inQuotaTestOf lets prepare change the member first.
+func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		n := &ownNode{st: kv.New()}
+		n.set(1, false)
+		n.connect()
+		// The store has the level from its first command on, so no member is asked.
+		n.Propose(t.Context(), kv.Command{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace}, Off: true}})
+		said := &bytes.Buffer{}
+		m := &Member{
+			Config: Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, Node: n, Store: n.st,
+			View:   NewView(n),
+			Levels: NewLevels(), Quota: NewQuota(testQuota, math.MaxInt64), Timeout: patience,
+		}
+		prepare(m)
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { (&QuotaMonitor{Member: m}).Run(ctx) })
+		defer running.Wait()
+		defer stop()
+		test(&quotaTest{t, m, n, said})
+	})
+}
+
+// fill makes the store take so many percent of the quota, even if the quota forbids it.
+func (q *quotaTest) fill(percent int) {
+	for _, c := range []kv.Command{
+		{Put: &kv.PutRequest{Key: []byte("k"), Value: make([]byte, testQuota*percent/100-300)}},
+		{Compact: &kv.CompactRequest{Revision: q.revision() + 1}},
+	} {
+		q.n.Propose(q.Context(), c)
+	}
+}
+
+func (q *quotaTest) revision() int64 {
+	current, _ := q.Store.Revision()
+	return current
+}
+
+func (q *quotaTest) ask(member uint64, off, quota bool) {
+	q.Helper()
+	alarm := kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: member}, Off: off, Quota: quota}
+	if err := q.SetAlarm(q.Context(), alarm); err != nil {
+		q.Fatal(err)
+	}
+}
+
+// mustBe checks which members have alarms after some time.
+func (q *quotaTest) mustBe(after time.Duration, want ...uint64) {
+	q.Helper()
+	time.Sleep(after)
+	synctest.Wait()
+	var got []uint64
+	for _, a := range q.Store.Alarms() {
+		got = append(got, a.Member)
+	}
+	if !slices.Equal(got, want) {
+		q.Errorf("%v later there are alarms of members %v, want %v\n%s", after, got, want, q.said)
+	}
+}
+
+// TestQuotaAlarmEndsByItself: the alarm comes with the first write that does not fit, or when writes through other
+// members have made the store grow. It ends when there has been room for a while.
+func TestQuotaAlarmEndsByItself(t *testing.T) {
+	big := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota/10)}}
+	inQuotaTest(t, func(q *quotaTest) {
+		q.fill(95)
+		if err := q.CheckQuota(q.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}); err != nil {
+			q.Errorf("there is room, and a write is refused: %v", err)
+		}
+		q.mustBe(2 * QuotaEvery)
+		if err := q.CheckQuota(q.Context(), big); err != rpctypes.ErrGRPCNoSpace {
+			q.Errorf("what does not fit is answered with %v", err)
+		}
+		q.mustBe(0, 1)
+		if err := q.CheckQuota(q.Context(),
+			kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}}); err != nil {
+			q.Errorf("in a full store a delete is refused: %v", err)
+		}
+		q.mustBe(time.Hour, 1) // 95 % is no room
+		if q.n.st.Trim() {
+			q.Fatal("there is something to trim")
+		}
+		q.n.Propose(q.Context(), kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}})
+		q.n.Propose(q.Context(), kv.Command{Compact: &kv.CompactRequest{Revision: q.revision()}})
+		q.mustBe(recoveredFor-QuotaEvery, 1)
+		q.mustBe(3 * QuotaEvery)
+		if err := q.CheckQuota(q.Context(), big); err != nil {
+			q.Errorf("after the end of the alarm: %v", err)
+		}
+	})
+	inQuotaTest(t, func(q *quotaTest) {
+		q.fill(101)
+		q.mustBe(2*QuotaEvery, 1)
+		q.ask(1, true, false) // a person ends it, and the store is still full
+		q.mustBe(2*QuotaEvery, 1)
+	})
+}
+
+// TestAlarmByHandStays: an alarm that a person has raised stays however much room there is, also if the quota
+// raises it too.
+func TestAlarmByHandStays(t *testing.T) {
+	inQuotaTest(t, func(q *quotaTest) {
+		q.ask(1, false, false)
+		q.ask(9, false, false) // which is no member
+		q.ask(1, false, true)
+		q.mustBe(time.Hour, 1, 9)
+		if left := q.Store.QuotaAlarms(); len(left) > 0 {
+			q.Errorf("the quota still has alarms of %v", left)
+		}
+		put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
+		if err := q.CheckQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
+			q.Errorf("under an alarm a write is answered with %v", err)
+		}
+		q.ask(1, true, false)
+		q.ask(9, true, false)
+		q.mustBe(0)
+	})
+}
+
+// TestLeaderEndsAlarmsOfOthers: a member that is removed, or does not answer for long, does not hold up the
+// cluster for ever. A member that answers ends its alarm itself.
+func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
+	inQuotaTest(t, func(q *quotaTest) {
+		q.n.set(2, false)
+		q.ask(2, false, true) // is heard
+		q.ask(3, false, true) // is not
+		q.ask(9, false, true) // is no member
+		q.mustBe(time.Hour, 2, 3, 9)
+		q.n.set(1, false)
+		q.mustBe(2*QuotaEvery, 2, 3)
+		q.mustBe(silentFor-3*QuotaEvery, 2, 3)
+		q.n.set(2, false) // a new leader counts from the beginning
+		q.mustBe(2*QuotaEvery, 2, 3)
+		q.n.set(1, false)
+		q.mustBe(silentFor-2*QuotaEvery, 2, 3)
+		q.mustBe(4*QuotaEvery, 2)
+		q.mustBe(time.Hour, 2)
+	})
+}
+
+// TestQuotaWithoutAlarm: if the alarm cannot be raised, a member refuses writes by itself, and no client waits for
+// the next attempt.
+func TestQuotaWithoutAlarm(t *testing.T) {
+	inQuotaTest(t, func(q *quotaTest) {
+		q.fill(99)
+		q.n.fails = errors.New("no log today")
+		for range 100 {
+			began := time.Now()
+			put := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota)}}
+			if err := q.CheckQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(began) > 0 {
+				q.Fatalf("%v after %v", err, time.Since(began))
+			}
+		}
+		if n := strings.Count(q.said.String(), "could not be told"); n != 1 {
+			q.Errorf("it is said %d times that there is no alarm\n%s", n, q.said)
+		}
+		q.mustBe(0)
+	})
+}
+
+// TestQuotaWarnings: each warning is logged once, and again only after the store has fallen clearly below its
+// mark.
+func TestQuotaWarnings(t *testing.T) {
+	inQuotaTest(t, func(q *quotaTest) {
+		for _, step := range []struct{ percent, warnings int }{{79, 0}, {82, 1}, {79, 1}, {83, 1}, {92, 2}, {88, 2},
+			{93, 2}, {84, 2}, {91, 3}, {20, 3}, {95, 4}} {
+			q.fill(step.percent)
+			q.mustBe(3 * QuotaEvery)
+			if n := strings.Count(q.said.String(), "% of its quota"); n != step.warnings {
+				q.Errorf("at %d %% there have been %d warnings, want %d\n%s", step.percent, n, step.warnings, q.said)
+			}
+		}
+	})
+}
+
+// TestLearnersStopNobody: a learner raises no alarm, because it would stop all other members.
+func TestLearnersStopNobody(t *testing.T) {
+	inQuotaTest(t, func(q *quotaTest) {
+		q.n.set(2, true)
+		q.fill(150)
+		q.mustBe(time.Minute)
+		q.n.set(2, false)
+		q.mustBe(2*QuotaEvery, 1)
+		q.n.set(2, true)
+		q.mustBe(recoveredFor + 2*QuotaEvery)
+	})
+}
+
+func TestQuotaLimit(t *testing.T) {
+	for _, test := range []struct {
+		configured, memory, limit int64
+		refuses                   bool
+	}{
+		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
+			true}, {-1, 9 << 30, 9 << 30, false},
+	} {
+		q := NewQuota(test.configured, test.memory)
+		if q.Limit != test.limit || q.fits(math.MaxInt64) == test.refuses || !q.fits(500) {
+			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
+		}
+	}
+	if n := resources.MemoryBytes(); n < 64<<20 || n == math.MaxInt64 {
+		t.Errorf("this process may use %d bytes", n)
+	}
+}

@@ -1,0 +1,106 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// RequireLeader fails at once if the client wants a leader and this member knows of none.
+func (s *Member) RequireLeader(ctx context.Context) error {
+	if wantsLeader(ctx) && !s.View.HasLeader() {
+		return rpctypes.ErrGRPCNoLeader
+	}
+	return nil
+}
+
+// AwaitReadable waits until this member may answer a read. A serializable read waits only after a start: see
+// AwaitCaughtUp. Any other waits until this member has all that was written before the read.
+func (s *Member) AwaitReadable(ctx context.Context, serializable bool) error {
+	if err := s.RequireLeader(ctx); err != nil {
+		return err
+	}
+	if serializable {
+		return s.AwaitCaughtUp(ctx)
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		s.Metrics.ReadFailed(err)
+		return etcdapi.ReadError(ctx, err)
+	}
+	recordReadIndex(ctx)
+	return nil
+}
+
+// recordReadIndex notes that a read needs no other member any more: see WaitedFor.
+func recordReadIndex(ctx context.Context) {
+	if c, ok := ctx.(*CallContext); ok {
+		c.ReadIndexTook = time.Since(c.Began)
+	}
+}
+
+// A member that has just started may have less than it served before, until it has caught up with the cluster
+// once. Answers from its own state wait for that.
+
+// LastWait: if a client has less time than this left, another member could not answer it in time, either.
+const LastWait = 2 * time.Second
+
+// StatusWait is how long after its start a member's status waits for it to catch up. The balsa commands wait
+// longer than that for an answer, so they still hear of a member that finds no leader.
+const StatusWait = 4 * time.Second
+
+// AwaitStart waits, for StatusWait after the start, until this member has all that it ever served. Clients take
+// the revision in its status for the newest one, and would see it go back.
+func (s *Member) AwaitStart(ctx context.Context) error {
+	left := time.Until(s.Metrics.Start.Add(StatusWait))
+	if left <= 0 || s.Node.Behind() == nil {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, left)
+	defer cancel()
+	_, _ = s.Node.Read(waiting, balsa.Monotonic) // if this fails, the status gives the reason
+	if ctx.Err() != nil {
+		return etcdapi.ContextError(ctx)
+	}
+	return nil
+}
+
+// AwaitCaughtUp waits until this member has all that it ever served. If that takes too long, the error gives the
+// reason before the client's time ends. Otherwise the client's user would read only "context deadline exceeded".
+func (s *Member) AwaitCaughtUp(ctx context.Context) error {
+	if s.Node.Behind() == nil {
+		return nil
+	}
+	patience, code := s.catchUpTimeout(ctx)
+	waiting, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_, err := s.Node.Read(waiting, balsa.Monotonic)
+	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
+		return etcdapi.ReadError(ctx, err)
+	}
+	if why := s.Node.Behind(); err != nil && why != nil { // otherwise it has caught up at the last moment
+		return status.Error(code, why.Error())
+	}
+	return nil
+}
+
+// catchUpTimeout is how long a client waits for this member to catch up, and the code of the error after that. Clients
+// of etcd repeat a read upon Unavailable, each time at the next endpoint. So they get that code while half of
+// their time is left. When little is left, they get a code that makes them show the error.
+func (s *Member) catchUpTimeout(ctx context.Context) (time.Duration, codes.Code) {
+	left := s.Timeout
+	if end, ok := ctx.Deadline(); ok {
+		left = min(left, time.Until(end))
+	}
+	if left < LastWait {
+		return left * 3 / 4, codes.FailedPrecondition
+	}
+	return left / 2, codes.Unavailable
+}

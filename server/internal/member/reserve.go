@@ -1,0 +1,101 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Reserve reserves the memory for the response to an operation and for its encoding, and takes the client's share of
+// unread responses. It waits briefly for both. The caller calls done at the end.
+func (s *Member) Reserve(ctx context.Context, op kv.Op) (done func(), err error) {
+	built, encoded := s.Store.Measure(ctx, op, max(s.Budget.Room(), ranges.PageBytes))
+	return s.ReserveResponse(ctx, built, encoded)
+}
+
+// ReserveResponse is reserve for a response whose sizes are known.
+func (s *Member) ReserveResponse(ctx context.Context, built, encoded int64) (done func(), err error) {
+	if built+encoded <= ranges.SmallResponseBytes {
+		return NothingHeld, nil
+	}
+	done = NothingHeld
+	if encoded > ranges.PageBytes {
+		encoded *= gateway.EncodedCopies(ctx)
+		if built+encoded <= s.Budget.Room() { // otherwise waiting for the client would only delay the rejection
+			client := s.Clients.ResponseOwner(ctx)
+			if err := s.acquireResponseBytes(ctx, client, encoded); err != nil {
+				return nil, err
+			}
+			done = func() { client.Held[clientlimit.ResponseBytes].Add(-encoded) }
+		}
+	}
+	if err := memory.Of(ctx).Reserve(ctx, built+encoded); err != nil {
+		done()
+		return nil, etcdapi.ClientError(err)
+	}
+	return done, nil
+}
+
+// ResponseDropped is the client's error for a write whose response has outgrown its reservation. Any error but a
+// timeout would promise that the write had no effect.
+func (s *Member) ResponseDropped(ctx context.Context, cause error) error {
+	if etcdapi.IsShortOfMemory(cause) {
+		s.Budget.Rejected[membudget.RejectedResponse].Add(1)
+		s.setReason(ctx, fmt.Sprintf("the write was applied, but its response exceeded the memory limit: %v", cause))
+		s.dropLog.Log(s.Config.Logger.Warn, "dropped the response to an applied write", "error", cause,
+			"advice", "return fewer keys from writes, or raise --memory")
+	}
+	return rpctypes.ErrGRPCTimeout
+}
+
+func (s *Member) CountKeys(r kv.RangeRequest) (int64, error) {
+	r.CountOnly, r.Limit = true, 0
+	counted, err := s.Store.Range(r)
+	s.Metrics.PagedRanges.Add(-1) // the store has counted a range that no client has asked for
+	return counted.Count, err
+}
+
+func NothingHeld() {}
+
+// A client that asks for much and reads slowly fills the memory for answers: see budget. So what is on its way to one
+// client is bounded, too. Its part is taken and given back together with that of the budget.
+
+// ResponseBytesMax is how many bytes of answers may be under way to a client.
+func (s *Member) ResponseBytesMax() int64 {
+	if limit := s.Clients.Limits[clientlimit.ResponseBytes]; limit != 0 {
+		return limit
+	}
+	return s.Budget.Room() / 2
+}
+
+// acquireResponseBytes takes a client's part for an answer of so many bytes. It waits for a moment until the client has
+// read other answers. There is room for an answer of any size if it is the only one.
+func (s *Member) acquireResponseBytes(ctx context.Context, c *clientlimit.Client, bytes int64) error {
+	began := time.Now()
+	for {
+		held, limit := c.Held[clientlimit.ResponseBytes].Load(), s.ResponseBytesMax()
+		if held == 0 || limit < 0 || held+bytes <= limit {
+			if c.Held[clientlimit.ResponseBytes].CompareAndSwap(held, held+bytes) {
+				return nil
+			}
+			continue
+		}
+		if time.Since(began) >= memory.Wait {
+			return s.Clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
+		}
+		select {
+		case <-time.After(memory.Retry):
+		case <-ctx.Done():
+			return etcdapi.ContextError(ctx)
+		}
+	}
+}

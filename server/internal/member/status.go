@@ -1,0 +1,66 @@
+package member
+
+import (
+	"context"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+// StateService tells other members how this one is.
+func StateService(m *Member) *grpc.ServiceDesc {
+	const name = "balsa.State"
+	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(name, "Own", func(context.Context, *emptypb.Empty) (*usagepb.MemberState, error) {
+			return m.LocalState(), nil
+		}),
+	}}
+}
+
+func (s *Member) LocalState() *usagepb.MemberState {
+	now := s.state()
+	n := now.node
+	own := &usagepb.MemberState{
+		Version: s.Config.Version, Leader: uint64(n.Leader), Term: uint64(n.Term),
+		Last: uint64(n.LastIndex), Durable: uint64(n.DurableIndex),
+		Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
+		LogBytes: n.LogBytes, StoreBytes: int64(now.size), Keys: int64(now.counts.Keys),
+		Revision: now.revision, Compacted: now.compacted,
+		Troubles: s.problems(n), Took: s.Metrics.Latencies(),
+	}
+	if !s.Quota.unlimited {
+		own.QuotaBytes = s.Quota.Limit
+	}
+	if n.MembersPending != "" {
+		own.Pending = s.named(n.MembersPending)
+	}
+	if r := s.Quota.Disk.Status(); r.Known {
+		own.DiskFreeBytes, own.DiskBytes = r.Free, r.Total
+	}
+	return own
+}
+
+// UnsafeOf is Status.Unsafe for operators, who know the server's settings and not the library's.
+func UnsafeOf(n balsa.Status) string {
+	return strings.Replace(n.Unsafe, "TLS.OrClear is set", "--listen-peer-urls has http://", 1)
+}
+
+// problems says what is wrong with this member.
+func (s *Member) problems(n balsa.Status) (all []string) {
+	for _, text := range []string{n.Stopped, n.Disk, n.Lag, UnsafeOf(n)} {
+		if text != "" {
+			all = append(all, text)
+		}
+	}
+	if err := s.Node.Behind(); err != nil {
+		all = append(all, err.Error())
+	}
+	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
+		all = append(all, r.String())
+	}
+	return all
+}

@@ -1,0 +1,107 @@
+package member
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+)
+
+// streams are the calls that last. They end when this member stops. Those whose clients want a leader also end
+// when this member has known none for long: otherwise the client would wait here while other members serve.
+type streams struct {
+	Mu   sync.Mutex
+	Open map[*openStream]struct{}
+	over error // not nil if this member has stopped
+}
+
+// openStream is a call that lasts and has not ended.
+type openStream struct {
+	wantsLeader bool
+	end         context.CancelCauseFunc
+}
+
+func newStreams() *streams { return &streams{Open: map[*openStream]struct{}{}} }
+
+// BeginStream returns the context of a call that lasts. Its cause is the error with which the call ends. The caller
+// calls done at the end.
+func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(), err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	o := &openStream{wantsLeader: wantsLeader(ctx), end: end}
+	s.Streams.Mu.Lock()
+	defer s.Streams.Mu.Unlock()
+	if s.Streams.over != nil {
+		end(s.Streams.over)
+		return nil, nil, s.Streams.over
+	}
+	s.Streams.Open[o] = struct{}{}
+	return ctx, func() {
+		s.Streams.Mu.Lock()
+		defer s.Streams.Mu.Unlock()
+		delete(s.Streams.Open, o)
+		end(nil)
+	}, nil
+}
+
+// End ends all calls that last, and refuses new ones. With leaderless it ends only those that want a leader, and
+// new ones may come.
+func (s *streams) End(why error, leaderless bool) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if !leaderless {
+		s.over = why
+	}
+	for o := range s.Open {
+		if o.wantsLeader || !leaderless {
+			o.end(why)
+		}
+	}
+}
+
+func wantsLeader(ctx context.Context) bool {
+	wanted := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
+	return len(wanted) > 0 && wanted[0] == rpctypes.MetadataHasLeader
+}
+
+// leaderlessMax is for how many election timeouts a member may know of no leader before it ends calls that want
+// one. It costs a client more to begin them at another member than an election takes.
+const leaderlessMax = 3
+
+// followLeader ends calls that want a leader when there is none.
+func (s *Member) followLeader(ctx context.Context) {
+	ticker := time.NewTicker(s.Config.ElectionTimeout)
+	defer ticker.Stop()
+	for missing := 0; ; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if missing++; s.View.HasLeader() {
+			missing = 0
+		}
+		if missing >= leaderlessMax {
+			s.Streams.End(rpctypes.ErrGRPCNoLeader, true)
+		}
+	}
+}
+
+// followStore tells the watches when the store has changed.
+func (s *Member) followStore(ctx context.Context) {
+	changed := make(chan struct{}, 1)
+	s.Store.Notify(changed)
+	second := time.NewTicker(time.Second)
+	defer second.Stop()
+	for s.WatchMemory.Sample(); ; {
+		s.Watches.Advance()
+		select {
+		case <-changed:
+		case <-second.C:
+			s.WatchMemory.Sample()
+		case <-ctx.Done():
+			return
+		}
+	}
+}

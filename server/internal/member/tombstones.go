@@ -1,0 +1,62 @@
+package member
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// A store in memory grows by a tombstone for each key that is deleted, on every member and again after a restart. So a
+// delete that is too large for the members would end the cluster. A store on disk writes its tombstones in parts.
+
+const (
+	// ManyKeys is how many keys a command may delete without a charge.
+	ManyKeys = 10_000
+	// tombstoneBytes is how much memory a deleted key takes more than before.
+	tombstoneBytes = 250
+)
+
+// chargeTombstones charges the call for the keys that a write deletes.
+func (s *Member) chargeTombstones(ctx context.Context, op kv.Op) error {
+	if s.Config.OnDisk {
+		return nil
+	}
+	keys, err := s.deletedKeys(op)
+	if err != nil || keys <= ManyKeys {
+		return etcdapi.ClientError(err)
+	}
+	// Ranges of a transaction may overlap, and a key is deleted once.
+	keys = min(keys, int64(s.Store.Counts().Keys))
+	if err = memory.Of(ctx).Await(ctx, keys*tombstoneBytes); !etcdapi.IsShortOfMemory(err) {
+		return etcdapi.ClientError(err)
+	}
+	s.Budget.Rejected[membudget.RejectedWrite].Add(1)
+	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: to delete %d keys at once, %v: nothing was "+
+		"deleted, delete the range in parts, or raise --memory", keys, err)
+}
+
+// deletedKeys is how many keys the ranges of an operation delete at most, as the store is now.
+func (s *Member) deletedKeys(op kv.Op) (int64, error) {
+	if d := op.DeleteRange; d != nil && len(d.RangeEnd) > 0 {
+		return s.CountKeys(kv.RangeRequest{Key: d.Key, RangeEnd: d.RangeEnd})
+	}
+	if op.Txn == nil {
+		return 0, nil
+	}
+	var branches [2]int64
+	for i, ops := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range ops {
+			keys, err := s.deletedKeys(op)
+			if err != nil {
+				return 0, err
+			}
+			branches[i] += keys
+		}
+	}
+	return max(branches[0], branches[1]), nil
+}

@@ -1,0 +1,79 @@
+package member
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// ViewAgeMax is how old the term and the leader in a response header may be. To ask the node takes a lock, which
+// every hundred thousandth request can afford, but not every one.
+const ViewAgeMax = 10 * time.Millisecond
+
+// view is the part of the node's status that every request needs.
+type view struct {
+	node              raftnode.Node
+	clusterID, SelfID uint64
+	start             time.Time
+	asked             atomic.Int64 // when the node was last asked, since start
+	Term, Leader      atomic.Uint64
+	isLearner         atomic.Bool // as clients see this member: see roster
+	refreshing        atomic.Bool
+}
+
+func NewView(n raftnode.Node) *view {
+	s := n.Status()
+	v := &view{node: n, clusterID: s.Cluster, SelfID: uint64(s.ID), start: time.Now()}
+	v.Update()
+	return v
+}
+
+// Refresh asks the node again if the view is old, or if it has no leader. Otherwise the first response after an
+// election could carry an older term. While one caller asks, the others use what is there.
+func (v *view) Refresh() {
+	if v.Leader.Load() == 0 {
+		v.Update()
+		return
+	}
+	now := int64(time.Since(v.start))
+	if now-v.asked.Load() < int64(ViewAgeMax) || !v.refreshing.CompareAndSwap(false, true) {
+		return
+	}
+	v.Update()
+	v.refreshing.Store(false)
+}
+
+func (v *view) Update() {
+	s := v.node.Status()
+	// Two callers may ask at once. The term that clients see must not fall.
+	term := v.Term.Load()
+	for uint64(s.Term) > term && !v.Term.CompareAndSwap(term, uint64(s.Term)) {
+		term = v.Term.Load()
+	}
+	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && IsLearner(m) }))
+	v.Leader.Store(uint64(s.Leader))
+	v.asked.Store(int64(time.Since(v.start)))
+}
+
+// HasLeader reports whether this member knows of a leader.
+func (v *view) HasLeader() bool {
+	v.Refresh()
+	return v.Leader.Load() != 0
+}
+
+// Learner reports whether this member is a learner.
+func (v *view) Learner() bool {
+	v.Refresh()
+	return v.isLearner.Load()
+}
+
+// FillHeader writes a response's header. Services that report no revision pass 0.
+func (v *view) FillHeader(h *pb.ResponseHeader, revision int64) *pb.ResponseHeader {
+	v.Refresh()
+	h.ClusterId, h.MemberId, h.Revision, h.RaftTerm = v.clusterID, v.SelfID, revision, v.Term.Load()
+	return h
+}

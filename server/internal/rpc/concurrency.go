@@ -1,0 +1,177 @@
+package rpc
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/concurrency"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/watch"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// queues is what the services Lock and Election share. It gives etcd's recipe (package concurrency) access to the
+// cluster from inside this member.
+type queues struct {
+	*KVService
+	leases *LeaseService
+}
+
+var _ concurrency.Cluster = (*queues)(nil)
+
+func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
+	memory.Of(ctx).Keep(0) // what the call has read before is garbage, and the wait may last for hours
+	bytes, waits := membudget.WatchStreamBytes+membudget.WatcherCost(r.Key, r.RangeEnd),
+		membudget.Stall{WatchMemory: q.WatchMemory}
+	if err := q.WatchMemory.AddWatcher(bytes); err != nil {
+		return err
+	}
+	defer q.WatchMemory.RemoveWatcher(bytes)
+	stream := q.Watches.NewStream(q.Config.MaxRequestBytes)
+	defer stream.Close()
+	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
+		return err
+	}
+	for {
+		next, ok, again, err := waits.Next(stream)
+		for ; ok; next, ok, again, err = waits.Next(stream) {
+			if next.Compacted != 0 {
+				return concurrency.ErrCompacted
+			}
+			response, err := q.watchResponse(&next)
+			if err == nil {
+				err = q.AuthorizeOperation(ctx, r) // after the read: see kv.Store.Auth
+			}
+			if err != nil || !visit(response) {
+				return err
+			}
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-again:
+		case <-stream.Wake():
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
+	events := make([]byte, 0, r.Bytes)
+	for _, e := range r.Events {
+		events = e.AppendField(events, false)
+	}
+	response := &pb.WatchResponse{}
+	if err := proto.Unmarshal(events, response); err != nil {
+		return nil, err
+	}
+	response.Header = q.View.FillHeader(&pb.ResponseHeader{}, r.Revision)
+	return response, nil
+}
+
+// queueTTL is the time to live, in seconds, of a lease for a request that names none. It is etcd's.
+const queueTTL = 60
+
+// lease returns the lease of a request. If the request names none, it grants one for a key in [key, end).
+func (q *queues) lease(ctx context.Context, id int64, key, end []byte) (int64, error) {
+	if id != 0 {
+		return id, nil
+	}
+	if err := q.mayReadWrite(ctx, key, end); err != nil {
+		return 0, err
+	}
+	r, err := q.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: queueTTL})
+	return r.GetID(), err
+}
+
+// enter puts a key into a queue. If the client goes away meanwhile, the key leaves the queue.
+func (q *queues) enter(
+	ctx context.Context, queue *concurrency.Queue, lease int64, value []byte,
+) (*concurrency.Place, error) {
+	prefix, end := queue.Keys()
+	lease, err := q.lease(ctx, lease, prefix, end)
+	if err != nil {
+		return nil, err
+	}
+	place, err := queue.Join(context.WithoutCancel(ctx), lease, value)
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil && !place.Found {
+		queue.Leave(context.WithoutCancel(ctx), place) // if this fails, the key goes with its lease
+		return nil, context.Cause(ctx)
+	}
+	return place, nil
+}
+
+// queueError is the error with which a call ends. Whatever has gone wrong in the cluster, clients of etcd get its
+// text with the code Unknown. Errors of the call itself are as for any other service.
+func queueError(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		if _, ours := status.FromError(context.Cause(ctx)); ours { // this member has ended it
+			return context.Cause(ctx)
+		}
+		return etcdapi.ContextError(ctx)
+	}
+	if etcdapi.IsMemoryError(err) {
+		return err
+	}
+	return status.Error(codes.Unknown, rpctypes.ErrorDesc(err))
+}
+
+// queueMethod describes a method that uses a queue.
+func queueMethod[Request, Response any](
+	s *queues, service, name string, handle func(context.Context, *Request) (*Response, error),
+) grpc.MethodDesc {
+	return etcdapi.UnaryMethod(service, name, func(ctx context.Context, r *Request) (*Response, error) {
+		return inQueue(ctx, s, r, handle)
+	})
+}
+
+func inQueue[Request, Response any](
+	ctx context.Context, s *queues, r *Request, handle func(context.Context, *Request) (*Response, error),
+) (*Response, error) {
+	ctx, done, err := s.beginWait(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	s.noteQueueKey(ctx, r)
+	response, err := handle(ctx, r)
+	return response, queueError(ctx, err)
+}
+
+func queueHeader(h *pb.ResponseHeader) *concurrencypb.ResponseHeader {
+	return &concurrencypb.ResponseHeader{
+		ClusterId: h.GetClusterId(), MemberId: h.GetMemberId(), Revision: h.GetRevision(), RaftTerm: h.GetRaftTerm(),
+	}
+}
+
+func queueKeyValue(kv *mvccpb.KeyValue) *concurrencypb.KeyValue {
+	return &concurrencypb.KeyValue{
+		Key: kv.Key, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version,
+		Value: kv.Value, Lease: kv.Lease,
+	}
+}
+
+// beginWait is begin for a call that reads and watches by turns, as those of locks and elections do. Its context has an
+// account of its own, which queues.Watch empties, while the request stays charged to the call's.
+func (s *queues) beginWait(ctx context.Context) (_ context.Context, done func(), err error) {
+	account := &memory.Account{}
+	account.Open(&s.Budget.Budget)
+	ctx, end, err := s.BeginStream(memory.With(ctx, account))
+	return ctx, func() { end(); account.Close() }, err
+}

@@ -1,0 +1,203 @@
+package rpc
+
+import (
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
+)
+
+// admit returns the error for a call that this member must not answer, or nil. Each handler runs after it. The
+// request is nil for calls that last.
+func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any) error {
+	if !m.ServedByLearner(request) && s.View.Learner() {
+		return rpctypes.ErrGRPCNotSupportedForLearner
+	}
+	switch m.Needs {
+	case rpcinfo.NeedsLocalView, rpcinfo.NeedsQuorum:
+		return s.RequireLeader(ctx)
+	case rpcinfo.NeedsLeadership:
+		if err := s.RequireLeader(ctx); err != nil {
+			return err
+		}
+		if st := s.Node.Status(); st.Leader != st.ID {
+			return rpctypes.ErrGRPCNotLeader
+		}
+	case rpcinfo.NeedsCatchUp:
+		return s.AwaitReadable(ctx, true)
+	}
+	return nil // nothing, or the handler goes on
+}
+
+// checkUnreadBytes returns the error for a read of a client that has too much to read already.
+func (s *Interceptor) checkUnreadBytes(ctx context.Context, c *clientlimit.Client, request any) error {
+	if rpcinfo.OverHTTP(ctx) {
+		c = s.Clients.ResponseOwner(ctx)
+	}
+	limit := s.ResponseBytesMax()
+	if limit >= 0 && c.Held[clientlimit.ResponseBytes].Load()-s.extraUnreadBytes(request) > limit {
+		return s.Clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
+	}
+	return nil
+}
+
+// extraUnreadBytes is how much more a client may have to read when it asks for little. One large answer can take all
+// the room that there is, and must not keep its client from small reads. Values of single keys can be large as well, so
+// a client that leaves many of them unread is refused in the end.
+func (s *Interceptor) extraUnreadBytes(request any) int64 {
+	r, ok := request.(*pb.RangeRequest)
+	switch {
+	case !ok:
+		return 0
+	case r.CountOnly:
+		return math.MaxInt64
+	case len(r.RangeEnd) == 0:
+		return s.Budget.Room()
+	}
+	return 0
+}
+
+// beginCall counts a call of a client, or returns why it is refused. If err says so already, it stays. The request is
+// nil for calls that last. The caller calls EndCall when the call has ended.
+func (s *Interceptor) beginCall(
+	ctx context.Context, method string, request any, err error,
+) (*clientlimit.Client, error) {
+	if err != nil || strings.HasPrefix(method, "/grpc.health.") {
+		return nil, err
+	}
+	if err := listener.ConnOf(ctx).Rejection(); err != nil {
+		return nil, err
+	}
+	c := s.Clients.Enter(ctx)
+	if err = s.Clients.CheckCall(c); err == nil && rpcinfo.LargeReads[method] {
+		err = s.checkUnreadBytes(ctx, c, request)
+	}
+	if err != nil {
+		clientlimit.EndCall(c)
+		return nil, err
+	}
+	return c, nil
+}
+
+// Interceptor runs around every handler: admission, authorization, client limits, metrics and the audit log.
+type Interceptor struct{ *member.Member }
+
+// interceptUnary runs around the handler of every method that answers once.
+func (s *Interceptor) interceptUnary(
+	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
+	defer listener.ConnOf(ctx).Use().Unuse()
+	of := ctx.(*member.CallContext)
+	ctx, of.Began, of.Term = of.Context, time.Now(), s.View.Term.Load()
+	counted, err := s.Metrics.Calls.CallStarted(info.FullMethod), of.Rejected
+	var response any
+	if err == nil {
+		err = s.admit(of, counted.Method, request)
+	}
+	rights := s.Store.Auth()
+	if err == nil {
+		of.Identity, err = s.Authorize(ctx, counted.Method, request, nil)
+	}
+	client, err := s.beginCall(of, info.FullMethod, request, err)
+	defer clientlimit.EndCall(client)
+	if err == nil {
+		client.CountUnsent(of.Memory)
+		response, err = handle(of, request)
+		err = s.Budget.ClientError(err)
+	}
+	if err == nil {
+		if err = s.Reauthorize(ctx, counted.Method, request, rights, nil); err != nil {
+			of.Encoded.Free()
+			response, of.Encoded = nil, nil
+		}
+	}
+	if of.Encoded != nil {
+		response = of.Encoded
+	}
+	var encoded *grpcmem.Encoded
+	if err == nil {
+		encoded, err = s.encodeResponse(of, counted.Method, request, response)
+	}
+	s.Ended(&rpcinfo.Call{Ctx: of, Method: info.FullMethod, Request: request, Response: response,
+		Took: time.Since(of.Began), Err: err}, counted)
+	return encoded, err
+}
+
+// interceptStream runs around the handler of every call that lasts.
+func (s *Interceptor) interceptStream(
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
+) error {
+	metered := grpcmem.Of(stream.Context())
+	if !metered.Enter(stream) {
+		return rpctypes.ErrGRPCCanceled
+	}
+	defer metered.Leave()
+	defer listener.ConnOf(stream.Context()).Use().Unuse()
+	stream = &meteredStream{stream, s, metered}
+	counted, began := s.Metrics.Calls.CallStarted(info.FullMethod), time.Now()
+	var err error
+	if counted != nil {
+		stream = s.Metrics.Calls.CountStream(stream, counted)
+		stream = s.newUserStream(stream, counted.Method)
+		err = s.admit(stream.Context(), counted.Method, nil)
+	}
+	stream = s.Config.Audit.WrapStream(stream, info.FullMethod)
+	client, err := s.beginCall(stream.Context(), info.FullMethod, nil, err)
+	defer clientlimit.EndCall(client)
+	if err == nil {
+		client.CountUnsent(metered)
+		err = s.Budget.ClientError(handle(srv, stream))
+	}
+	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod, Took: time.Since(began), Err: err}, counted)
+	return err
+}
+
+// Ended is called at the end of each call, by the call's own goroutine, before the client has the answer.
+func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
+	s.Metrics.Calls.CallEnded(c, counted)
+	s.RecentKeys.Count(c)
+	s.Config.Audit.CallEnded(c)
+	if s.SlowLog.IsSlow(c) {
+		s.SlowLog.Record(c, s.WaitedFor(c))
+	}
+}
+
+// tap sees the header of each call before its request is read.
+func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
+	if err := s.Budget.Admit(call.FullMethodName); err != nil {
+		return ctx, err
+	}
+	metered, err := grpcmem.ConnOf(ctx).Begin(ctx, call, rpcinfo.Classes[call.FullMethodName])
+	if err != nil {
+		return ctx, s.Budget.ClientErrorAs(membudget.RejectedRequest, err)
+	}
+	return s.Metrics.Calls.Tap(metered, call)
+}
+
+// WaitedFor says what a slow call spent most of its time on.
+func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
+	ctx, ok := c.Ctx.(*member.CallContext)
+	if !ok {
+		return ""
+	}
+	s.View.Refresh()
+	switch {
+	case s.View.Leader.Load() == 0 || s.View.Term.Load() != ctx.Term:
+		return "a leader"
+	case ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2:
+		return "this member"
+	}
+	return "the cluster"
+}

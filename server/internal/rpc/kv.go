@@ -1,0 +1,141 @@
+package rpc
+
+import (
+	"context"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/requests"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// KVService is etcdserverpb.KV. Its methods run once for each request, so they allocate each response as one
+// block.
+type KVService struct {
+	pb.UnimplementedKVServer
+	*member.Member
+}
+
+func (s *KVService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	request := requests.Range(r)
+	if err := request.Check(); err != nil {
+		return nil, etcdapi.StoreError(err)
+	}
+	if err := s.AwaitReadable(ctx, r.Serializable); err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	if c, ok := ctx.(*member.CallContext); ok && ranges.InKeyOrder(&request) {
+		response, err := s.rangeInOrder(c, request)
+		s.Metrics.ObserveRange(began, err)
+		return response, err
+	}
+	got, done, err := s.rangeWhole(ctx, request)
+	s.Metrics.ObserveRange(began, err)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	block := &struct {
+		response pb.RangeResponse
+		header   pb.ResponseHeader
+	}{}
+	etcdapi.FillRange(&block.response, &got)
+	block.response.Header = s.View.FillHeader(&block.header, got.Revision)
+	return &block.response, nil
+}
+
+func (s *KVService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
+	got, err := s.Propose(ctx, r, kv.Command{Put: requests.Put(r)})
+	if err != nil {
+		return nil, err
+	}
+	block := &struct {
+		response pb.PutResponse
+		header   pb.ResponseHeader
+	}{}
+	block.response.PrevKv = etcdapi.KeyValue(got.Put.PrevKV)
+	block.response.Header = s.View.FillHeader(&block.header, got.Put.Revision)
+	return &block.response, nil
+}
+
+func (s *KVService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
+	got, err := s.Propose(ctx, r, kv.Command{DeleteRange: requests.DeleteRange(r)})
+	if err != nil {
+		return nil, err
+	}
+	d := got.DeleteRange
+	return &pb.DeleteRangeResponse{
+		Header:  s.View.FillHeader(&pb.ResponseHeader{}, d.Revision),
+		Deleted: d.Deleted, PrevKvs: etcdapi.KeyValues(d.PrevKVs),
+	}, nil
+}
+
+func (s *KVService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	got, err := s.runTxn(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	block := &struct {
+		response pb.TxnResponse
+		header   pb.ResponseHeader
+	}{}
+	etcdapi.FillTxn(&block.response, got)
+	block.response.Header = s.View.FillHeader(&block.header, got.Revision)
+	return &block.response, nil
+}
+
+// runTxn sends a transaction through the log, unless it only reads.
+func (s *KVService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnResponse, error) {
+	request := requests.Txn(r)
+	if !request.ReadOnly() {
+		got, err := s.Propose(ctx, r, kv.Command{Txn: request})
+		if err != nil {
+			return nil, err
+		}
+		return got.Txn, nil
+	}
+	if err := request.Check(s.TxnLimits()); err != nil {
+		return nil, etcdapi.StoreError(err)
+	}
+	if err := s.AwaitReadable(ctx, serializable(r)); err != nil {
+		return nil, err
+	}
+	done, err := s.Reserve(ctx, kv.Op{Txn: request})
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	got, err := s.Store.ReadTxnContext(ctx, *request)
+	if err != nil {
+		return nil, etcdapi.ClientError(err)
+	}
+	return &got, nil
+}
+
+// serializable reports whether a transaction that only reads may be answered from this member's own state. It may
+// if it has reads, and all of them ask for that.
+func serializable(r *pb.TxnRequest) bool {
+	reads := 0
+	for _, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
+		for _, op := range branch {
+			if !op.GetRequestRange().GetSerializable() {
+				return false
+			}
+			reads++
+		}
+	}
+	return reads > 0
+}
+
+// Compact ignores Physical, because memory is freed anyway: see trimStore.
+func (s *KVService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	got, err := s.Propose(ctx, r, kv.Command{Compact: &kv.CompactRequest{Revision: r.Revision}})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.CompactionResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, got.Compact.Revision)}, nil
+}

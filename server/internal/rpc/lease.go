@@ -1,0 +1,149 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// LeaseService is etcdserverpb.Lease for clients.
+type LeaseService struct {
+	pb.UnimplementedLeaseServer
+	*member.Member
+}
+
+// LeaseGrant makes a lease. As in etcd, a time to live that is too short to survive an election is made longer,
+// and the client is told.
+func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+	request := kv.LeaseGrantRequest{ID: r.ID, TTL: max(r.TTL, s.ttlMin())}
+	for {
+		if r.ID == 0 {
+			request.ID = 1 + rand.Int64N(math.MaxInt64)
+		}
+		got, err := s.Propose(ctx, r, kv.Command{LeaseGrant: &request})
+		if r.ID == 0 && errors.Is(err, rpctypes.ErrGRPCLeaseExist) {
+			continue // the id that was drawn is taken
+		}
+		if err != nil {
+			return nil, err
+		}
+		return &pb.LeaseGrantResponse{
+			Header: s.View.FillHeader(&pb.ResponseHeader{}, got.LeaseGrant.Revision), ID: request.ID, TTL: request.TTL,
+		}, nil
+	}
+}
+
+// ttlMin is etcd's shortest time to live, in seconds: one and a half election timeouts.
+func (s *LeaseService) ttlMin() int64 {
+	ticks := int64(s.Config.ElectionTimeout / s.Config.HeartbeatInterval)
+	return int64(math.Ceil((time.Duration(3*ticks/2) * s.Config.HeartbeatInterval).Seconds()))
+}
+
+// LeaseRevoke ends a lease, and deletes its keys.
+func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
+	if err := s.noteLeaseKeys(ctx, r.ID); err != nil {
+		return nil, err
+	}
+	got, err := s.Propose(ctx, r, kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: r.ID}})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.LeaseRevokeResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, got.LeaseRevoke.Revision)}, nil
+}
+
+// LeaseKeepAlive renews leases. A lease that is gone is answered with a time to live of 0.
+func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+	return keepAliveOn(s.Member, stream, s.RenewFor)
+}
+
+// LeaseTimeToLive says how much time is left of a lease, and which keys are attached to it. The time is -1 if the
+// lease is gone.
+func (s *LeaseService) LeaseTimeToLive(
+	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
+) (*pb.LeaseTimeToLiveResponse, error) {
+	response, err := s.TimeToLive(ctx, r.ID)
+	if err == nil && r.Keys && response.TTL >= 0 {
+		// The keys come from this member's store. From the leader, they would arrive before they could be charged.
+		if err = s.AwaitReadable(ctx, false); err == nil {
+			response, err = s.WithKeys(memory.Of(ctx), response)
+		}
+	}
+	if err == nil {
+		err = s.AuthorizeKeys(ctx, response.Keys)
+	}
+	if err != nil {
+		return nil, err
+	}
+	revision, _ := s.Store.Revision()
+	response.Header = s.View.FillHeader(&pb.ResponseHeader{}, revision)
+	return response, nil
+}
+
+// leaseStatusBytes is what a lease takes in the list of all.
+const leaseStatusBytes = 80
+
+// LeaseLeases lists the leases that this member knows of, in the order in which they were granted.
+func (s *LeaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
+	revision, _ := s.Store.Revision()
+	response := &pb.LeaseLeasesResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, revision)}
+	for last := uint64(0); ; {
+		some := s.Store.LeasesAfter(last, member.LeasesPerRead)
+		if err := memory.Of(ctx).Await(ctx, int64(len(some))*leaseStatusBytes); err != nil {
+			return nil, err
+		}
+		for _, l := range some {
+			response.Leases = append(response.Leases, &pb.LeaseStatus{ID: l.ID})
+			last = l.Grant
+		}
+		if len(some) < member.LeasesPerRead {
+			return response, nil
+		}
+	}
+}
+
+// peerLeaseService is etcdserverpb.Lease for other members. They pass their clients' renewals on to the member that
+// keeps the leases. A peerLeaseService itself passes nothing on: for a moment, two members may each take the other
+// one for the leader.
+type peerLeaseService struct {
+	pb.UnimplementedLeaseServer
+	*member.Member
+}
+
+// LeaseKeepAlive answers with TTLNotYet if the other member has to ask again.
+func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
+	if !member.HasAuthOff(stream.Context()) {
+		return keepAliveOn(s.Member, stream, s.RenewLocally)
+	}
+	return keepAliveOn(s.Member, stream, func(ctx context.Context, ids []int64) ([]int64, error) {
+		ttls, err := s.RenewLocally(ctx, ids)
+		if err == nil && s.Store.Auth().Enabled() {
+			for i := range ttls {
+				ttls[i] = member.TTLNotYet
+			}
+		}
+		return ttls, err
+	})
+}
+
+// LeaseTimeToLive fails if the other member has to ask again. Only members of 0.2.0 ask for the keys.
+func (s *peerLeaseService) LeaseTimeToLive(
+	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
+) (*pb.LeaseTimeToLiveResponse, error) {
+	response, err := s.LocalTimeToLive(ctx, r.ID)
+	if err != nil || !r.Keys {
+		return response, err
+	}
+	var account memory.Account
+	account.Open(&s.Budget.Budget)
+	defer account.Close()
+	response, err = s.WithKeys(&account, response)
+	return response, s.Budget.ClientError(err)
+}

@@ -1,0 +1,114 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// keepAlive answers a stream of renewals, which comes from a client or from another member.
+type keepAlive struct {
+	*member.Member
+	stream  pb.Lease_LeaseKeepAliveServer
+	ctx     context.Context // its cause is the error with which the stream ends
+	renew   func(context.Context, []int64) ([]int64, error)
+	ahead   chan int64 // ids without an answer; closed when no more will come
+	charged int64      // for the ids that are being answered
+}
+
+// A stream answers renewalsUncharged renewals together however short memory is, so that no lease expires for that.
+// Each further one is charged renewalBytes, or waits for the next round.
+const renewalsUncharged, renewalBytes = 16, 160
+
+// keepAliveOn answers in the order in which the stream asks. Renewals that arrive while others are being answered
+// are answered together. So one stream can renew thousands of leases a second.
+func keepAliveOn(
+	s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
+) error {
+	ctx, done, err := s.BeginStream(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer done()
+	k := &keepAlive{Member: s, stream: stream, ctx: ctx, renew: renew, ahead: make(chan int64, member.RenewalBatchMax)}
+	received := make(chan error, 1)
+	go func() { received <- k.receive() }() // it ends with the call, because Recv fails then
+	if err := k.respond(); err != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return err
+	}
+	return <-received
+}
+
+// receive reads the ids of renewals while earlier ones are answered.
+func (k *keepAlive) receive() error {
+	defer close(k.ahead)
+	for {
+		r, err := k.stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case k.ahead <- r.ID:
+		case <-k.ctx.Done():
+			return nil
+		}
+	}
+}
+
+// respond answers until no more renewals will come.
+func (k *keepAlive) respond() error {
+	for {
+		memory.Of(k.ctx).Give(k.charged)
+		k.charged = 0
+		ids, err := k.next()
+		if len(ids) == 0 || err != nil {
+			return err
+		}
+		// The revision is from before the renewal. A client must not see a lease renewed at a revision at which it
+		// had ended.
+		revision, _ := k.Store.Revision()
+		ttls, err := k.renew(k.ctx, ids)
+		if err != nil {
+			return err
+		}
+		header := k.View.FillHeader(&pb.ResponseHeader{}, revision)
+		for i, id := range ids {
+			if err := k.stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: ttls[i]}); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// next waits for an id, and returns it with all that have arrived since. It returns none when no more will come.
+func (k *keepAlive) next() (ids []int64, err error) {
+	select {
+	case id, ok := <-k.ahead:
+		if !ok {
+			return nil, nil
+		}
+		ids = append(ids, id)
+	case <-k.ctx.Done():
+		return nil, k.ctx.Err()
+	}
+	more := min(len(k.ahead), member.RenewalBatchMax-1)
+	if bytes := int64(more) * renewalBytes; more >= renewalsUncharged && memory.Of(k.ctx).Take(bytes) == nil {
+		k.charged = bytes
+	} else {
+		more = min(more, renewalsUncharged-1)
+	}
+	for range more {
+		ids = append(ids, <-k.ahead)
+	}
+	return ids, nil
+}

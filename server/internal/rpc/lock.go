@@ -1,0 +1,72 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+
+	"github.com/balsa-raft/balsa/internal/concurrency"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// ErrLockExpired has etcd's text.
+var ErrLockExpired = errors.New("mutex: session is expired")
+
+// lockService is etcd's v3lockpb.Lock: locks for clients that do not follow etcd's recipe themselves. A lock is a
+// key in a queue. Clients that follow the recipe use the same queues.
+type lockService struct{ *queues }
+
+func (s *lockService) description() *grpc.ServiceDesc {
+	const name = "v3lockpb.Lock"
+	return &grpc.ServiceDesc{
+		ServiceName: name,
+		Methods: []grpc.MethodDesc{
+			queueMethod(s.queues, name, "Lock", s.lock), queueMethod(s.queues, name, "Unlock", s.unlock),
+		},
+	}
+}
+
+// lock answers when the client has the lock. If the client goes away before that, its key leaves the queue.
+func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*concurrencypb.LockResponse, error) {
+	queue := concurrency.NewQueue(s.queues, string(r.Name))
+	place, err := s.enter(ctx, queue, r.Lease, nil)
+	if err != nil {
+		return nil, err
+	}
+	header := place.Header
+	if !place.First {
+		if header, err = s.awaitTurn(ctx, queue, place); err != nil {
+			return nil, err
+		}
+	}
+	return &concurrencypb.LockResponse{Header: queueHeader(header), Key: place.Key}, nil
+}
+
+func (s *lockService) awaitTurn(
+	ctx context.Context, queue *concurrency.Queue, place *concurrency.Place,
+) (*pb.ResponseHeader, error) {
+	err := queue.Wait(ctx, place)
+	var got *pb.RangeResponse
+	if err == nil {
+		got, err = s.Range(ctx, &pb.RangeRequest{Key: place.Key})
+	}
+	if err != nil {
+		queue.Leave(context.WithoutCancel(ctx), place) // if this fails, the key goes with its lease
+		return nil, err
+	}
+	if len(got.Kvs) == 0 { // the lease has ended meanwhile
+		return nil, ErrLockExpired
+	}
+	return got.Header, nil
+}
+
+func (s *lockService) unlock(
+	ctx context.Context, r *concurrencypb.UnlockRequest,
+) (*concurrencypb.UnlockResponse, error) {
+	got, err := s.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: r.Key})
+	if err != nil {
+		return nil, err
+	}
+	return &concurrencypb.UnlockResponse{Header: queueHeader(got.Header)}, nil
+}

@@ -1,0 +1,135 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Alarm lists alarms, raises one or ends one. As in etcd, it is no error to end an alarm that is not on.
+func (s *MaintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	if err := s.AwaitReadable(ctx, false); err != nil {
+		return nil, err
+	}
+	response := &pb.AlarmResponse{}
+	asked := kv.Alarm{Type: kv.AlarmType(r.Alarm), Member: r.MemberID}
+	was := slices.Contains(s.Store.Alarms(), asked)
+	switch {
+	case r.Action == pb.AlarmRequest_GET:
+		response.Alarms = member.AlarmsOf(s.Store, r.Alarm)
+	case r.Action != pb.AlarmRequest_ACTIVATE && r.Action != pb.AlarmRequest_DEACTIVATE:
+		return nil, status.Errorf(codes.InvalidArgument, "balsa: %d is no action for alarms", r.Action)
+	case r.Alarm == pb.AlarmType_NONE: // as in etcd, nothing is asked for
+	default:
+		off := r.Action == pb.AlarmRequest_DEACTIVATE
+		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: asked, Off: off}); err != nil {
+			return nil, err
+		}
+		if was || !off {
+			response.Alarms = []*pb.AlarmMember{{MemberID: r.MemberID, Alarm: r.Alarm}}
+		}
+	}
+	revision, _ := s.Store.Revision()
+	response.Header = s.View.FillHeader(&pb.ResponseHeader{}, revision)
+	return response, nil
+}
+
+// MaintenanceService is etcdserverpb.Maintenance.
+type MaintenanceService struct {
+	pb.UnimplementedMaintenanceServer
+	*member.Member
+	snapshots *snapshotter
+}
+
+// Status answers from what this member knows, with or without a leader.
+func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
+	if err := s.AwaitStart(ctx); err != nil {
+		return nil, err
+	}
+	st := s.Node.Status()
+	revision, _ := s.Store.Revision()
+	size := max(1, s.Store.Size()) // etcdctl divides by it
+	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && member.IsLearner(m) }
+	response := &pb.StatusResponse{
+		Header:  s.View.FillHeader(&pb.ResponseHeader{}, revision),
+		Version: etcdapi.EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
+		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.Quota.Limit,
+		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
+		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
+		DowngradeInfo: s.DowngradeInfo(), IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
+	}
+	s.SetMembershipHeader(ctx)
+	s.SetLevelHeader(ctx)
+	response.Header.RaftTerm = response.RaftTerm // the header's may be older by ViewAgeMax
+	if st.Leader == 0 {
+		response.Errors = append(response.Errors, "etcdserver: no leader")
+	}
+	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+		response.Errors = append(response.Errors, fmt.Sprintf("memberID:%d alarm:%s", a.MemberID, a.Alarm))
+	}
+	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
+		response.Errors = append(response.Errors, "balsa: "+r.String())
+	}
+	if st.Unsafe != "" {
+		response.Errors = append(response.Errors, "balsa: unsafe: "+member.UnsafeOf(st))
+	}
+	if err := s.Node.Behind(); err != nil { // then the revision may be lower than one that this member has served
+		response.Errors = append(response.Errors, err.Error())
+	}
+	return response, nil
+}
+
+// MoveLeader hands the lead over to a voter. As in etcd, only the leader does it, and the answer has no header.
+func (s *MaintenanceService) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
+	if err := s.moveLeader(ctx, balsa.NodeID(r.TargetID)); err != nil {
+		return nil, err
+	}
+	return &pb.MoveLeaderResponse{}, nil
+}
+
+func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) error {
+	st := s.Node.Status()
+	switch {
+	case st.Leader != st.ID:
+		return rpctypes.ErrGRPCNotLeader
+	case !slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == to && !m.Learner && !m.Leaving }):
+		return rpctypes.ErrGRPCBadLeaderTransferee
+	case to == st.ID:
+		return nil
+	}
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if err := s.Node.Transfer(waiting, to); err != nil {
+		return etcdapi.TransferError(ctx, err)
+	}
+	if leader := s.Node.Status().Leader; leader != to {
+		return status.Errorf(codes.Aborted, "balsa: member %s leads now, and not the one that was asked for",
+			etcdapi.HexID(uint64(leader)))
+	}
+	return nil
+}
+
+// Defragment has nothing to do, because memory is freed anyway: see trimStore. As in etcd the answer has no
+// header.
+func (s *MaintenanceService) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+	return &pb.DefragmentResponse{}, nil
+}
+
+// Downgrade answers as etcd does. Only where Balsa's store stands against a downgrade are the texts Balsa's own.
+func (s *MaintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
+	if err := s.HandleDowngrade(ctx, r); err != nil {
+		return nil, err
+	}
+	revision, _ := s.Store.Revision()
+	return &pb.DowngradeResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, revision),
+		Version: etcdapi.ShortClusterVersion}, nil
+}

@@ -1,0 +1,118 @@
+package rpc
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// meteredRegistrar registers each unary method as a stream with one message in each direction, which is the same on
+// the wire. So the handler decides when grpc-go reads the request, and still runs when it sends the response.
+type meteredRegistrar struct {
+	server *grpc.Server
+	member *Interceptor
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementation any) {
+	d := *service
+	d.Methods, d.Streams = nil, append([]grpc.StreamDesc(nil), d.Streams...)
+	for _, m := range service.Streams {
+		r.member.Budget.Meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
+	}
+	for _, m := range service.Methods {
+		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: r.member.unary(m.Handler)})
+	}
+	r.server.RegisterService(&d, implementation)
+}
+
+func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
+	intercept := s.interceptUnary
+	return func(service any, stream grpc.ServerStream) error {
+		of := &member.CallContext{Context: stream.Context(), Memory: grpcmem.Of(stream.Context())}
+		if !of.Memory.Enter(stream) {
+			return rpctypes.ErrGRPCCanceled
+		}
+		defer of.Memory.Leave()
+		response, err := handle(service, of, func(request any) error {
+			err := of.Memory.Receive(stream, request.(proto.Message))
+			if etcdapi.IsShortOfMemory(err) {
+				// interceptUnary counts and audits it
+				of.Rejected, err = s.Budget.ClientErrorAs(membudget.RejectedRequest, err), nil
+			}
+			return s.Budget.ClientError(err)
+		}, intercept)
+		if err != nil {
+			return err
+		}
+		return of.Memory.Send(stream, response.(*grpcmem.Encoded))
+	}
+}
+
+// encodeResponse charges and encodes the response to a unary call, or returns the client's error.
+func (s *Interceptor) encodeResponse(
+	of *member.CallContext, m *rpcinfo.Method, request, response any,
+) (*grpcmem.Encoded, error) {
+	encoded, err := s.encodeMessage(of, of.Memory, response)
+	if etcdapi.IsShortOfMemory(err) && !m.IsReadOnly(request) {
+		return nil, s.ResponseDropped(of, err)
+	}
+	return encoded, s.Budget.ClientError(err)
+}
+
+func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
+	if r, ok := response.(*ranges.Response); ok {
+		data, err := r.Marshal()
+		if err != nil {
+			return nil, err
+		}
+		return call.Adopt(data, r.Charged)
+	}
+	m := response.(proto.Message)
+	if rpcinfo.OverHTTP(ctx) {
+		if err := gateway.AwaitHeadroom(ctx, gateway.CopiesOverHTTP*int64(proto.Size(m))); err != nil {
+			return nil, err
+		}
+	}
+	return call.Encode(m)
+}
+
+// meteredStream is the innermost wrapper of a streaming call.
+type meteredStream struct {
+	grpc.ServerStream
+	member *Interceptor
+	memory *grpcmem.Call
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (s *meteredStream) RecvMsg(m any) error {
+	return s.member.Budget.ClientErrorAs(membudget.RejectedRequest, s.memory.Receive(s.ServerStream, m.(proto.Message)))
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *meteredStream) SendMsg(m any) error {
+	var encoded *grpcmem.Encoded
+	err := membudget.AwaitResponse(s.Context(), true, func() (err error) {
+		encoded, err = s.member.encodeMessage(s.Context(), s.memory, m)
+		return err
+	})
+	if memory.Temporary(err) { // after Unavailable, etcd's clients resume their watches where they were
+		return status.Error(codes.Unavailable, status.Convert(s.member.Budget.ClientError(err)).Message())
+	}
+	if err != nil {
+		return s.member.Budget.ClientError(err)
+	}
+	return s.memory.Send(s.ServerStream, encoded)
+}

@@ -1,0 +1,29 @@
+package rpc
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// RegisterPeerServices registers the services that other members call. They are served in any state, also by a learner.
+func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
+	g.RegisterService(member.LevelsService(m), nil)
+	g.RegisterService(member.TokensService(m), nil)
+	g.RegisterService(member.StateService(m), nil)
+	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &peerLeaseService{Member: m})
+	g.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
+}
+
+// only returns the service with the named methods and no others.
+func only(desc grpc.ServiceDesc, methods ...string) *grpc.ServiceDesc {
+	desc.Methods = slices.DeleteFunc(slices.Clone(desc.Methods), func(m grpc.MethodDesc) bool {
+		return !slices.Contains(methods, m.MethodName)
+	})
+	desc.Streams = slices.DeleteFunc(slices.Clone(desc.Streams), func(s grpc.StreamDesc) bool {
+		return !slices.Contains(methods, s.StreamName)
+	})
+	return &desc
+}

@@ -1,0 +1,73 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/balsa-raft/balsa/recording"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// recorderService sends recordings of this member to "balsa record".
+type recorderService struct{ *member.Member }
+
+func (s recorderService) description() *grpc.ServiceDesc {
+	return &grpc.ServiceDesc{ServiceName: "balsa.usage.Recorder", Streams: []grpc.StreamDesc{{
+		StreamName: "Record", ServerStreams: true,
+		Handler: func(_ any, stream grpc.ServerStream) error { return s.record(stream) },
+	}}}
+}
+
+func (s recorderService) record(stream grpc.ServerStream) error {
+	q := new(usagepb.RecordQuestion)
+	if err := stream.RecvMsg(q); err != nil {
+		return err
+	}
+	ctx, done, err := s.BeginStream(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer done()
+	s.Config.Logger.Info("a client records this member", "client", rpcinfo.ClientAddress(ctx), "values", !q.NoValues)
+	// The cause becomes the last words of the recording, which are for people.
+	running, stop := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer stop(nil)
+	context.AfterFunc(ctx, func() { stop(errors.New(status.Convert(context.Cause(ctx)).Message())) })
+	o := recording.Options{NoValues: q.NoValues, PartBytes: int(q.PartBytes)}
+	err = s.Node.Record(running, recordWriter{s.Member, stream}, o)
+	switch _, isStatus := status.FromError(err); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, recording.ErrBusy):
+		return status.Error(codes.ResourceExhausted, "balsa: "+err.Error())
+	case !isStatus:
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	return err
+}
+
+// recordWriter sends a recording for as long as its client has the right to it.
+type recordWriter struct {
+	*member.Member
+	stream grpc.ServerStream
+}
+
+func (w recordWriter) Write(b []byte) (int, error) {
+	ctx := w.stream.Context()
+	if err := w.Reauthorize(ctx, rpcinfo.Methods[rpcinfo.RecordMethod], nil, nil, authn.IdentityOf(ctx)); err != nil {
+		return 0, err
+	}
+	for data := range slices.Chunk(b, SnapshotBlobBytes) {
+		if err := w.stream.SendMsg(&usagepb.RecordAnswer{Data: data}); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
+}

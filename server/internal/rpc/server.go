@@ -1,0 +1,74 @@
+// Package rpc implements the gRPC services for clients and for other members, and the interceptors around them.
+package rpc
+
+import (
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+)
+
+// Options are the transport settings of the gRPC server. server.Config documents them.
+type Options struct {
+	KeepAliveMinTime, KeepAliveInterval, KeepAliveTimeout time.Duration
+	MaxConcurrentStreams                                  uint32
+}
+
+// NewServer returns the gRPC server for clients. start runs a goroutine that the caller waits for when it closes.
+func NewServer(m *member.Member, c Options, h *health.Server, start func(func())) *grpc.Server {
+	s := &Interceptor{m}
+	options := append(s.Budget.Meter.Options(),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: c.KeepAliveMinTime}),
+		grpc.UnknownServiceHandler(unimplemented),
+		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
+		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
+		// A new goroutine for each call would have to grow its stack each time. These have grown theirs already.
+		grpc.NumStreamWorkers(streamWorkers),
+	)
+	if c.KeepAliveInterval > 0 {
+		pings := keepalive.ServerParameters{Time: c.KeepAliveInterval, Timeout: c.KeepAliveTimeout}
+		options = append(options, grpc.KeepaliveParams(pings))
+	}
+	if c.MaxConcurrentStreams > 0 {
+		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
+	}
+	g := grpc.NewServer(options...)
+	registerServices(meteredRegistrar{g, s}, m, h, start)
+	s.Metrics.Calls.Register(g)
+	return g
+}
+
+func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Server, start func(func())) {
+	g.RegisterService(&pb.KV_ServiceDesc, &KVService{Member: m})
+	g.RegisterService(&pb.Watch_ServiceDesc, &watchService{Member: m})
+	g.RegisterService(&pb.Lease_ServiceDesc, &LeaseService{Member: m})
+	g.RegisterService(&pb.Cluster_ServiceDesc, &clusterService{Member: m})
+	snapshots := NewSnapshotter(m, start)
+	g.RegisterService(&pb.Maintenance_ServiceDesc, &MaintenanceService{Member: m, snapshots: snapshots})
+	g.RegisterService(&pb.Auth_ServiceDesc, &AuthService{Member: m})
+	queues := &queues{KVService: &KVService{Member: m}, leases: &LeaseService{Member: m}}
+	g.RegisterService((&lockService{queues}).description(), nil)
+	g.RegisterService((&electionService{queues}).description(), nil)
+	g.RegisterService(NewUsage(m).description(), nil)
+	g.RegisterService(recorderService{m}.description(), nil)
+	grpc_health_v1.RegisterHealthServer(g, h)
+}
+
+// streamWorkers is how many goroutines serve calls. A call beyond them gets a goroutine of its own. A call that
+// waits for the cluster keeps its worker, so there are as many workers as calls are often open.
+const streamWorkers = 256
+
+// unimplemented answers calls of methods that no service has.
+func unimplemented(_ any, stream grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(stream)
+	return status.Errorf(codes.Unimplemented, "balsa: %s is not implemented in this version of Balsa",
+		strings.TrimPrefix(method, "/"))
+}

@@ -1,0 +1,82 @@
+package rpc
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+)
+
+// userStream is a call that lasts, of a user. The rights are checked for each message that the client sends, and again
+// before an answer to it if they have changed.
+type userStream struct {
+	grpc.ServerStream
+	member *member.Member
+	method *rpcinfo.Method
+	ctx    context.Context // has the identity, if there is one
+
+	// Only calls with one request that reads keys have these. It is received before the first answer is sent.
+	request any
+	rights  *auth.State     // when the request was allowed
+	who     *authn.Identity // nil if authentication was off then
+}
+
+func (s *Interceptor) newUserStream(stream grpc.ServerStream, m *rpcinfo.Method) *userStream {
+	u := &userStream{ServerStream: stream, member: s.Member, method: m, ctx: stream.Context()}
+	if a := s.Store.Auth(); a.Enabled() {
+		u.ctx = context.WithValue(u.ctx, authn.IdentityKey{}, s.IdentifyFor(u.ctx, a, m))
+	}
+	return u
+}
+
+// Context implements grpc.ServerStream.
+func (u *userStream) Context() context.Context { return u.ctx }
+
+// RecvMsg implements grpc.ServerStream. Its error ends the call.
+func (u *userStream) RecvMsg(m any) error {
+	if err := u.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	if err := u.checkToken(m); err != nil {
+		return err
+	}
+	rights := u.member.Store.Auth()
+	who, err := u.member.Authorize(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
+	switch m.(type) {
+	case *pb.RangeRequest, *pb.SnapshotRequest:
+		u.request, u.rights, u.who = m, rights, who
+	}
+	return err
+}
+
+// checkToken ends the stream if a request arrives after its token has expired.
+func (u *userStream) checkToken(request any) error {
+	if r, ok := request.(*pb.WatchRequest); ok {
+		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
+		// that the client has: its watchers stay, and mayWatch rejects new ones.
+		if r.GetCreateRequest() != nil && u.member.Tokens.Signer.UsesClusterKey() && u.member.TokenExpired(u.ctx) {
+			return errWatchExpired
+		}
+	} else if u.method.Permission != rpcinfo.Anyone && u.member.TokenExpired(u.ctx) {
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return nil
+}
+
+// SendMsg implements grpc.ServerStream.
+func (u *userStream) SendMsg(m any) error {
+	if u.request != nil {
+		if err := u.member.Reauthorize(u.ctx, u.method, u.request, u.rights, u.who); err != nil {
+			return err
+		}
+	}
+	if _, ok := u.request.(*pb.SnapshotRequest); ok {
+		u.request = nil // all of it was read before the first answer
+	}
+	return u.ServerStream.SendMsg(m)
+}

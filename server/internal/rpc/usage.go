@@ -1,0 +1,174 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/usage"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// usageService is Balsa's own service that says who uses this member: see usagepb.
+type usageService struct {
+	*member.Member
+	Turn chan struct{} // holds a token while a call scans the keys, one at a time
+
+	Spaces []*space // the last answers, oldest first; only the call that has the turn uses them
+}
+
+// space is an answer of Space, which counts for a while.
+type space struct {
+	question usage.Query
+	prefixes []*usagepb.Prefix
+	at       time.Time
+	Until    time.Time
+}
+
+const (
+	// ScanStep is how many keys are scanned before the scan rests. That takes about a millisecond.
+	ScanStep = 4096
+	// scanRests: a scan rests this many times as long as it works, and so leaves most of a processor to others.
+	scanRests = 3
+	// spaceKept: an answer counts this many times as long as it took to make, but at least for spaceKeptMin.
+	spaceKept    = 5
+	spaceKeptMin = time.Second
+	// SpacesMax is how many answers are kept, each for another question.
+	SpacesMax = 8
+	// depthMax is how many separators deep prefixes are looked for.
+	depthMax = 8
+	// UsageKeyBytesMax is how much of a key counts. An answer keeps thousands of keys, and each may have megabytes.
+	UsageKeyBytesMax = 1024
+	// usageEntryBytes is what a recent key takes until the answer is made.
+	usageEntryBytes = 2 * usage.RequestKeyMax
+)
+
+func NewUsage(m *member.Member) *usageService {
+	return &usageService{Member: m, Turn: make(chan struct{}, 1)}
+}
+
+func (s *usageService) description() *grpc.ServiceDesc {
+	const name = "balsa.usage.Usage"
+	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(name, "Space", s.Space), etcdapi.UnaryMethod(name, "Requests", s.recentRequests),
+		newStates(s.Member).method(name),
+	}}
+}
+
+func parseQuery(r *usagepb.Question) (usage.Query, error) {
+	q := usage.Query{Prefix: string(r.Prefix), Separator: r.Separator, Depth: int(r.Depth)}
+	q.Separator, q.Depth = cmp.Or(q.Separator, "/"), cmp.Or(q.Depth, depthMax)
+	if q.Depth < 0 {
+		return q, status.Error(codes.InvalidArgument, "balsa: depth must not be negative")
+	}
+	if max(len(q.Prefix), len(q.Separator)) > UsageKeyBytesMax {
+		return q, status.Errorf(codes.InvalidArgument, "balsa: use a prefix and a separator of at most %d bytes",
+			UsageKeyBytesMax)
+	}
+	q.Depth = min(q.Depth, depthMax)
+	return q, nil
+}
+
+// Space says what the keys take.
+func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb.SpaceAnswer, error) {
+	q, err := parseQuery(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.AwaitReadable(ctx, true); err != nil {
+		return nil, err
+	}
+	select {
+	case s.Turn <- struct{}{}:
+		defer func() { <-s.Turn }()
+	case <-ctx.Done():
+		return nil, etcdapi.ContextError(ctx)
+	}
+	i := slices.IndexFunc(s.Spaces, func(a *space) bool { return a.question == q })
+	if i < 0 || time.Now().After(s.Spaces[i].Until) {
+		a, err := s.scan(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if i >= 0 {
+			s.Spaces = slices.Delete(s.Spaces, i, i+1)
+		} else if len(s.Spaces) == SpacesMax {
+			s.Spaces = slices.Delete(s.Spaces, 0, 1)
+		}
+		s.Spaces = append(s.Spaces, a)
+		i = len(s.Spaces) - 1
+	}
+	a := s.Spaces[i]
+	return &usagepb.SpaceAnswer{Prefixes: a.prefixes, AgeMs: time.Since(a.at).Milliseconds()}, nil
+}
+
+// scan reads the keys in small steps, each from the store as it is then. What is written meanwhile may be counted
+// or not.
+func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) {
+	began := time.Now()
+	all := usage.NewPrefixes(q)
+	count := func(w kv.Weight) {
+		u := usage.Counts{usage.Keys: 1, usage.Bytes: w.Bytes, usage.OldBytes: w.Old}
+		if w.Deleted {
+			u[usage.Keys] = 0
+		}
+		if len(w.Key) > UsageKeyBytesMax {
+			w.Key = strings.Clone(w.Key[:UsageKeyBytesMax])
+		}
+		all.Add(w.Key, &u)
+	}
+	end := afterPrefix(q.Prefix)
+	for next := q.Prefix; ; {
+		step := time.Now()
+		if next = s.Store.Weigh(next, end, ScanStep, count); next == "" {
+			break
+		}
+		select {
+		case <-time.After(scanRests * time.Since(step)):
+		case <-ctx.Done():
+			return nil, etcdapi.ContextError(ctx)
+		}
+	}
+	now := time.Now()
+	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(began)))}, nil
+}
+
+// afterPrefix returns the first text that comes after all texts with the prefix, or nothing if there is none.
+func afterPrefix(prefix string) string {
+	for last := len(prefix) - 1; last >= 0; last-- {
+		if prefix[last] < 0xff {
+			return prefix[:last] + string([]byte{prefix[last] + 1})
+		}
+	}
+	return ""
+}
+
+// recentRequests says what clients have recently asked of this member.
+func (s *usageService) recentRequests(ctx context.Context, r *usagepb.Question) (*usagepb.RequestsAnswer, error) {
+	q, err := parseQuery(r)
+	if err != nil {
+		return nil, err
+	}
+	keys := s.RecentKeys.Recent(q.Prefix)
+	if err := memory.Of(ctx).Take(int64(len(keys)) * usageEntryBytes); err != nil {
+		return nil, err
+	}
+	all := usage.NewPrefixes(q)
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		all.Add(key, keys[key])
+	}
+	return &usagepb.RequestsAnswer{
+		Prefixes: all.Result(usage.RequestSeconds), MemberId: s.Config.ID,
+		WindowMs: usage.RequestSeconds * 1000, Slow: s.SlowLog.Slowest(),
+	}, nil
+}

@@ -1,0 +1,107 @@
+package rpc
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+// states says how all members are. Many people may look at the same time: they share what one of them has asked for.
+type states struct {
+	*member.Member
+	turn chan struct{} // holds a token while a call asks the members; the others wait for what it finds
+
+	// Only the call that has the turn uses these.
+	last *usagepb.MembersAnswer
+	at   time.Time
+}
+
+const (
+	// statesAge is how long an answer counts for later calls.
+	statesAge = 400 * time.Millisecond
+	// stateTimeout is how long a member may take to say how it is.
+	stateTimeout = 800 * time.Millisecond
+)
+
+func newStates(m *member.Member) *states { return &states{Member: m, turn: make(chan struct{}, 1)} }
+
+func (s *states) method(service string) grpc.MethodDesc {
+	return etcdapi.UnaryMethod(service, "Members", s.all)
+}
+
+func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.MembersAnswer, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, etcdapi.ContextError(ctx)
+	}
+	if s.last == nil || time.Since(s.at) > statesAge {
+		// Who asks may go away, and others wait for the answer.
+		s.last, s.at = s.ask(context.WithoutCancel(ctx)), time.Now()
+	}
+	return s.last, nil
+}
+
+// ask asks all members at the same time.
+func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
+	defer cancel()
+	members := s.Node.Status().Members
+	answer := &usagepb.MembersAnswer{Asked: s.Config.ID, Members: make([]*usagepb.MemberState, len(members))}
+	var asked sync.WaitGroup
+	for i, m := range members {
+		asked.Go(func() { answer.Members[i] = s.stateOf(ctx, m) })
+	}
+	asked.Wait()
+	published := s.Store.Members()
+	for i, m := range answer.Members {
+		m.Id, m.Learner = uint64(members[i].ID), member.IsLearner(members[i])
+		for _, a := range published {
+			if a.ID == m.Id {
+				m.Name, m.ClientUrls = a.Name, a.ClientURLs
+			}
+		}
+	}
+	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+		answer.Alarms = append(answer.Alarms, &usagepb.Alarm{MemberId: a.MemberID, Type: a.Alarm.String()})
+	}
+	return answer
+}
+
+// stateOf returns how a member is or, if it does not say, why not.
+func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberState {
+	if uint64(m.ID) == s.Config.ID {
+		return s.LocalState()
+	}
+	conn, err := s.Peers.Conn(m.ID)
+	if err == nil {
+		state := &usagepb.MemberState{}
+		if err = conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, state); err == nil {
+			return state
+		}
+		if c, ok := conn.(*raftnode.PeerConn); ok {
+			err = c.Explain(err)
+		}
+	}
+	switch {
+	case status.Code(err) == codes.Unimplemented:
+		return &usagepb.MemberState{Silent: "it runs an older version, which does not tell"}
+	case status.Code(err) == codes.DeadlineExceeded:
+		return &usagepb.MemberState{Silent: "it has said nothing for " + stateTimeout.String()}
+	case m.Incarnation == 0:
+		return &usagepb.MemberState{Silent: "it was added, and has not started yet"}
+	}
+	return &usagepb.MemberState{Silent: status.Convert(err).Message()}
+}

@@ -1,0 +1,253 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/watch"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/mem"
+)
+
+// watchService is etcdserverpb.Watch.
+type watchService struct {
+	pb.UnimplementedWatchServer
+	*member.Member
+}
+
+// Watch serves one client's watchers. One goroutine receives requests, and this one does everything else. So a
+// client that does not read holds up only itself.
+func (s *watchService) Watch(stream pb.Watch_WatchServer) error {
+	ctx, done, err := s.BeginStream(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := s.WatchMemory.AddWatcher(membudget.WatchStreamBytes); err != nil {
+		return err
+	}
+	defer s.WatchMemory.RemoveWatcher(membudget.WatchStreamBytes)
+	w := &watchStream{
+		Member: s.Member, grpc: stream, ctx: ctx,
+		events:   s.Watches.NewStream(s.Config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
+		requests: make(chan *pb.WatchRequest), watching: s.watching(ctx),
+		stall: membudget.Stall{WatchMemory: s.WatchMemory},
+	}
+	defer w.events.Close()
+	defer w.watching.endAll()
+	failed := make(chan error, 1)
+	go func() { failed <- w.receive() }() // it ends with the call, because Recv fails then
+	return w.serve(failed)
+}
+
+// watchStream is a call of Watch.
+type watchStream struct {
+	*member.Member
+	grpc     pb.Watch_WatchServer
+	ctx      context.Context
+	events   *watch.Stream
+	requests chan *pb.WatchRequest // unbuffered: only the last request that was received is charged
+	watching clientWatches
+	stall    membudget.Stall
+	rights   watchPermissions
+}
+
+// receive hands the client's requests on. It returns nil if no more will come; the watchers then stay.
+func (w *watchStream) receive() error {
+	for {
+		r, err := w.grpc.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		// A member that has just started would report old events as new, which its clients have seen long ago.
+		if err := w.AwaitCaughtUp(w.ctx); err != nil {
+			return err
+		}
+		select {
+		case w.requests <- r:
+		case <-w.ctx.Done():
+			return nil
+		}
+	}
+}
+
+// serve answers requests and sends events until the call ends.
+func (w *watchStream) serve(failed <-chan error) error {
+	interval := w.Config.WatchProgressInterval
+	// Clients that have come back together are not all sent their progress at the same moment.
+	progress := time.NewTicker(interval + rand.N(interval/10))
+	defer progress.Stop()
+	for {
+		var err error
+		select {
+		case r := <-w.requests:
+			err = w.handle(r)
+		default:
+			var again <-chan time.Time
+			var sent bool
+			if sent, again, err = w.sendNext(); sent || err != nil {
+				break
+			}
+			select {
+			case <-again:
+			case r := <-w.requests:
+				err = w.handle(r)
+			case <-w.events.Wake():
+			case <-progress.C:
+				w.events.Tick()
+			case err = <-failed:
+				failed = nil // receive has ended: there is nothing more to wait for
+			case <-w.ctx.Done():
+				err = context.Cause(w.ctx)
+			}
+		}
+		if err != nil {
+			return w.endedBy(err)
+		}
+	}
+}
+
+// endedBy is what the client sees when the call has ended.
+func (w *watchStream) endedBy(err error) error {
+	if cause := context.Cause(w.ctx); cause != nil {
+		err = cause
+	}
+	if errors.Is(err, context.Canceled) {
+		return rpctypes.ErrGRPCWatchCanceled
+	}
+	return err
+}
+
+// handle does what the client asks for. As in etcd, it ignores requests of unknown kinds.
+func (w *watchStream) handle(r *pb.WatchRequest) error {
+	switch r := r.RequestUnion.(type) {
+	case *pb.WatchRequest_CreateRequest:
+		if r.CreateRequest != nil {
+			return w.create(r.CreateRequest)
+		}
+	case *pb.WatchRequest_CancelRequest:
+		if r.CancelRequest != nil && w.events.Cancel(r.CancelRequest.WatchId) {
+			delete(w.rights.ranges, r.CancelRequest.WatchId)
+			revision, _ := w.Store.Revision()
+			return w.send(&pb.WatchResponse{WatchId: r.CancelRequest.WatchId, Canceled: true}, revision)
+		}
+	case *pb.WatchRequest_ProgressRequest:
+		if r.ProgressRequest != nil {
+			w.events.AskProgress()
+		}
+	}
+	return nil
+}
+
+func (w *watchStream) create(r *pb.WatchCreateRequest) error {
+	request := watch.Request{
+		Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision, ID: r.WatchId,
+		Previous: r.PrevKv, Progress: r.ProgressNotify, Fragments: r.Fragment,
+	}
+	for _, filter := range r.Filters {
+		request.NoPuts = request.NoPuts || filter == pb.WatchCreateRequest_NOPUT
+		request.NoDeletes = request.NoDeletes || filter == pb.WatchCreateRequest_NODELETE
+	}
+	if r.StartRevision < 0 {
+		revision, _ := w.Store.Revision()
+		return w.reject(rpctypes.ErrCompacted, revision)
+	}
+	if _, err := w.endForbidden(watch.AllWatchers); err != nil {
+		return err
+	}
+	bytes := membudget.WatcherCost(r.Key, r.RangeEnd)
+	err := w.mayWatch(r)
+	if err == nil {
+		err = w.watching.begin(bytes)
+	}
+	if err != nil {
+		revision, _ := w.Store.Revision()
+		return w.reject(err, revision)
+	}
+	id, revision, err := w.events.Create(request)
+	if err != nil {
+		w.watching.undo(bytes)
+		return w.reject(err, revision)
+	}
+	w.watching.created(id, bytes)
+	w.created(id, r)
+	return w.send(&pb.WatchResponse{WatchId: id, Created: true}, revision)
+}
+
+func (w *watchStream) reject(why error, revision int64) error {
+	r := &pb.WatchResponse{WatchId: watch.AllWatchers, Created: true, Canceled: true, CancelReason: why.Error()}
+	return w.send(r, revision)
+}
+
+// sendNext sends the next response, if there is one. again is as for Stall.Next.
+func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) {
+	response, ok, again, err := w.stall.Next(w.events)
+	if !ok {
+		return false, again, err
+	}
+	ended, err := w.endForbidden(response.ID)
+	if err == nil && !ended {
+		err = w.sendEvents(&response)
+	}
+	return true, nil, err
+}
+
+// pooledBytesMax is up to which size responses are encoded into buffers of responseBuffers. A buffer for each
+// stream would stay while the stream is idle.
+const pooledBytesMax = 128 << 10
+
+var responseBuffers = mem.NewTieredBufferPool(
+	256, 512, 1<<10, 2<<10, 4<<10, 8<<10, 16<<10, 32<<10, 64<<10, pooledBytesMax)
+
+// revisionTooLarge is why a watcher ends whose events of one revision can never fit.
+const revisionTooLarge = "balsa: memory limit: the events of one revision do not fit: read the keys again, and watch " +
+	"from there; watch without prev_kv, or raise --memory"
+
+// sendEvents sends what package watch has for a watcher.
+func (w *watchStream) sendEvents(r *watch.Response) error {
+	revision := r.Revision
+	response := &pb.WatchResponse{
+		WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted, Fragment: r.Fragment,
+	}
+	if r.Compacted != 0 {
+		delete(w.rights.ranges, r.ID)
+		var compacted int64
+		if revision, compacted = w.Store.Revision(); r.Compacted > compacted {
+			w.Budget.Rejected[membudget.RejectedResponse].Add(1)
+			response.CancelReason = revisionTooLarge
+		}
+	}
+	if len(r.Events) > 0 {
+		var encoded []byte // the stream has charged for it with the events
+		if r.Bytes <= pooledBytesMax {
+			buffer := responseBuffers.Get(r.Bytes)
+			defer responseBuffers.Put(buffer)
+			encoded = (*buffer)[:0]
+		} else {
+			encoded = make([]byte, 0, r.Bytes)
+		}
+		for i := range r.Events {
+			encoded = r.Events[i].AppendField(encoded, r.Previous)
+		}
+		// The events are encoded already, once for all watchers. A message writes the bytes of unknown fields as
+		// they are, and the client finds the events in them.
+		response.ProtoReflect().SetUnknown(encoded)
+	}
+	return w.send(response, revision)
+}
+
+func (w *watchStream) send(r *pb.WatchResponse, revision int64) error {
+	w.watching.observe(r)
+	r.Header = w.View.FillHeader(&pb.ResponseHeader{}, revision)
+	return w.grpc.Send(r)
+}

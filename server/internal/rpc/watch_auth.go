@@ -1,0 +1,79 @@
+package rpc
+
+import (
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// watchPermissions are the ranges that the watchers of a stream have asked for. A right may be taken away while they
+// watch.
+type watchPermissions struct {
+	checked *auth.State                      // for which all watchers had their rights
+	ranges  map[int64]*pb.WatchCreateRequest // by watcher; empty while authentication is off
+}
+
+// ErrWatchReauth ends a stream whose client has to say again who it is. Clients of etcd watch again upon this code,
+// from where they were, and miss nothing.
+var ErrWatchReauth = status.Error(codes.Unavailable,
+	"balsa: the user or the password has changed, or authentication is on now: watch again")
+
+// errWatchExpired has the same code, for the same reason.
+var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
+
+// mayWatch returns an error unless the client may have a watcher.
+func (w *watchStream) mayWatch(r *pb.WatchCreateRequest) error {
+	if w.TokenExpired(w.grpc.Context()) {
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return w.AuthorizeOperation(w.grpc.Context(), r)
+}
+
+// created remembers what a new watcher has asked for.
+func (w *watchStream) created(id int64, r *pb.WatchCreateRequest) {
+	if authn.IdentityOf(w.grpc.Context()) == nil {
+		return
+	}
+	if w.rights.ranges == nil {
+		w.rights.ranges = map[int64]*pb.WatchCreateRequest{}
+	}
+	w.rights.ranges[id] = &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd}
+}
+
+// endForbidden ends the watchers whose user has lost the right to their keys. It reports whether this one has ended. It
+// runs after the events were read: see kv.Store.Auth.
+func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
+	a := w.Store.Auth()
+	if a == w.rights.checked {
+		return false, nil
+	}
+	w.rights.checked = a
+	if !a.Enabled() {
+		return false, nil
+	}
+	who := authn.IdentityOf(w.grpc.Context())
+	if who == nil {
+		return false, ErrWatchReauth
+	}
+	for each, r := range w.rights.ranges {
+		switch err := w.Permits(a, who, rpcinfo.PerMessage, r); {
+		case err == nil:
+		case err != auth.ErrPermissionDenied:
+			return false, ErrWatchReauth
+		case w.events.Cancel(each):
+			delete(w.rights.ranges, each)
+			ended = ended || each == id
+			revision, _ := w.Store.Revision()
+			response := &pb.WatchResponse{WatchId: each, Canceled: true, CancelReason: etcdapi.ClientError(err).Error()}
+			if err := w.send(response, revision); err != nil {
+				return false, err
+			}
+		}
+	}
+	return ended, nil
+}

@@ -1,0 +1,169 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+)
+
+// openAudit opens the audit log, if there is to be one.
+func (c *Config) openAudit() error {
+	if c.AuditLog == "" {
+		return nil
+	}
+	log, err := audit.Open(audit.Config{
+		File: c.AuditLog, Bytes: c.AuditLogBytes, Member: etcdapi.HexID(c.ID), Logger: c.Logger,
+		Room: c.disk.AuditSpaceCheck(c.AuditLog),
+	})
+	if err != nil {
+		// Without %w: a program that looks for the cause would take it for one of the data folder's.
+		return fmt.Errorf("server: cannot open the audit log: %v", err)
+	}
+	c.audit = auditing.New(log, c.AuditCalls)
+	return nil
+}
+
+func (c Config) openListeners() (ds listener.Set, err error) {
+	for _, group := range []struct {
+		to        *[]listener.Listener
+		addresses []string
+	}{{&ds.Clients, c.ListenClients}, {&ds.ClientHTTP, c.ListenClientHTTP}, {&ds.Probes, c.ListenHTTP}} {
+		if *group.to, err = listener.Listen(group.addresses, c.ClientTLS); err != nil {
+			ds.Close()
+			return listener.Set{}, err
+		}
+	}
+	return ds, nil
+}
+
+// CanListen returns an error if the server could not answer at the addresses for clients, because another program does,
+// for example.
+func (c Config) CanListen() error {
+	ds, err := c.openListeners()
+	ds.Close()
+	return err
+}
+
+// openNode starts the replicated store that config describes.
+func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store, error) {
+	st, machine, err := openStore(config)
+	if err != nil {
+		return nil, nil, err
+	}
+	st.Observe(config.metrics.ObserveApply)
+	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(machine) }
+	if config.OpenStore != nil {
+		config.disk.MergeBytes = func() int64 { return min(st.Size(), mergedBytesMax) }
+		config.disk.FullSnapshotBytes = st.Size
+	}
+	var moved map[balsa.NodeID]string
+	if config.Moved {
+		moved = map[balsa.NodeID]string{}
+		for _, m := range config.peers() {
+			moved[m.ID] = m.Address
+		}
+	}
+	n, err := balsa.Open[kv.Command, kv.Response](ctx, balsa.Config{
+		Dir: config.Dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
+		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(st),
+		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
+		TLS:               config.PeerTLS,
+		HeartbeatInterval: config.HeartbeatInterval, ElectionTimeout: config.ElectionTimeout,
+		// An encoded command is shorter than the request it was made from, except for a few bytes for each
+		// operation.
+		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
+		PendingBytesMax: config.pendingBytes(),
+		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
+		MaySnapshot: config.disk.MaySnapshot,
+	}, machine)
+	if err != nil {
+		return nil, nil, errors.Join(err, closeStore(machine))
+	}
+	return storedNode{n, machine}, st, nil
+}
+
+// openStore returns the store, and as what the node is to have it.
+func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
+	if config.OpenStore == nil {
+		st := kv.New()
+		return st, memoryStore{st, raftnode.LevelReporter{Store: st}}, nil
+	}
+	disk, err := config.OpenStore()
+	if err != nil {
+		return nil, nil, err
+	}
+	st, err := kv.Open(disk, config.StoreCacheBytes)
+	if err != nil {
+		return nil, nil, errors.Join(err, disk.Close())
+	}
+	if d, ok := disk.(interface{ KeyMemory() int64 }); ok {
+		config.disk.KeyMemory = d.KeyMemory
+	}
+	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, disk}, nil
+}
+
+// memoryStore is a store that keeps its keys in memory.
+type memoryStore struct {
+	*kv.Store
+	raftnode.LevelReporter
+}
+
+// diagnosedStore is a store that can name the file that has left it behind the log.
+type diagnosedStore struct {
+	kv.DurableStore
+	raftnode.LevelReporter
+	disk kv.Disk
+}
+
+// Diagnosis is reported by the node if the store has lost its state.
+func (s diagnosedStore) Diagnosis() string {
+	if d, ok := s.disk.(interface{ Diagnosis() string }); ok {
+		return d.Diagnosis()
+	}
+	return ""
+}
+
+// mergedBytesMax is the most that a store on disk writes anew at a time, before it removes what that replaces.
+const mergedBytesMax = 256 << 20
+
+// nextSnapshot is about how many bytes the next snapshot takes.
+func nextSnapshot(machine balsa.StateMachine[kv.Command, kv.Response]) int64 {
+	if m, ok := machine.(balsa.SoleKeeper); ok {
+		if _, alone := m.KeepsAlone(); alone {
+			return 0
+		}
+	}
+	return machine.(interface{ Size() int64 }).Size()
+}
+
+// storedNode is a node that closes its store after itself.
+type storedNode struct {
+	*balsa.Node[kv.Command, kv.Response]
+	machine balsa.StateMachine[kv.Command, kv.Response]
+}
+
+func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.machine)) }
+
+func closeStore(machine balsa.StateMachine[kv.Command, kv.Response]) error {
+	if c, ok := machine.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
+
+// closedOnce is a node that a member can close when it leaves, and the server again.
+type closedOnce struct {
+	raftnode.Node
+	close func() error
+}
+
+func (n closedOnce) Close() error { return n.close() }

@@ -1,0 +1,164 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// pairOf returns the configurations of a cluster of two.
+func pairOf(t *testing.T) [2]Config { return [2]Config(foundersOf(t, 2)) }
+
+// foundersToken is the token of the clusters of foundersOf.
+const foundersToken = "founders"
+
+// foundersOf returns the configurations of members m0, m1, ... that begin a cluster.
+func foundersOf(t *testing.T, n int) (all []Config) {
+	var members []Member
+	var ids []uint64
+	for i := range n {
+		urls := []string{"http://" + loopback.Address(t)}
+		members = append(members, Member{ID: MemberID(urls, foundersToken), Name: fmt.Sprint("m", i), PeerURLs: urls})
+		ids = append(ids, members[i].ID)
+	}
+	for _, m := range members {
+		c := testConfig(t)
+		c.Name, c.ID, c.Members, c.ClusterID = m.Name, m.ID, members, ClusterID(slices.Clone(ids))
+		c.ListenPeer, c.AdvertiseClientURLs = "", nil
+		c.ElectionTimeout, c.HeartbeatInterval = joinedElectionTimeout, 20*time.Millisecond
+		all = append(all, c)
+	}
+	return all
+}
+
+// localReads are reads that the server may answer from its own state.
+func localReads(s *testServer) map[string]func(context.Context) error {
+	kv, cluster := pb.NewKVClient(s.conn), pb.NewClusterClient(s.conn)
+	local := &pb.RangeRequest{Key: []byte("a"), Serializable: true}
+	return map[string]func(context.Context) error{
+		"Range": func(ctx context.Context) error { _, err := kv.Range(ctx, local); return err },
+		"Txn": func(ctx context.Context) error {
+			_, err := kv.Txn(ctx,
+				&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: local}}}})
+			return err
+		},
+		"MemberList": func(ctx context.Context) error {
+			_, err := cluster.MemberList(ctx, &pb.MemberListRequest{})
+			return err
+		},
+	}
+}
+
+// TestNothingOlderAfterAStart: the state on a member's disk is older than what the member has served. When it
+// starts alone, it answers nothing from that state, and says why. When the other member has started, it answers
+// everything.
+func TestNothingOlderAfterAStart(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	configs := pairOf(t)
+	var pair [2]*testServer
+	for i, c := range configs {
+		pair[i] = open(t, c)
+	}
+	for _, s := range pair {
+		<-s.Ready()
+		if got := (caller{t, s.conn}).call("Put", `key: "a" value: "1"`); !strings.HasPrefix(got, "header") {
+			t.Fatal(got)
+		}
+	}
+	for _, s := range pair {
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	const why = "balsa: no leader: since its start this member has not learned from one how far the cluster is, and " +
+		"could answer with old values"
+	s := open(t, configs[0])
+	short, cancel := context.WithTimeout(t.Context(), member.StatusWait/20)
+	defer cancel()
+	got, err := pb.NewMaintenanceClient(s.conn).Status(short, &pb.StatusRequest{})
+	if status.Code(err) != codes.DeadlineExceeded {
+		t.Errorf("Status, at once: %v, %v", got, err)
+	}
+	reads := localReads(s)
+	var all sync.WaitGroup
+	for name, read := range reads {
+		for _, test := range []struct {
+			time time.Duration
+			want codes.Code
+		}{
+			{member.LastWait - time.Millisecond, codes.FailedPrecondition}, // upon which clients show the error
+			{member.LastWait * 3 / 2, codes.Unavailable},                   // upon which they ask another member
+		} {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), test.time)
+				defer cancel()
+				if got := status.Convert(read(ctx)); got.Code() != test.want || got.Message() != why {
+					t.Errorf("%s within %v: %v: %s", name, test.time, got.Code(), got.Message())
+				}
+			})
+		}
+	}
+	all.Wait()
+	if got := (caller{t, s.conn}).call("Status", ``); !strings.Contains(got, why) {
+		t.Errorf("Status: %s", got)
+	}
+	for path, want := range map[string]int{"/health?serializable=true": 200, "/livez": 200, "/readyz": 503} {
+		code, body := httpGet(t, s, path)
+		if code != want || want != 200 && !strings.Contains(body, "[-]serializable_read failed: "+why) {
+			t.Errorf("%s: %d %s", path, code, body)
+		}
+	}
+
+	for name, read := range reads {
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			err := read(ctx)
+			for status.Code(err) == codes.Unavailable {
+				err = read(ctx)
+			}
+			if err != nil {
+				t.Errorf("%s, that waited until the other member was there: %v", name, err)
+			}
+		})
+	}
+	open(t, configs[1])
+	<-s.Ready()
+	all.Wait()
+	if got := (caller{t, s.conn}).call("Range", `key: "a" serializable: true`); !strings.Contains(got, `value:"1"`) {
+		t.Errorf("in the end: %s", got)
+	}
+	if got := (caller{t, s.conn}).call("Status", ``); strings.Contains(got, "errors") {
+		t.Errorf("Status, in the end: %s", got)
+	}
+}
+
+// TestNothingOldFromANewMember: when a new member answers its first read, it has what was there before it joined.
+func TestNothingOldFromANewMember(t *testing.T) {
+	t.Parallel()
+	one := startFounder(t, nil)
+	for i := range 100 {
+		(caller{t, one.conn}).call("Put", fmt.Sprintf(`key: "a" value: "%d"`, i))
+	}
+	joined := caller{t, open(t, one.add(t, true)).conn}
+	got := joined.call("Range", `key: "a" serializable: true`)
+	for strings.HasPrefix(got, "Unavailable") { // the machine has other things to do
+		got = joined.call("Range", `key: "a" serializable: true`)
+	}
+	if !strings.Contains(got, `value:"99"`) {
+		t.Errorf("the first answer: %s", got)
+	}
+}
