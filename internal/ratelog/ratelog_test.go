@@ -50,7 +50,7 @@ func TestLimiter(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := Limiter{Single: single}
 			var got []string
-			write := func(_ string, args ...any) { got = append(got, fmt.Sprint(args)) }
+			write := func(_ string, args ...any) { got = append(got, fmt.Sprint(slices.Clone(args))) }
 			for range burst + 3 {
 				l.Log(write, "event")
 			}

@@ -18,7 +18,7 @@ var (
 
 // TestMetricsPage: docs/reference/metrics.md has each metric with its labels, and no other.
 func TestMetricsPage(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/metrics.md")
+	text, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
