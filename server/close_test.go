@@ -21,7 +21,7 @@ func goroutines() (stacks []string) {
 	buf := make([]byte, 4<<20)
 	for _, stack := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
 		for _, of := range []string{"balsa/host.", "balsa/transport.", "balsa/server.(*Server)",
-			"balsa/server.(*sniffer)", "balsa/server.(*member)", "grpc.(*Server)", "http.(*Server)"} {
+			"balsa/server/internal/", "grpc.(*Server)", "http.(*Server)"} {
 			if strings.Contains(stack, of) {
 				stacks = append(stacks, stack)
 				break

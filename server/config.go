@@ -40,177 +40,173 @@ const (
 // request may take up to twice its bytes there.
 const MaxRequestBytesLimit = 24 << 20
 
-// These are the least and the highest value of Config.BcryptCost.
+// These are the minimum and the maximum of Config.BcryptCost.
 const (
 	BcryptCostMin = bcrypt.MinCost
 	BcryptCostMax = bcrypt.MaxCost
 )
 
-// Member is one server of the cluster as it first starts.
+// Member is an entry of the initial membership.
 type Member struct {
 	ID       uint64
 	Name     string
 	PeerURLs []string // see PeerURL; https:// and unixs:// need Config.PeerTLS; peers use the first
 }
 
-// Config describes one member. Name, Dir, ID, ListenClients and either Members or Join are required. The zero
-// value of every other field is a good default.
+// Config configures one member. Name, Dir, ID, ListenClients and either Members or Join are required. The zero value of
+// every other field selects its default.
 type Config struct {
-	// Name is this member's name for people.
+	// Name is the member's human-readable name.
 	Name string
-	// Dir is this member's data folder.
+	// Dir is the data directory.
 	Dir string
-	// ID is this member's id. It is one of the ids in Members or, with Join, the id under which this member was
-	// added. MemberID and NewMemberID make ids as etcd does.
+	// ID is the member ID: one of the IDs in Members or, with Join, the ID under which the member was added. MemberID
+	// and NewMemberID derive IDs as etcd does.
 	ID uint64
-	// Members is the cluster as it first starts, the same on every member. ClusterID is its id; the function
-	// ClusterID makes it as etcd does. (Clients see another id, Status.Cluster, which balsa makes from it.)
+	// Members is the initial membership, and must be the same on every member. ClusterID is the initial cluster ID,
+	// which the function ClusterID derives as etcd does. Clients see a different ID that is derived from it: see
+	// Cluster.
 	Members   []Member
 	ClusterID uint64
-	// Join is set instead of Members if this member joins a cluster that exists. It is the cluster's id as clients
-	// see it.
+	// Join is set instead of Members to join an existing cluster. It is the cluster ID that clients see.
 	Join uint64
 
-	// Moved: the members are reached at their addresses in Members, whatever addresses the cluster has recorded.
+	// Moved makes this member dial the addresses in Members instead of those that the cluster has recorded.
 	Moved bool
 
-	// ListenClients are the addresses to answer clients on: host:port, or a URL that begins with http, https, unix or
-	// unixs. So are the addresses in the next fields.
+	// ListenClients are the addresses on which to serve clients: host:port, or a URL with the scheme http, https, unix
+	// or unixs. The next two fields use the same format.
 	ListenClients []string
-	// ListenHTTP are addresses that answer only probes such as /health and /metrics, and no calls;
-	// none by default.
+	// ListenHTTP are addresses that serve only health checks, /metrics and /version; none by default.
 	ListenHTTP []string
-	// ListenClientHTTP are further addresses for clients, with HTTP but without gRPC; none by default. If there are
+	// ListenClientHTTP are additional client addresses that serve HTTP but not gRPC; none by default. If there are
 	// any, only they serve /debug/.
 	ListenClientHTTP []string
-	// ClientTLS has the certificate for the addresses with TLS, and says whose certificates clients need. Package certs
-	// makes it from files.
+	// ClientTLS is the TLS configuration of the client listeners, including the verification of client certificates.
+	// Package certs builds it from files.
 	ClientTLS *tls.Config
-	// Certificates return what this member shows to others, by side: "client" and "peer". Metrics and the log say when
-	// they end. Nothing else depends on them.
+	// Certificates returns the certificates that this member presents, by side: "client" and "peer". They are used only
+	// to report expiry in the metrics and the log.
 	Certificates map[string]func() []*x509.Certificate
-	// Page returns what answers over HTTP where nothing else does: pages for people, who use a browser. It is given the
-	// calls below /v3/, also with NoGateway. With a Page, pages of other sites can make calls only if CORS names them.
-	// By default there is none.
+	// Page returns the handler of a web UI, which gets all HTTP paths that nothing else serves. Its argument is the
+	// handler of /v3/, even with NoGateway. With a Page, cross-origin requests are allowed only from the origins in
+	// CORS. By default there is no web UI.
 	Page func(calls http.Handler) http.Handler
-	// NoGateway: clients cannot make calls over HTTP.
+	// NoGateway disables the JSON gateway under /v3/.
 	NoGateway bool
-	// CORS are the origins, as in https://ui.example:8443, whose pages may make calls over HTTP; all by default,
-	// or with "*".
+	// CORS lists the origins, such as https://ui.example:8443, that may make cross-origin requests. By default, or with
+	// "*", all may.
 	CORS []string
-	// HostWhitelist are the hosts that requests over HTTP, without TLS, may name; all by default, or with "*".
+	// HostWhitelist lists the allowed Host headers of plaintext HTTP requests. By default, or with "*", all are.
 	HostWhitelist []string
 	// AdvertiseClientURLs are the URLs at which clients reach this member; by default those of ListenClients.
 	AdvertiseClientURLs []string
-	// ListenPeer is the address (host:port) on which this member answers peers; by default that of its first peer
-	// URL. Required with Join. ListenPeerAlso are further ones. A Unix socket is unix://PATH, also with TLS.
+	// ListenPeer is the address (host:port) on which to listen for peers; by default that of the first peer URL. It is
+	// required with Join. ListenPeerAlso are additional addresses. A Unix socket is unix://PATH, also with TLS.
 	ListenPeer     string
 	ListenPeerAlso []string
-	// PeerURLs are where peers reach this member, if that is not what Members says. They may change at each start.
+	// PeerURLs are the member's peer URLs, if they differ from those in Members. They may change at each start.
 	PeerURLs []string
 	// AdvertisePeer is the address (host:port) at which peers reach this member; by default that of its first peer
 	// URL, or ListenPeer.
 	AdvertisePeer string
-	// PeerTLS is balsa.Config.TLS. It secures all that servers of the cluster say to each other.
+	// PeerTLS secures all traffic between members: see balsa.Config.TLS.
 	PeerTLS *balsa.TLS
-	// Seek, if it is set, returns addresses at which other members may be found: see balsa.Config.Seek.
+	// Seek, if set, returns addresses at which to rediscover other members: see balsa.Config.Seek.
 	Seek func(ctx context.Context) []string
 
-	// OpenStore opens the disk on which this member keeps its keys, which belongs to the server from then on; package
-	// kv/disk has one. By default they are in memory. StoreCacheBytes is how much of them is in memory all the same;
-	// 64 MiB by default.
+	// OpenStore opens the on-disk storage engine, which the server then owns: see package kv/disk. By default the keys
+	// are kept in memory. StoreCacheBytes is the size of the cache in front of the engine; 64 MiB by default.
 	OpenStore       func() (kv.Disk, error)
 	StoreCacheBytes int64
 
-	// HeartbeatInterval and ElectionTimeout are balsa.Config's.
+	// HeartbeatInterval and ElectionTimeout are Raft's timeouts; 100 ms and 1 s by default. See balsa.Config.
 	HeartbeatInterval, ElectionTimeout time.Duration
 
-	// ClockDrift is by how much the clocks of clients and members may differ in speed, for leases. As long as that
-	// holds, no lease ends early by its client's clock. The default is 0.001, which is as much as operating
-	// systems change the speed of a clock to set it right.
+	// ClockDrift is the largest relative difference in clock speed between clients and members. Within this bound no
+	// lease expires early by its client's clock. The default is 0.001, which covers clock slewing by the operating
+	// system.
 	ClockDrift float64
 
-	// MaxTxnOps is how many operations a transaction may have; 128 by default.
+	// MaxTxnOps is the maximum number of operations in a transaction; 128 by default.
 	MaxTxnOps int
-	// MaxRequestBytes is how large a write may be, encoded; 1.5 MiB by default, at most MaxRequestBytesLimit.
+	// MaxRequestBytes is the maximum encoded size of a write; 1.5 MiB by default, at most MaxRequestBytesLimit.
 	MaxRequestBytes int
-	// MaxLearners is how many learners the cluster may have. It counts for clients that add them at this member; 1
-	// by default, as in etcd.
+	// MaxLearners is the maximum number of learners, checked when a client adds one through this member; 1 by default,
+	// as in etcd.
 	MaxLearners int
-	// MemoryBytes is how much memory the process may take. By default it is what its control group allows, or all that
-	// the machine has. LimitMemory tells the garbage collector.
+	// MemoryBytes is the memory limit of the process. The default is the cgroup limit, or else the host's memory.
+	// LimitMemory applies it to the garbage collector.
 	MemoryBytes int64
-	// OutsideBytes is the part of MemoryBytes that is taken outside of Go's heap, as by the cache of the store's disk.
+	// OutsideBytes is the part of MemoryBytes that is used outside the Go heap, such as the storage engine's cache.
 	OutsideBytes int64
-	// QuotaBackendBytes is how large the store may grow, in the bytes that it reports. By default a store on a disk may
-	// fill it, and one in memory may take two thirds of MemoryBytes. If it is negative, there is no limit.
+	// QuotaBackendBytes is the maximum size of the store, as reported by Status. By default a store on disk may fill
+	// the disk, and a store in memory may use two thirds of MemoryBytes. A negative value disables the quota.
 	QuotaBackendBytes int64
 	// CompactionPeriod is how long old revisions are kept, and CompactionRevisions how many revisions are kept. At
 	// most one of them may be set. By default only clients compact.
 	CompactionPeriod    time.Duration
 	CompactionRevisions int64
-	// CorruptCheckInterval is how often a leader compares the current data of all members.
-	// CompactHashCheckInterval is how often it compares the data at the last compaction. By default it does
-	// neither.
+	// CorruptCheckInterval is how often the leader compares the hashes of all members' current data.
+	// CompactHashCheckInterval is how often it compares them at the last compacted revision. Both checks are off by
+	// default.
 	CorruptCheckInterval, CompactHashCheckInterval time.Duration
 	// InitialCorruptCheck compares this member's data with the others' before it serves clients.
 	InitialCorruptCheck bool
-	// MaxConcurrentStreams is how many calls one connection may have open; unlimited by default.
+	// MaxConcurrentStreams is the maximum number of concurrent gRPC calls per connection; unlimited by default.
 	MaxConcurrentStreams uint32
 
-	// These bound what one client may have of this member: connections, calls under way, watches, calls a second, and
-	// bytes of answers that it has not read. A negative number is no bound. By default, a client may have 10,000
-	// connections, 20,000 calls under way, 100,000 watches, 200,000 calls a second, and half of the memory that there
-	// is for answers.
+	// These are the per-client limits at this member: connections (10,000 by default), calls in flight (20,000),
+	// watches (100,000), requests per second (200,000), and bytes of unread responses (half of the memory budget for
+	// calls). A negative value disables a limit.
 	MaxClientConnections, MaxClientStreams, MaxClientWatches, MaxClientRequestRate int
 	MaxClientAnswerBytes                                                           int64
 
-	// SlowRequest is the time after which a call counts as slow, and is logged; 300 ms by default.
+	// SlowRequest is the latency above which a call is logged as slow; 300 ms by default.
 	SlowRequest time.Duration
 
-	// AuditLog is where calls of clients are logged, a line of JSON each: a file, or - for the standard output; by
-	// default they are not. AuditCalls says which: AuditAll and the constants after it; writes and refusals by default.
-	// AuditLogBytes is how much the file may take with older ones; 1 GiB by default.
+	// AuditLog is the file to which client calls are logged as JSON lines, or - for standard output. By default there
+	// is no audit log. AuditCalls selects the calls (see AuditKinds); writes and refusals by default. AuditLogBytes
+	// limits the total size of the file and its rotated copies; 1 GiB by default.
 	AuditLog      string
 	AuditCalls    []string
 	AuditLogBytes int64
 
-	// WatchProgressInterval is how often a watcher without events is told its progress, if it asks for that; 10
-	// minutes by default, at least 100 ms.
+	// WatchProgressInterval is the interval of progress notifications for idle watchers that request them; 10 minutes
+	// by default, at least 100 ms.
 	WatchProgressInterval time.Duration
 
 	// KeepAliveMinTime is the shortest time between two pings of a client; 5 s by default.
 	KeepAliveMinTime time.Duration
-	// KeepAliveInterval is after how much silence a client is pinged; 2 h by default. With a negative interval it
-	// is never pinged. KeepAliveTimeout is how long it may take to answer before the connection is closed; 20 s by
-	// default.
+	// KeepAliveInterval is the idle time after which a client is pinged; 2 h by default. A negative value disables
+	// pings. KeepAliveTimeout is how long to wait for the response before closing the connection; 20 s by default.
 	KeepAliveInterval, KeepAliveTimeout time.Duration
 
-	// AuthToken is how clients' tokens are signed: "simple", the default, with a key of the cluster, or as in
+	// AuthToken selects the token type: "simple", the default, signs with a key that the cluster stores. JWT is set as
 	// "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m".
 	AuthToken string
-	// AuthTokenTTL is for how long a simple token counts after it was used; 5 minutes by default.
+	// AuthTokenTTL is how long a simple token stays valid after its last use; 5 minutes by default.
 	AuthTokenTTL time.Duration
-	// BcryptCost is how much work it is to check a password, from 4 to 31; 10 by default. One more is twice as much.
+	// BcryptCost is the cost of password hashes, from 4 to 31; 10 by default. Each step doubles the CPU time.
 	BcryptCost int
-	// ClientCertAuth: the common name in a client's certificate says which user the client is.
+	// ClientCertAuth authenticates a client as the user named by the common name in its certificate.
 	ClientCertAuth bool
 
 	// Pprof serves Go's profiles on /debug/pprof/ of the client port.
 	Pprof bool
-	// BasicMetrics leaves out of /metrics how long calls take, by method.
+	// BasicMetrics omits the per-method latency histograms from /metrics.
 	BasicMetrics bool
-	// Version is the program's own version, for /version and the metrics.
+	// Version is the version of the binary, reported by /version and the metrics.
 	Version string
-	// Logger receives what operators should know; slog.Default by default.
+	// Logger receives the server's log; slog.Default by default.
 	Logger *slog.Logger
-	// Progress is balsa.Config's.
+	// Progress receives the progress of long operations: see balsa.Config.Progress.
 	Progress func(balsa.Progress)
 
-	metrics *metrics.Metrics // made by withDefaults, as the others are
+	metrics *metrics.Metrics // set by withDefaults, like disk and signer
 	disk    *resources.Disk
 	signer  authn.Signer      // for AuthToken
-	audit   *auditing.Auditor // made by Open; nil without an audit log
+	audit   *auditing.Auditor // set by Open; nil without an audit log
 }
 
 // withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
@@ -244,10 +240,10 @@ func (c Config) withDefaults() (Config, error) {
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.disk = resources.NewDisk(c.Dir)
 	if c.Dir == "" {
-		return c, errors.New("server: Config.Dir is empty: name a data folder")
+		return c, errors.New("server: Config.Dir is empty: set a data directory")
 	}
 	if len(c.ListenClients) == 0 {
-		return c, errors.New("server: Config.ListenClients is empty: name an address to answer clients on")
+		return c, errors.New("server: Config.ListenClients is empty: set an address to serve clients on")
 	}
 	if c.MaxTxnOps < 0 || c.MaxRequestBytes < 0 || c.MaxLearners < 0 {
 		return c, fmt.Errorf("server: Config.MaxTxnOps %d, MaxRequestBytes %d and MaxLearners %d must not be negative",
@@ -269,13 +265,13 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.CompactionPeriod < 0 || c.CompactionRevisions < 0 || c.CompactionPeriod > 0 && c.CompactionRevisions > 0 {
 		return c, fmt.Errorf("server: Config.CompactionPeriod is %v and CompactionRevisions %d: "+
-			"one of them may be more than 0", c.CompactionPeriod, c.CompactionRevisions)
+			"neither may be negative, and only one may be set", c.CompactionPeriod, c.CompactionRevisions)
 	}
 	if err := c.checkAudit(); err != nil {
 		return c, err
 	}
 	if c.MaxRequestBytes > MaxRequestBytesLimit {
-		return c, fmt.Errorf("server: Config.MaxRequestBytes is %d, at most %d is possible",
+		return c, fmt.Errorf("server: Config.MaxRequestBytes is %d, and must be at most %d",
 			c.MaxRequestBytes, MaxRequestBytesLimit)
 	}
 	if err := c.checkPeerTLS(); err != nil {
@@ -311,7 +307,7 @@ func (c Config) checkPeerTLS() error {
 		return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:")
 	})
 	if c.PeerTLS == nil && i >= 0 {
-		return fmt.Errorf("server: members are to speak TLS at %s, and Config.PeerTLS has no certificate for it",
+		return fmt.Errorf("server: peer URL %s requires TLS, but Config.PeerTLS is not set",
 			urls[i])
 	}
 	return nil
@@ -320,13 +316,13 @@ func (c Config) checkPeerTLS() error {
 func (c Config) checkJoin() error {
 	switch {
 	case len(c.Members) > 0:
-		return errors.New("server: Config.Members and Config.Join exclude each other: " +
-			"a member that joins is told by the others who they are")
+		return errors.New("server: Config.Members and Config.Join exclude each other: a joining member learns the " +
+			"membership from the cluster")
 	case c.ID == 0:
-		return errors.New("server: Config.ID is zero: a member that joins needs the id that it was added under")
+		return errors.New("server: Config.ID is zero: a joining member needs the ID under which it was added")
 	case c.ListenPeer == "":
 		return errors.New("server: Config.ListenPeer is empty: " +
-			"a member that joins needs to be told where to answer the others")
+			"a joining member needs an address to listen on for peers")
 	}
 	return nil
 }
@@ -347,7 +343,7 @@ func (c Config) member(id uint64) (Member, bool) {
 	return Member{}, false
 }
 
-// Cluster returns the cluster's id as clients see it, and as balsa.FolderOwner finds it in a data folder.
+// Cluster returns the cluster ID that clients see, and that balsa.FolderOwner reads from a data directory.
 func (c Config) Cluster() uint64 {
 	first := balsa.Config{ClusterID: c.ClusterID, Join: c.Join}
 	for _, m := range c.Members {
@@ -356,8 +352,7 @@ func (c Config) Cluster() uint64 {
 	return first.Cluster()
 }
 
-// Founder returns the configuration of the member's replicated store when its cluster begins, for
-// balsa.RestoreFolder.
+// Founder returns the configuration with which the member's Raft node bootstraps the cluster, for balsa.RestoreFolder.
 func (c Config) Founder() balsa.Config {
 	return balsa.Config{Dir: c.Dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID, Members: c.peers()}
 }
@@ -432,7 +427,8 @@ const auditBytesDefault = 1 << 30
 func (c *Config) checkAudit() error {
 	for _, kind := range c.AuditCalls {
 		if !slices.Contains(AuditKinds(), kind) {
-			return fmt.Errorf("server: Config.AuditCalls has %q: choose of %s", kind, strings.Join(AuditKinds(), ", "))
+			return fmt.Errorf("server: Config.AuditCalls has unknown value %q: use one of %s", kind,
+				strings.Join(AuditKinds(), ", "))
 		}
 	}
 	if c.AuditLogBytes < audit.BytesMin {
@@ -442,7 +438,7 @@ func (c *Config) checkAudit() error {
 	return nil
 }
 
-// progress tells the metrics and the configuration how far the node is.
+// progress reports the node's progress to the metrics and to Config.Progress.
 func (c Config) progress(p balsa.Progress) {
 	c.metrics.ObserveProgress(p)
 	if c.Progress != nil {

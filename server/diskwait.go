@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	// diskPollInterval is how often AwaitRoom looks at the disk, and diskReminder how often it says that it waits.
+	// diskPollInterval is how often AwaitRoom checks the disk, and diskReminder how often it repeats its warning.
 	diskPollInterval = time.Second
 	diskReminder     = 10 * time.Minute
 )
 
-// WaitsForRoom is how /readyz begins while a member waits in AwaitRoom. The reason follows.
+// WaitsForRoom is the prefix of the /readyz response while a member waits in AwaitRoom. The reason follows it.
 const WaitsForRoom = "[-]disk failed: "
 
-// IsDiskFull reports whether a member has stopped, or could not be opened, because its disk is full.
+// IsDiskFull reports whether an error from Open or Server.Err was caused by a full disk.
 func IsDiskFull(err error) bool {
 	return errors.Is(err, ErrDiskFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// checkDisk refuses to open a member whose disk is full. A log that finds no room would stop it at once.
+// checkDisk fails if the disk is full. The member would stop at its first WAL write.
 func (c Config) checkDisk() error {
 	if r := c.disk.Tightest(0); r.IsFull() {
 		return fmt.Errorf("server: %w: the disk of %s has %d MiB free, and a start needs %d MiB",
@@ -40,15 +40,15 @@ func (c Config) checkDisk() error {
 	return nil
 }
 
-// AwaitRoom waits until there is room again on the disk of a member that does not run, at least for the given time, or
-// until ctx ends. Only Dir, Logger, MemoryBytes and the addresses for clients count in config. cause is the error with
-// which the member has stopped, or could not be opened.
+// AwaitRoom blocks until the disk of a stopped member has enough free space to open it again and atLeast has passed, or
+// until ctx ends. It uses only Dir, Logger, MemoryBytes and the settings of the client listeners in config. cause is
+// the error with which the member stopped or failed to open.
 //
-// Room is the reserve. A member that has left because the others can go on without it needs more: so much that it does
-// not stop them with an alarm when it is back.
+// Enough space is the member's disk reserve. A member that stopped voluntarily (see ErrDiskFull) waits for more, so
+// that it does not raise the NOSPACE alarm as soon as it is back.
 //
-// Meanwhile it answers probes over HTTP: the process is alive, and not ready because its disk is full. Connections of
-// gRPC are closed, so that clients go to another member.
+// Meanwhile AwaitRoom serves the HTTP probes: the process is live, and not ready because its disk is full. It closes
+// gRPC connections, so that clients fail over to another member.
 func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Duration) error {
 	setDefault(&config.Logger, slog.Default())
 	w := newDiskWaiter(config, cause)
@@ -57,7 +57,7 @@ func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Dur
 	return w.wait(ctx, atLeast)
 }
 
-// diskWaiter is the server of a member that waits for room on its disk.
+// diskWaiter serves the probes of a member that waits for disk space.
 type diskWaiter struct {
 	disk    *resources.Disk
 	next    int64 // what the member needs beside the reserve
@@ -83,13 +83,13 @@ func (w *diskWaiter) wait(ctx context.Context, atLeast time.Duration) error {
 	for began := time.Now(); ; {
 		r := w.disk.Tightest(w.next)
 		if r.Surplus() >= 0 && time.Since(began) >= atLeast {
-			w.log.Info("the disk has room again: this member starts", r.LogAttrs()...)
+			w.log.Info("disk space recovered; starting member", r.LogAttrs()...)
 			return nil
 		}
 		if time.Since(told) >= diskReminder {
 			told = time.Now()
-			w.log.Warn("the disk of this member is full. The member waits, and starts by itself when there is room. "+
-				"The others go on if they are a majority", r.LogAttrs()...)
+			w.log.Warn("the disk is full; this member starts automatically once space is freed. The cluster stays "+
+				"available if the other members have a quorum", r.LogAttrs()...)
 		}
 		select {
 		case <-tick.C:
@@ -99,14 +99,14 @@ func (w *diskWaiter) wait(ctx context.Context, atLeast time.Duration) error {
 	}
 }
 
-// reason is what probes are told.
+// reason is the text of a failed probe.
 func (w *diskWaiter) reason() string {
 	r := w.disk.Tightest(w.next)
 	return fmt.Sprintf("the disk is full: %s has %d MiB free, and this member starts again when there are %d MiB",
 		r.Dir, r.Free>>20, r.Needs>>20)
 }
 
-// open answers at all addresses for clients that are free.
+// open serves on all client addresses that are free.
 func (w *diskWaiter) open(c Config) {
 	strangers, conns := listener.NewRejections(w.log), listener.NewConnBudget(c.memory(), c.Logger)
 	h := listener.NewHTTP(c.access().Guard(w.handler()), strangers)
@@ -124,8 +124,8 @@ func (w *diskWaiter) open(c Config) {
 	}
 }
 
-// listen opens the doors of all addresses. Only if one of them cannot be had, each is tried alone: then one that is
-// named with and without TLS has only the first of both.
+// listen listens on all addresses. If that fails it tries each address separately, and then one that is given both with
+// and without TLS gets only the first of the two.
 func (w *diskWaiter) listen(addresses []string, secure *tls.Config) (all []listener.Listener) {
 	if all, err := listener.Listen(addresses, secure); err == nil {
 		return all
@@ -133,7 +133,7 @@ func (w *diskWaiter) listen(addresses []string, secure *tls.Config) (all []liste
 	for _, address := range addresses {
 		ds, err := listener.Listen([]string{address}, secure)
 		if err != nil {
-			w.log.Warn("nobody is told there that this member waits", "address", address, "error", err)
+			w.log.Warn("failed to listen for probes while waiting for disk space", "address", address, "error", err)
 		}
 		all = append(all, ds...)
 	}
@@ -147,7 +147,7 @@ func (w *diskWaiter) close() {
 	w.serving.Wait()
 }
 
-// handler answers in the words of the paths' usual answers.
+// handler responds in the same formats as a running member.
 func (w *diskWaiter) handler() http.Handler {
 	mux := http.NewServeMux()
 	refuse := func(out http.ResponseWriter, _ *http.Request) {

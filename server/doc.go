@@ -1,32 +1,30 @@
-// Package server answers the etcd v3 API over a replicated kv.Store. Open starts one member of a cluster: its
-// store, its balsa.Node, and a listener for each client address. gRPC and HTTP share a port.
+// Package server serves the etcd v3 API from a replicated kv.Store. It is an advanced API, for applications that embed
+// the whole server. To replicate your own state machine, use package balsa. To run a server, use the balsa binary.
 //
-// # What clients rely on
+// [Open] starts one member of a cluster: its store, its Raft node, and a listener for each client address. gRPC and
+// HTTP share a port.
 //
-// Names, header fields, limits and error texts are those of etcd 3.7. Two rules are stricter than etcd's. A write
-// is answered "request timed out" whenever its outcome is unknown, and with no other error that clients retry;
-// every other error means that the write had no effect. A transaction without operations is linearizable.
+// # Compatibility with etcd
 //
-// Some things have no field in etcd's messages, such as why a change of members was refused. They travel in the
-// metadata of the calls: see MetadataForce and the constants after it.
+// Names, header fields, limits and error texts are those of etcd 3.7. Two rules are stricter than etcd's. A write whose
+// outcome is unknown always fails with "request timed out", never with an error that clients retry; every other error
+// means that the write had no effect. A transaction without operations is linearizable.
 //
-// With TLS, clients can be asked for certificates: see Config.ClientTLS. While authentication is on, the table methods
-// (admission.go) says who may do what.
+// What etcd's messages have no field for, such as the reason for a rejected membership change, is sent as gRPC
+// metadata: see [MetadataForce] and the constants after it.
 //
-// # The life of a put
+// # The path of a put
 //
-//  1. sniffer (sniff.go) makes the handshake of TLS, if the address has it. Then it reads the first bytes of the new
-//     connection and hands it to the gRPC server. A connection that speaks HTTP/1 goes to http.go instead. There a
-//     put is a path below /v3/, and gateway.go makes a gRPC call of it.
-//  2. answerCall (grpc.go) stands around each handler. mayAnswer (admission.go) refuses the call if this member must
-//     not answer it, for example because it is a learner.
-//  3. kvService.Put (kv.go) makes a kv.Command of the request.
-//  4. member.propose (member.go) checks the command. mayWrite (quota.go) refuses it if an alarm forbids it or the
-//     store or the disk is full. mayPropose (levels.go) refuses it if another member could not read it in the log.
-//  5. balsa.Node.Propose replicates the command, and each member's kv.Store executes it.
-//  6. Put makes the response from the store's answer. If something has failed, errors.go has the error that etcd
-//     would send.
-//  7. member.ended (grpc.go) counts the call for the metrics, and logs it if it was slow.
+// The implementation is in the packages under server/internal. A put passes through them in this order:
 //
-// A read skips steps 4 and 5. It waits in member.ready (ready.go) until this member is fresh enough.
+//  1. listener accepts the connection, does the TLS handshake, and routes the connection by its first bytes to gRPC or
+//     to net/http. A put over HTTP goes through httpapi to gateway, which turns it into a gRPC call.
+//  2. The interceptor in rpc admits and authorizes the call by the table in rpcinfo, using authn, clientlimit and
+//     membudget. The handler converts the request to a kv.Command.
+//  3. member validates the command, and rejects it if an alarm, the quota or the feature level forbids it. It then
+//     proposes it to the Raft node (raftnode), and every member's store applies it.
+//  4. etcdapi converts the result or the error to what etcd would send.
+//  5. The interceptor reports the call to metrics, usage and auditing.
+//
+// A read skips step 3, and waits until the local store is current. ranges encodes large results incrementally.
 package server

@@ -185,7 +185,7 @@ func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
 		t.Errorf("revoked a lease that there is not: %v", err)
 	}
-	one.mustRefuse(t, fmt.Sprintf("start %s (%x), which does not answer (", down.config.Name, down.config.ID))
+	one.mustRefuse(t, fmt.Sprintf("start %s (%x), which does not respond (", down.config.Name, down.config.ID))
 	down = openReady(t, down.config)[0]
 	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
 	down.shutDown(t)

@@ -399,11 +399,11 @@ func TestConfigOfAJoiner(t *testing.T) {
 		{func(c *Config) { c.Members = []Member{{ID: c.ID}} }, "exclude each other"},
 		{func(c *Config) { c.ID = 0 }, "Config.ID is zero"},
 		{func(c *Config) { c.ListenPeer = "" }, "Config.ListenPeer is empty"},
-		{func(c *Config) { c.MaxRequestBytes = MaxRequestBytesLimit + 1 }, "at most 25165824 is possible"},
+		{func(c *Config) { c.MaxRequestBytes = MaxRequestBytesLimit + 1 }, "must be at most 25165824"},
 		{func(c *Config) { c.MaxLearners = -1 }, "must not be negative"},
 		{func(c *Config) { c.Join, c.Members = 0, []Member{{ID: c.ID, PeerURLs: []string{"nowhere"}}} },
 			"the first must be http://HOST:PORT"},
-		{func(c *Config) { c.PeerURLs = []string{"https://a:1"} }, "https://a:1, and Config.PeerTLS has no"},
+		{func(c *Config) { c.PeerURLs = []string{"https://a:1"} }, "https://a:1 requires TLS, but Config.PeerTLS"},
 	} {
 		c := testConfig(t)
 		c.Members, c.ClusterID, c.Join = nil, 0, 9

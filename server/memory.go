@@ -5,8 +5,8 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
-// AvailableMemory returns how many bytes of memory this process may use, by its control group or the machine. If
-// neither is known it is the largest number.
+// AvailableMemory returns the bytes of memory that this process may use: the lower of its cgroup limit and the host's
+// memory, or math.MaxInt64 if neither is known.
 func AvailableMemory() int64 { return resources.MemoryBytes() }
 
 // memory is MemoryBytes, or its default.
@@ -17,8 +17,7 @@ func (c Config) memory() int64 {
 	return c.MemoryBytes
 }
 
-// goMemory is what is left of the memory for Go and the program. A store's cache that was made too large leaves it a
-// quarter.
+// goMemory is the memory limit without OutsideBytes, but at least a quarter of it if the store's cache is too large.
 func (c Config) goMemory() int64 {
 	all := c.memory()
 	return max(all-max(c.OutsideBytes, 0), all/4)
@@ -29,9 +28,9 @@ func (c Config) pendingBytes() int {
 	return int(min(max(resources.GoLimit(c.goMemory())/8, 16<<20), 64<<20))
 }
 
-// LimitMemory has the garbage collector keep the process below MemoryBytes, and leave a tenth of it or 80 MiB for what
-// is not Go's. Without it, a process that is far from its limit can reach it with garbage alone. It is for the whole
-// process. GOMEMLIMIT has precedence.
+// LimitMemory sets the Go runtime's soft memory limit from MemoryBytes and OutsideBytes, leaving a tenth or 80 MiB for
+// memory outside the runtime. Without it, garbage alone can take the process to its limit. It affects the whole
+// process. GOMEMLIMIT takes precedence.
 func (c Config) LimitMemory() error {
 	_, err := memlimit.Set(memlimit.WithRatio(1),
 		memlimit.WithProvider(func() (uint64, error) { return uint64(resources.GoLimit(c.goMemory())), nil }))

@@ -25,7 +25,7 @@ func (c *Config) openAudit() error {
 		Room: c.disk.AuditSpaceCheck(c.AuditLog),
 	})
 	if err != nil {
-		// Without %w: a program that looks for the cause would take it for one of the data folder's.
+		// Without %w: a caller that inspects the cause would attribute it to the data directory.
 		return fmt.Errorf("server: cannot open the audit log: %v", err)
 	}
 	c.audit = auditing.New(log, c.AuditCalls)
@@ -45,8 +45,7 @@ func (c Config) openListeners() (ds listener.Set, err error) {
 	return ds, nil
 }
 
-// CanListen returns an error if the server could not answer at the addresses for clients, because another program does,
-// for example.
+// CanListen returns an error if the server could not listen on its client addresses, for example because one is in use.
 func (c Config) CanListen() error {
 	ds, err := c.openListeners()
 	ds.Close()
@@ -132,7 +131,7 @@ func (s diagnosedStore) Diagnosis() string {
 	return ""
 }
 
-// mergedBytesMax is the most that a store on disk writes anew at a time, before it removes what that replaces.
+// mergedBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
 const mergedBytesMax = 256 << 20
 
 // nextSnapshot is about how many bytes the next snapshot takes.

@@ -15,7 +15,7 @@ func (c Config) checkAuditLog() error {
 		return nil
 	}
 	if err := checkWritable(c.AuditLog); err != nil {
-		// Without %w: a program that looks for the cause would take it for one of the data directory's.
+		// Without %w: a caller that inspects the cause would attribute it to the data directory.
 		return fmt.Errorf("server: cannot open the audit log: %v", err)
 	}
 	return nil

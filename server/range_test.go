@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -39,7 +40,7 @@ func TestLargeRanges(t *testing.T) {
 		key := fmt.Appendf(nil, "/k/%09d", random.IntN(6000))
 		put := &kv.PutRequest{Key: key, Value: make([]byte, random.IntN(9000))}
 		if random.IntN(20) == 0 {
-			put.Value = make([]byte, 700<<10)
+			put.Value = make([]byte, ranges.PartBytes+4<<10) // needs a part of its own
 		}
 		if _, err := s.Member.Node.Propose(t.Context(), kv.Command{Put: put}); err != nil {
 			t.Fatal(err)
@@ -48,6 +49,14 @@ func TestLargeRanges(t *testing.T) {
 	revision, _ := s.Store.Revision()
 	service := &rpc.KVService{Member: s.Member}
 	client := pb.NewKVClient(s.conn)
+	// proto.Equal uses reflection, and takes many times as long for thousands of keys.
+	encode := func(r *pb.RangeResponse) []byte {
+		b, err := proto.Marshal(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
 	large := 0
 	for i := range 150 {
 		r := everything()
@@ -76,7 +85,7 @@ func TestLargeRanges(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%d: %v: %v", i, r, err)
 		}
-		if !proto.Equal(got, want) {
+		if !bytes.Equal(encode(got), encode(want)) {
 			t.Fatalf("%d: %v: %d keys, more %v, count %d, %v; want %d, %v, %d, %v", i, r, len(got.Kvs), got.More,
 				got.Count, got.Header, len(want.Kvs), want.More, want.Count, want.Header)
 		}

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/health"
 )
 
-// closeGrace is how long Close waits for calls that are under way. A call that waits for a cluster without a
-// majority would hold Close up for the whole request timeout.
+// closeGrace is how long Close waits for calls in flight. Without a quorum they would block Close for the whole request
+// timeout.
 const closeGrace = time.Second
 
 // Server is one running member. It is safe for concurrent use.
@@ -45,8 +45,8 @@ type Server struct {
 	result error // of Close
 }
 
-// Open starts a member and answers clients at once. Until there is a leader, it answers them with errors. An error
-// of Open says what to change, such as an address that is taken or a folder that cannot be used.
+// Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
+// An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
 	config, err := config.withDefaults()
 	if err != nil {
@@ -98,7 +98,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 // newServer starts the services for other members, over a node that runs. It owns the node from here on.
 func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(config.Dir); err != nil {
-		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
+		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
 	s := &Server{
@@ -113,7 +113,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	return s
 }
 
-// serve starts the services for clients. It owns the doors from here on.
+// serve starts the services for clients. It takes ownership of the listeners.
 func (s *Server) serve(ds listener.Set) *Server {
 	c := s.config
 	s.grpc = rpc.NewServer(s.member, rpc.Options{
@@ -170,7 +170,7 @@ func (s *Server) start(f func()) {
 	}()
 }
 
-// watchNode tells clients and operators if the member stops by itself.
+// watchNode fails health checks and streams, and logs the error, if the node stops by itself.
 func (s *Server) watchNode(ctx context.Context) {
 	select {
 	case <-s.member.Node.Done():
@@ -181,7 +181,7 @@ func (s *Server) watchNode(ctx context.Context) {
 	}
 }
 
-// Addrs returns the addresses on which clients are answered, in the order of Config.ListenClients.
+// Addrs returns the addresses of the client listeners, in the order of Config.ListenClients.
 func (s *Server) Addrs() []net.Addr {
 	var out []net.Addr
 	for _, sn := range s.muxes {
@@ -190,13 +190,14 @@ func (s *Server) Addrs() []net.Addr {
 	return out
 }
 
-// Ready is closed once the cluster has a leader and knows this member's name and client URLs.
+// Ready returns a channel that is closed once the cluster has a leader and has recorded this member's name and client
+// URLs.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Status is this member's view of the cluster.
+// Status returns this member's view of the cluster.
 func (s *Server) Status() balsa.Status { return s.member.Node.Status() }
 
-// Others returns the client URLs of the other members, as far as this member knows them.
+// Others returns the client URLs of the other members, from this member's local state.
 func (s *Server) Others() (urls []string) {
 	for _, m := range s.member.Store.Members() {
 		if m.ID != s.config.ID {
@@ -207,11 +208,11 @@ func (s *Server) Others() (urls []string) {
 	return urls
 }
 
-// Done is closed when the member has stopped, by Close or by itself; Err says why.
+// Done returns a channel that is closed when the member has stopped, by Close or by itself. Err returns the reason.
 func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
 
-// Err says why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It is nil
-// while it runs.
+// Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
+// returns nil while the member runs.
 func (s *Server) Err() error {
 	err := s.member.Node.Err()
 	if left := s.member.Quota.Disk.Stopped.Load(); left != nil && err != nil {
@@ -220,9 +221,9 @@ func (s *Server) Err() error {
 	return err
 }
 
-// Close hands the lead over if this member has it, and serves clients until another member leads. Then it refuses
-// new calls, gives those under way a second to end, and stops the member. What was acknowledged is durable, closed
-// or not.
+// Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close
+// rejects new calls, gives calls in flight one second to finish, and stops the member. Acknowledged writes are durable
+// whether or not Close is called.
 func (s *Server) Close() error {
 	s.close.Do(func() {
 		s.health.Shutdown() // first, so that load balancers send no more clients here
@@ -237,7 +238,7 @@ func (s *Server) Close() error {
 		ended := make(chan struct{})
 		s.start(func() {
 			s.grpc.GracefulStop()
-			// Calls over HTTP end with those over gRPC. This lets their answers out.
+			// HTTP calls end with their gRPC calls. This flushes their responses.
 			if s.http.Shutdown(grace) == nil {
 				s.gateway.Websockets.Wait()
 			}
@@ -264,8 +265,8 @@ func (s *Server) Close() error {
 	return s.result
 }
 
-// transferLeadership lets another member lead before this one stops answering. Otherwise every call to any member would
-// wait for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
+// transferLeadership runs before this member stops serving. Otherwise calls to all members would wait for an
+// unreachable leader. Raft chooses the successor, and tries another if the first fails.
 func (s *Server) transferLeadership() {
 	if st := s.member.Node.Status(); s.member.Node.Err() != nil || st.Leader != st.ID {
 		return
@@ -277,7 +278,7 @@ func (s *Server) transferLeadership() {
 	}
 }
 
-// Calls answers the calls below /v3/ as the clients' port does, for pages that a program serves elsewhere.
+// Calls returns the handler of the JSON gateway (/v3/), for a web UI that the application serves on another port.
 func (s *Server) Calls() http.Handler {
 	return listener.TimeBodies(s.gateway.Handler, listener.BodyTimeout)
 }

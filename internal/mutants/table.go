@@ -30,7 +30,11 @@ var rooms = []room{
 }
 
 func (m *mutant) room() room {
-	return rooms[slices.IndexFunc(rooms, func(r room) bool { return r.dir == path.Dir(m.file) })]
+	dir := path.Dir(m.file)
+	if path.Dir(dir) == "server/internal" { // most of their faults show only in a whole server
+		dir = "server"
+	}
+	return rooms[slices.IndexFunc(rooms, func(r room) bool { return r.dir == dir })]
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.

@@ -21,34 +21,34 @@ var ofAudit = []mutant{
 
 // ofClients are what can go wrong in what a member knows of its clients, and lets them have.
 var ofClients = []mutant{
-	{"values-in-the-audit-log", "server/auditrequest.go",
+	{"values-in-the-audit-log", "server/internal/auditing/request.go",
 		`o.Name, o.Key = "put", op.RequestPut.GetKey()`, `o.Name, o.Key = "put", op.RequestPut.GetValue()`,
 		"whoever reads the log reads secrets"},
-	{"address-as-the-client-says", "server/caller.go",
+	{"address-as-the-client-says", "server/internal/rpcinfo/caller.go",
 		`return all[len(all)-1]`, `return all[0]`,
 		"a client over HTTP does what it likes in the name of another one"},
-	{"log-takes-the-last-room", "server/audit.go",
-		`there.total == own.total && there.free`, `there.total != own.total && there.free`,
+	{"log-takes-the-last-room", "server/internal/resources/disk.go",
+		`there.Total == own.Total && there.Free`, `there.Total != own.Total && there.Free`,
 		"the audit log fills the disk of the data, and the cluster refuses writes"},
-	{"calls-that-have-ended-count", "server/clients.go",
-		`		c.held[ofStreams].Add(-1)
+	{"calls-that-have-ended-count", "server/internal/clientlimit/tracker.go",
+		`		c.Held[Streams].Add(-1)
 	}
-}`, `		c.held[ofStreams].Add(0)
+}`, `		c.Held[Streams].Add(0)
 	}
 }`,
 		"after 20,000 calls a client is refused for ever"},
-	{"watches-that-have-ended-count", "server/clientwatches.go",
+	{"watches-that-have-ended-count", "server/internal/rpc/watch_limits.go",
 		`if r.Canceled && !r.Created {`, `if false {`,
 		"a client that watches one key after the other is refused some day"},
-	{"connections-that-have-ended-count", "server/clientconns.go",
+	{"connections-that-have-ended-count", "server/internal/listener/conn.go",
 		`c.rejected == nil {
-			c.client.held[ofConnections].Add(-1)`, `c.rejected == nil {
-			c.client.held[ofConnections].Add(0)`,
+			c.client.Held[clientlimit.Connections].Add(-1)`, `c.rejected == nil {
+			c.client.Held[clientlimit.Connections].Add(0)`,
 		"after 10,000 connections a client is refused for ever"},
-	{"answers-are-not-counted", "server/clientanswers.go",
-		`call.CountUnsent(&c.held[ofAnswers])`, `call.CountUnsent(nil)`,
+	{"answers-are-not-counted", "server/internal/clientlimit/tracker.go",
+		`call.CountUnsent(&c.Held[ResponseBytes])`, `call.CountUnsent(nil)`,
 		"a client that reads nothing takes the memory of all"},
-	{"clients-are-never-forgotten", "server/clients.go",
-		`if c.hasNothing() && c.paid.Load() <= now {`, `if c.hasNothing() && c.paid.Load() < now-1<<62 {`,
+	{"clients-are-never-forgotten", "server/internal/clientlimit/tracker.go",
+		`if c.isIdle() && c.nextArrival.Load() <= now {`, `if c.isIdle() && c.nextArrival.Load() < now-1<<62 {`,
 		"each address that has ever come takes memory"},
 }

@@ -132,8 +132,12 @@ func (t *tree) tryTests(ctx context.Context, o options, m *mutant) (string, erro
 		}
 	}
 	for _, r := range order {
-		out, failed := t.command(ctx, "go", "test", "-trimpath", "-vet=off", "-ldflags=-s -w", "-failfast",
-			"-timeout="+testsTimeout.String(), "-run="+o.run, "./"+r.dir)
+		args := []string{"test", "-trimpath", "-vet=off", "-ldflags=-s -w", "-failfast",
+			"-timeout=" + testsTimeout.String(), "-run=" + o.run, "./" + r.dir}
+		if r.dir == "server" {
+			args = append(args, "./server/internal/...")
+		}
+		out, failed := t.command(ctx, "go", args...)
 		if strings.Contains(out, "[build failed]") {
 			return "", fmt.Errorf("%s does not compile:\n%s", m.name, out)
 		}

@@ -6,6 +6,7 @@ import (
 	"go/types"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func TestRoutesPlanted(t *testing.T) {
 
 // checkRoutes finds paths that package server answers over HTTP and that are not listed, of n in all.
 func checkRoutes(src *source, listed string) (found []finding, n int) {
-	for _, f := range filesOf(src, "server") {
+	for _, f := range slices.Concat(filesOf(src, "server"), filesOf(src, "server/internal/httpapi")) {
 		ast.Inspect(f.ast, func(node ast.Node) bool {
 			for _, text := range routesOf(node) {
 				n++

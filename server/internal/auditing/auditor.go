@@ -27,20 +27,20 @@ const (
 	AuditAll = "all"
 	// AuditWrites: calls that change something.
 	AuditWrites = "writes"
-	// AuditRefusals: calls that this member has refused.
+	// AuditRefusals: calls that this member has rejected.
 	AuditRefusals = "refusals"
 	// AuditAdmin: changes of users, roles and members, what else governs the cluster, and copies of all data.
 	AuditAdmin = "admin"
 )
 
-// AuditKinds returns what Config.AuditCalls may have.
+// AuditKinds returns the valid values of server.Config.AuditCalls.
 func AuditKinds() []string { return []string{AuditAll, AuditWrites, AuditRefusals, AuditAdmin} }
 
 // Auditor logs the calls of clients. Nil logs nothing.
 type Auditor struct {
 	log                          *audit.Log
 	all, writes, rejected, admin bool
-	streams                      atomic.Int64 // calls that last, since the start
+	streams                      atomic.Int64 // numbers the streaming RPCs since the start
 }
 
 // New returns an auditor that writes the given kinds of calls to log, which it owns.
@@ -88,7 +88,7 @@ func copiesData(method string) bool {
 	return method == pb.Maintenance_Snapshot_FullMethodName || method == rpcinfo.RecordMethod
 }
 
-// administers reports whether a call changes who may do what, or who the members are, or copies all data.
+// administers reports whether a call changes permissions or membership, or copies all data.
 func administers(method string) bool {
 	service, name := path.Split(method)
 	if service == "/etcdserverpb.Auth/" {
@@ -137,7 +137,7 @@ func newEntry(ctx context.Context, method string) audit.Entry {
 	}
 }
 
-// outcomeOf says what became of a call. One that lasts ends well when its client ends it.
+// outcomeOf classifies a call's result. A streaming RPC that its client cancels has succeeded.
 func outcomeOf(err error, lasts bool) audit.Outcome {
 	if err == nil {
 		return audit.OK

@@ -13,7 +13,7 @@ import (
 
 // Note is what the audit entry of a unary call needs beyond its request and response.
 type Note struct {
-	User       string            // if the member learned who it is only after the call had started
+	User       string            // set if the client was authenticated only after the call had started
 	Key        []byte            // replaces the key of the request
 	Operations []audit.Operation // the keys that a lease revocation deletes
 }
@@ -21,7 +21,7 @@ type Note struct {
 // NoteKey is the key of the *Note in a call's context.
 type NoteKey struct{}
 
-// NoteOf returns a note that nobody reads if the context is not that of a unary call.
+// NoteOf returns the note of a unary call. For any other context it returns a note that is discarded.
 func NoteOf(ctx context.Context) *Note {
 	if n, ok := ctx.Value(NoteKey{}).(*Note); ok {
 		return n

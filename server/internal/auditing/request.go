@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// describeRequest says what a request is about: keys and names, and nothing that is a secret. The id of a lease is one,
-// as whoever knows it can end the lease.
+// describeRequest adds the keys and names of a request to e, and no secrets. A lease ID is a secret, because it is
+// enough to revoke the lease.
 func describeRequest(e *audit.Entry, request, response any) {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -37,7 +37,7 @@ func describeRequest(e *audit.Entry, request, response any) {
 	}
 }
 
-// describeChange says which user, role or member is changed.
+// describeChange adds the user, role or member that a request changes.
 func describeChange(e *audit.Entry, request, response any) {
 	switch r := request.(type) {
 	case *pb.AuthenticateRequest:
@@ -80,8 +80,8 @@ func describeChange(e *audit.Entry, request, response any) {
 	}
 }
 
-// appendOperations returns what a transaction was to do: its compares, and the operations of the branch that was taken.
-// If it was refused, that are those of both.
+// appendOperations appends a transaction's compares and the operations of the branch that was taken, or of both
+// branches if it was rejected.
 func appendOperations(all []audit.Operation, r *pb.TxnRequest, answer *pb.TxnResponse) []audit.Operation {
 	for _, c := range r.Compare {
 		all = append(all, audit.Operation{Name: "compare", Range: audit.Range{Key: c.GetKey(), End: c.GetRangeEnd()}})

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// auditedStream is a call that lasts. It logs when the call begins, and when its watches begin and end.
+// auditedStream logs the start of a streaming RPC, and the start and end of each of its watches.
 type auditedStream struct {
 	grpc.ServerStream
 	audit  *Auditor
@@ -18,15 +18,15 @@ type auditedStream struct {
 	number int64
 
 	mu             sync.Mutex
-	begun          bool          // the log has said so, or has a watch of this call
+	begun          bool          // the log has an entry for the start, or for a watch of this call
 	request        any           // the only one, if the client sends only one
-	pendingWatches []audit.Range // by the client to be watched, and not answered; as many as requests may wait
+	pendingWatches []audit.Range // create requests without a response yet; bounded by the requests that may wait
 }
 
 // auditedKey is the key of the *auditedStream in its call's context.
 type auditedKey struct{}
 
-// WrapStream returns the stream of a call that lasts. Its context has to be the call's when ended is called.
+// WrapStream returns a stream that is audited. CallEnded must be given the returned stream's context.
 func (a *Auditor) WrapStream(stream grpc.ServerStream, method string) grpc.ServerStream {
 	if a == nil {
 		return stream
@@ -39,13 +39,13 @@ func (a *Auditor) WrapStream(stream grpc.ServerStream, method string) grpc.Serve
 // Context implements grpc.ServerStream.
 func (s *auditedStream) Context() context.Context { return s.ctx }
 
-// RecvMsg implements grpc.ServerStream. Only handlers call it, and a call that is refused has none.
+// RecvMsg implements grpc.ServerStream. It is never called for a rejected call, which runs no handler.
 func (s *auditedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r, ok := m.(*pb.RangeRequest); ok {
-		s.request = r // also if it is refused. A range in parts is a read like any other, and has one line
+		s.request = r // even if rejected: RangeStream gets one entry, like any other read
 	}
 	if err != nil || s.request != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *auditedStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// watch logs that a watch has begun, was refused, or has ended. Requests are answered in their order.
+// watch logs that a watch was created, rejected or canceled. Responses come in the order of the requests.
 func (s *auditedStream) watch(r *pb.WatchResponse) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,7 @@ func (s *auditedStream) watch(r *pb.WatchResponse) {
 	})
 }
 
-// ended returns what the log has of the call when it ends.
+// ended returns whether the call's start was logged, and its request if it has only one.
 func (s *auditedStream) ended() (begun bool, request any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

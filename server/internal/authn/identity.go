@@ -9,19 +9,18 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Identity is who makes a call. While authentication is on it is found once, before the handler runs, and is kept in
-// the call's context. It does not change.
+// Identity is the authenticated client of a call. While authentication is on, it is determined once before the handler
+// runs, and kept in the call's context. It is immutable.
 type Identity struct {
-	Caller auth.Caller  // the zero value is somebody who has not said anything
-	Token  *cachedToken // nil if the client has proved in another way who it is
-	Err    error        // why the client's token does not count; methods for everybody do not look at it
+	Caller auth.Caller  // the zero value is an anonymous client
+	Token  *cachedToken // nil unless the client authenticated with a token
+	Err    error        // why the token is invalid; ignored by methods that need no authentication
 }
 
 // IdentityKey is the key of the *identity in a call's context.
 type IdentityKey struct{}
 
-// UserOf returns the name of the user who makes the call. It is empty while authentication is off, and if the client
-// has not said who it is.
+// UserOf returns the name of the call's user. It is empty while authentication is off, and for anonymous clients.
 func UserOf(ctx context.Context) string {
 	if i := IdentityOf(ctx); i != nil {
 		return i.Caller.User
@@ -29,13 +28,13 @@ func UserOf(ctx context.Context) string {
 	return ""
 }
 
-// IdentityOf returns nil for calls that began while authentication was off, and for what the server does by itself.
+// IdentityOf returns nil for calls that started while authentication was off, and for the server's own operations.
 func IdentityOf(ctx context.Context) *Identity {
 	i, _ := ctx.Value(IdentityKey{}).(*Identity)
 	return i
 }
 
-// CallerOf returns who asks for a command: see kv.Command.Caller.
+// CallerOf returns the value for kv.Command.Caller.
 func CallerOf(ctx context.Context) *auth.Caller {
 	if i := IdentityOf(ctx); i != nil {
 		return &i.Caller

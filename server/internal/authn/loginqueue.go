@@ -10,18 +10,18 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// bcrypt is slow on purpose: a password takes 50 ms of a processor, with the usual cost. So only a part of the
-// processors works on passwords, and the other calls go on. Clients take turns. Otherwise one that tries an old
-// password again and again would keep all others from logging in.
+// bcrypt is slow by design: a password takes 50 ms of CPU at the default cost. Only half of the CPUs hash passwords, so
+// that other calls keep running. The queue is fair between clients. Otherwise one that keeps retrying an old password
+// would block all other logins.
 
 const (
-	// LoginsWaitingMax is how many logins and new passwords may wait for a processor.
+	// LoginsWaitingMax is how many logins and password changes may be queued.
 	LoginsWaitingMax = 512
 	// ClientLoginsMax is how many of them may be from one address.
 	ClientLoginsMax = LoginsWaitingMax / 4
 )
 
-// loginQueue gives processors to logins and new passwords.
+// loginQueue is a fair queue in front of a semaphore for bcrypt.
 type loginQueue struct {
 	Waiting chan struct{} // holds an element for each caller that waits or works
 	Working chan struct{} // the same for those that work
@@ -33,7 +33,7 @@ type loginQueue struct {
 // loginClient is an address with logins.
 type loginClient struct {
 	logins int
-	// turn holds an element for each login that works or is next. The others of this client wait for these.
+	// turn is a semaphore for this client's logins that are running or next in line.
 	turn chan struct{}
 }
 
@@ -44,7 +44,7 @@ func newLoginQueue() loginQueue {
 	}
 }
 
-// Work runs do when a processor is free for it.
+// Work runs do once a CPU slot is free.
 func (l *loginQueue) Work(ctx context.Context, do func()) error {
 	address := rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))
 	client := l.enter(address)

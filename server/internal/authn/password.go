@@ -19,8 +19,8 @@ const cachedPasswordsMax = 1 << 14
 type Passwords struct {
 	loginQueue
 	Cost int
-	// dummyHash has a hash that no password fits. It is checked for users that do not exist, so that the time of an
-	// answer does not tell who does.
+	// dummyHash returns a hash that matches no password. It is checked for unknown users, so that the response time
+	// does not reveal which users exist.
 	dummyHash func() []byte
 	Failed    failedLogins
 	EmptyLog  ratelog.Limiter // logins with an empty password
@@ -31,11 +31,11 @@ type Passwords struct {
 	cache map[string]cachedPassword // by user
 }
 
-// cachedPassword is a password that was right. Thousands of clients may log in with it at once after a restart, and
-// only the first one takes a processor's time.
+// cachedPassword is a password that was verified. Thousands of clients may log in with it at once after a restart, and
+// only the first pays for bcrypt.
 type cachedPassword struct {
 	hash string // bcrypt's, at that time
-	sum  []byte // of the password, which only this process can make
+	sum  []byte // HMAC of the password with this process's secret
 }
 
 func NewPasswords(cost int) *Passwords {
@@ -91,7 +91,7 @@ func (p *Passwords) Check(ctx context.Context, user string, hash []byte, passwor
 	return nil
 }
 
-// isCached reports whether the password was right a moment ago.
+// isCached reports whether the password has already been verified against this hash.
 func (p *Passwords) isCached(user string, shown cachedPassword) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,13 +25,13 @@ type Signer struct {
 }
 
 var (
-	errNoTokenKey = errors.New("balsa: the cluster has no key for tokens yet")
-	errVerifyOnly = errors.New("balsa: this member can check tokens, and make none: it was given no priv-key")
+	errNoTokenKey = errors.New("balsa: the cluster has no token signing key yet")
+	errVerifyOnly = errors.New("balsa: this member can verify tokens but not issue them: it has no priv-key")
 )
 
 func (s *Signer) UsesClusterKey() bool { return s.verify == nil }
 
-// ClusterKey returns the cluster's key, or nil if another one counts.
+// ClusterKey returns the cluster's key, or nil if the keys come from files.
 func (s *Signer) ClusterKey(a *auth.State) []byte {
 	if s.UsesClusterKey() {
 		return a.TokenKey()
@@ -74,7 +74,7 @@ func NewSigner(option string) (s Signer, err error) {
 		return Signer{method: jwt.SigningMethodHS256}, nil
 	case "jwt":
 	default:
-		return s, fmt.Errorf("%q is no kind of token: choose simple or jwt", kind)
+		return s, fmt.Errorf("unknown token type %q: use simple or jwt", kind)
 	}
 	given := map[string]string{}
 	for item := range strings.SplitSeq(rest, ",") {
@@ -88,23 +88,23 @@ func NewSigner(option string) (s Signer, err error) {
 		switch name {
 		case "sign-method", "pub-key", "priv-key", "ttl":
 		default:
-			return s, fmt.Errorf("there is no option %q: there are sign-method, pub-key, priv-key and ttl", name)
+			return s, fmt.Errorf("unknown option %q: use sign-method, pub-key, priv-key or ttl", name)
 		}
 	}
 	if s.method = jwt.GetSigningMethod(given["sign-method"]); s.method == nil || s.method.Alg() == "none" {
-		return s, fmt.Errorf("sign-method=%s is no method: choose one such as RS256, ES256, EdDSA or HS256",
+		return s, fmt.Errorf("unknown sign-method=%s: use one such as RS256, ES256, EdDSA or HS256",
 			given["sign-method"])
 	}
 	s.ttl = 5 * time.Minute
 	if ttl := given["ttl"]; ttl != "" {
 		if s.ttl, err = time.ParseDuration(ttl); err != nil || s.ttl <= 0 {
-			return s, fmt.Errorf("ttl=%s is no time: write it with a unit, as in 10m", ttl)
+			return s, fmt.Errorf("ttl=%s is not a positive duration: write it with a unit, as in 10m", ttl)
 		}
 	}
 	return s, s.readKeys(given["priv-key"], given["pub-key"])
 }
 
-// readKeys reads the files. One of them is enough: members without the private key check tokens, and make none.
+// readKeys reads the key files. One is enough: a member without the private key verifies tokens but cannot issue them.
 func (s *Signer) readKeys(privateFile, publicFile string) error {
 	var private, public []byte
 	var err error
@@ -126,7 +126,7 @@ func (s *Signer) readKeys(privateFile, publicFile string) error {
 		return nil
 	}
 	if len(private)+len(public) == 0 {
-		return fmt.Errorf("sign-method=%s needs priv-key=FILE, or pub-key=FILE to check tokens alone", s.method.Alg())
+		return fmt.Errorf("sign-method=%s needs priv-key=FILE, or pub-key=FILE to only verify tokens", s.method.Alg())
 	}
 	if len(private) > 0 {
 		key, err := firstKey(private, s.parsePrivate)
@@ -141,7 +141,7 @@ func (s *Signer) readKeys(privateFile, publicFile string) error {
 			return fmt.Errorf("pub-key %s: %w", publicFile, err)
 		}
 		if s.verify != nil && !key.(interface{ Equal(crypto.PublicKey) bool }).Equal(s.verify) {
-			return fmt.Errorf("%s and %s are not one pair of keys", privateFile, publicFile)
+			return fmt.Errorf("%s and %s are not a key pair", privateFile, publicFile)
 		}
 		s.verify = key
 	}
@@ -154,7 +154,7 @@ func firstKey[K any](file []byte, parse func([]byte) (K, error)) (key K, err err
 	if err != nil {
 		return key, err
 	}
-	err = errors.New("there is no key in PEM")
+	err = errors.New("no PEM-encoded key found")
 	for _, block := range blocks {
 		if key, err = parse(pem.EncodeToMemory(block)); err == nil {
 			break

@@ -24,7 +24,7 @@ func TestKeyFilesOfTokens(t *testing.T) {
 		{"\xff\xfe" + strings.Join(strings.Split(both, ""), "\x00") + "\x00", ""},
 		{both[:len(both)-40], "cut off"},
 		{strings.ReplaceAll(both, "PRIVATE", "ENCRYPTED PRIVATE"), "has a password"},
-		{"words", "no key in PEM"},
+		{"words", "no PEM-encoded key"},
 	} {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)

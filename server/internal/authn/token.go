@@ -13,11 +13,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Clients log in once, and then show a token with each call. A token is signed (RFC 7519), and every member can check
-// the signature. So it is good at all members, also after they have started again, and a login writes nothing.
+// Clients log in once, and then send a token with each call. A token is a signed JWT (RFC 7519) that every member can
+// verify. It is therefore valid at all members and across restarts, and a login writes nothing.
 //
-// With TokenOptions "simple" the key is part of what the cluster stores, and a token ends when it was not used for
-// AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token ends at the time that it names.
+// With the token type "simple" the key is replicated state, and a token expires when it has been unused for
+// AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token expires at the time in its claims.
 
 const (
 	// cachedTokensMax is how many tokens a member remembers. It takes longer to check the signature of the others.
@@ -26,13 +26,13 @@ const (
 	cachedTokenBytesMax = 4 << 10
 )
 
-// Tokens makes and checks tokens.
+// Tokens issues and verifies tokens.
 type Tokens struct {
 	Signer Signer
 	TTL    time.Duration
-	// RemainingAtPeers returns for how long a token counts at another member, where it may have been used since.
+	// RemainingAtPeers returns a token's remaining lifetime at the other members, where it may have been used since.
 	RemainingAtPeers func(ctx context.Context, token string) time.Duration
-	PeerLookups      chan struct{} // holds an element for each token that other members are asked about
+	PeerLookups      chan struct{} // a semaphore for calls of RemainingAtPeers
 
 	Mu    sync.RWMutex
 	Cache map[string]*cachedToken // whose signature was good
@@ -42,7 +42,7 @@ type Tokens struct {
 // cachedToken is a token whose signature was good.
 type cachedToken struct {
 	Caller auth.Caller
-	Key    []byte // the cluster's when the signature was checked; nil if another one counts
+	Key    []byte // the cluster key that verified it; nil with keys from files
 	Expiry atomic.Int64
 }
 
@@ -54,14 +54,14 @@ func NewTokens(s Signer, ttl time.Duration) *Tokens {
 		Cache: map[string]*cachedToken{}}
 }
 
-// claims is what a token says. The names are those of etcd's, so that whoever signs tokens for etcd can do it here.
+// claims are the contents of a token. They have etcd's names, so that external token issuers for etcd work unchanged.
 type claims struct {
 	User     string  `json:"username"`
 	Revision float64 `json:"revision"`
 	jwt.RegisteredClaims
 }
 
-// Issue returns a new token for a user who has proved at the revision of a to be this user.
+// Issue returns a new token for a user who authenticated at the revision of a.
 func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
 	key, err := t.Signer.signingKey(a)
 	if err != nil {
@@ -73,14 +73,14 @@ func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Members whose clocks are wrong ask this one: see check.
+	// Members with a wrong clock rely on this entry: see Check.
 	seen := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: t.Signer.ClusterKey(a)}
 	seen.SetExpiry(ends.Time)
 	t.remember(token, seen, time.Now())
 	return token, nil
 }
 
-// Check returns whose token it is, or an error if it does not count.
+// Check verifies a token and returns its user, or an error if it is invalid or has expired.
 func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cachedToken, error) {
 	now := time.Now()
 	t.Mu.RLock()
@@ -103,7 +103,7 @@ func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cache
 	return seen, nil
 }
 
-// never is in 2242. Nanoseconds since 1970 overflow 20 years later, and a token that ends then would have ended.
+// never is in 2242. Unix nanoseconds overflow 20 years later, which would make such a token look expired.
 var never = time.Unix(1<<33, 0)
 
 func (s *cachedToken) SetExpiry(t time.Time) {
@@ -118,7 +118,7 @@ func (s *cachedToken) SetExpiry(t time.Time) {
 
 func (s *cachedToken) Valid(now time.Time) bool { return s.Expiry.Load() > now.UnixNano() }
 
-// Touch prolongs a token of the cluster, because somebody has used it.
+// Touch extends the lifetime of a simple token after a use.
 func (t *Tokens) Touch(seen *cachedToken) {
 	if seen != nil && t.Signer.UsesClusterKey() {
 		seen.SetExpiry(time.Now().Add(t.TTL))
@@ -139,7 +139,7 @@ func (t *Tokens) read(a *auth.State, token string) (*cachedToken, error) {
 	seen := &cachedToken{
 		Caller: auth.Caller{User: says.User, Revision: uint64(max(0, says.Revision))}, Key: t.Signer.ClusterKey(a),
 	}
-	ends := never // a token that somebody else has signed may have no end
+	ends := never // a token from an external issuer may have no expiry
 	if says.ExpiresAt != nil {
 		ends = says.ExpiresAt.Time
 	}
@@ -166,7 +166,7 @@ func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
 	}
 }
 
-// Remaining returns for how long a token counts here because it was used here.
+// Remaining returns a token's remaining lifetime according to this member's cache.
 func (t *Tokens) Remaining(token string) time.Duration {
 	t.Mu.RLock()
 	defer t.Mu.RUnlock()
@@ -176,12 +176,12 @@ func (t *Tokens) Remaining(token string) time.Duration {
 	return 0
 }
 
-// A simple token counts for as long as it is used, at any member. A member that does not know of that use asks the
-// others, once: from then on it knows the token.
+// A simple token stays valid while it is used at any member. A member that has not seen the use queries the others
+// once, and caches the result.
 
 const (
-	// PeerLookupTimeout is how long the other members may take to answer.
+	// PeerLookupTimeout is how long the other members may take to respond.
 	PeerLookupTimeout = time.Second
-	// peerLookupsMax is how many tokens are asked about at once. One more does not count.
+	// peerLookupsMax bounds the concurrent lookups. A token beyond that is treated as expired.
 	peerLookupsMax = 64
 )

@@ -21,50 +21,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ResponseOwner returns the client for whom the answer to a call counts. Over HTTP that is the address alone: httpCall,
-// which counts most of the answer, does not know the user.
-func (s *Tracker) ResponseOwner(ctx context.Context) *Client {
-	if !rpcinfo.OverHTTP(ctx) {
-		return s.Of(ctx)
-	}
-	c := s.Get(Name{Address: rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))}, Streams)
-	EndCall(c) // its connection keeps it known
-	return c
-}
-
-// CountUnsent counts the responses of a call for the client until they are written. The client may be nil.
-func (c *Client) CountUnsent(call *grpcmem.Call) {
-	if c != nil {
-		call.CountUnsent(&c.Held[ResponseBytes])
-	}
-}
-
-// This file bounds what one client can take of a member, so that others go on.
-//
-// A client is an address. While authentication is on, it is a user at an address. With addresses alone, all users
-// behind a proxy would take from each other. With users alone, so would machines that share a user. What somebody only
-// claims to be does not count, and so nobody gets more by making up names. Connections are counted by address, because
-// nobody knows the user before the first call, and so are answers over HTTP: see reader. Other members come through the
-// peers' port, and are no clients.
-
-// Resource is what a client may have only so much of.
+// Resource is something that is limited per client.
 type Resource int
 
 const (
 	Connections Resource = iota
-	Streams              // calls under way
+	Streams              // calls in flight
 	Watches
-	RequestRate   // a second
-	ResponseBytes // bytes under way
+	RequestRate   // requests per second
+	ResponseBytes // bytes of unread responses
 	resourceCount
 )
 
 var ResourceInfo = [resourceCount]struct{ Label, what, Setting string }{
 	{"connection", "connections", "max-client-connections"},
-	{"stream", "calls under way", "max-client-streams"},
+	{"stream", "calls in flight", "max-client-streams"},
 	{"watch", "watches", "max-client-watches"},
-	{"request", "requests a second", "max-client-request-rate"},
-	{"answer", "bytes of answers under way", "max-client-answer-bytes"},
+	{"request", "requests per second", "max-client-request-rate"},
+	{"answer", "bytes of unread responses", "max-client-answer-bytes"},
 }
 
 // An API server of Kubernetes has a connection, a call of Watch and a few watches for each kind of object. With 1,900
@@ -73,10 +47,15 @@ const (
 	ConnectionsDefault = 10000
 	StreamsDefault     = 20000
 	WatchesDefault     = 100000
-	RequestRateDefault = 200000 // a machine that measures how fast a member can read does not get there, either
+	RequestRateDefault = 200000 // above what a read benchmark on one host reaches
 )
 
-// Tracker are those who have something of this member now, and some who had. It is safe for concurrent use.
+// Tracker keeps the resource usage of each client. It is safe for concurrent use.
+//
+// A client is an address or, while authentication is on, a user at an address. With addresses alone, all users behind a
+// proxy would share one limit. With users alone, so would hosts that share a user. Unverified names are ignored, so
+// inventing names gains nothing. Connections are counted by address, because the user is unknown before the first call,
+// and so are responses over HTTP: see ResponseOwner. Other members use the peer port and are not limited.
 type Tracker struct {
 	Limits   [resourceCount]int64 // negative: none. See also ResponseBytesMax
 	logger   *slog.Logger
@@ -85,7 +64,7 @@ type Tracker struct {
 
 	mu      sync.Mutex
 	known   map[Name]*Client
-	sweepAt int // how many may be known before those who have nothing are forgotten
+	sweepAt int // the size of known at which idle clients are deleted
 }
 
 type Name struct{ Address, user string }
@@ -120,7 +99,7 @@ func NewTracker(limits Limits, logger *slog.Logger) *Tracker {
 	return s
 }
 
-// Get returns a client, with one more of what it may have only so much of. So nobody forgets it meanwhile.
+// Get returns a client and charges it one unit of a resource, which keeps it from being swept.
 func (s *Tracker) Get(name Name, of Resource) *Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +115,7 @@ func (s *Tracker) Get(name Name, of Resource) *Client {
 	return c
 }
 
-// sweep forgets the clients that have nothing. Their requests of the last second still count. The caller holds the
+// sweep deletes idle clients, unless their recent requests still count against the rate limit. The caller holds the
 // mutex.
 func (s *Tracker) sweep() {
 	now := time.Now().UnixNano()
@@ -157,7 +136,7 @@ func (c *Client) isIdle() bool {
 	return true
 }
 
-// CheckCall returns the error for a call beyond a client's bounds. The call counts already.
+// CheckCall returns an error if a call, which has already been counted, exceeds the client's limits.
 func (s *Tracker) CheckCall(c *Client) error {
 	if limit := s.Limits[Streams]; limit >= 0 && c.Held[Streams].Load() > limit {
 		return s.Reject(c.Name, Streams, limit)
@@ -188,15 +167,15 @@ func (s *Tracker) Enter(ctx context.Context) *Client {
 	return s.Get(Name{rpcinfo.HostOf(rpcinfo.ClientAddress(ctx)), user}, Streams)
 }
 
-// Of returns the client of a call that is under way.
+// Of returns the client of a call in flight.
 func (s *Tracker) Of(ctx context.Context) *Client {
 	c := s.Enter(ctx)
 	EndCall(c)
 	return c
 }
 
-// AllowRequest counts a request, and reports whether the client keeps to so many a second. It may make those of a
-// second at once.
+// AllowRequest counts a request and reports whether it is within the rate limit. It uses the generic cell rate
+// algorithm, with a burst of one second's requests.
 func (c *Client) AllowRequest(perSecond int64) bool {
 	for {
 		now, paid := time.Now().UnixNano(), c.nextArrival.Load()
@@ -224,6 +203,24 @@ func (s *Tracker) Reject(who Name, of Resource, limit int64) error {
 	s.Rejected[of].Add(1)
 	text := fmt.Sprintf("this client, %s, would have more than %d %s: see --%s",
 		who, limit, ResourceInfo[of].what, ResourceInfo[of].Setting)
-	s.logged[of].Log(s.logger.Warn, "a client was refused: "+text)
+	s.logged[of].Log(s.logger.Warn, "rejected client request: "+text)
 	return status.Error(codes.ResourceExhausted, rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests)+": "+text)
+}
+
+// ResponseOwner returns the client that a call's response is charged to. Over HTTP that is the address alone, because
+// the gateway, which holds most of the response, does not know the user.
+func (s *Tracker) ResponseOwner(ctx context.Context) *Client {
+	if !rpcinfo.OverHTTP(ctx) {
+		return s.Of(ctx)
+	}
+	c := s.Get(Name{Address: rpcinfo.HostOf(rpcinfo.ClientAddress(ctx))}, Streams)
+	EndCall(c) // its connection keeps it known
+	return c
+}
+
+// CountUnsent counts the responses of a call for the client until they are written. The client may be nil.
+func (c *Client) CountUnsent(call *grpcmem.Call) {
+	if c != nil {
+		call.CountUnsent(&c.Held[ResponseBytes])
+	}
 }

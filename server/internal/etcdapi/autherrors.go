@@ -28,9 +28,10 @@ var authErrors = []struct{ auth, client error }{
 	{auth.ErrInvalidAuthMgmt, rpctypes.ErrGRPCInvalidAuthMgmt},
 	{auth.ErrAuthFailed, rpctypes.ErrGRPCAuthFailed},
 	{auth.ErrAuthNotEnabled, rpctypes.ErrGRPCAuthNotEnabled},
-	{auth.ErrInvalidName, status.Error(codes.InvalidArgument, "balsa: a name of a user or a role is text of at most "+
-		"32768 bytes")},
-	{auth.ErrFull, status.Error(codes.ResourceExhausted, "balsa: users and roles take 64 MiB already: delete some")},
+	{auth.ErrInvalidName, status.Error(codes.InvalidArgument,
+		"balsa: a user or role name must be text of at most 32768 bytes")},
+	{auth.ErrFull, status.Error(codes.ResourceExhausted,
+		"balsa: users and roles have reached their limit of 64 MiB: delete some")},
 }
 
 // authError is what the client sees for an error of package auth, or nil for any other error.

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// The byte slices of the store's answers are shared, not copied: nobody changes them.
+// The byte slices of the store's responses are immutable, so they are shared instead of copied.
 
 func FillRange(out *pb.RangeResponse, r *kv.RangeResponse) {
 	out.More, out.Count = r.More, r.Count
@@ -41,8 +41,8 @@ func KeyValue(in *kv.KeyValue) *mvccpb.KeyValue {
 	return out
 }
 
-// FillTxn writes a transaction's answers. As in etcd, those inside it carry a header with the revision alone, and a
-// nested transaction an empty one.
+// FillTxn converts a transaction's responses. As in etcd, an inner response has a header with only the revision, and a
+// nested transaction has an empty one.
 func FillTxn(out *pb.TxnResponse, r *kv.TxnResponse) {
 	out.Succeeded = r.Succeeded
 	if len(r.Responses) > 0 {

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ProposeError is what the client sees when Propose has failed. ctx is the client's own context, without the
-// server's request timeout.
+// ProposeError returns the client's error for a failed Propose. ctx is the client's own context, without the server's
+// request timeout.
 //
-// A write with an unknown outcome is answered "request timed out". Every other error promises that the write had
-// no effect, and clients retry because of that promise. So the unknown outcome has to be the first case.
+// A write with an unknown outcome gets "request timed out". Every other error promises that the write had no effect,
+// and clients retry because of that promise. So the unknown outcome must be the first case.
 func ProposeError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, balsa.ErrUnknownOutcome):
@@ -56,7 +56,7 @@ func ReadError(ctx context.Context, err error) error {
 // ErrNotEnoughStarted has etcd's text, and a code, which etcd forgets.
 var ErrNotEnoughStarted = rpctypes.ErrGRPCMemberNotEnoughStarted
 
-// ChangeError is what the client sees when a change of the members has failed, or may have failed.
+// ChangeError returns the client's error for a membership change that failed or may have failed.
 func ChangeError(ctx context.Context, err error) error {
 	var refused *balsa.ChangeError
 	if !errors.As(err, &refused) {
@@ -71,8 +71,8 @@ func ChangeError(ctx context.Context, err error) error {
 	return status.Error(codes.FailedPrecondition, "balsa: "+refused.Detail)
 }
 
-// TransferError is what the client sees when the lead was not handed over. Clients do not retry upon its code,
-// because only the leader can take the call.
+// TransferError returns the client's error for a failed leadership transfer. Its code makes clients not retry, because
+// only the leader can serve the call.
 func TransferError(ctx context.Context, err error) error {
 	if ended := ContextError(ctx); ended != nil {
 		return ended
@@ -83,7 +83,7 @@ func TransferError(ctx context.Context, err error) error {
 	return status.Error(codes.Aborted, "etcdserver: request timed out, leader transfer took too long: "+err.Error())
 }
 
-// ContextError is the error of a request that the client itself has ended. It is nil while the client waits.
+// ContextError returns the error for a request that the client canceled or whose deadline passed, or else nil.
 func ContextError(ctx context.Context) error {
 	switch ctx.Err() {
 	case nil:
@@ -111,12 +111,13 @@ var storeErrors = []struct{ store, client error }{
 	{kv.ErrNoSpace, rpctypes.ErrGRPCNoSpace},
 	{kv.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
 	{kv.ErrInvalidAlarm, status.Error(codes.InvalidArgument,
-		"balsa: there are the alarms NOSPACE and CORRUPT, and no others")},
-	{kv.ErrTooManyAlarms, status.Error(codes.ResourceExhausted, "balsa: there are 1000 alarms already; disarm some")},
+		"balsa: unknown alarm type: use NOSPACE or CORRUPT")},
+	{kv.ErrTooManyAlarms, status.Error(codes.ResourceExhausted,
+		"balsa: the limit of 1000 alarms is reached: disarm some")},
 	{kv.ErrInvalidCompare, status.Error(codes.InvalidArgument, "etcdserver: invalid comparison in txn request")},
 }
 
-// StoreError is what the client sees when the store refused a request.
+// StoreError returns the client's error for a request that the store rejected.
 func StoreError(err error) error {
 	for _, e := range storeErrors {
 		if errors.Is(err, e.store) {
@@ -160,7 +161,7 @@ func IsShortOfMemory(err error) bool {
 	return short
 }
 
-// IsDropped reports whether the error of a response says that the command was applied, and its response dropped.
+// IsDropped reports whether err means that the command was applied but its response was dropped.
 func IsDropped(err error) bool { return IsShortOfMemory(err) || err == memory.ErrClosed }
 
 // IsMemoryError reports whether a call has failed for the memory limit, which etcd does not have.

@@ -14,14 +14,13 @@ import (
 // peerURLsMax bounds the peer URLs that a client may record for a member.
 const peerURLsMax = 16
 
-// ParsePeerURLs checks the peer URLs of a request. Peers reach the member at the first one. tls says whether the
-// members speak TLS with each other.
+// ParsePeerURLs validates the peer URLs of a request. Peers dial the first one. tls is whether peer TLS is on.
 func ParsePeerURLs(in []string, tls bool) ([]string, error) {
 	if len(in) == 0 {
 		return nil, rpctypes.ErrGRPCMemberBadURLs
 	}
 	if len(in) > peerURLsMax {
-		return nil, badPeerURL("there are %d, at most %d", len(in), peerURLsMax)
+		return nil, badPeerURL("%d URLs given, at most %d are allowed", len(in), peerURLsMax)
 	}
 	var out []string
 	for _, s := range in {

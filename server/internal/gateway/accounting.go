@@ -37,7 +37,7 @@ const (
 	httpStreamBytes = 32<<10 + grpcmem.StreamWindowBytes
 	// httpFreeBytes of a response are covered by the fixed cost.
 	httpFreeBytes = 16 << 10
-	// httpWriteBytes is how much is written at a time, so that a slow client can be told from a stalled one.
+	// httpWriteBytes is the size of each write, which lets EvictIfStalled distinguish a slow client from a stalled one.
 	httpWriteBytes = 64 << 10
 )
 
@@ -225,7 +225,7 @@ func streamCharged(
 	return open(ctx, d, conn, method, append(options, grpc.ForceCodecV2(&httpCodec{httpCall: c, streams: true}))...)
 }
 
-// beginStream moves the fixed cost of a call that may last out of the budget for short calls.
+// beginStream moves the fixed cost of a long-running call out of the budget for short calls.
 func (c *httpCall) beginStream(method string) error {
 	if err := c.gateway.budget.Meter.TakeStream(rpcinfo.Classes[method], httpStreamBytes); err != nil {
 		return c.gateway.budget.ClientErrorAs(membudget.RejectedRequest, err)

@@ -86,7 +86,7 @@ func (j chargedJSON) NewDecoder(r io.Reader) runtime.Decoder {
 	return runtime.DecoderFunc(func(v any) error {
 		err := j.decode(b, v.(proto.Message))
 		if websocket, ok := b.ReadCloser.(*io.PipeReader); ok && err != nil {
-			websocket.Close() // nobody reads after an error, and receiveLines would wait for ever
+			websocket.Close() // nothing reads after an error, and receiveLines would block forever
 		}
 		return err
 	})

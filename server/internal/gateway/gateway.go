@@ -28,8 +28,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Gateway answers etcd's API in JSON, below /v3/. It calls this member's own gRPC server over a connection in
-// memory. So a call over HTTP is checked, counted and ended like any other.
+// Gateway serves etcd's API as JSON under /v3/. It calls this member's gRPC server over an in-memory connection, so a
+// call over HTTP is checked, counted and canceled like any other.
 type Gateway struct {
 	budget       *membudget.Budget
 	clients      *clientlimit.Tracker
@@ -107,7 +107,7 @@ func (inMemory) String() string  { return "gateway" }
 // of Balsa's own.
 type extraRoute struct {
 	path, Method      string
-	isStream          bool // the method answers more than once
+	isStream          bool // a server-streaming RPC
 	Request, Response proto.Message
 }
 
@@ -168,7 +168,7 @@ func (q *extraRoute) serve(mux *runtime.ServeMux, conn *grpc.ClientConn, w http.
 	forward(ctx, mux, out, w, r)
 }
 
-// forwarder writes an answer.
+// forwarder writes a response.
 type forwarder func(context.Context, *runtime.ServeMux, runtime.Marshaler, http.ResponseWriter, *http.Request)
 
 func (q *extraRoute) call(

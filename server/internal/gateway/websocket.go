@@ -12,9 +12,8 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// overWebsocket lets clients make the calls of h over websockets, too. Each message from the client is a line of
-// the request, and each line of the answer is a message. When one of them ends, so does the other. Connections that are
-// open count in open.
+// overWebsocket also serves the calls of h over websockets. Each message from the client is a line of the request, and
+// each line of the response is a message. When either side ends, so does the other. open counts the open connections.
 func overWebsocket(h http.Handler, messageMax int, open *sync.WaitGroup) http.Handler {
 	// Which sites' pages may connect has been decided: see access.
 	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}
@@ -27,11 +26,11 @@ func overWebsocket(h http.Handler, messageMax int, open *sync.WaitGroup) http.Ha
 		defer open.Done()
 		header := http.Header{}
 		if strings.HasPrefix(r.Header.Get("Sec-WebSocket-Protocol"), "Bearer") {
-			header.Set("Sec-WebSocket-Protocol", "Bearer") // browsers accept no other answer
+			header.Set("Sec-WebSocket-Protocol", "Bearer") // browsers accept no other value
 		}
 		conn, err := upgrader.Upgrade(w, r, header)
 		if err != nil {
-			return // Upgrade has told the client
+			return // Upgrade has sent the error
 		}
 		conn.SetReadLimit(int64(messageMax))
 		serveWebsocket(conn, r, h)
@@ -67,12 +66,12 @@ func receiveLines(conn *websocket.Conn, lines io.Writer) error {
 			if _, err = io.CopyBuffer(lines, message, buffer); err == nil {
 				_, err = io.WriteString(lines, "\n")
 			}
-			if err == io.ErrClosedPipe { // the call reads no more, and only reading on shows when the client leaves
+			if err == io.ErrClosedPipe { // the call has stopped reading; keep reading to detect a disconnect
 				_, err = io.Copy(io.Discard, message)
 			}
 		}
 		if err != nil {
-			return io.EOF // the client has gone, and nobody would see another error
+			return io.EOF // the client is gone, so the exact error is irrelevant
 		}
 	}
 }
@@ -95,17 +94,17 @@ func websocketHeader(r *http.Request) http.Header {
 	return header
 }
 
-// messageWriter sends each line of an answer as a message.
+// messageWriter sends each line of a response as a message.
 type messageWriter struct {
 	conn   *websocket.Conn
 	header http.Header
-	line   []byte // the beginning of a line whose end has not come
+	line   []byte // an incomplete line
 }
 
-// Header returns headers that nobody sees: the client has had those of the upgrade.
+// Header returns headers that are discarded: the client already has those of the upgrade.
 func (m *messageWriter) Header() http.Header { return m.header }
 
-// WriteHeader does nothing: the answer's text says what went wrong.
+// WriteHeader does nothing: the response body carries the error.
 func (m *messageWriter) WriteHeader(int) {}
 
 // Flush does nothing: each line is sent at once.
@@ -138,7 +137,7 @@ func (m *messageWriter) send() error {
 	return err
 }
 
-// end sends what is left, and says that no more will come.
+// end flushes the last line and sends a close message.
 func (m *messageWriter) end() {
 	if m.send() == nil {
 		bye := websocket.FormatCloseMessage(websocket.CloseNormalClosure, "")

@@ -44,7 +44,7 @@ func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
 	return s.options.Access.Guard(listener.TimeBodies(mux, listener.BodyTimeout))
 }
 
-// orPage answers with the page, if there is one, what probes has no path for.
+// orPage routes the paths that probes does not serve to the web UI, if there is one.
 func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
 	if s.options.Page == nil {
 		return probes
@@ -67,7 +67,7 @@ func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
 	return mux
 }
 
-// get refuses every method that is not a read.
+// get rejects every method except GET and HEAD.
 func get(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {

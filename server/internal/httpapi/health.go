@@ -25,15 +25,15 @@ type healthCheck struct {
 
 type healthChecks []healthCheck
 
-// livez says that the process should not be killed.
+// livez returns the liveness checks.
 //
-// A member that has not caught up since its start counts as alive, although serializable reads wait. It may be
-// waiting for other members to start. If all of them were killed for that reason, none would ever lead.
+// A member that has not caught up since its start is live, although serializable reads block. It may be waiting for
+// other members to start. If all were killed for that, no leader would ever be elected.
 func (s *endpoints) livez() healthChecks {
 	return healthChecks{{"serializable_read", func(context.Context) error { return s.Node.Err() }}}
 }
 
-// readyz says that the member should be sent requests.
+// readyz returns the readiness checks.
 func (s *endpoints) readyz() healthChecks {
 	return healthChecks{
 		{"data_corruption", s.checkCorrupt},
@@ -43,8 +43,8 @@ func (s *endpoints) readyz() healthChecks {
 	}
 }
 
-// checkRead makes a linearizable read. Without a leader it fails at once, because probes wait less long than a
-// read does, and would not hear the reason.
+// checkRead does a linearizable read. Without a leader it fails at once, because a probe times out before the read
+// would, and would not get the reason.
 func (s *endpoints) checkRead(ctx context.Context) error {
 	if !s.View.HasLeader() {
 		return rpctypes.ErrGRPCNoLeader
@@ -71,14 +71,14 @@ func (s *endpoints) checkVoter(context.Context) error {
 	return nil
 }
 
-// serveAll makes the checks that ?exclude= does not name.
+// serveAll runs the checks that ?exclude= does not name.
 func (checks healthChecks) serveAll(w http.ResponseWriter, r *http.Request) {
 	excluded := r.URL.Query()["exclude"]
 	isExcluded := func(c healthCheck) bool { return slices.Contains(excluded, c.name) }
 	slices.DeleteFunc(slices.Clone(checks), isExcluded).serve(w, r)
 }
 
-// serve makes the checks. It always tells what has failed, and with ?verbose also what has not.
+// serve runs the checks. It lists all results if one fails, or with ?verbose.
 func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 	var report strings.Builder
 	failed := false
@@ -102,8 +102,8 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, "ok\n")
 }
 
-// serveHealth says whether this member can serve a linearizable read or, with ?serializable=true, whether it is
-// alive. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
+// serveHealth reports whether this member can serve a linearizable read or, with ?serializable=true, whether it is
+// live. As in etcd, an alarm makes it unhealthy either way, unless ?exclude= names the alarm.
 func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	reason := s.alarmed(query["exclude"])
@@ -131,8 +131,8 @@ func (s *endpoints) alarmed(excluded []string) string {
 	return ""
 }
 
-// unhealthy returns the reason why this member is not healthy, or nothing. The words are etcd's. With serializable
-// it says only whether the process works, because an old kubeadm restarts members that fail this check: see livez.
+// unhealthy returns why this member is unhealthy, in etcd's words, or "". With serializable it checks only liveness,
+// because old versions of kubeadm restart members that fail this check: see livez.
 func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	select {
 	case <-s.Node.Done():

@@ -15,7 +15,7 @@ func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 		"/health":  get(s.serveHealth),
 		"/livez":   get(s.livez().serveAll), // each check has a path, too: see below
 		"/readyz":  get(s.readyz().serveAll),
-		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics tells the same
+		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics has the same information
 		"/metrics": get(s.Metrics.Handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {

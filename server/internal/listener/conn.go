@@ -27,7 +27,7 @@ type clientListener struct {
 	clients *clientlimit.Tracker // nil: there is no limit for each client
 }
 
-// Guard returns the door with such a listener.
+// Guard returns d with its connections counted in the budget and, unless clients is nil, against the client's limit.
 func (b *ConnBudget) Guard(d Listener, clients *clientlimit.Tracker) Listener {
 	d.Listener = clientListener{d.Listener, b, clients}
 	return d
@@ -86,7 +86,7 @@ func (c *clientConn) Close() error {
 	return err
 }
 
-// CloseWrite lets a client that is refused read why: see linger.
+// CloseWrite lets a rejected client read the reason: see linger.
 func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // RemoteAddr returns the address of the client. It leads back to c through TLS, gRPC and any other wrapper.

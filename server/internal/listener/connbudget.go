@@ -55,7 +55,7 @@ const (
 )
 
 const (
-	// connMemoryShare is the part of the memory, one in so many, that connections may take.
+	// Connections may use 1/connMemoryShare of the memory.
 	connMemoryShare = 8
 	// Where that is more, they may take a third of the memory beyond connMemoryBase: with 1 GiB, the 2,000 TLS
 	// connections of a large Kubernetes API server must fit.

@@ -11,11 +11,11 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// AccessPolicy says which hosts a request over HTTP may name, and which pages in browsers may make requests. gRPC does
-// not need it, because browsers do not speak gRPC.
+// AccessPolicy is the host allowlist and the CORS policy for HTTP requests. gRPC does not need it, because browsers
+// cannot make gRPC calls.
 type AccessPolicy struct {
 	origins, hosts []string // in their normal form; nil: all
-	// foreign refuses the calls of pages that are not in origins; nil: it does not.
+	// foreign rejects cross-origin requests that are not from origins. It is nil if they are allowed.
 	foreign *http.CrossOriginProtection
 }
 
@@ -26,7 +26,7 @@ func NewAccessPolicy(cors, hosts []string, hasPage bool) *AccessPolicy {
 		a.origins = append([]string{}, a.origins...) // not nil, which is all
 		a.foreign = http.NewCrossOriginProtection()
 		for _, origin := range a.origins {
-			a.foreign.AddTrustedOrigin(origin) // one that is no origin cannot be a page's
+			a.foreign.AddTrustedOrigin(origin) // an invalid origin matches no request anyway
 		}
 	}
 	return a
@@ -70,16 +70,15 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 		if rest, ok := strings.CutPrefix(r.URL.Path, "/v3beta/"); ok {
 			r.URL.Path = "/v3/" + rest
 		}
-		// A page in a browser can point its own host name at this server, and the browser then lets the page read
-		// the answers. But the request still carries that name. With TLS the browser refuses: this server has no
-		// certificate for the name.
+		// This prevents DNS rebinding: a page can point its own host name at this server and then read the responses,
+		// but its requests still carry that name. With TLS the browser rejects the certificate.
 		if a.hosts != nil && r.TLS == nil && !slices.Contains(a.hosts, normalHost(r.Host)) {
-			http.Error(w, fmt.Sprintf("This server was told not to answer requests for the host %q: "+
-				"add it to --host-whitelist, or use a name that is there.", r.Host), http.StatusMisdirectedRequest)
+			http.Error(w, fmt.Sprintf("Host %q is not allowed: add it to --host-whitelist, or use a name that is "+
+				"listed there.", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		if websocket.IsWebSocketUpgrade(r) && !a.mayConnect(r) {
-			http.Error(w, fmt.Sprintf("This server was told not to answer pages of %q: add the site to --cors.",
+			http.Error(w, fmt.Sprintf("Origin %q is not allowed: add it to --cors.",
 				r.Header.Get("Origin")), http.StatusForbidden)
 			return
 		}
@@ -88,12 +87,12 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 		} else if origin := r.Header.Get("Origin"); slices.Contains(a.origins, normalOrigin(origin)) {
 			allowOrigin(w, origin)
 		}
-		if r.Method == http.MethodOptions { // a browser asks before it calls
+		if r.Method == http.MethodOptions { // a CORS preflight
 			return
 		}
-		// Who uses the page may have a client's certificate in the browser, which goes with every site's calls.
+		// A user of the web UI may have a client certificate in the browser, which is sent with any site's requests.
 		if a.foreign != nil && a.foreign.Check(r) != nil {
-			http.Error(w, fmt.Sprintf("This server does not answer pages of %q: add the site to --cors.",
+			http.Error(w, fmt.Sprintf("Origin %q is not allowed: add it to --cors.",
 				r.Header.Get("Origin")), http.StatusForbidden)
 			return
 		}
@@ -101,8 +100,8 @@ func (a *AccessPolicy) Guard(h http.Handler) http.Handler {
 	})
 }
 
-// mayConnect reports whether the page that asks for a websocket may have one. A browser does not hold a page to what
-// allowOrigin says of websockets, so the server has to refuse. Clients that are no browsers name no origin.
+// mayConnect reports whether a request's origin may open a websocket. Browsers do not enforce CORS for websockets, so
+// the server must. Other clients send no origin.
 func (a *AccessPolicy) mayConnect(r *http.Request) bool {
 	origin := normalOrigin(r.Header.Get("Origin"))
 	_, host, _ := strings.Cut(origin, "://")

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// transportCredentials tells gRPC which certificate a client has shown. The listener has made the handshake before:
-// gRPC gets only those connections whose first bytes are its own.
+// transportCredentials passes the client's certificate to gRPC. The listener has already done the TLS handshake,
+// because it must read the first bytes to route the connection.
 type transportCredentials struct {
 	credentials.TransportCredentials
 	meter *grpcmem.Meter

@@ -44,9 +44,10 @@ func CheckDescriptorLimit(limit int) error {
 	return nil
 }
 
-// connsWithin returns how many client connections fit into a limit of descriptors, when so many others are open.
+// connsWithin returns how many client connections fit into a descriptor limit, given the number of other open
+// descriptors.
 //
-// The reserve is not always enough: the WAL keeps every segment open, and grows with the state's snapshot, and an
+// The reserve is not always enough: the WAL keeps every segment open and grows with the snapshot size, and an
 // application that embeds the server has files too. So half of the reserve always stays free above what is in use.
 func connsWithin(limit, others int) int {
 	store := min(1000, max(32, limit/8)) // the most that one store opens; there are two during a restore

@@ -16,11 +16,11 @@ import (
 // Listener is an address at which clients come in.
 type Listener struct {
 	net.Listener
-	TLS       *tls.Config // nil: there is no TLS here
+	TLS       *tls.Config // nil without TLS
 	plaintext bool        // connections without TLS may come in all the same
 }
 
-// URLs are where clients come to this door.
+// URLs returns the URLs at which clients reach this listener.
 func (d Listener) URLs() (all []string) {
 	scheme := map[string]string{"tcp": "http", "unix": "unix"}[d.Addr().Network()]
 	if d.TLS != nil {
@@ -43,13 +43,13 @@ func (d Listener) HTTP(strangers *Rejections) net.Listener {
 	return onlyHTTP{sn}
 }
 
-// onlyHTTP is the listener for those connections of a sniffer that speak HTTP/1.
+// onlyHTTP accepts the HTTP connections of a Mux.
 type onlyHTTP struct{ *Mux }
 
 func (l onlyHTTP) Accept() (net.Conn, error) { return l.Mux.HTTP.Accept() }
 func (l onlyHTTP) Addr() net.Addr            { return l.Listener.Addr() }
 
-// Set are all those of a server, by what is answered there.
+// Set is all listeners of a server, by what they serve.
 type Set struct {
 	Clients    []Listener // gRPC and HTTP/1
 	ClientHTTP []Listener // HTTP/1
@@ -58,7 +58,7 @@ type Set struct {
 
 func (ds Set) Close() { closeAll(slices.Concat(ds.Clients, ds.ClientHTTP, ds.Probes)) }
 
-// Listen opens a door at each address. If an address is named with and without TLS, its door takes both.
+// Listen listens on each address. An address that is given both with and without TLS gets one listener for both.
 func Listen(addresses []string, secure *tls.Config) (all []Listener, err error) {
 	at := map[endpoint.Endpoint]int{}
 	for _, address := range addresses {
@@ -94,17 +94,17 @@ func closeAll(all []Listener) {
 	}
 }
 
-// tlsHandshakeByte begins each connection with TLS.
+// tlsHandshakeByte is the first byte of every TLS connection.
 const tlsHandshakeByte = 0x16
 
-// handshake makes the handshake of TLS with a new connection, if the door has TLS.
+// handshake does the TLS handshake of a new connection, if the listener has TLS.
 func (d Listener) handshake(c net.Conn) (net.Conn, error) {
 	if d.TLS == nil {
 		return c, nil
 	}
 	begun := &replayConn{Conn: c, prefix: make([]byte, 1)}
 	if _, err := io.ReadFull(c, begun.prefix); err != nil {
-		return nil, io.EOF // it has said nothing, and there is nothing to say about it
+		return nil, io.EOF // the client sent nothing, which is not worth logging
 	}
 	if begun.prefix[0] != tlsHandshakeByte {
 		if d.plaintext {
@@ -162,7 +162,7 @@ func withProtocols(c *tls.Config, protocols ...string) *tls.Config {
 	return c
 }
 
-// tlsOf returns what TLS says of a connection that a sniffer has let in, or nil if it has no TLS.
+// tlsOf returns the TLS state of a connection from a Mux, or nil without TLS.
 func tlsOf(c net.Conn) *tls.ConnectionState {
 	if sniffed, ok := c.(*sniffedConn); ok {
 		return sniffed.tls

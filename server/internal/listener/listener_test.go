@@ -210,7 +210,7 @@ func TestManyStrangers(t *testing.T) {
 		}
 		time.Sleep(ratelog.Period)
 		s.record("a:1", errNoTLS)
-		if got := strings.Count(log.String(), "refused"); got != ratelog.Burst+1 {
+		if got := strings.Count(log.String(), "rejected"); got != ratelog.Burst+1 {
 			t.Errorf("%d lines", got)
 		}
 		if !strings.Contains(log.String(), fmt.Sprintf("others-since-the-last-line=%d", 2*ratelog.Burst)) {

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Preface is the beginning of an HTTP/2 connection (RFC 9113, section 3.4). gRPC always speaks HTTP/2. No HTTP/1
-// request begins like this, because PRI is no method that a server knows.
+// Preface is the start of an HTTP/2 connection (RFC 9113, section 3.4), and so of every gRPC connection. No HTTP/1
+// request starts like this, because PRI is not an HTTP method.
 const Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 const (
@@ -39,7 +39,7 @@ func NewMux(d Listener, strangers *Rejections) *Mux {
 	return s
 }
 
-// Serve accepts connections until Close, or until the listener fails for good.
+// Serve accepts connections until Close, or until the listener fails permanently.
 func (s *Mux) Serve() error {
 	pause := 5 * time.Millisecond
 	for {
@@ -65,7 +65,7 @@ func temporary(err error) bool {
 	return errors.As(err, &t) && t.Temporary()
 }
 
-// take finds out what a connection speaks, without holding up the next connection.
+// take detects a connection's protocol in a goroutine, so that it does not block the accept loop.
 func (s *Mux) take(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *Mux) route(c net.Conn) {
 	to.Push(told)
 }
 
-// start runs f for the sniffer; Close waits for it.
+// start runs f in a goroutine that Close waits for.
 func (s *Mux) start(f func()) {
 	s.wait.Add(1)
 	go func() {
@@ -163,7 +163,7 @@ func NewQueue(addr net.Addr) *Queue {
 	return &Queue{addr: addr, conns: make(chan net.Conn, acceptedMax), Closed: make(chan struct{})}
 }
 
-// Push hands the connection to the lane's server, or closes it if that has stopped.
+// Push passes the connection to the queue's server, or closes it if the server has stopped.
 func (l *Queue) Push(c net.Conn) {
 	select {
 	case l.conns <- c:
@@ -178,7 +178,7 @@ func (l *Queue) Push(c net.Conn) {
 	}
 }
 
-// Accept returns the next connection that speaks the lane's protocol.
+// Accept returns the next connection.
 func (l *Queue) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -188,7 +188,7 @@ func (l *Queue) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept. The sniffer closes the listener below.
+// Close unblocks Accept. The Mux closes the underlying listener.
 func (l *Queue) Close() error {
 	l.once.Do(func() { close(l.Closed) })
 	l.drain()
@@ -224,10 +224,10 @@ func (c *replayConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite ends what the client reads. net/http calls it before it closes a connection whose client still sends.
+// CloseWrite half-closes the connection. net/http calls it before it closes one whose client is still sending.
 func (c *replayConn) CloseWrite() error { return closeWrite(c.Conn) }
 
-// sniffedConn is a connection that a sniffer has given to a server.
+// sniffedConn is a connection that a Mux has routed to a server.
 type sniffedConn struct {
 	replayConn
 	tls     *tls.ConnectionState // nil without TLS

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Rejections are connections that were not let in. Operators are told of them.
+// Rejections counts and logs rejected connections.
 type Rejections struct {
 	Logger  *slog.Logger
 	limiter ratelog.Limiter
@@ -25,49 +25,49 @@ func NewRejections(logger *slog.Logger) *Rejections {
 	return &Rejections{Logger: logger, Total: prometheus.NewCounter(prometheus.CounterOpts{})}
 }
 
-// record takes in that a connection was not let in.
+// record records a rejected connection.
 func (s *Rejections) record(from string, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
-		return // load balancers connect to see whether somebody listens, and say nothing
+		return // a load balancer's TCP health check
 	}
 	s.Total.Inc()
-	s.limiter.Log(s.Logger.Warn, "refused a client's connection", "remote-addr", from, "error", handshakeError(err))
+	s.limiter.Log(s.Logger.Warn, "rejected client connection", "remote-addr", from, "error", handshakeError(err))
 }
 
-// handshakeError says what an error of a handshake means where its text does not.
+// handshakeError explains handshake errors whose text is unclear.
 func handshakeError(err error) string {
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "remote error: tls: "):
-		return "the client does not trust this member's certificate, or its own was refused: " + text
+		return "the client does not trust this member's certificate, or its own was rejected: " + text
 	case strings.Contains(text, "client didn't provide a certificate"):
-		return "the client shows no certificate"
+		return "the client presented no certificate"
 	}
 	return text
 }
 
-// httpLog takes what net/http has to say to operators.
+// httpLog returns a rate-limited logger for net/http's errors.
 func (s *Rejections) httpLog() *log.Logger { return log.New(httpLog{s}, "", 0) }
 
 type httpLog struct{ *Rejections }
 
 func (l httpLog) Write(b []byte) (int, error) {
-	l.limiter.Log(l.Logger.Warn, "a request over HTTP has failed", "error", strings.TrimSpace(string(b)))
+	l.limiter.Log(l.Logger.Warn, "HTTP request failed", "error", strings.TrimSpace(string(b)))
 	return len(b), nil
 }
 
-var errNoTLS = errors.New("the client speaks without TLS: it must use https://")
+var errNoTLS = errors.New("the client connected without TLS: it must use https://")
 
-// needsTLS tells a client that it must speak TLS. One of gRPC cannot read it, but says that it has met HTTP/1.1. An
-// answer that it could read would be worse: it would try again at once, for ever.
+// needsTLS is the response to a plaintext client on a TLS port. A gRPC client cannot parse it, but reports that it got
+// HTTP/1.1. A response that it could parse would be worse: it would retry at once, forever.
 const needsTLS = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" +
-	"This port speaks TLS: write https:// instead of http://\n"
+	"This port requires TLS: write https:// instead of http://\n"
 
-// lingerTime is how long a client that was refused may take to read why.
+// lingerTime is how long a rejected client may take to read the reason.
 const lingerTime = time.Second
 
-// linger waits until the client has closed a connection. If it were closed here, with bytes of the client that were not
-// read, TCP would throw away what the client was told last.
+// linger waits until the client closes the connection. Closing it with unread input would reset it, and the client
+// would lose the last response.
 func linger(c net.Conn) {
 	if closeWrite(c) == nil {
 		c.SetReadDeadline(time.Now().Add(lingerTime))
@@ -75,8 +75,7 @@ func linger(c net.Conn) {
 	}
 }
 
-// closeWrite ends what the client reads, and goes on to read what it sends. Each type that wraps a connection needs a
-// method CloseWrite for that.
+// closeWrite half-closes a connection. Every type that wraps a connection needs a CloseWrite method for this.
 func closeWrite(c net.Conn) error {
 	if half, ok := c.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// AlarmsOf returns the alarms of one type that this member knows of. The type NONE stands for all.
+// AlarmsOf returns the active alarms of one type, or all for NONE.
 func AlarmsOf(st raftnode.Store, of pb.AlarmType) (found []*pb.AlarmMember) {
 	for _, a := range st.Alarms() {
 		if of == pb.AlarmType_NONE || of == pb.AlarmType(a.Type) {
@@ -20,10 +20,10 @@ func AlarmsOf(st raftnode.Store, of pb.AlarmType) (found []*pb.AlarmMember) {
 	return found
 }
 
-// SetAlarm raises or ends an alarm for the whole cluster, unless that is so already. Its errors are the client's.
+// SetAlarm raises or disarms an alarm for the whole cluster. It is idempotent, and returns errors for the client.
 //
-// While a member runs 0.1.0, no alarm can be raised, because 0.1.0 cannot read it in the log.
-// Then there is no alarm to end, either.
+// While a member runs 0.1.0, no alarm can be raised, because 0.1.0 cannot read the command. Then there is none to
+// disarm either.
 func (s *Member) SetAlarm(ctx context.Context, r kv.AlarmRequest) error {
 	if err := r.Check(); err != nil {
 		return etcdapi.StoreError(err)

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// certificateName returns the common name in the client's certificate, if that says who the client is. It never does
-// for a call over HTTP: the gateway makes the call, over a connection that has no certificate.
+// certificateName returns the common name in the client's certificate if certificate authentication is on. It is empty
+// for a call over HTTP, because the gateway's connection has no certificate.
 func (s *Member) certificateName(ctx context.Context) string {
 	if !s.Config.ClientCertAuth {
 		return ""
@@ -29,8 +29,8 @@ func (s *Member) certificateName(ctx context.Context) string {
 	return rpcinfo.VerifiedCommonName(&info.State)
 }
 
-// proposeForCaller proposes a command in the name of the client whose call it is. This member may not have known when
-// the call began that authentication is on. Then the command was refused as nobody's, and is proposed again.
+// proposeForCaller proposes a command on behalf of the call's client. If this member did not know at the start of the
+// call that authentication is on, the command is rejected as anonymous, and is proposed again with the user.
 func (s *Member) proposeForCaller(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 	result, err := s.Node.Propose(ctx, c)
 	if c.Caller != nil || err != nil || result.Value.Err != auth.ErrUserEmpty {
@@ -47,8 +47,8 @@ func (s *Member) proposeForCaller(ctx context.Context, c kv.Command) (balsa.Resu
 	return s.Node.Propose(ctx, c)
 }
 
-// IdentifyFor is identify for a call of a method. If that is for everybody, only the audit log and the bounds of
-// clients want to know who it is. Then no other member is asked about a token: that would hold up the login that
+// IdentifyFor is identify for a call of a method. If the method needs no authentication, only the audit log and the
+// client limits use the identity. Then the token is not looked up at other members, which would delay the login that
 // replaces it.
 func (s *Member) IdentifyFor(ctx context.Context, a *auth.State, m *rpcinfo.Method) *authn.Identity {
 	if m.Permission == rpcinfo.Anyone && s.Tokens.Signer.UsesClusterKey() {
@@ -59,7 +59,7 @@ func (s *Member) IdentifyFor(ctx context.Context, a *auth.State, m *rpcinfo.Meth
 	return s.identify(ctx, a)
 }
 
-// identify finds out who makes a call. A token counts more than a certificate, as in etcd.
+// identify authenticates the client of a call. A token takes precedence over a certificate, as in etcd.
 func (s *Member) identify(ctx context.Context, a *auth.State) *authn.Identity {
 	if token := authn.TokenOf(ctx); token != "" {
 		seen, err := s.Tokens.Check(ctx, a, token)

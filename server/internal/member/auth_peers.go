@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// tokenRemainingAtPeers returns for how long a token counts at the other members.
+// tokenRemainingAtPeers returns a token's longest remaining lifetime at the other members.
 func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.Duration {
 	select {
 	case s.Tokens.PeerLookups <- struct{}{}:
@@ -45,7 +45,7 @@ func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.D
 	return min(most, s.Tokens.TTL)
 }
 
-// TokensService tells other members for how long a token counts here.
+// TokensService reports a token's remaining lifetime here to other members.
 func TokensService(m *Member) *grpc.ServiceDesc {
 	const name = "balsa.Tokens"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{

@@ -12,11 +12,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Authorize returns an error unless the client may call the method with the request. Each handler runs after it, and
-// for a call that lasts it decides on each message. It returns who the client is, or nil while authentication is off.
+// Authorize returns an error unless the client may call the method with the request. It runs before each handler, and
+// for each message of a stream. It returns the client's identity, or nil while authentication is off.
 //
-// This member may lag: somebody may have been given the right a moment ago. So before it refuses a call it reads what
-// is new. In the other direction see awaitAuthState and Reauthorize, and kv.Permits for what is written.
+// This member may lag behind a permission that was just granted, so it does a linearizable read before it rejects a
+// call. For revoked permissions see awaitAuthState and Reauthorize, and kv.Permits for writes.
 func (s *Member) Authorize(
 	ctx context.Context, m *rpcinfo.Method, request any, who *authn.Identity,
 ) (*authn.Identity, error) {
@@ -39,23 +39,23 @@ func (s *Member) Authorize(
 	return who, etcdapi.ClientError(err)
 }
 
-// awaitAuthState waits until this member knows who may call the method, if nobody checks that again. Otherwise
-// everybody could govern the cluster through a member that has just started, or lags, and takes authentication to be
-// off.
+// awaitAuthState waits until this member's permissions are current, for methods that are not authorized again later.
+// Otherwise any client could administer the cluster through a member that has just started, or lags, and believes that
+// authentication is off.
 func (s *Member) awaitAuthState(ctx context.Context, m *rpcinfo.Method) error {
 	switch {
 	case m.Permission == rpcinfo.Anyone, m.Permission == rpcinfo.PerMessage && m.Needs == rpcinfo.NeedsProposal:
-		return nil // kv.Permits decides on the second kind when the command is executed
+		return nil // kv.Permits checks the second kind when the command is applied
 	case m.Effect == rpcinfo.Administers, m.Permission == rpcinfo.Admin && m.Needs == rpcinfo.NeedsProposal:
 		return s.AwaitReadable(ctx, false)
 	case m.Needs == rpcinfo.NeedsQuorum, m.Needs == rpcinfo.NeedsProposal:
-		return s.AwaitReadable(ctx, true) // leases: what was served before the last start counts
+		return s.AwaitReadable(ctx, true) // leases: the state from before the restart is recent enough
 	}
 	return nil // the handler waits if it has to, and then comes Reauthorize
 }
 
-// Reauthorize is mayCall after a read. A right that was taken away before the data came does not count, even if it was
-// there when the call began. who is nil if it is not known yet who makes the call.
+// Reauthorize repeats Authorize after a read, so that a permission that was revoked before the data was read is not
+// honored. who is nil if the client has not been authenticated yet.
 func (s *Member) Reauthorize(
 	ctx context.Context, m *rpcinfo.Method, request any, before *auth.State, who *authn.Identity,
 ) error {
@@ -72,7 +72,7 @@ func readsOnly(request any) bool {
 	return ok && rpcinfo.IsReadOnlyTxn(r)
 }
 
-// decide applies the table methods. who is nil if it is not known yet who makes the call.
+// decide applies rpcinfo.Methods. who is nil if the client has not been authenticated yet.
 func (s *Member) decide(
 	ctx context.Context, a *auth.State, m *rpcinfo.Method, request any, who *authn.Identity,
 ) (*authn.Identity, error) {
@@ -88,7 +88,7 @@ func (s *Member) decide(
 	return who, s.Permits(a, who, m.Permission, request)
 }
 
-// Permits returns an error unless the user has a right. Its errors are those of package auth.
+// Permits returns an error of package auth unless the user has the permission.
 func (s *Member) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Permission, request any) error {
 	if who.Err != nil {
 		return who.Err
@@ -108,7 +108,7 @@ func (s *Member) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Perm
 	return err
 }
 
-// permitsMessage has the rights that a request needs, for methods with PerMessage.
+// permitsMessage checks the permissions that a request needs, for methods with rpcinfo.PerMessage.
 func (s *Member) permitsMessage(a *auth.State, c *auth.Caller, request any) error {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -146,10 +146,10 @@ func (s *Member) permitsMessage(a *auth.State, c *auth.Caller, request any) erro
 			return a.Authenticated(*c)
 		}
 	}
-	return a.MayAdminister(*c) // also for a request that nobody has thought of
+	return a.MayAdminister(*c) // the default for any request that is not listed above
 }
 
-// permitsLease returns an error unless the user has a right to all keys of a lease.
+// permitsLease returns an error unless the user has a permission on all keys of a lease.
 func (s *Member) permitsLease(
 	a *auth.State, c *auth.Caller, id int64, may func(auth.Caller, []byte, []byte) error,
 ) (err error) {
@@ -163,7 +163,7 @@ func (s *Member) permitsLease(
 	return err
 }
 
-// permitsAllLeases is for the list of all leases. As in etcd, it needs the right to read all of their keys.
+// permitsAllLeases authorizes listing all leases. As in etcd, that needs read permission on all of their keys.
 func (s *Member) permitsAllLeases(a *auth.State, c *auth.Caller) error {
 	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
 		return err
@@ -182,8 +182,8 @@ func (s *Member) permitsAllLeases(a *auth.State, c *auth.Caller) error {
 	}
 }
 
-// AuthorizeOperation returns an error unless the user whose call it is has the right to a request that the server makes
-// for the call. It is for methods with PerOperation.
+// AuthorizeOperation authorizes a request that the server makes on behalf of a call's user. It is for methods with
+// rpcinfo.PerOperation.
 func (s *Member) AuthorizeOperation(ctx context.Context, request any) error {
 	a := s.Store.Auth()
 	err := s.permitsPart(ctx, a, request)
@@ -195,8 +195,8 @@ func (s *Member) AuthorizeOperation(ctx context.Context, request any) error {
 	return etcdapi.ClientError(err)
 }
 
-// AuthorizeKeys returns an error unless the user whose call it is may read all keys of a response. Keys and rights may
-// be newer than they were when the call was let in.
+// AuthorizeKeys returns an error unless the call's user may read all keys of a response. Both keys and permissions may
+// have changed since the call was admitted.
 func (s *Member) AuthorizeKeys(ctx context.Context, keys [][]byte) error {
 	for _, key := range keys {
 		if err := s.AuthorizeOperation(ctx, &pb.RangeRequest{Key: key}); err != nil {

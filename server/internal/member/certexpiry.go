@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// A certificate ends soon if less than expiresSoonShare of its time is left, and less than expiresSoonMax. Programs
-	// that renew certificates have done so before.
+	// A certificate expires soon if less than 1/expiresSoonShare of its lifetime is left, and less than expiresSoonMax.
+	// Automatic renewal runs before that.
 	expiresSoonShare = 5
 	expiresSoonMax   = 30 * 24 * time.Hour
 
@@ -25,7 +25,7 @@ func expiresSoon(c *x509.Certificate, now time.Time) bool {
 	return c.NotAfter.Sub(now) < min(c.NotAfter.Sub(c.NotBefore)/expiresSoonShare, expiresSoonMax)
 }
 
-// earliestExpiries calls visit with the certificate of each side that ends first.
+// earliestExpiries calls visit with the certificate of each side that expires first.
 func (c Config) earliestExpiries(visit func(side string, first *x509.Certificate)) {
 	for _, side := range slices.Sorted(maps.Keys(c.Certificates)) {
 		all := c.Certificates[side]()
@@ -35,7 +35,7 @@ func (c Config) earliestExpiries(visit func(side string, first *x509.Certificate
 	}
 }
 
-// expiryMonitor warns in the log of certificates that end soon. Only its look uses it.
+// expiryMonitor logs a warning for certificates that expire soon. It is not safe for concurrent use.
 type expiryMonitor struct {
 	config Config
 	warned map[string]expiryWarning // by side
@@ -69,9 +69,9 @@ func (e *expiryMonitor) check(now time.Time) {
 			return
 		}
 		e.warned[side] = expiryWarning{c, now}
-		level, text := slog.LevelWarn, "a certificate of this member ends soon: exchange its files"
+		level, text := slog.LevelWarn, "certificate expires soon; replace its files"
 		if hasEnded {
-			level, text = slog.LevelError, "a certificate of this member has ended, and nobody accepts it any more"
+			level, text = slog.LevelError, "certificate has expired and is no longer accepted; replace its files"
 		}
 		e.config.Logger.Log(context.Background(), level, text, "side", side, "subject", c.Subject.String(),
 			"ends", c.NotAfter)

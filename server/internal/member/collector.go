@@ -18,7 +18,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// gaugeSpec is a metric whose value is read only when somebody asks for the metrics.
+// gaugeSpec is a metric whose value is read at scrape time.
 type gaugeSpec struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
@@ -52,7 +52,7 @@ func (s *Member) state() *state {
 
 func (s *state) leads() bool { return s.node.Leader == s.node.ID }
 
-// read makes a reading with one value.
+// read returns a metric with one value.
 func read(kind prometheus.ValueType, name, help string, value func(*state) float64) gaugeSpec {
 	return readEach(kind, name, help, func(s *state, emit sink) { emit(value(s)) })
 }
@@ -65,12 +65,12 @@ func counter(name, help string, value func(*state) float64) gaugeSpec {
 	return read(prometheus.CounterValue, name, help, value)
 }
 
-// readEach makes a reading with one value for each combination of its labels.
+// readEach returns a metric with one value for each combination of its labels.
 func readEach(kind prometheus.ValueType, name, help string, each func(*state, sink), labels ...string) gaugeSpec {
 	return gaugeSpec{prometheus.NewDesc(name, help, labels, nil), kind, each}
 }
 
-// readConnections makes a reading with one value for each connection to another member.
+// readConnections returns a metric with one value for each peer connection.
 func readConnections(
 	kind prometheus.ValueType, name, help, label string, value func(balsa.Connection) float64,
 ) gaugeSpec {
@@ -81,7 +81,7 @@ func readConnections(
 	}, label)
 }
 
-// readPeers makes a reading that a leader has for each other member.
+// readPeers returns a metric that the leader has for each follower.
 func readPeers(name, help string, value func(*state, balsa.PeerStatus) float64) gaugeSpec {
 	return readEach(prometheus.GaugeValue, name, help, func(s *state, emit sink) {
 		for _, p := range s.node.Peers {
@@ -90,7 +90,7 @@ func readPeers(name, help string, value func(*state, balsa.PeerStatus) float64) 
 	}, "To")
 }
 
-// readDisk makes a reading of the disk, if the system tells.
+// readDisk returns a disk metric. It has no value if the system does not report disk space.
 func readDisk(g resources.DiskGauge) gaugeSpec {
 	return readEach(prometheus.GaugeValue, g.Name, g.Help, func(s *state, emit sink) {
 		if r := s.Quota.Disk.Status(); r.Known {
@@ -99,7 +99,7 @@ func readDisk(g resources.DiskGauge) gaugeSpec {
 	})
 }
 
-// fact makes a reading that says everything in its label.
+// fact returns an info metric: its value is 1, and the information is in the label.
 func fact(name, help, label string, value func(*state) string) gaugeSpec {
 	return readEach(prometheus.GaugeValue, name, help, func(s *state, emit sink) { emit(1, value(s)) }, label)
 }
@@ -226,19 +226,21 @@ var collected = []gaugeSpec{
 			}
 		}),
 
-	fact("balsa_version", "Balsa's own version.", "version", func(s *state) string { return s.Config.Version }),
-	gauge("balsa_level", "What the store holds can be read by members that understand this level.",
+	fact("balsa_version", "The Balsa version that is running, in the label.", "version", func(s *state) string {
+		return s.Config.Version
+	}),
+	gauge("balsa_level", "The feature level that a member must support to read the store.",
 		func(s *state) float64 { return float64(s.Store.Level()) }),
 	gauge("balsa_catching_up", "1 if this member has not yet caught up since it started, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.Member.Node.Behind() != nil) }),
-	gauge("balsa_memory_limit_bytes", "The bytes of memory that this process keeps to.",
+	gauge("balsa_memory_limit_bytes", "The memory limit of the Go runtime in this process, in bytes.",
 		func(s *state) float64 { return float64(s.Budget.Limit) }),
-	gauge("balsa_memory_held_bytes", "The bytes of memory that requests and answers under way take.",
+	gauge("balsa_memory_held_bytes", "Bytes of memory held by in-flight requests and responses.",
 		func(s *state) float64 { return float64(s.Budget.Held()) }),
-	gauge("balsa_memory_room_bytes", "The bytes of memory that requests and answers under way may take.",
+	gauge("balsa_memory_room_bytes", "Bytes of memory that in-flight requests and responses may hold.",
 		func(s *state) float64 { return float64(s.Budget.Room()) }),
 	readEach(prometheus.CounterValue, "balsa_memory_refused_total",
-		"The calls that were refused because the memory is short, by what it would have been needed for.",
+		"Total number of calls rejected at the memory limit, by what the memory was needed for.",
 		func(s *state, emit sink) {
 			for i, what := range membudget.RejectionNames {
 				emit(float64(s.Budget.Rejected[i].Load()), what)
@@ -249,19 +251,19 @@ var collected = []gaugeSpec{
 	counter("balsa_client_connections_evicted_total", "The client connections closed at the connection limit.",
 		func(s *state) float64 { _, evictions := s.Conns.Stats(); return float64(evictions) }),
 	readEach(prometheus.CounterValue, "balsa_client_refused_total",
-		"What clients were refused because they had too much of it already.",
+		"Total number of rejections at a per-client limit, by resource.",
 		func(s *state, emit sink) {
 			for i := range s.Clients.Rejected {
 				emit(float64(s.Clients.Rejected[i].Load()), clientlimit.ResourceInfo[i].Label)
 			}
 		}, "what"),
 	readEach(prometheus.GaugeValue, "balsa_certificate_end_timestamp_seconds",
-		"When this member's certificate ends, by who is shown it: the first, if there are two.",
+		"Expiry time of this member's client or peer certificate in Unix seconds; the earliest if there are several.",
 		func(s *state, emit sink) {
 			s.Config.earliestExpiries(func(side string, c *x509.Certificate) { emit(float64(c.NotAfter.Unix()), side) })
 		}, "side"),
 	readEach(prometheus.GaugeValue, "balsa_certificate_ends_soon",
-		"1 if that certificate should have been exchanged already, 0 otherwise.",
+		"1 if the certificate is overdue for renewal, 0 otherwise.",
 		func(s *state, emit sink) {
 			now := time.Now()
 			s.Config.earliestExpiries(func(side string,
@@ -269,26 +271,26 @@ var collected = []gaugeSpec{
 				emit(metrics.BoolValue(expiresSoon(c, now)), side)
 			})
 		}, "side"),
-	counter("balsa_audit_missing_total", "The lines that the audit log lacks.",
+	counter("balsa_audit_missing_total", "Total number of entries dropped from the audit log.",
 		func(s *state) float64 { return float64(s.Config.Audit.Missing()) }),
 	gauge("balsa_leases", "The number of leases.", func(s *state) float64 { return float64(s.counts.Leases) }),
-	gauge("balsa_log_bytes", "The bytes of the log on disk.",
+	gauge("balsa_log_bytes", "Size of the WAL on disk in bytes.",
 		func(s *state) float64 { return float64(s.node.LogBytes) }),
-	gauge("balsa_snapshot_bytes", "The bytes of the last snapshot since the start.",
+	gauge("balsa_snapshot_bytes", "Size of the last snapshot since this member started, in bytes.",
 		func(s *state) float64 { return float64(s.node.SnapshotBytes) }),
 	counter("balsa_peer_refused_total",
-		"The connections to the address for peers that were not let in: of servers without a certificate, for example.",
+		"Total number of rejected connections on the peer port, for example without a certificate.",
 		func(s *state) float64 { return float64(s.node.Refused) }),
 	gauge("balsa_peer_unsafe",
-		"1 if others can speak as members though this one has TLS: without TLS, or with any certificate. 0 otherwise.",
+		"1 if peer TLS is configured but peers can connect without TLS or with any certificate, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.node.Unsafe != "") }),
 	readPeers("balsa_peer_entries_behind",
-		"How many entries of this leader's log another member does not have on disk yet.",
+		"Number of entries in this leader's log that a follower has not yet persisted.",
 		func(s *state, p balsa.PeerStatus) float64 {
 			return float64(max(s.node.LastIndex, p.MatchIndex) - p.MatchIndex)
 		}),
 	readConnections(prometheus.GaugeValue, "balsa_peer_waiting_bytes",
-		"The bytes that wait to be written to the connection to another member.", "To",
+		"Bytes queued for sending to a peer.", "To",
 		func(c balsa.Connection) float64 { return float64(c.Waiting) }),
 }
 

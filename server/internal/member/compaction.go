@@ -8,10 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Automatic compaction forgets old revisions, as etcd's does: either those that are older than a period, or all
-// but the last N. Only the leader compacts. But every member notes its revisions with their times, so that a new
-// leader knows which are old. A member that has just started has no such notes, and keeps everything until the
-// period has passed.
+// Automatic compaction discards old revisions, as in etcd: those older than a period, or all but the last N. Only the
+// leader compacts, but every member samples its revision over time, so that a new leader knows which are old. A member
+// that has just started has no samples, and keeps everything until the period has passed.
 
 const (
 	// revisionsInterval is how often the revisions are counted, if the last N are kept.
@@ -20,7 +19,7 @@ const (
 	compactIntervalMax = time.Hour
 	// samplesMax is about how many revisions are noted with their times.
 	samplesMax = 1000
-	// sampleIntervalMin keeps a tiny period from occupying the processor.
+	// sampleIntervalMin keeps a tiny period from wasting CPU.
 	sampleIntervalMin = 10 * time.Millisecond
 )
 
@@ -58,10 +57,10 @@ func (c *compactor) interval() time.Duration {
 	return max(min(c.period, compactIntervalMax)/10, c.period/samplesMax, sampleIntervalMin)
 }
 
-// step takes what a clock shows and the member's current revision. It returns the revision to compact at, or 0.
+// step takes the clock's time and the current revision. It returns the revision to compact at, or 0.
 //
-// If the clock has jumped, no more than one interval counts. Otherwise all revisions would be old at once after a
-// machine has slept.
+// A clock jump counts as at most one interval. Otherwise all revisions would be old at once after the host was
+// suspended.
 func (c *compactor) step(clock time.Duration, revision int64) int64 {
 	c.now += min(max(0, clock-c.clock), c.interval())
 	c.clock = clock
@@ -75,8 +74,8 @@ func (c *compactor) step(clock time.Duration, revision int64) int64 {
 	return to
 }
 
-// old notes the revision. If it is time to compact again, it returns the newest revision that is older than the
-// period, otherwise 0.
+// old samples the revision. If a compaction is due it returns the newest revision that is older than the period,
+// otherwise 0.
 func (c *compactor) old(revision int64) int64 {
 	c.seen = append(c.seen, sample{c.now, revision})
 	for len(c.seen) > 1 && c.seen[1].at <= c.now-c.period {
@@ -88,10 +87,10 @@ func (c *compactor) old(revision int64) int64 {
 	return c.seen[0].revision
 }
 
-// compactedAt tells the compactor that the revision which step returned is compacted.
+// compactedAt records that the revision which step returned has been compacted.
 func (c *compactor) compactedAt(revision int64) { c.done, c.compacted = revision, c.now }
 
-// compactOld compacts as long as this member leads.
+// compactOld runs automatic compaction while this member is the leader.
 func (s *Member) compactOld(ctx context.Context) {
 	c := newCompactor(s.Config)
 	if c == nil {
@@ -127,7 +126,7 @@ func (s *Member) Compact(ctx context.Context, revision int64) bool {
 	case errors.Is(err, kv.ErrCompacted): // by a client, such as Kubernetes
 		return true
 	case err != nil:
-		s.Config.Logger.Debug("automatic compaction has to be tried again", "revision", revision, "error", err)
+		s.Config.Logger.Debug("automatic compaction failed; will retry", "revision", revision, "error", err)
 		return false
 	}
 	s.Config.Logger.Info("automatic compaction", "revision", revision)

@@ -10,14 +10,14 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 )
 
-// CallContext is the context of a call that answers once. It belongs to the goroutine of the call.
+// CallContext is the context of a unary call. It belongs to the call's goroutine.
 type CallContext struct {
 	context.Context
 	Began         time.Time
 	Term          uint64          // the term that this member knew when the call began
 	Identity      *authn.Identity // nil while authentication is off
 	ReadIndexTook time.Duration   // how long a read waited until this member was fresh enough; 0 for writes
-	// Encoded is a large answer to a range. It takes the place of the handler's response.
+	// Encoded is a large range response. It replaces the handler's response.
 	Encoded  *ranges.Response
 	Memory   *grpcmem.Call
 	Rejected error // why the request was not decoded

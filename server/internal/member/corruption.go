@@ -33,12 +33,12 @@ const (
 	comparisonsMax = 3
 )
 
-// memberHash is a member's answer, or why there is none.
+// memberHash is a member's response, or why there is none.
 type memberHash struct {
 	member balsa.NodeID
 	kv.HashKVResponse
 	err     error
-	reached bool // it runs: it has answered, be it with an error
+	reached bool // the member responded, possibly with an error
 }
 
 // comparison is the result of comparing the members.
@@ -49,8 +49,8 @@ type comparison struct {
 	unknown   []memberHash   // with the reason in err
 }
 
-// judge compares hashes with the first, which is this member's own. A hash of another revision, or made after
-// another compaction, says nothing.
+// judge compares hashes with the first, which is this member's. A hash at another revision or after another compaction
+// is not comparable.
 func judge(all []memberHash) comparison {
 	own := all[0]
 	c := comparison{revision: own.HashRevision}
@@ -58,7 +58,7 @@ func judge(all []memberHash) comparison {
 	for _, m := range all {
 		switch {
 		case m.err == nil && m.HashRevision != own.HashRevision:
-			m.err = fmt.Errorf("it has answered for revision %d", m.HashRevision)
+			m.err = fmt.Errorf("it responded for revision %d", m.HashRevision)
 		case m.err == nil && m.CompactRevision != own.CompactRevision:
 			m.err = fmt.Errorf("its last compaction is at revision %d, and not %d",
 				m.CompactRevision, own.CompactRevision)
@@ -80,12 +80,12 @@ func judge(all []memberHash) comparison {
 	return c
 }
 
-// split reports whether members differ and no majority tells which are right.
+// split reports whether members differ and no majority agrees.
 func (c comparison) split() bool { return len(c.differing) > 0 && len(c.Same) == 0 }
 
-// Compare compares all members at a revision that this member has. Revision 0 stands for the latest. All begin at once:
-// after a long hash a compaction may have passed the revision. It waits for the others as long as patience says, and
-// as their hashes take.
+// Compare compares all members at a revision that this member has; 0 means the latest. All hash at the same time,
+// because a compaction may pass the revision during a long hash. It waits for the others for patience plus the time
+// that their hashes take.
 func (s *Member) Compare(ctx context.Context, revision int64, patience time.Duration) (comparison, error) {
 	if revision == 0 {
 		revision, _ = s.Store.Revision()
@@ -133,7 +133,7 @@ func (m *memberHash) ask(ctx context.Context, p raftnode.Peers, revision int64) 
 	}
 }
 
-// watchCorruption compares the members at the configured intervals while this member leads.
+// watchCorruption runs the periodic corruption checks while this member is the leader.
 func (s *Member) watchCorruption(ctx context.Context) {
 	latest, stopLatest := every(s.Config.CorruptCheckInterval)
 	defer stopLatest()
@@ -174,7 +174,7 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 	for range comparisonsMax {
 		var err error
 		if c, err = s.Compare(ctx, revision, time.Until(end)); err != nil {
-			s.Config.Logger.Warn("the members were not compared", "error", err)
+			s.Config.Logger.Warn("corruption check failed to run", "error", err)
 			return false
 		}
 		if len(c.unknown) == 0 || len(c.differing) > 0 || time.Now().After(end) {
@@ -185,37 +185,38 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 	return len(c.unknown) == 0
 }
 
-// report tells operators and clients the result of a comparison.
+// report logs the result of a comparison, and raises the CORRUPT alarm if members differ.
 func (s *Member) report(ctx context.Context, c comparison) {
 	log := s.Config.Logger
 	for _, m := range c.unknown {
-		log.Warn("a member was not compared with the others",
+		log.Warn("corruption check skipped a member",
 			"member", s.memberText(m.member), "revision", c.revision, "reason", m.err)
 	}
 	corrupt := c.differing
 	switch {
 	case c.split():
-		log.Error("MEMBERS HAVE DIFFERENT DATA, and there is no majority that would say which are right: "+
-			"stop the clients that write, save the data folders of all members, compare what they have, "+
-			"and go on with the right one (\"A member has other data\" in docs/operating.md)",
+		log.Error("DATA CORRUPTION: members have different data and no majority agrees: stop all writers, save every "+
+			"member's data directory, compare them, and continue with the correct one (\"Data corruption (CORRUPT "+
+			"alarm)\" in docs/operate/troubleshooting.md)",
 			"members", s.memberTexts(c.differing), "revision", c.revision)
 		corrupt = []balsa.NodeID{0} // etcd's way to say that no member is known to be right
 	case len(c.differing) > 0:
-		log.Error("A MEMBER HAS OTHER DATA THAN THE MAJORITY: replace it with \"balsa members replace\", "+
-			"and look for faults of its disk and memory (\"A member has other data\" in docs/operating.md)",
+		log.Error("DATA CORRUPTION: a member's data differs from the majority: replace it with \"balsa members "+
+			"replace\", and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
+			"docs/operate/troubleshooting.md)",
 			"corrupt", s.memberTexts(c.differing), "right", s.memberTexts(c.Same), "revision", c.revision)
 	default:
-		log.Debug("members were compared, and have the same data", "members", len(c.Same), "revision", c.revision)
+		log.Debug("corruption check passed", "members", len(c.Same), "revision", c.revision)
 	}
 	for _, id := range corrupt {
 		alarm := kv.Alarm{Type: kv.AlarmCorrupt, Member: uint64(id)}
 		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: alarm}); err != nil {
-			log.Error("there is no alarm yet of data that differ", "error", err)
+			log.Error("failed to raise CORRUPT alarm", "error", err)
 		}
 	}
 }
 
-// memberText names a member for people.
+// memberText names a member for log messages.
 func (s *Member) memberText(id balsa.NodeID) string { return s.named("member " + id.Hex()) }
 
 func (s *Member) memberTexts(ids []balsa.NodeID) string {
@@ -226,11 +227,11 @@ func (s *Member) memberTexts(ids []balsa.NodeID) string {
 	return strings.Join(all, ", ")
 }
 
-// ErrCorrupt is why a member does not begin to serve clients.
-var ErrCorrupt = errors.New("server: this member has other data than the others")
+// ErrCorrupt reports that the initial corruption check failed.
+var ErrCorrupt = errors.New("server: this member's data differs from that of other members")
 
-// CompareAtStart fails if this member has other data than most members. If no other member can be asked, it does
-// not fail: after all members have stopped, the first to start would never begin.
+// CompareAtStart fails if this member's data differs from the majority's. It succeeds if no other member is reachable.
+// Otherwise the first member to start after a full outage would never serve.
 func (s *Member) CompareAtStart(ctx context.Context) error {
 	end := time.Now().Add(StartCompareTimeout)
 	trying, cancel := context.WithDeadline(ctx, end)
@@ -243,14 +244,14 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 		case err == nil && slices.Contains(c.differing, self):
 			differing := slices.DeleteFunc(c.differing, func(id balsa.NodeID) bool { return id == self })
 			others := cmp.Or(s.memberTexts(c.Same), s.memberTexts(differing))
-			return fmt.Errorf("%w (%s, at revision %d), and does not serve it: its disk or memory may be faulty. "+
-				"If the others are right, stop it, and let \"balsa members replace\" put a member with an empty "+
-				"data folder in its place", ErrCorrupt, others, c.revision)
+			return fmt.Errorf("%w (%s, at revision %d), so it does not serve clients: its disk or memory may be "+
+				"faulty. If the others are correct, stop it and use \"balsa members replace\" to replace it with a "+
+				"member that has an empty data directory", ErrCorrupt, others, c.revision)
 		case err == nil && len(c.Same) > 1 && s.Node.Behind() == nil:
-			log.Info("this member has the same data as others", "members", len(c.Same), "revision", c.revision)
+			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
 			return nil
 		case err == nil && !c.anyAnswer():
-			log.Info("no other member can be asked whether it has the same data")
+			log.Info("initial corruption check skipped: no other member is reachable")
 			return nil
 		}
 		// This member lags, or another one has compacted meanwhile: try again.
@@ -258,13 +259,13 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 		select {
 		case <-time.After(pause):
 		case <-trying.Done():
-			log.Warn("it is unknown whether this member has the same data as others", "unknown", len(c.unknown))
+			log.Warn("initial corruption check timed out without a result", "unknown", len(c.unknown))
 			return nil
 		}
 	}
 }
 
-// anyAnswer reports whether another member has answered.
+// anyAnswer reports whether another member responded.
 func (c comparison) anyAnswer() bool {
 	reached := func(m memberHash) bool { return m.reached }
 	return len(c.Same)+len(c.differing) > 1 || slices.ContainsFunc(c.unknown, reached)

@@ -13,20 +13,20 @@ const (
 	// FullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
 	// have learnt of each other's alarms by then.
 	FullFor = time.Second
-	// compactAgainAfter is the pause between two snapshots that are written to make room.
+	// compactAgainAfter is the pause between two snapshots that are taken to free disk space.
 	compactAgainAfter = 10 * time.Second
 	// A log has outgrown the store when outgrownTimes its size were written to it, and at least outgrownLeast.
 	outgrownTimes, outgrownLeast = 8, 20 << 20
-	// passAgainAfter is the pause after a failed attempt to hand over the lead.
+	// passAgainAfter is the pause after a failed leadership transfer.
 	passAgainAfter = 5 * time.Second
 )
 
-// What is logged when the disk is short.
+// These are logged when disk space is insufficient.
 const (
-	diskIsShort = "the disk of this member is nearly full: the cluster takes no writes that make the data grow. " +
-		"Make room on the disk, or compact the history and delete keys"
-	diskIsShortAlone = "the disk of this member is nearly full, and it takes no writes that make the data grow. " +
-		"The others could not be told"
+	diskIsShort = "the disk of this member is nearly full: the cluster rejects writes that add data. " +
+		"Free disk space, or delete keys and compact"
+	diskIsShortAlone = "the disk of this member is nearly full: this member rejects writes that add data, but failed " +
+		"to raise the NOSPACE alarm"
 )
 
 // diskMonitor is what a QuotaMonitor remembers of the disk.
@@ -40,7 +40,7 @@ type diskMonitor struct {
 	fullSince    time.Time
 }
 
-// checkDisk looks at the disk. If it gets short, checkDisk warns, and makes what room it can.
+// checkDisk measures the disk. If space is low it warns, and frees what it can.
 func (k *QuotaMonitor) checkDisk() {
 	r := k.Quota.Disk.Refresh()
 	switch {
@@ -48,17 +48,17 @@ func (k *QuotaMonitor) checkDisk() {
 		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
 	case !k.disk.warned:
 		k.disk.warned = true
-		k.Config.Logger.Warn("the disk of this member gets full. When it is, the cluster takes no writes that make "+
-			"the data grow. Make room on the disk, or compact the history and delete keys", r.LogAttrs()...)
+		k.Config.Logger.Warn("disk space is low. When the disk is full, the cluster rejects writes that add data. "+
+			"Free disk space, or delete keys and compact", r.LogAttrs()...)
 	}
 	if r.Known {
 		k.compactLog(r)
 	}
 }
 
-// compactLog has the log compacted if the store has shrunk to less than half, or the disk gets short, and if that gives
-// back more than a little. Otherwise nothing would come back after clients have deleted keys: a snapshot waits until
-// the log has grown by as much as the last one has.
+// compactLog requests a log compaction if the store has shrunk to less than half or disk space is low, and the gain is
+// significant. Otherwise deleting keys would free nothing, because the next snapshot waits until the log has grown by
+// the size of the last one.
 func (k *QuotaMonitor) compactLog(r resources.DiskStatus) {
 	st, next := k.Node.Status(), k.Quota.Disk.NextSnapshotBytes()
 	switch k.disk.first {
@@ -68,7 +68,7 @@ func (k *QuotaMonitor) compactLog(r resources.DiskStatus) {
 	default:
 		k.disk.first, k.disk.written = st.FirstIndex, int64(st.LogWritten)
 	}
-	// SnapshotBytes is of the last whole one. With next, which is 0 for small ones, there would be a gain for ever.
+	// SnapshotBytes is the size of the last full snapshot. next is 0 for small ones, and would always show a gain.
 	gain, least := st.SnapshotBytes-k.Store.Size(), max(r.FullBytes(), st.SnapshotBytes/2)
 	if r.IsLow() {
 		gain, least = max(gain, 0)+int64(st.LogWritten)-k.disk.written, r.FullBytes()
@@ -87,8 +87,8 @@ func (k *QuotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
 	return k.Config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
 }
 
-// transferLeadership hands the lead over while the disk is short, to a member that has room. A leader's disk holds up
-// all.
+// transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at
+// the leader blocks the whole cluster.
 func (k *QuotaMonitor) transferLeadership(ctx context.Context) {
 	st := k.Node.Status()
 	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
@@ -103,7 +103,7 @@ func (k *QuotaMonitor) transferLeadership(ctx context.Context) {
 		err := k.Node.Transfer(ctx, p.ID)
 		cancel()
 		if err == nil {
-			k.Config.Logger.Info("another member leads now, because the disk of this one is nearly full",
+			k.Config.Logger.Info("transferred leadership because the disk is nearly full",
 				"member-id", p.ID.Hex())
 			return
 		}
@@ -115,9 +115,9 @@ func votes(members []balsa.Member, id balsa.NodeID) bool {
 	return slices.ContainsFunc(members, func(m balsa.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
 }
 
-// stopIfDiskFull stops this member if its disk is full and the others can go on without it. Somebody else has filled
-// the disk then, since no member lets the data grow so far, and the alarm would hold up the cluster until there is
-// room. A member that the others need stays for as long as its log has room.
+// stopIfDiskFull stops this member if its disk is full and the others have a quorum without it. No member lets its data
+// grow that far, so another process has filled the disk, and the alarm would block the cluster until space is freed. A
+// member that is needed for quorum keeps running while its WAL can grow.
 func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 	if !k.Quota.Disk.Status().IsFull() || !k.hasQuorumWithoutSelf() {
 		k.disk.fullSince = time.Time{}
@@ -130,15 +130,15 @@ func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 		return false
 	}
 	if !k.View.Learner() {
-		k.disarm(ctx, k.Config.ID, "this member leaves, because its disk is full")
+		k.disarm(ctx, k.Config.ID, "this member is stopping because its disk is full")
 	}
 	k.Quota.Disk.Stopped.Store(&resources.DiskFullError{Status: k.Quota.Disk.Status()})
 	k.Node.Close()
 	return true
 }
 
-// hasQuorumWithoutSelf reports whether the others are a majority without this member. Members with an alarm do not
-// count: they may be about to leave as well. While alarms cannot be raised nobody knows of them, and nobody is spared.
+// hasQuorumWithoutSelf reports whether the other members are a quorum. Members with an alarm do not count, because they
+// may be about to stop too. While alarms cannot be raised such members cannot be identified, so it reports false.
 func (k *QuotaMonitor) hasQuorumWithoutSelf() bool {
 	st, short := k.Node.Status(), k.Store.QuotaAlarms()
 	if !slices.Contains(short, k.Config.ID) && !k.View.Learner() {
@@ -158,7 +158,7 @@ func (k *QuotaMonitor) hasQuorumWithoutSelf() bool {
 	return others > voters/2
 }
 
-// releaseForever answers clients that are refused once this member has left.
+// releaseForever releases rejected writers after this member has stopped.
 func (k *QuotaMonitor) releaseForever(ctx context.Context) {
 	for {
 		select {

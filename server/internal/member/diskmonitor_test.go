@@ -46,10 +46,10 @@ func TestDiskAlarm(t *testing.T) {
 	put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.mustBe(time.Minute)
-		q.mustSay(0, "gets full")
+		q.mustSay(0, "disk space is low")
 		f.free.Store(2 * fakeReserve)
 		q.mustBe(time.Minute)
-		q.mustSay(1, "gets full")
+		q.mustSay(1, "disk space is low")
 		if err := q.CheckQuota(q.Context(), put); err != nil {
 			q.Errorf("after the warning: %v", err)
 		}
@@ -68,7 +68,7 @@ func TestDiskAlarm(t *testing.T) {
 		f.free.Store(2 * fakeReserve)
 		q.mustBe(recoveredFor-QuotaEvery, 1)
 		q.mustBe(3 * QuotaEvery)
-		q.mustSay(1, "gets full")
+		q.mustSay(1, "disk space is low")
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
-	`and 0.1.0 does not understand this: end it with "balsa downgrade cancel"`)
+	`and 0.1.0 does not support this request: end it with "balsa downgrade cancel"`)
 
 // versionText is how etcd reads a version.
 var versionText = regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?)?$`)
@@ -49,7 +49,7 @@ func (s *Member) HandleDowngrade(ctx context.Context, r *pb.DowngradeRequest) er
 	case pb.DowngradeRequest_CANCEL:
 		return s.capLevels(waiting, false) // as in etcd, it is no error if there was nothing to cancel
 	}
-	return status.Errorf(codes.InvalidArgument, "balsa: %s is no action of a downgrade", r.Action)
+	return status.Errorf(codes.InvalidArgument, "balsa: unknown downgrade action %s", r.Action)
 }
 
 // checkDowngrade returns the error if a downgrade to the version is not possible.
@@ -72,8 +72,8 @@ func (s *Member) checkRollback(ctx, waiting context.Context) error {
 		return etcdapi.ReadError(ctx, err)
 	}
 	if level := s.Store.Level(); level > 1 {
-		return status.Errorf(codes.FailedPrecondition, "balsa: there is no way back to 0.1.0: the cluster is at "+
-			"feature level %d; to go back to 0.2.0, restart the members with it, without a downgrade command", level)
+		return status.Errorf(codes.FailedPrecondition, "balsa: cannot downgrade to 0.1.0: the cluster is at feature "+
+			"level %d; to roll back to 0.2.0, restart the members with it, without a downgrade command", level)
 	}
 	return nil
 }
@@ -126,8 +126,8 @@ func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
 	return nil
 }
 
-// adoptDowngrade enables the downgrade that another member has enabled. The caller has the turn. After a cancel it does
-// nothing: otherwise members that the cancel has not reached yet would enable it again on those that it has.
+// adoptDowngrade enables the downgrade that another member has enabled. The caller holds the semaphore. After a cancel
+// it does nothing: otherwise members that the cancel has not reached yet would enable it again on those that it has.
 func (s *Member) adoptDowngrade() {
 	if s.Levels.cancelled || s.Store.Level() > 1 {
 		return

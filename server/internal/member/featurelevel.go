@@ -22,11 +22,22 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
+// A member stops at a command that it cannot read. So a command enters the log only if the members support its feature
+// level (kv.Command.Level). The store records the highest level that it has applied. Up to that level no member is
+// asked, and a quorum is enough.
+//
+// Members raise the level themselves, so that no client has to wait for a member that is down:
+//
+//   - A new or restored cluster records it with the first command that a member publishes. A quorum must confirm the
+//     level, and no member may object. Members that do not respond are not waited for.
+//   - Any other cluster records it once all members that have ever started confirm it in one survey. An earlier
+//     response does not count: a member that is down may be on its way back to 0.1.0, or have a downgrade enabled.
+
 // levels is a member's state for raising the feature level.
 type levels struct {
 	semaphore chan struct{} // a semaphore: one call at a time surveys the members and proposes, or changes capped
 
-	// Only the call that has the turn uses these.
+	// Guarded by semaphore.
 	rejected   survey // the last survey, if it led to a rejection
 	rejectedAt time.Time
 	cancelled  bool // a downgrade was cancelled since the start: see adoptDowngrade
@@ -44,7 +55,7 @@ const (
 
 func NewLevels() *levels { return &levels{semaphore: make(chan struct{}, 1)} }
 
-// acquire waits for the turn. The caller calls the function that it returns to give the turn back.
+// acquire acquires the semaphore, and returns the function that releases it.
 func (l *levels) acquire(ctx context.Context) (end func(), err error) {
 	select {
 	case l.semaphore <- struct{}{}:
@@ -121,9 +132,8 @@ func (s *Member) keepRaisingLevel(ctx context.Context, ready <-chan struct{}) {
 
 func nothingToDo() {}
 
-// checkLevel returns an error, which tells the client what has to be done, unless the members can read the command. If
-// there is no error, the caller calls proposed when the proposal has ended. Commands up to the recorded level cost
-// nothing here.
+// checkLevel returns an error that says what to do, unless the members can read the command. On success the caller
+// calls proposed when the proposal has ended. Commands up to the recorded level cost nothing here.
 func (s *Member) checkLevel(ctx context.Context, command kv.Command) (proposed func(), err error) {
 	level := command.Level()
 	if level == 1 || level <= s.Store.Level() {
@@ -143,7 +153,7 @@ func (s *Member) checkLevel(ctx context.Context, command kv.Command) (proposed f
 	return endTurn, nil
 }
 
-// checkLevelLocked is checkLevel for the call that has the turn.
+// checkLevelLocked is checkLevel with the semaphore held.
 func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Command) error {
 	// Read the newest members and the newest store: another member may have let such a command pass.
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
@@ -192,7 +202,7 @@ func (s survey) covers(members []balsa.Member) bool {
 type support struct {
 	balsa.Member
 	level int   // the highest that it supports
-	err   error // why it has not said
+	err   error // why it did not respond
 }
 
 // downgrades reports whether the member has a downgrade enabled. 0.1.0, which also has level 1, does not respond.
@@ -226,7 +236,7 @@ func (s *Member) judge(members survey, level int) error {
 		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrNoConversation):
 			todo = append(todo, "upgrade member "+m.ID.Hex())
 		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
-			todo = append(todo, fmt.Sprintf("start member %x, which does not answer (%v)", m.ID, m.err))
+			todo = append(todo, fmt.Sprintf("start member %x, which does not respond (%v)", m.ID, m.err))
 		}
 		if !m.Learner && !m.Promoting {
 			if voters++; m.err == nil {
@@ -236,7 +246,7 @@ func (s *Member) judge(members survey, level int) error {
 	}
 	if len(todo) > 0 {
 		return status.Errorf(codes.FailedPrecondition,
-			"balsa: there are no %s before every member understands them: %s",
+			"balsa: %s are unavailable until every member supports them: %s",
 			etcdapi.Brings(level), s.named(strings.Join(todo, "; ")))
 	}
 	// Members that do not respond may run 0.1.0. If they were half of the voters, the command would stop the cluster.
@@ -252,7 +262,7 @@ func (s *Member) hasStarted(m balsa.Member) bool {
 	return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
 }
 
-// LevelsService tells other members the highest level that this member understands. They can also cap it: see
+// LevelsService reports to other members the highest feature level that this member supports. They can also cap it: see
 // downgrade.go.
 func LevelsService(m *Member) *grpc.ServiceDesc {
 	const name = "balsa.Levels"

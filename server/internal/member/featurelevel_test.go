@@ -103,8 +103,8 @@ func TestRefusalIsRemembered(t *testing.T) {
 				clients.Go(func() {
 					command := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{}}, {Auth: &auth.Change{}}}[i%2]
 					_, err := m.checkLevel(t.Context(), command)
-					want := "balsa: there are no " + []string{"leases and alarms", "users and roles"}[i%2] +
-						" before every member understands them: upgrade member 2"
+					want := "balsa: " + []string{"leases and alarms", "users and roles"}[i%2] +
+						" are unavailable until every member supports them: upgrade member 2"
 					if status.Convert(err).Message() != want {
 						t.Errorf("%v, want %q", err, want)
 					}

@@ -11,13 +11,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The end of a lease deletes all its keys in one command, and nobody can reject that: see tombstones.go. So with the
-// store in memory, a lease takes no more keys than there is memory for their tombstones. To count them takes long, so
-// that is done only now and then.
+// The expiry of a lease deletes all its keys in one command, which cannot be rejected: see tombstones.go. So with the
+// store in memory, a lease accepts no more keys than there is memory for their tombstones. Counting them is slow, so it
+// is sampled.
 
 const (
-	// putsPerCount is at one of how many puts the keys of its lease are counted. Chance chooses it: a client may write
-	// to its leases by turns.
+	// putsPerCount is the sampling interval. It is random, because a client may write to its leases round-robin.
 	putsPerCount = 4096
 	// leaseFullFor is how long a lease counts as full before its keys are counted again.
 	leaseFullFor = 5 * time.Second
@@ -36,7 +35,7 @@ type fullLease struct {
 	counted time.Time
 }
 
-// checkLeaseSize refuses an operation that may put a key under a lease that is full.
+// checkLeaseSize rejects an operation that may attach a key to a full lease.
 func (s *Member) checkLeaseSize(op kv.Op) error {
 	if s.Config.OnDisk {
 		return nil
@@ -69,12 +68,12 @@ func (s *Member) checkLeaseSizeOf(lease int64) error {
 		return nil
 	}
 	s.Budget.Rejected[membudget.RejectedWrite].Add(1)
-	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and its end takes %d MiB of memory "+
-		"on each member to delete them at once: nothing was written, use another lease, or delete keys of this one",
+	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and deleting them when it ends "+
+		"needs %d MiB of memory on each member: nothing was written, use another lease, or delete keys of this one",
 		uint64(lease), keys, keys*tombstoneBytes>>20+1)
 }
 
-// look returns the keys of a lease that is full, or zero, and whether the caller has to count them anew.
+// look returns the key count of a full lease, or zero, and whether the caller must count again.
 func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -83,12 +82,12 @@ func (f *fullLeases) look(lease int64, now time.Time) (keys int64, count bool) {
 		return 0, rand.N(putsPerCount) == 0
 	}
 	if count = now.Sub(l.counted) > leaseFullFor; count {
-		f.found[lease] = fullLease{l.keys, now} // else all that come meanwhile would count, too
+		f.found[lease] = fullLease{l.keys, now} // otherwise concurrent puts would all count
 	}
 	return l.keys, count
 }
 
-// Note notes the keys of a lease that is full, or zero for another one.
+// Note records the key count of a full lease. Zero means that it is not full.
 func (f *fullLeases) Note(lease, keys int64, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,8 @@ func (s *Member) HashKVResponse(got kv.HashKVResponse) *pb.HashKVResponse {
 	}
 }
 
-// hashSemaphore holds a token while a hash is made. A hash takes memory for all versions of all keys, so many at once
-// could end the process.
+// hashSemaphore allows one hash at a time. A hash needs memory for all versions of all keys, so concurrent ones could
+// exhaust it.
 type hashSemaphore chan struct{}
 
 func newHashSemaphore() hashSemaphore { return make(hashSemaphore, 1) }

@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TimeToLive asks the member that keeps the leases until it has an answer, which lacks the keys.
+// TimeToLive queries the active lessor, and retries until it responds. The response has no keys.
 func (s *Member) TimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
@@ -40,13 +40,13 @@ func (s *Member) WithKeys(a *memory.Account, r *pb.LeaseTimeToLiveResponse) (_ *
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := s.Store.Lease(r.ID); !ok { // it has ended meanwhile, and would look alive without keys
+	if _, ok := s.Store.Lease(r.ID); !ok { // it has expired meanwhile, and would look alive without keys
 		return &pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: -1}, nil
 	}
 	return r, nil
 }
 
-// askTimeToLive asks this member if it leads, and else the leader.
+// askTimeToLive queries the leader, which may be this member.
 func (s *Member) askTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
 	if s.isLeader() {
 		return s.LocalTimeToLive(ctx, id)

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// A member that lags takes authentication to be off for a moment after it was turned on, and lets everybody renew
-// leases. The member that keeps the leases knows better: it answers after a linearizable read. So those that pass
-// renewals on tell it while they take authentication to be off. If it is on, they have to ask again, until they know.
+// A lagging member believes for a moment that authentication is still off, and would let any client renew leases. The
+// active lessor knows better, because it responds after a linearizable read. So a member that forwards renewals reports
+// whether it believes that authentication is off. If it is on, the member must retry until it has caught up.
 
 // authOffKey is in the metadata of such a stream. A member of 0.1.0 neither sends nor reads it.
 const authOffKey = "balsa-authentication-off"
@@ -24,8 +24,8 @@ func HasAuthOff(ctx context.Context) bool {
 	return len(metadata.ValueFromIncomingContext(ctx, authOffKey)) > 0
 }
 
-// RenewFor renews leases for a client. If authentication was off when its call began, and is on now, the client may
-// have been let in too early.
+// RenewFor renews leases for a client. If authentication was enabled after the call started, it authorizes the client
+// afterwards.
 func (s *Member) RenewFor(ctx context.Context, ids []int64) ([]int64, error) {
 	ttls, err := s.renew(ctx, ids)
 	if err != nil || authn.IdentityOf(ctx) != nil {

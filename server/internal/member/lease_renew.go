@@ -20,26 +20,26 @@ import (
 // renewals are the renewals of one call, which waits for all of them together.
 type renewals struct {
 	each []*lease.Renewal
-	open int           // how many have no answer
-	done chan struct{} // closed when all have an answer
+	open int           // how many are pending
+	done chan struct{} // closed when none is pending
 }
 
-// renewalQueue takes renewals from callers to the goroutine that has them answered.
+// renewalQueue passes renewals from callers to the goroutine that serves them.
 type renewalQueue struct {
 	calls   chan *renewals
 	stopped chan struct{} // closed when the goroutine has ended
 }
 
-// renewalCallsMax is how many calls fit into a queue. Further callers wait until there is room.
+// renewalCallsMax is the capacity of a queue. Further callers block.
 const renewalCallsMax = 64
 
 func newRenewalQueue() renewalQueue {
 	return renewalQueue{calls: make(chan *renewals, renewalCallsMax), stopped: make(chan struct{})}
 }
 
-var errQueueStopped = errors.New("server: this member is being closed")
+var errQueueStopped = errors.New("server: this member is shutting down")
 
-// renew returns when all renewals are answered. After an error they belong to the queue, and may still change.
+// renew returns when all renewals have a result. After an error they belong to the queue, and may still change.
 func (q *renewalQueue) renew(ctx context.Context, each []*lease.Renewal) error {
 	r := &renewals{each: each, open: len(each), done: make(chan struct{})}
 	select {
@@ -67,7 +67,7 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	ttls := make([]int64, len(ids))
-	open := make([]int, len(ids)) // the places in ids of those without an answer
+	open := make([]int, len(ids)) // the indexes in ids of the pending renewals
 	for i := range open {
 		open[i] = i
 	}
@@ -97,7 +97,7 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 	}
 }
 
-// renewAtLessor has renewals answered here if this member leads, and otherwise by the leader.
+// renewAtLessor renews locally if this member is the leader, and otherwise forwards to the leader.
 func (s *Member) renewAtLessor(ctx context.Context, each []*lease.Renewal) error {
 	if s.isLeader() {
 		return s.lessor.renew(ctx, each)
@@ -130,25 +130,24 @@ type forwarder struct {
 	view    *view
 	store   raftnode.Store
 	peers   raftnode.Peers
-	timeout time.Duration // how long the renewals that go together wait for their answers
+	timeout time.Duration // for the responses to one batch
 
 	// Owned by run.
 	leader      uint64 // the member at the other end of stream; 0 without a stream
-	off         bool   // it was told that this member takes authentication to be off
+	off         bool   // the leader was informed that this member believes authentication is off
 	stream      pb.Lease_LeaseKeepAliveClient
 	closeStream context.CancelFunc
 }
 
 const (
-	// RenewalBatchMax is how many renewals are enough to pass them on. A call has at most as many, so fewer than
-	// twice as many go together. Their answers then fit in what a stream takes before it is read. Otherwise two
-	// members could wait for each other.
+	// RenewalBatchMax is the size at which a batch is sent. A call has at most as many, so a batch has fewer than twice
+	// as many. Its responses then fit into the stream's flow control window. Otherwise two members could deadlock.
 	RenewalBatchMax = 256
-	// TTLNotYet is the time to live by which a member says that the other one has to ask again: lease.ErrNotYet.
+	// TTLNotYet is the TTL that makes the forwarding member retry: lease.ErrNotYet.
 	TTLNotYet = -1
 )
 
-var errNoLeader = errors.New("server: there is no leader to ask")
+var errNoLeader = errors.New("server: no leader to forward the request to")
 
 func newForwarder(config Config, v *view, st raftnode.Store, p raftnode.Peers) *forwarder {
 	return &forwarder{
@@ -198,7 +197,7 @@ func (p *forwarder) gather(first *renewals) []*renewals {
 	return calls
 }
 
-// forward asks the leader and takes its answers, which come in the order of the questions.
+// forward sends a batch to the leader and receives the responses, which come in request order.
 func (p *forwarder) forward(ctx context.Context, calls []*renewals) error {
 	if err := p.dial(ctx); err != nil {
 		return err

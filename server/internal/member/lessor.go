@@ -23,7 +23,7 @@ type lessor struct {
 	metrics *metrics.Metrics
 	core    *lease.Lessor
 	begun   time.Time
-	// timeout bounds what the core asks for. After that the core decides what to do next.
+	// timeout bounds the proposals and reads that the core requests. After that the core decides what to do next.
 	timeout time.Duration
 	start   func(func())
 
@@ -64,7 +64,7 @@ func (l *lessor) run(ctx context.Context) {
 
 func (l *lessor) clock() time.Duration { return time.Since(l.begun) }
 
-// term is the term in which this member leads, or 0 if it does not lead.
+// term is the term in which this member is the leader, or 0.
 func (l *lessor) term() uint64 {
 	if s := l.node.Status(); s.Leader == s.ID {
 		return uint64(s.Term)
@@ -120,7 +120,7 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 	}
 }
 
-// tell sends until ctx has ended. After that nobody listens.
+// tell sends unless ctx has ended, after which there is no receiver.
 func tell[T any](ctx context.Context, to chan<- T, what T) {
 	select {
 	case to <- what:

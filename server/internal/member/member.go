@@ -48,10 +48,10 @@ type Member struct {
 	dropLog        *ratelog.Limiter // about responses that were dropped
 	// WatchMemory is what watches take of the budget.
 	WatchMemory *membudget.WatchMemory
-	// Tokens and passwords prove who a client is.
+	// Tokens and Passwords authenticate clients.
 	Tokens    *authn.Tokens
 	Passwords *authn.Passwords
-	// RecentKeys and slow are about calls that have ended.
+	// RecentKeys and SlowLog observe completed calls.
 	RecentKeys *usage.RecentKeys
 	SlowLog    *usage.SlowLog
 	// Timeout is how long a request may wait for the cluster: etcd's 5 s, and twice the election timeout.
@@ -128,7 +128,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { s.Budget.Run(ctx, s.Config.Logger) })
 }
 
-// Propose replicates a command and returns the store's answer to it. The errors it returns are the client's.
+// Propose replicates a command and returns the store's response. It returns errors for the client.
 func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
 	command.Caller = authn.CallerOf(ctx)
 	if err := command.Check(s.TxnLimits()); err != nil {

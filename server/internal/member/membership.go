@@ -14,11 +14,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Roster is the members of the cluster at one moment, as clients of etcd see them.
+// Roster is the membership at one moment, as etcd's clients see it.
 //
-// Raft takes a new voter for a learner until it has caught up, and then makes it a voter by itself. Clients see a
-// voter from the beginning, as in etcd: a client that has added a voter does not look for a learner, and would not
-// promote it. A member that is being removed is not in the roster.
+// Raft treats a new voter as a learner until it has caught up, and then promotes it automatically. Clients see a voter
+// from the start, as in etcd: a client that has added a voter does not expect a learner, and would not promote it. A
+// member that is being removed is not in the roster.
 type Roster struct {
 	Members []*pb.Member   // by id
 	want    []balsa.Member // the same members for Change.Members, which would change nothing
@@ -71,7 +71,7 @@ func (s *Member) peerURLsOf(m balsa.Member, recorded []string) []string {
 	return []string{transport.URLOf(m.Address, s.Config.PeerTLS != nil)}
 }
 
-// withTLSScheme returns peer URLs with https or unixs if the members speak nothing but TLS. The URLs may be older.
+// withTLSScheme returns peer URLs with https or unixs if peer TLS is required. The URLs may predate that setting.
 func (s *Member) withTLSScheme(urls []string) []string {
 	if t := s.Config.PeerTLS; t == nil || t.OrClear {
 		return urls
@@ -125,9 +125,9 @@ func (r Roster) started(id uint64) (voters, started int) {
 	return voters, started
 }
 
-// A voter may be added, promoted or removed only if a majority of the resulting voters has started. These are
-// etcd's rules, word for word. Balsa does not need them for safety, because a server that has not started counts
-// for nothing. They keep an operator from adding one server after another and starting none.
+// A voter may be added, promoted or removed only if a quorum of the resulting voters has started. These are exactly
+// etcd's rules. Balsa does not need them for safety, because a server that has not started does not count toward
+// quorum. They keep an operator from adding one server after another and starting none.
 
 func (r Roster) mayAdd() bool {
 	voters, started := r.started(0)
@@ -174,11 +174,11 @@ func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
 	return want
 }
 
-// ChangeMembers begins a change of the members. decide says which one, given the members as they are now. Its
-// result has no members if there is nothing to do.
+// ChangeMembers starts a membership change. decide computes it from the current members, and returns a change without
+// members if there is nothing to do.
 //
-// If another change has come in between, or may have, decide is called once more, with again set. What it wants
-// may be there already by then. The errors of ChangeMembers are the client's.
+// If another change has or may have intervened, decide is called again with again set. Its goal may have been reached
+// by then. ChangeMembers returns errors for the client.
 func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, again bool) (balsa.Change, error)) error {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()

@@ -90,7 +90,7 @@ func (s *Member) awaitRemoved(ctx context.Context, id uint64) error {
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	if err := s.deleteRemoved(waiting); err != nil {
-		s.Config.Logger.Debug("what a removed member has published is forgotten later", "error", err)
+		s.Config.Logger.Debug("failed to delete attributes of removed member; will retry", "error", err)
 	}
 	return nil
 }

@@ -30,13 +30,13 @@ func replaced(ctx context.Context) (uint64, error) {
 	}
 	id, err := strconv.ParseUint(wanted[0], 16, 64)
 	if err != nil || id == 0 {
-		return 0, status.Errorf(codes.InvalidArgument, "balsa: %s is %q: it must be a member's id in hexadecimal",
+		return 0, status.Errorf(codes.InvalidArgument, "balsa: %s is %q: it must be a member ID in hexadecimal",
 			etcdapi.MetadataReplaces, wanted[0])
 	}
 	return id, nil
 }
 
-// SetMembershipHeader tells the client that this is Balsa, and which change of the members is under way.
+// SetMembershipHeader adds Balsa's version and the membership change in progress to the response header.
 func (s *Member) SetMembershipHeader(ctx context.Context) {
 	st := s.Node.Status()
 	md := metadata.Pairs(etcdapi.MetadataVersion, strings.Map(printable, s.Config.Version))
@@ -54,14 +54,14 @@ func (s *Member) SetMembershipHeader(ctx context.Context) {
 	grpc.SetHeader(ctx, md) // it fails only outside of a call
 }
 
-// SetLevelHeader tells the client which level this member understands, and which one it must understand.
+// SetLevelHeader adds the supported and the required feature level to the response header.
 func (s *Member) SetLevelHeader(ctx context.Context) {
 	grpc.SetHeader(ctx, metadata.Pairs(
 		etcdapi.MetadataLevel, strconv.Itoa(kv.LevelMax), etcdapi.MetadataLevelInUse, strconv.Itoa(s.Store.Level()),
 	))
 }
 
-// setReason tells the client more about an error than its text, which is etcd's.
+// setReason adds detail to an error in the trailer, because the error text must stay etcd's.
 func (s *Member) setReason(ctx context.Context, reason string) {
 	grpc.SetTrailer(ctx, metadata.Pairs(etcdapi.MetadataReason, s.named(reason)))
 }
@@ -88,7 +88,7 @@ func (s *Member) named(text string) string {
 		case names[id] != "":
 			return names[id] + " (" + etcdapi.HexID(id) + ")"
 		case base == 16:
-			return found // it says all that is known, or is no member: "member added"
+			return found // the name is unknown, or this is not an ID: "member added"
 		}
 		return etcdapi.HexID(id)
 	}))

@@ -18,8 +18,8 @@ const (
 	publishPauseMax = 2 * time.Second
 )
 
-// Publish tells the cluster this member's name and client URLs, and tries until it has succeeded. Success shows
-// that the cluster takes writes. publish returns false if ctx ends first.
+// Publish replicates this member's name and client URLs, and retries until it succeeds. Success shows that the cluster
+// accepts writes. It returns false if ctx ends first.
 func (s *Member) Publish(ctx context.Context) bool {
 	self := s.attributes()
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
@@ -56,7 +56,7 @@ func (s *Member) PublishOnce(ctx context.Context, self *kv.MemberAttributes) err
 	if err := s.raiseLevelAtStart(ctx); err != nil {
 		return err
 	}
-	if !published(s.Store.Members(), self) { // otherwise it was told after an earlier start
+	if !published(s.Store.Members(), self) { // otherwise an earlier start has published it
 		result, err := s.Node.Propose(ctx, kv.Command{Publish: self})
 		if err := errors.Join(err, result.Value.Err); err != nil {
 			return err
@@ -140,7 +140,7 @@ func (s *Member) followPeerURLs(ctx context.Context) {
 		}
 	}
 	if err := s.publishPeerURLs(ctx); err != nil {
-		s.Config.Logger.Warn("the peer URLs of this member are not recorded", "error", err)
+		s.Config.Logger.Warn("failed to record the peer URLs of this member", "error", err)
 	}
 }
 
@@ -154,9 +154,9 @@ func published(all []kv.MemberAttributes, self *kv.MemberAttributes) bool {
 // member that is asked for a removal deletes them, too.
 const forgetEvery = time.Second
 
-// forgetRemoved deletes what removed members have published, while this member leads. A member that is asked to
-// remove itself cannot do it, and one that is asked to remove another may stop before it does. Without the leader
-// such a record would be listed among the client URLs for ever.
+// forgetRemoved deletes the attributes of removed members while this member is the leader. A member that removes itself
+// cannot do that, and one that removes another may stop first. Without this loop, such a member's client URLs would be
+// listed forever.
 func (s *Member) forgetRemoved(ctx context.Context) {
 	again := time.NewTicker(forgetEvery)
 	defer again.Stop()
@@ -173,7 +173,7 @@ func (s *Member) forgetRemoved(ctx context.Context) {
 		}
 		waiting, cancel := context.WithTimeout(ctx, s.Timeout)
 		if err := s.deleteRemoved(waiting); err != nil {
-			s.Config.Logger.Debug("what a removed member has published is forgotten later", "error", err)
+			s.Config.Logger.Debug("failed to delete attributes of removed member; will retry", "error", err)
 		}
 		cancel()
 	}

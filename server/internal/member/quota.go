@@ -14,34 +14,31 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Each member has a limit for its store, and one for its disk (disk.go), and judges by itself. It refuses what does
-// not fit before that is
-// proposed, and raises the alarm NOSPACE. Then no member takes writes that make the store grow; otherwise members
-// with more room would fill this store all the same. While a member of 0.1.0 keeps the alarm from being
-// raised, each member goes by its own limit alone.
+// Each member enforces a limit for its store and one for its disk (see package resources). It rejects a write that does
+// not fit before proposing it, and raises the NOSPACE alarm. Then every member rejects writes that grow the store;
+// otherwise members with more space would still fill this one. While a 0.1.0 member prevents alarms, each member
+// enforces only its own limit.
 //
-// The member ends its alarm when there is room again. If the member is gone, the leader ends it.
+// The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
 
-// quota is this member's limit. A QuotaMonitor raises and ends the alarm.
+// quota is this member's storage limit. A QuotaMonitor raises and disarms the alarm.
 type quota struct {
 	Limit      int64           // in bytes, never 0
-	unlimited  bool            // nothing is refused
-	Disk       *resources.Disk // its room is a limit as well
+	unlimited  bool            // no write is rejected
+	Disk       *resources.Disk // its free space is a limit too
 	rejections chan chan struct{}
 }
 
 const (
 	// QuotaEvery is how often the store is compared with its limit.
 	QuotaEvery = 200 * time.Millisecond
-	// recoveredPercent is how full a store may be at most to have room again, and recoveredFor how long that must last.
-	// An alarm that came and went with each write would be worse than one that stays.
+	// The alarm is disarmed once the store has been at most recoveredPercent full for recoveredFor. Without this
+	// hysteresis it would flap with each write.
 	recoveredPercent = 90
 	recoveredFor     = 5 * time.Second
-	// silentFor is how long the leader has not heard of a member before it ends the member's alarm. A member that
-	// restarts is back before that.
+	// silentFor is how long a member must be unreachable before the leader disarms its alarm. A restart takes less.
 	silentFor = time.Minute
-	// raiseAgainAfter is the pause after a failed attempt to raise the alarm. Clients whose writes are refused
-	// wait for each attempt.
+	// raiseAgainAfter is the pause after a failed attempt to raise the alarm. Rejected writers wait for each attempt.
 	raiseAgainAfter = 10 * time.Second
 )
 
@@ -92,8 +89,8 @@ func (q *quota) hasRecovered(size int64) bool {
 	return q.unlimited || size <= q.Limit/100*recoveredPercent
 }
 
-// CheckQuota returns the client's error for a command that an alarm forbids, or that this member has no room for. It
-// keeps such a command out of the log. If an alarm is raised after that, the store refuses the command.
+// CheckQuota returns the client's error for a command that an alarm forbids or that does not fit, and so keeps it out
+// of the log. If an alarm is raised afterwards, the store rejects the command.
 func (s *Member) CheckQuota(ctx context.Context, command kv.Command) error {
 	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
 	growth := command.Growth() + kept
@@ -108,7 +105,7 @@ func (s *Member) CheckQuota(ctx context.Context, command kv.Command) error {
 	if s.Store.Refuses(command) == nil && fits() {
 		return nil
 	}
-	// What this member knows may be old: the alarm may have ended, or the keys be gone.
+	// The local state may be stale: the alarm may have been disarmed, or keys deleted.
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
@@ -142,8 +139,8 @@ func (s *Member) keptBytes(ctx context.Context, op kv.Op) int64 {
 	return max(branches[0], branches[1])
 }
 
-// awaitAlarm waits until the alarm is raised, or cannot be raised. A client that is refused then finds the alarm when
-// it looks for the reason.
+// awaitAlarm waits until the alarm is raised or cannot be raised, so that a rejected client finds it when it looks for
+// the reason.
 func (q *quota) awaitAlarm(ctx context.Context) {
 	tried := make(chan struct{})
 	select {
@@ -157,8 +154,8 @@ func (q *quota) awaitAlarm(ctx context.Context) {
 	}
 }
 
-// QuotaMonitor raises and ends the alarm of this member's quota. On the leader it also ends the alarms of members
-// that cannot. Only the goroutine of run uses it.
+// QuotaMonitor raises and disarms this member's NOSPACE alarm. On the leader it also disarms the alarms of members that
+// cannot. It belongs to the goroutine of Run.
 type QuotaMonitor struct {
 	*Member
 	warned         int64 // the highest of quotaWarnings that was logged
@@ -169,7 +166,7 @@ type QuotaMonitor struct {
 }
 
 func (k *QuotaMonitor) Run(ctx context.Context) {
-	k.Config.Logger.Info("the store has a limit", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
+	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
 	tick := time.NewTicker(QuotaEvery)
 	defer tick.Stop()
 	for {
@@ -194,7 +191,7 @@ func (k *QuotaMonitor) Run(ctx context.Context) {
 	}
 }
 
-// releaseWaiting answers the clients that were refused meanwhile.
+// releaseWaiting releases the writers that were rejected meanwhile.
 func (k *QuotaMonitor) releaseWaiting() {
 	for {
 		select {
@@ -206,7 +203,7 @@ func (k *QuotaMonitor) releaseWaiting() {
 	}
 }
 
-// warn tells operators when the store gets full.
+// warn logs a warning when the store nears its limit.
 func (k *QuotaMonitor) warn() {
 	if k.Quota.unlimited && k.Config.OnDisk {
 		return // see checkDisk
@@ -218,12 +215,12 @@ func (k *QuotaMonitor) warn() {
 	}
 	switch {
 	case reached > k.warned:
-		of, then := "its quota", "When it is full, the cluster takes no writes that make it grow."
+		of, then := "its quota", "When it is full, the cluster rejects writes that add data."
 		if k.Quota.unlimited {
 			of = "the memory that this process may use"
-			then = "There is no quota that would stop writes before the process is killed."
+			then = "No quota stops writes before the process runs out of memory."
 		}
-		text := fmt.Sprintf("the store takes %d %% of %s. %s Compact its history, delete keys, or give it more room",
+		text := fmt.Sprintf("the store uses %d %% of %s. %s Delete keys and compact, or raise the limit",
 			percent, of, then)
 		k.Config.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.Quota.Limit)
 	case percent >= k.warned-warnAgainBelow:
@@ -237,8 +234,8 @@ func (k *QuotaMonitor) own() kv.AlarmRequest {
 	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.Config.ID}, Quota: true}
 }
 
-// checkOwnAlarm raises the alarm if the store has outgrown its limit, which writes through other members can cause. It
-// ends the alarm when there is room. A learner counts for nothing, and stops nobody.
+// checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, and
+// disarms it when space is available. A learner never raises it, because the cluster does not depend on a learner.
 func (k *QuotaMonitor) checkOwnAlarm(ctx context.Context) {
 	fits := func() bool {
 		return k.View.Learner() || k.Quota.fits(k.Store.Size()) && !k.Quota.Disk.Refresh().IsInsufficient()
@@ -258,12 +255,11 @@ func (k *QuotaMonitor) checkOwnAlarm(ctx context.Context) {
 	case k.recoveredSince.IsZero():
 		k.recoveredSince = time.Now()
 	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasRoom():
-		k.disarm(ctx, k.Config.ID, "there is room again")
+		k.disarm(ctx, k.Config.ID, "space is available again")
 	}
 }
 
-// catchUp waits until this member knows the newest state. Before that, its store can be fuller than the others' or
-// have more room.
+// catchUp does a linearizable read. Before that, the local store may be larger or smaller than the cluster's.
 func (k *QuotaMonitor) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, k.Timeout)
 	defer cancel()
@@ -276,10 +272,10 @@ func (k *QuotaMonitor) raise(ctx context.Context) {
 	if k.Store.AlarmIs(alarm) || time.Now().Before(k.raiseAfter) {
 		return
 	}
-	what := "the store is full: the cluster takes no writes that make it grow. " +
-		"Compact its history, delete keys, or give it more room"
-	alone := "the store of this member is full, and it takes no writes that make it grow. " +
-		"The others could not be told"
+	what := "the store is full: the cluster rejects writes that add data. Delete keys and compact, or raise " +
+		"--quota-backend-bytes"
+	alone := "the store of this member is full: this member rejects writes that add data, but failed to raise the " +
+		"NOSPACE alarm"
 	details := []any{"size-bytes", k.Store.Size(), "quota-bytes", k.Quota.Limit}
 	if r := k.Quota.Disk.Status(); r.IsInsufficient() {
 		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
@@ -296,14 +292,15 @@ func (k *QuotaMonitor) disarm(ctx context.Context, member uint64, why string) {
 	alarm := k.own()
 	alarm.Member, alarm.Off = member, true
 	if err := k.SetAlarm(ctx, alarm); err != nil {
-		k.Config.Logger.Debug("an alarm is ended later", "member-id", etcdapi.HexID(member), "error", err)
+		k.Config.Logger.Debug("failed to disarm NOSPACE alarm; will retry", "member-id", etcdapi.HexID(member), "error",
+			err)
 		return
 	}
-	k.Config.Logger.Info("the alarm NOSPACE has ended: "+why, "member-id", etcdapi.HexID(member))
+	k.Config.Logger.Info("disarmed NOSPACE alarm: "+why, "member-id", etcdapi.HexID(member))
 }
 
-// disarmOthers ends, on the leader, the alarms of quotas whose members are removed, or have been silent for long. If
-// such a member comes back and is full, it raises its alarm again.
+// disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
+// member returns and is still full, it raises its alarm again.
 func (k *QuotaMonitor) disarmOthers(ctx context.Context) {
 	st := k.Node.Status()
 	silent := map[uint64]time.Time{}
@@ -315,14 +312,14 @@ func (k *QuotaMonitor) disarmOthers(ctx context.Context) {
 			since, known := k.silent[id]
 			switch {
 			case !isMember:
-				k.disarm(ctx, id, "it was of a member that has been removed")
+				k.disarm(ctx, id, "its member was removed")
 			case isHeard:
 			case !known:
 				silent[id] = time.Now()
 			case time.Since(since) < silentFor:
 				silent[id] = since
 			default:
-				k.disarm(ctx, id, "it was of a member that does not answer")
+				k.disarm(ctx, id, "its member is unreachable")
 			}
 		}
 	}

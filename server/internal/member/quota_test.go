@@ -261,7 +261,7 @@ func TestQuotaWithoutAlarm(t *testing.T) {
 				q.Fatalf("%v after %v", err, time.Since(began))
 			}
 		}
-		if n := strings.Count(q.said.String(), "could not be told"); n != 1 {
+		if n := strings.Count(q.said.String(), "failed to raise"); n != 1 {
 			q.Errorf("it is said %d times that there is no alarm\n%s", n, q.said)
 		}
 		q.mustBe(0)

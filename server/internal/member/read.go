@@ -20,8 +20,8 @@ func (s *Member) RequireLeader(ctx context.Context) error {
 	return nil
 }
 
-// AwaitReadable waits until this member may answer a read. A serializable read waits only after a start: see
-// AwaitCaughtUp. Any other waits until this member has all that was written before the read.
+// AwaitReadable waits until this member may serve a read. A serializable read waits only after a restart: see
+// AwaitCaughtUp. A linearizable read waits until all earlier writes are applied here.
 func (s *Member) AwaitReadable(ctx context.Context, serializable bool) error {
 	if err := s.RequireLeader(ctx); err != nil {
 		return err
@@ -39,21 +39,21 @@ func (s *Member) AwaitReadable(ctx context.Context, serializable bool) error {
 	return nil
 }
 
-// recordReadIndex notes that a read needs no other member any more: see WaitedFor.
+// recordReadIndex records for the slow request log that a read no longer depends on other members.
 func recordReadIndex(ctx context.Context) {
 	if c, ok := ctx.(*CallContext); ok {
 		c.ReadIndexTook = time.Since(c.Began)
 	}
 }
 
-// A member that has just started may have less than it served before, until it has caught up with the cluster
-// once. Answers from its own state wait for that.
+// After a restart a member may have less state than it served before, until it has caught up once. Reads of its local
+// state wait for that.
 
-// LastWait: if a client has less time than this left, another member could not answer it in time, either.
+// LastWait is the remaining client time below which a retry at another member would not finish either.
 const LastWait = 2 * time.Second
 
-// StatusWait is how long after its start a member's status waits for it to catch up. The balsa commands wait
-// longer than that for an answer, so they still hear of a member that finds no leader.
+// StatusWait is how long after a restart Status waits for the member to catch up. The CLI's timeout is longer, so it
+// still gets the status of a member that finds no leader.
 const StatusWait = 4 * time.Second
 
 // AwaitStart waits, for StatusWait after the start, until this member has all that it ever served. Clients take
@@ -91,9 +91,9 @@ func (s *Member) AwaitCaughtUp(ctx context.Context) error {
 	return nil
 }
 
-// catchUpTimeout is how long a client waits for this member to catch up, and the code of the error after that. Clients
-// of etcd repeat a read upon Unavailable, each time at the next endpoint. So they get that code while half of
-// their time is left. When little is left, they get a code that makes them show the error.
+// catchUpTimeout returns how long a client waits for this member to catch up, and the error code after that. etcd's
+// clients retry a read on Unavailable at the next endpoint, so they get that code while half of their time is left.
+// When little is left, they get a code that makes them report the error.
 func (s *Member) catchUpTimeout(ctx context.Context) (time.Duration, codes.Code) {
 	left := s.Timeout
 	if end, ok := ctx.Deadline(); ok {

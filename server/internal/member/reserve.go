@@ -66,10 +66,10 @@ func (s *Member) CountKeys(r kv.RangeRequest) (int64, error) {
 
 func NothingHeld() {}
 
-// A client that asks for much and reads slowly fills the memory for answers: see budget. So what is on its way to one
-// client is bounded, too. Its part is taken and given back together with that of the budget.
+// A client that requests much and reads slowly would fill the memory budget with responses. So the unread bytes of each
+// client are limited too. Its share is acquired and released together with the budget's.
 
-// ResponseBytesMax is how many bytes of answers may be under way to a client.
+// ResponseBytesMax returns the limit on a client's unread response bytes.
 func (s *Member) ResponseBytesMax() int64 {
 	if limit := s.Clients.Limits[clientlimit.ResponseBytes]; limit != 0 {
 		return limit
@@ -77,8 +77,8 @@ func (s *Member) ResponseBytesMax() int64 {
 	return s.Budget.Room() / 2
 }
 
-// acquireResponseBytes takes a client's part for an answer of so many bytes. It waits for a moment until the client has
-// read other answers. There is room for an answer of any size if it is the only one.
+// acquireResponseBytes charges a response to a client. It waits briefly for the client to read other responses. A
+// response of any size is allowed if it is the only one.
 func (s *Member) acquireResponseBytes(ctx context.Context, c *clientlimit.Client, bytes int64) error {
 	began := time.Now()
 	for {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// StateService tells other members how this one is.
+// StateService reports this member's state to other members.
 func StateService(m *Member) *grpc.ServiceDesc {
 	const name = "balsa.State"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
@@ -44,12 +44,12 @@ func (s *Member) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// UnsafeOf is Status.Unsafe for operators, who know the server's settings and not the library's.
+// UnsafeOf returns Status.Unsafe in terms of the server's flags instead of the library's fields.
 func UnsafeOf(n balsa.Status) string {
 	return strings.Replace(n.Unsafe, "TLS.OrClear is set", "--listen-peer-urls has http://", 1)
 }
 
-// problems says what is wrong with this member.
+// problems lists what is wrong with this member.
 func (s *Member) problems(n balsa.Status) (all []string) {
 	for _, text := range []string{n.Stopped, n.Disk, n.Lag, UnsafeOf(n)} {
 		if text != "" {

@@ -9,15 +9,15 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// streams are the calls that last. They end when this member stops. Those whose clients want a leader also end
-// when this member has known none for long: otherwise the client would wait here while other members serve.
+// streams tracks the streaming RPCs, to cancel them when this member stops. Those that require a leader are also
+// canceled after a long time without one. Otherwise the client would wait here while other members serve.
 type streams struct {
 	Mu   sync.Mutex
 	Open map[*openStream]struct{}
 	over error // not nil if this member has stopped
 }
 
-// openStream is a call that lasts and has not ended.
+// openStream is a streaming RPC in flight.
 type openStream struct {
 	wantsLeader bool
 	end         context.CancelCauseFunc
@@ -25,8 +25,8 @@ type openStream struct {
 
 func newStreams() *streams { return &streams{Open: map[*openStream]struct{}{}} }
 
-// BeginStream returns the context of a call that lasts. Its cause is the error with which the call ends. The caller
-// calls done at the end.
+// BeginStream returns the context for a streaming RPC. Its cause is the error that ends the call. The caller calls done
+// at the end.
 func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(), err error) {
 	ctx, end := context.WithCancelCause(ctx)
 	o := &openStream{wantsLeader: wantsLeader(ctx), end: end}
@@ -45,8 +45,8 @@ func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(
 	}, nil
 }
 
-// End ends all calls that last, and refuses new ones. With leaderless it ends only those that want a leader, and
-// new ones may come.
+// End cancels all streaming RPCs and rejects new ones. With leaderless it cancels only those that require a leader, and
+// accepts new ones.
 func (s *streams) End(why error, leaderless bool) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
@@ -65,8 +65,8 @@ func wantsLeader(ctx context.Context) bool {
 	return len(wanted) > 0 && wanted[0] == rpctypes.MetadataHasLeader
 }
 
-// leaderlessMax is for how many election timeouts a member may know of no leader before it ends calls that want
-// one. It costs a client more to begin them at another member than an election takes.
+// leaderlessMax is the number of election timeouts without a leader after which streams that require one are canceled.
+// Reopening them at another member costs a client more than waiting for an election.
 const leaderlessMax = 3
 
 // followLeader ends calls that want a leader when there is none.
@@ -88,7 +88,7 @@ func (s *Member) followLeader(ctx context.Context) {
 	}
 }
 
-// followStore tells the watches when the store has changed.
+// followStore notifies the watches when the store changes.
 func (s *Member) followStore(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	s.Store.Notify(changed)

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A store in memory grows by a tombstone for each key that is deleted, on every member and again after a restart. So a
-// delete that is too large for the members would end the cluster. A store on disk writes its tombstones in parts.
+// A store in memory grows by a tombstone for each deleted key, on every member and again after a restart. So a delete
+// that is too large would crash the whole cluster. A store on disk writes its tombstones in batches.
 
 const (
 	// ManyKeys is how many keys a command may delete without a charge.

@@ -10,8 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// ViewAgeMax is how old the term and the leader in a response header may be. To ask the node takes a lock, which
-// every hundred thousandth request can afford, but not every one.
+// ViewAgeMax is how stale the term and leader in a response header may be. Querying the node takes a lock, which is too
+// costly for every request.
 const ViewAgeMax = 10 * time.Millisecond
 
 // view is the part of the node's status that every request needs.
@@ -32,8 +32,8 @@ func NewView(n raftnode.Node) *view {
 	return v
 }
 
-// Refresh asks the node again if the view is old, or if it has no leader. Otherwise the first response after an
-// election could carry an older term. While one caller asks, the others use what is there.
+// Refresh queries the node if the view is stale or has no leader. Otherwise the first response after an election could
+// carry an old term. While one caller refreshes, the others use the cached values.
 func (v *view) Refresh() {
 	if v.Leader.Load() == 0 {
 		v.Update()

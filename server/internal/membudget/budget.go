@@ -46,7 +46,7 @@ type Budget struct {
 	collect func()
 }
 
-// rejection is a reason why a call was refused.
+// rejection is the reason for rejecting a call.
 type rejection int
 
 const (
@@ -62,8 +62,8 @@ var RejectionNames = [rejectionKinds]string{"answer", "request", "read", "write"
 const (
 	// measureEvery is how often the heap is looked at.
 	measureEvery = 50 * time.Millisecond
-	// collectAfter is how old the last collection may be while calls are refused. Without a new one, a member that
-	// refuses everything allocates nothing, and would never notice that it has memory again.
+	// collectAfter is how old the last garbage collection may be while calls are rejected. A member that rejects
+	// everything allocates nothing, and without a forced collection would never notice that memory is free again.
 	collectAfter = time.Second
 	// collectShare is how much longer than such a collection the pause before the next one is. A large heap takes long.
 	collectShare = 20
@@ -101,8 +101,8 @@ func New(c Config) *Budget {
 	return b
 }
 
-// tight reports whether requests and answers take all that the rest of the process leaves free. That happens when the
-// store grows, and by what cannot be refused, such as events for watchers.
+// tight reports whether requests and responses hold all the memory that the rest of the process leaves free. That
+// happens when the store grows, and through charges that cannot be rejected, such as watch events.
 func (b *Budget) tight() bool { return b.Held() > 2*b.Room() }
 
 // ClientError turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
@@ -132,7 +132,7 @@ func (b *Budget) ClientErrorAs(what rejection, err error) error {
 		memory.Text(b.total), short, advice)
 }
 
-// heap is what the runtime says about the memory of the process.
+// heap is the runtime's memory statistics.
 type heap struct {
 	collections uint64
 	live        int64 // what the last collection left, and what the runtime takes besides the heap
@@ -168,7 +168,7 @@ func (b *Budget) measured(h heap) {
 	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
 }
 
-// Run measures until ctx ends, and tells operators what was refused.
+// Run adjusts the budget after each garbage collection and logs rejections, until ctx ends.
 func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
@@ -195,7 +195,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 		}
 		if time.Since(evicted) >= stalledAfter {
 			if clients := b.EvictStalled(); len(clients) > 0 {
-				log.Warn("closed connections of stalled clients that held memory which other calls need",
+				log.Warn("closed connections of stalled clients to free memory for other calls",
 					"connections", len(clients), "first-client", clients[0])
 			}
 			evicted = time.Now()

@@ -6,11 +6,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// This file decides which calls are refused when the memory nears its limit despite the budget. They are refused by
-// their header, before the request is read. What members say to each other, health checks, renewals of leases, and all
-// that frees memory go on. So do watches: a client would take a refusal for the end of its watch.
+// This file implements load shedding for when memory nears the limit despite the budget. Calls are rejected by their
+// header, before the request is read. Peer traffic, health checks, lease renewals and calls that free memory are never
+// shed. Neither are watches: a client would treat a rejection as the end of its watch.
 
-// shedding says which calls are refused.
+// shedding is the set of calls that are rejected.
 type shedding int32
 
 const (
@@ -21,8 +21,8 @@ const (
 
 func (s shedding) String() string { return [...]string{"nothing", "reads", "reads and writes"}[s] }
 
-// readsShedPercent and writesShedPercent are how much of the limit is in use when calls are refused. A store that is as
-// large as its default quota allows stays below both.
+// readsShedPercent and writesShedPercent are the memory usage at which shedding starts. A store at its default quota
+// stays below both.
 const (
 	readsShedPercent  = 88
 	writesShedPercent = 94
@@ -39,13 +39,13 @@ func sheddingAt(live, limit int64) shedding {
 }
 
 var (
-	errReadsShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, and it "+
-		"takes no reads for now: try again later, ask another member, or raise --memory")
-	errWritesShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, and it takes "+
-		"nothing that makes the store grow for now: delete keys and compact, or raise --memory")
+	errReadsShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, so it rejects "+
+		"reads: try again later, use another member, or raise --memory")
+	errWritesShed = status.Error(codes.ResourceExhausted, "balsa: this member's memory is nearly full, so it rejects "+
+		"writes that add data: delete keys and compact, or raise --memory")
 )
 
-// Admit returns the error for a method that is refused for now.
+// Admit returns an error if calls of the method are being shed.
 func (b *Budget) Admit(name string) error {
 	refuses := shedding(b.Shedding.Load())
 	switch {

@@ -31,8 +31,8 @@ type WatchMemory struct {
 }
 
 const (
-	// servedBytesMin is from which size on a charge for events shows that streams take turns. Smaller ones also succeed
-	// while clients that do not read hold nearly everything.
+	// servedBytesMin is the size from which a successful charge for events shows that streams make progress. Smaller
+	// ones also succeed while stalled clients hold nearly everything.
 	servedBytesMin = 32 << 10
 	// capacitySamples is for how many seconds a capacity counts in Room.
 	capacitySamples = 10
@@ -43,7 +43,7 @@ const (
 	watcherBytes, WatcherSlotBytes = 512, 128
 	// watchersBytesMin is how much watchers may take, however small the budget is.
 	watchersBytesMin = 4 << 20
-	// largeWatcherBytes is from which size on a watcher gets only half of that room, so that small ones still fit.
+	// largeWatcherBytes is the size from which a watcher may use only half of the limit, so that small ones still fit.
 	largeWatcherBytes = 8 << 10
 )
 
@@ -103,8 +103,8 @@ func (m *WatchMemory) AddWatcher(bytes int64) error {
 func (m *WatchMemory) RemoveWatcher(bytes int64) { m.Watchers.Add(-bytes) }
 
 const (
-	// stallMax is how long a stream waits for memory while no other stream gets any. While streams take turns, it waits
-	// for stallTurnsMax.
+	// stallMax is how long a stream waits for memory while no other stream gets any. While others make progress, it
+	// waits for stallTurnsMax.
 	stallMax, stallTurnsMax = 5 * time.Second, time.Minute
 	// stallPauseMax is the longest pause between two attempts.
 	stallPauseMax = 250 * time.Millisecond

@@ -36,9 +36,9 @@ type callMetrics struct {
 	promoted       prometheus.Counter
 	promoteFailed  *prometheus.CounterVec
 	durations      map[string]prometheus.Observer // by method, for those that have a histogram of their own in etcd
-	streaming      map[string]bool                // the methods whose calls last; a small map is faster than methods
+	streaming      map[string]bool                // the streaming methods; a small map is faster than Methods
 	lastVersion    atomic.Pointer[clientVersion]  // most clients have the same version
-	ClientVersions sync.Map                       // by what clients say: string -> *clientVersion
+	ClientVersions sync.Map                       // by reported version: string -> *clientVersion
 	versionsKnown  chan struct{}                  // holds an element for each version
 }
 
@@ -144,7 +144,7 @@ func typeOf(m *grpc.MethodInfo) string {
 func (c *callMetrics) method(full, kind string) *MethodMetrics {
 	service, name := path.Split(strings.TrimPrefix(full, "/"))
 	labels := []string{kind, strings.TrimSuffix(service, "/"), name}
-	must.Be(rpcinfo.Methods[full] != nil, "admission.go says which members answer %s", full)
+	must.Be(rpcinfo.Methods[full] != nil, "rpcinfo.Methods has a row for %s", full)
 	m := &MethodMetrics{
 		Method:   rpcinfo.Methods[full],
 		started:  c.started.WithLabelValues(labels...),
@@ -196,7 +196,7 @@ func (c *callMetrics) Tap(ctx context.Context, call *tap.Info) (context.Context,
 	return ctx, nil
 }
 
-// CallStarted counts a call that begins.
+// CallStarted counts the start of a call.
 func (c *callMetrics) CallStarted(method string) *MethodMetrics {
 	m := c.Methods[method]
 	if m == nil {
@@ -222,7 +222,7 @@ func (c *callMetrics) version(said string) *clientVersion {
 		return known.(*clientVersion)
 	}
 	label := strings.ToValidUTF8(said, "?")
-	if label != "other" { // that one is never stored, so each call would take another place
+	if label != "other" { // "other" is never stored, so each call would use up another slot
 		select {
 		case c.versionsKnown <- struct{}{}:
 		default:
@@ -274,7 +274,7 @@ func (c *callMetrics) CallEnded(call *rpcinfo.Call, m *MethodMetrics) {
 	}
 }
 
-// countedStream counts the messages of a call that lasts.
+// countedStream counts the messages of a streaming RPC.
 type countedStream struct {
 	grpc.ServerStream
 	of       *MethodMetrics
@@ -295,7 +295,7 @@ func (s *countedStream) RecvMsg(m any) error {
 	return err
 }
 
-// count counts a message, or its failure. It is no failure if the client has left.
+// count counts a message or its failure. A client that disconnects is not a failure.
 func (s *countedStream) count(messages prometheus.Counter, way string, err error) {
 	switch {
 	case err == nil:
@@ -305,7 +305,7 @@ func (s *countedStream) count(messages prometheus.Counter, way string, err error
 	}
 }
 
-// ObserveRange notes how long the store took to answer a read, and whether it could.
+// ObserveRange records the latency and the result of a read from the store.
 func (m *Metrics) ObserveRange(began time.Time, err error) {
 	if m.ranges[0] != nil {
 		m.ranges[btoi(err == nil)].Observe(time.Since(began).Seconds())

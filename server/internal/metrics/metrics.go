@@ -23,11 +23,11 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Metrics is what this member counts and times as it happens. collector.go has what is read only when somebody
-// asks for the metrics. Names, labels and buckets are etcd's, so that etcd's dashboards and alerts work as they
-// are. The names of Balsa's own metrics begin with balsa_. docs/reference/metrics.md describes them all.
+// Metrics has the counters and histograms of one member. Names, labels and buckets are etcd's, so that etcd's
+// dashboards and alerts work unchanged. Balsa's own metrics have the prefix balsa_. docs/reference/metrics.md describes
+// them all.
 //
-// Each member has a registry of its own, because several may run in one process.
+// Each member has its own registry, because several may run in one process.
 type Metrics struct {
 	Start    time.Time
 	registry *prometheus.Registry
@@ -35,9 +35,9 @@ type Metrics struct {
 	Own      []prometheus.Collector // the member's own in the registry, without those of the process
 
 	Pending atomic.Int64  // proposals whose outcome is awaited
-	Failed  atomic.Uint64 // proposals that were refused, or whose outcome is unknown
-	// PagedRanges corrects how many ranges the store says it has answered. A range that is read by pages is none to the
-	// store, and one that is only counted is no client's.
+	Failed  atomic.Uint64 // proposals that were rejected, or whose outcome is unknown
+	// PagedRanges corrects the store's count of ranges, which omits paged reads and includes the server's own count
+	// queries.
 	PagedRanges atomic.Int64
 
 	Calls *callMetrics
@@ -78,7 +78,7 @@ var (
 	from100ms = prometheus.ExponentialBuckets(0.1, 2, 10)
 )
 
-// waitSteps are the steps that a write waits for, by the names that people see.
+// waitSteps are the steps of the write path, with their label values.
 var waitSteps = map[trace.Part]string{
 	trace.Gathering: "gather", trace.Storing: "disk", trace.Agreeing: "majority", trace.Executing: "apply",
 }
@@ -104,7 +104,7 @@ func New(extensive bool) *Metrics {
 	m.lateHeartbeats = m.counter("etcd_server_heartbeat_send_failures_total",
 		"The total number of leader heartbeat send failures (likely overloaded from slow disk).")
 	m.RejectedConns = m.counter("balsa_client_strangers_total",
-		"The connections of clients that were not let in: without TLS or a good certificate, for example.")
+		"Total number of rejected client connections, for example without TLS or a valid certificate.")
 	m.Healthy = m.counter("etcd_server_health_success", "The total number of successful health checks")
 	m.Unhealthy = m.counter("etcd_server_health_failures", "The total number of failed health checks")
 	return m
@@ -119,7 +119,8 @@ func (m *Metrics) addOfNode() {
 		from1ms)
 	m.commit = m.histogram("etcd_disk_backend_commit_duration_seconds",
 		"The latency distributions of commit called by backend.", from1ms)
-	waits := m.histograms("balsa_write_wait_seconds", "How long writes waited for each step on their way.", from100us,
+	waits := m.histograms("balsa_write_wait_seconds",
+		"Time that writes spent in each step of the write path, in seconds.", from100us,
 		"step")
 	for part, step := range waitSteps {
 		m.waits[part] = waits.WithLabelValues(step)
@@ -127,7 +128,7 @@ func (m *Metrics) addOfNode() {
 	m.ping = newPerPeer(m.histograms("etcd_network_peer_round_trip_time_seconds",
 		"Round-Trip-Time histogram between peers", from100us[:16], "To"))
 	m.acknowledged = newPerPeer(m.histograms("balsa_peer_acknowledge_seconds",
-		"How long this leader waited until another member had entries on disk.", from100us, "To"))
+		"Time until a follower acknowledged entries from this leader as durable, in seconds.", from100us, "To"))
 	m.snapshotSaved = m.histogram("etcd_debugging_snap_save_total_duration_seconds",
 		"The total latency distributions of save called by snapshot.", from1ms)
 	m.snapshotStored = m.histogram("etcd_snap_db_save_total_duration_seconds",
@@ -146,7 +147,7 @@ func (m *Metrics) addOfNode() {
 		"1 if the server is applying the incoming snapshot. 0 if none.")
 }
 
-// addOfStore registers what applied counts, and the lessor.
+// addOfStore registers the metrics of ObserveApply and of the lessor.
 func (m *Metrics) addOfStore() {
 
 	applies := m.histograms("etcd_server_apply_duration_seconds",
@@ -232,7 +233,7 @@ func (m *Metrics) Took(part trace.Part, peer balsa.NodeID, took time.Duration) {
 	}
 }
 
-// ObserveProgress notes whether the node is restoring a snapshot.
+// ObserveProgress records whether the node is restoring a snapshot.
 func (m *Metrics) ObserveProgress(p balsa.Progress) {
 	if p.Phase == host.RestoringSnapshot {
 		m.restoring.Set(BoolValue(p.Done < p.Total))
@@ -242,7 +243,7 @@ func (m *Metrics) ObserveProgress(p balsa.Progress) {
 // slowApply is etcd's limit above which a command counts as slow.
 const slowApply = 100 * time.Millisecond
 
-// ObserveApply is called for each command that this member's store has executed: see kv.Store.Observe.
+// ObserveApply is called for each command that the store has applied: see kv.Store.Observe.
 func (m *Metrics) ObserveApply(c kv.Command, refused error, took time.Duration) {
 	success := 1
 	if refused != nil {
@@ -316,7 +317,7 @@ func BoolValue(b bool) float64 {
 	return 0
 }
 
-// ReadFailed counts a linearizable read that got no answer.
+// ReadFailed counts a failed linearizable read.
 func (m *Metrics) ReadFailed(err error) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		m.slowReads.Inc()
@@ -400,8 +401,8 @@ func (p *perPeer) keep(members map[balsa.NodeID]bool) {
 	})
 }
 
-// registerPlaceholders registers metrics of parts that etcd has and Balsa has not. They stay at zero. Programs that
-// look for all of etcd's names would otherwise take the member for broken.
+// registerPlaceholders registers the metrics of components that only etcd has. They stay at zero. Tools that expect all
+// of etcd's metrics would otherwise report the member as broken.
 func (m *Metrics) registerPlaceholders() {
 	const (
 		proxy  = "etcd_grpc_proxy_"

@@ -48,7 +48,7 @@ func (r LevelReporter) FeatureLevelOf(
 	return 0
 }
 
-// LevelOf asks a member for the highest level that it understands.
+// LevelOf queries a member for the highest feature level that it supports.
 func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
 	var level wrapperspb.UInt32Value
 	err := CallLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)

@@ -41,19 +41,19 @@ type Store interface {
 	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
 	ReadTxnContext(ctx context.Context, r kv.TxnRequest) (kv.TxnResponse, error)
 	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
-	// Auth returns the users and their rights: see kv.Store.Auth.
+	// Auth returns the users and their permissions: see kv.Store.Auth.
 	Auth() *auth.State
 	// Members returns what the members have published, in no particular order.
 	Members() []kv.MemberAttributes
 	// Page reads a range in parts.
 	Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, error)
 	watch.History
-	// Notify puts a token into c, if there is room, after something may have changed.
+	// Notify makes the store do a non-blocking send on c whenever it may have changed.
 	Notify(c chan<- struct{})
 	lease.Store
 	VisitLeaseKeys(id int64, visit func(key string) bool)
 	CountLeaseKeys(id int64) int64
-	// Level says which members can read what the store holds: see levels.
+	// Level is the feature level that a member must support to read the store.
 	Level() int
 	// Hash hashes all that members have to agree on.
 	Hash() uint32
@@ -70,7 +70,7 @@ type Store interface {
 	Alarms() []kv.Alarm
 	QuotaAlarms() []uint64
 	AlarmIs(r kv.AlarmRequest) bool
-	// Refuses returns the error with which an alarm would answer a command, or nil.
+	// Refuses returns the error with which an active alarm rejects a command, or nil.
 	Refuses(c kv.Command) error
 	// Trim frees a part of what compactions have made superfluous, and says whether there is more.
 	Trim() bool

@@ -19,9 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// PeerTransport lets the members' servers call each other without the log. It speaks gRPC over balsa.Node.Dial, which
-// goes through the peers' port. NewPeerTransport registers what this server answers, and conn is for calls to the
-// others.
+// PeerTransport carries gRPC calls between members outside the Raft log. It uses balsa.Node.Dial, and so the peer port.
+// RegisterService adds what this member serves, and Conn is for calls to the others.
 type PeerTransport struct {
 	node Node
 	grpc *grpc.Server
@@ -32,10 +31,10 @@ type PeerTransport struct {
 }
 
 const (
-	// peerIdle is how long a connection to another member stays open when nobody calls.
+	// peerIdle is how long an idle connection to another member stays open.
 	peerIdle = time.Minute
-	// peerPing and peerPingTimeout find out that a machine has vanished while a call waits for it: how long it may
-	// be silent before it is pinged, and how long it has to answer.
+	// peerPing and peerPingTimeout detect a dead host during a call: the idle time before a ping, and the time to wait
+	// for its response.
 	peerPing        = 10 * time.Second
 	peerPingTimeout = 3 * time.Second
 	// peerBackoffMax is the longest pause between two attempts to connect. It is short, because the other member
@@ -58,7 +57,7 @@ func (b *PeerTransport) RegisterService(desc *grpc.ServiceDesc, service any) {
 	b.grpc.RegisterService(desc, service)
 }
 
-// Serve answers other members until the node is closed.
+// Serve serves other members until the node is closed.
 func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
 
 // PeerConn is a connection to the server of another member. It connects when there is a call, and again after a

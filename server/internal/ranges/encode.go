@@ -13,14 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// An answer with many keys is encoded while it is read from the store, part by part. So it is in memory once, and not
-// as the store's keys, as messages and as bytes. Each part is free as soon as it is sent.
+// A response with many keys is encoded part by part while it is read from the store. So it is in memory once, instead
+// of as store records, as messages and as bytes. Each part is freed as soon as it is sent.
 
 const (
-	// PartBytes is how much memory a part of an encoded answer takes. With a larger value it takes more.
+	// PartBytes is the size of a part of an encoded response. A part with a larger value is larger.
 	PartBytes = 256 << 10
-	// PageBytes is about how much is read from the store at a time. An answer that is no larger is not encoded in
-	// parts.
+	// PageBytes is about how much is read from the store at a time. A response up to this size is not encoded in parts.
 	PageBytes = 32 << 10
 	// keyOverheadBytes is by how much a key and its value can get longer at most when they are encoded.
 	keyOverheadBytes = 64
@@ -64,7 +63,7 @@ func SpaceFor(kvs []kv.KeyValue) (bytes int) {
 	return bytes
 }
 
-// EncodedBytes is how many bytes the keys take in an answer.
+// EncodedBytes returns the size of the keys in an encoded response.
 func EncodedBytes(kvs []kv.KeyValue) (bytes int64) {
 	for i := range kvs {
 		n := proto.Size(etcdapi.KeyValue(&kvs[i]))
@@ -90,7 +89,7 @@ func appendKeys(data []byte, kvs []kv.KeyValue) []byte {
 // PartPool takes the parts that gRPC has sent.
 type PartPool struct{}
 
-// Get implements mem.BufferPool. Nobody calls it, because each part is one buffer.
+// Get implements mem.BufferPool. It is never called, because each part is one buffer.
 func (PartPool) Get(n int) *[]byte { return new(make([]byte, n)) }
 
 // Put implements mem.BufferPool.
@@ -127,7 +126,7 @@ func (r *Response) Marshal() (mem.BufferSlice, error) {
 	return append(all, mem.SliceBuffer(tail)), nil
 }
 
-// Free forgets an answer that is not sent. It may be nil.
+// Free releases a response that is not sent. r may be nil.
 func (r *Response) Free() {
 	if r != nil {
 		r.KVs.Free()

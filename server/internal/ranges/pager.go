@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// Pager reads a range part by part, as of one revision. All parts together have what Range has, if the answer is in the
-// order of the keys.
+// Pager reads a range page by page at one revision. For a request in key order, the pages together equal the result of
+// Range.
 type Pager struct {
 	ctx     context.Context // of the call
 	charged int64           // to the call's account, for the pages that are in memory
@@ -22,7 +22,7 @@ type Pager struct {
 	Wanted  int64           // how many more keys the client wants
 	More    bool            // there are more keys than the client wants
 	Ended   bool
-	Unread  bool // the range goes on after the last page
+	Unread  bool // the range continues after the last page
 	// Revision is the store's when the first page was read. All pages are as of it, unless the request names another.
 	Revision int64
 	Seen     int64 // how many keys the pages had so far, with those that the filters leave out
@@ -42,7 +42,7 @@ func NewPager(ctx context.Context, s raftnode.Store, r kv.RangeRequest) *Pager {
 	return p
 }
 
-// Next returns the next keys, of about so many bytes. It returns none only at the end.
+// Next returns about bytesMax of keys. It returns none only at the end.
 func (p *Pager) Next(bytesMax int) (kvs []kv.KeyValue, err error) {
 	for len(kvs) == 0 && !p.Ended {
 		if kvs, err = p.page(bytesMax); err != nil {

@@ -11,11 +11,11 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// Scheduler lets few large ranges be encoded at a time: half as many as there are processors. The other half is for
-// small requests, which would wait for a processor otherwise. One more range is measured at a time. The last size is
-// remembered, because clients that are refused often ask again, and many ask the same.
+// Scheduler limits the concurrent encoding of large ranges to half of the CPUs, so that small requests do not wait for
+// one. It also measures one range at a time. The last size is cached, because rejected clients retry, and many request
+// the same range.
 type Scheduler struct {
-	encoding  chan struct{} // holds an element for each answer of which a part is being encoded
+	encoding  chan struct{} // a semaphore for encoding a part
 	measuring chan struct{} // the same for ranges that are measured
 	last      atomic.Pointer[measured]
 }
@@ -26,7 +26,7 @@ type measured struct {
 	keysOnly  bool
 	most      int
 	size      rangeSize
-	until     time.Time // this is good enough to estimate the size of an answer
+	until     time.Time // until then it is good enough as an estimate
 }
 
 // rangeSize is about how many keys a range has, and how many bytes they take when they are encoded.
@@ -44,7 +44,7 @@ func NewScheduler() *Scheduler {
 	}
 }
 
-// Encode calls f when it is its turn, and returns its error.
+// Encode runs f once a slot is free, and returns its error.
 func (t *Scheduler) Encode(ctx context.Context, f func() error) error {
 	return withSemaphore(ctx, t.encoding, f)
 }
@@ -59,10 +59,10 @@ func withSemaphore(ctx context.Context, turn chan struct{}, f func() error) erro
 	}
 }
 
-// fewKeys is up to how many keys are measured at once, because that takes less time than to wait for a turn.
+// fewKeys is the number of keys up to which measuring is faster than waiting for the semaphore.
 const fewKeys = 10_000
 
-// Measure returns the size of what is left of a range, but of so many keys at most. It begins with the keys of first.
+// Measure estimates the size of the rest of a range, limited to most keys and starting with those of first.
 func (t *Scheduler) Measure(
 	ctx context.Context, s raftnode.Store, r *kv.RangeRequest, first []kv.KeyValue, most int,
 ) (size rangeSize, err error) {
@@ -85,8 +85,8 @@ func (t *Scheduler) Measure(
 	return size, err
 }
 
-// estimateSize weighs the keys of a range. What a key weighs besides its bytes is the same for all, and the first ones
-// tell how much that is. The sizes of the first ones alone would say little about the others.
+// estimateSize estimates the encoded size of a range from the store's weights. The overhead per key is constant, and is
+// calibrated on the first keys. Their sizes alone would be a poor sample.
 func estimateSize(s raftnode.Store, from, end string, keysOnly bool, first []kv.KeyValue, most int) rangeSize {
 	if end == "\x00" {
 		end = ""

@@ -9,21 +9,20 @@ import (
 	"sync/atomic"
 )
 
-// A log that finds no room on its disk stops the member. So the member keeps a reserve free, and sees ahead of need
-// that its disk gets short:
+// A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:
 //
 //	free bytes                      the member
 //	---------------------------------------------------------------------------------------------
-//	below needs and two reserves    warns, and compacts its log early
-//	below needs                     raises the alarm NOSPACE, as for a full store, and does not lead
-//	below FullBytes                 leaves, if the others can go on without it: see leave
-//	none, and the log has to grow   stops, as after any failed write
+//	below Needs plus two reserves   warns, and compacts its log early
+//	below Needs                     raises the NOSPACE alarm and transfers leadership
+//	below FullBytes                 stops voluntarily, if the others have a quorum without it
+//	none, and the WAL must grow     stops, as after any failed write
 //
-// What it needs is the reserve and room for the next snapshot: only a new snapshot lets the log and the old snapshot
-// go, and so gives room back after clients have deleted keys. The reserve is for what is written while the alarm is
-// on: the writes that were under way, deletes, compactions, elections, and the store's own files.
+// Needs is the reserve plus the next snapshot. Only a new snapshot lets the log and the old snapshot be deleted, and so
+// frees space after clients have deleted keys. The reserve is for what is written while the alarm is active: writes in
+// flight, deletes, compactions, elections, and the store's own files.
 //
-// A member that has left, or stopped, starts again once there is room: see AwaitRoom.
+// A stopped member starts again once space is available: see server.AwaitRoom.
 
 const (
 	// ReserveBytesMax is the reserve of a disk of 2 GiB or more. A smaller disk has the reserveShare-th part.
@@ -36,12 +35,12 @@ type DiskSpace struct{ Free, Total int64 }
 
 func (s DiskSpace) Reserve() int64 { return min(ReserveBytesMax, s.Total/reserveShare) }
 
-// FullBytes is how much is free at most if the disk counts as full. The log's next segment may not fit any more.
+// FullBytes is the free space below which the disk counts as full. The next WAL segment may no longer fit.
 func (s DiskSpace) FullBytes() int64 { return s.Reserve() / 4 }
 
 const snapshotsDir = "snapshots"
 
-// diskDirs are the data folder, and those in it that can be disks of their own.
+// diskDirs are the data directory and those of its subdirectories that may be separate mounts.
 var diskDirs = []string{"", snapshotsDir, "wal", "store"}
 
 // DiskStatus is what a member has left of the disk that is the shortest.
@@ -49,33 +48,33 @@ type DiskStatus struct {
 	DiskSpace
 	Dir       string
 	Needs     int64 // that many bytes are to be free
-	Known     bool  // false: the system does not tell, and nothing is refused
+	Known     bool  // false: the system does not report disk space, and nothing is rejected
 	transient int64 // that many bytes are taken by a snapshot that is being written, or will be removed next
 }
 
-// Surplus is by how much there is more room than needed. A snapshot that is being written has taken a part of what is
-// kept for it.
+// Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
 func (r DiskStatus) Surplus() int64 { return r.Free + r.transient - r.Needs }
 
 func (r DiskStatus) IsLow() bool          { return r.Known && r.Surplus() < 2*r.Reserve() }
 func (r DiskStatus) IsInsufficient() bool { return r.Known && r.Surplus() < 0 }
 func (r DiskStatus) IsFull() bool         { return r.Known && r.Free < r.FullBytes() }
 
-// IsAmple is the end of IsInsufficient. An alarm that came and went with each write would be worse than one that stays.
+// IsAmple is the condition for recovering from IsInsufficient. Without this hysteresis the alarm would flap with each
+// write.
 func (r DiskStatus) IsAmple() bool { return !r.Known || r.Surplus() >= r.Reserve()/4 }
 
 func (r DiskStatus) String() string {
-	return fmt.Sprintf("the disk of %s has %d MiB free, and this member needs %d MiB there: %d in reserve, and "+
-		"the others for what it writes next", r.Dir, r.Free>>20, r.Needs>>20, r.Reserve()>>20)
+	return fmt.Sprintf("the disk of %s has %d MiB free, and this member needs %d MiB there: %d MiB in reserve, and "+
+		"the rest for upcoming writes", r.Dir, r.Free>>20, r.Needs>>20, r.Reserve()>>20)
 }
 
-// Disk watches the disks of a member's data folder. The zero value knows nothing, and refuses nothing.
+// Disk monitors the file systems of a data directory. The zero value measures nothing and rejects nothing.
 type Disk struct {
 	Dir               string
 	Measure           func(folder string) (DiskSpace, error)
 	NextSnapshotBytes func() int64 // about how many bytes the next snapshot takes
-	MergeBytes        func() int64 // about how much the store writes anew before it gives room back; nil: nothing
-	// about how many bytes a snapshot for another member takes; nil: as many as next says
+	MergeBytes        func() int64 // about how much the store rewrites before it frees space; nil: nothing
+	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
 	FullSnapshotBytes func() int64
 
 	KeyMemory func() int64 // bytes of keys that a store on disk keeps in memory; nil: there is none
@@ -86,7 +85,7 @@ type Disk struct {
 
 func NewDisk(dir string) *Disk { return &Disk{Dir: dir, Measure: measureDisk} }
 
-// Refresh measures all disks, and keeps the result for room.
+// Refresh measures all disks, and caches the result for Status.
 func (d *Disk) Refresh() DiskStatus {
 	if d.Measure == nil {
 		return DiskStatus{}
@@ -96,25 +95,25 @@ func (d *Disk) Refresh() DiskStatus {
 	return r
 }
 
-// Tightest measures all disks, and returns the one that has the least room for a snapshot of about next bytes.
+// Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
 func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
-	var own DiskSpace // of the data folder itself
+	var own DiskSpace // of the data directory itself
 	for _, name := range diskDirs {
 		folder := filepath.Join(d.Dir, name)
 		space, err := d.Measure(folder)
 		for name == "" && errors.Is(err, fs.ErrNotExist) && folder != filepath.Dir(folder) {
-			folder = filepath.Dir(folder) // the data folder will be made here
+			folder = filepath.Dir(folder) // the data directory will be created here
 			space, err = d.Measure(folder)
 		}
 		if err != nil {
-			continue // it is not there, or the system does not tell
+			continue // it does not exist, or the system does not report it
 		}
 		r := DiskStatus{DiskSpace: space, Dir: folder, Needs: space.Reserve(), Known: true}
 		switch {
 		case name == "":
 			own = space
 		case space.Total == own.Total:
-			r.Dir = d.Dir // most likely it is the same disk, and people know it by this name
+			r.Dir = d.Dir // probably the same disk, which operators know by this name
 		}
 		if name == "store" && d.MergeBytes != nil {
 			r.Needs += d.MergeBytes()
@@ -130,8 +129,8 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 	return shortest
 }
 
-// transientBytes returns how many bytes there are in the folder of snapshots beside the largest one. There are some
-// only while a snapshot is being written or received, and until the one before it is removed.
+// transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
+// while a snapshot is written or received, and until its predecessor is removed.
 func transientBytes(folder string) int64 {
 	files, _ := os.ReadDir(folder)
 	var all, largest int64
@@ -143,7 +142,7 @@ func transientBytes(folder string) int64 {
 	return all - largest
 }
 
-// Status returns what look has found last.
+// Status returns the result of the last Refresh.
 func (d *Disk) Status() DiskStatus {
 	if r := d.last.Load(); r != nil {
 		return *r
@@ -152,9 +151,9 @@ func (d *Disk) Status() DiskStatus {
 }
 
 // errNoSnapshotSpace is why a snapshot was not written.
-var errNoSnapshotSpace = errors.New("the disk has too little room for a snapshot")
+var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
 
-// Fits reports whether so many bytes can be written, and the disk is not full after that.
+// Fits reports whether bytes can be written without making the disk full.
 func (d *Disk) Fits(bytes int64) bool {
 	if d.Measure == nil {
 		return true
@@ -163,7 +162,7 @@ func (d *Disk) Fits(bytes int64) bool {
 	return err != nil || space.Free-bytes >= space.FullBytes()
 }
 
-// MaySnapshot is balsa.Config.MaySnapshot. A snapshot never takes the last room on the disk, which is the log's.
+// MaySnapshot implements balsa.Config.MaySnapshot. A snapshot never takes the last free space, which the WAL needs.
 func (d *Disk) MaySnapshot(written int64) error {
 	next := d.NextSnapshotBytes()
 	if next == 0 && d.FullSnapshotBytes != nil {
@@ -175,8 +174,8 @@ func (d *Disk) MaySnapshot(written int64) error {
 	return nil
 }
 
-// checkOutgoingSnapshot is MaySnapshot for so many more bytes of a snapshot that only another member needs. No room is
-// kept for that, and it gives none back. So it must leave what this member needs, or the alarm would stop all writes.
+// checkOutgoingSnapshot is MaySnapshot for the remaining bytes of a snapshot that only another member needs. No space
+// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm would stop all writes.
 func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
 	if d.Measure == nil {
 		return nil
@@ -186,8 +185,8 @@ func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
 	if err != nil || space.Free >= needs {
 		return nil
 	}
-	return fmt.Errorf("%w for another member: %s has %d MiB free, and needs %d MiB. Make room there, or let a member "+
-		"lead that has it", errNoSnapshotSpace, d.Dir, space.Free>>20, needs>>20)
+	return fmt.Errorf("%w for another member: %s has %d MiB free, and needs %d MiB. Free disk space, or transfer "+
+		"leadership to a member that has enough", errNoSnapshotSpace, d.Dir, space.Free>>20, needs>>20)
 }
 
 // DiskGauge is a metric of the disk.
@@ -198,17 +197,17 @@ type DiskGauge struct {
 
 var (
 	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes",
-		"What is free on the disk of the data folder, or on the shortest of several.",
+		"Free bytes on the disk of the data directory. With several disks, on the one with the least headroom.",
 		func(r DiskStatus) int64 { return r.Free }}
 	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
-		"What has to be free there. With less the member raises the alarm NOSPACE.",
+		"Bytes that must be free on that disk. With less, the member raises the NOSPACE alarm.",
 		func(r DiskStatus) int64 { return r.Needs }}
 )
 
-var errAuditSpace = errors.New("the rest of the disk is for this member's data")
+var errAuditSpace = errors.New("the remaining disk space is reserved for this member's data")
 
-// AuditSpaceCheck returns what tells the audit log whether it may write. If it is on the disk of the member's data, it
-// must not be what brings on the alarm NOSPACE.
+// AuditSpaceCheck returns the function that decides whether the audit log may write. On the data disk, the audit log
+// must not be what causes the NOSPACE alarm.
 func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
 	return func(bytes int64) error {
 		own := d.Status()
@@ -223,11 +222,10 @@ func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
 	}
 }
 
-// ErrDiskFull is wrapped by Server.Err if the member has stopped because its disk is full, and the others can go on
-// without it. AwaitRoom says when it can be opened again.
+// ErrDiskFull is server.ErrDiskFull.
 var ErrDiskFull = errors.New("the disk is full")
 
-// DiskFullError says why a member has left.
+// DiskFullError is why a member stopped voluntarily.
 type DiskFullError struct{ Status DiskStatus }
 
 func (e *DiskFullError) Error() string { return fmt.Sprintf("%v: %v", ErrDiskFull, e.Status) }

@@ -9,8 +9,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// MemoryBytes returns how much memory this process may use: all of the machine's, or what its control groups
-// allow. If neither is known it is the largest number.
+// MemoryBytes returns the lower of the cgroup limit and the host's memory, or math.MaxInt64 if neither is known.
 func MemoryBytes() int64 { return leastMemory(memlimit.FromCgroup, memlimit.FromSystem) }
 
 func leastMemory(limits ...memlimit.Provider) int64 {
@@ -23,7 +22,7 @@ func leastMemory(limits ...memlimit.Provider) int64 {
 	return int64(least)
 }
 
-// OpenFiles returns how many files and connections the process has open, if the system tells.
+// OpenFiles returns the number of open file descriptors, if the system reports it.
 func OpenFiles() (n int, ok bool) {
 	folder, err := os.Open("/proc/self/fd")
 	if err != nil {
@@ -31,11 +30,11 @@ func OpenFiles() (n int, ok bool) {
 	}
 	defer folder.Close()
 	names, err := folder.Readdirnames(-1)
-	return len(names) - 1, err == nil // without the folder itself
+	return len(names) - 1, err == nil // without the directory itself
 }
 
-// GoLimit is what Go's part of the process may take of its memory. The rest is for the program itself, and for what the
-// system keeps for connections.
+// GoLimit returns the part of a process's memory that the Go runtime may use. The rest is for the binary and for socket
+// buffers.
 func GoLimit(memory int64) int64 {
 	return min(memory/10*9, max(memory/2, memory-nonGoBytes))
 }

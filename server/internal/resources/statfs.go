@@ -4,7 +4,7 @@ package resources
 
 import "syscall"
 
-// measureDisk says how much room this process has on the disk of a folder.
+// measureDisk returns the space available to this process on the file system of a directory.
 func measureDisk(folder string) (DiskSpace, error) {
 	var at syscall.Statfs_t
 	if err := syscall.Statfs(folder, &at); err != nil {

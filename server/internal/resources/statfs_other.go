@@ -4,5 +4,5 @@ package resources
 
 import "errors"
 
-// measureDisk does not work on all systems. Without it nobody sees ahead of need that a disk gets full.
+// measureDisk is not supported on this system, so a full disk is not detected in advance.
 func measureDisk(string) (DiskSpace, error) { return DiskSpace{}, errors.ErrUnsupported }

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// AuthService is etcdserverpb.Auth: users, roles, and logins. Who may call its methods is in the table methods.
+// AuthService is etcdserverpb.Auth: users, roles and logins. rpcinfo.Methods has the permissions of its methods.
 type AuthService struct {
 	pb.UnimplementedAuthServer
 	*member.Member
@@ -66,7 +66,7 @@ func (s *AuthService) AuthDisable(ctx context.Context, r *pb.AuthDisableRequest)
 	return &pb.AuthDisableResponse{Header: header}, err
 }
 
-// change has all members make a change, and returns the header of the answer.
+// change replicates a change and returns the response header.
 func (s *AuthService) change(ctx context.Context, r proto.Message, c auth.Change) (*pb.ResponseHeader, error) {
 	if changes, err := s.wouldChange(ctx, &c); err != nil || !changes {
 		return s.header(), err
@@ -105,7 +105,7 @@ const tokenKeyBytes = 32
 // Authenticate returns a token for a name and a password.
 func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	password := r.Password
-	r.Password = "" // nobody who logs the request is to have it
+	r.Password = "" // so that it cannot be logged
 	for {
 		a, err := s.newest(ctx)
 		if err != nil {
@@ -125,7 +125,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			return nil, etcdapi.ClientError(err)
 		}
 		if password == "" {
-			s.Passwords.EmptyLog.Log(s.Config.Logger.Warn, "a user logged in with an empty password",
+			s.Passwords.EmptyLog.Log(s.Config.Logger.Warn, "user logged in with an empty password",
 				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
 		if s.Tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users come from a backup of etcd
@@ -135,7 +135,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			}
 			continue
 		}
-		// The password may have been changed while it was checked. The token then does not count.
+		// If the password was changed while it was checked, the token is invalid.
 		token, err := s.Tokens.Issue(a, r.Name)
 		if err != nil {
 			return nil, status.Error(codes.FailedPrecondition, err.Error())
@@ -159,13 +159,13 @@ func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	return &pb.AuthUserAddResponse{Header: header}, err
 }
 
-// hash returns the hash of a new password, or without a password the hash that the client has sent. It removes the
-// password from the request: nobody who logs that is to have it.
+// hash returns the hash of a new password or, without a password, the hash that the client sent. It clears the password
+// in the request, so that it cannot be logged.
 func (s *AuthService) hash(ctx context.Context, password *string, hashed string) ([]byte, error) {
 	if *password == "" && hashed != "" {
 		hash, err := base64.StdEncoding.DecodeString(hashed)
 		if _, bad := bcrypt.Cost(hash); err != nil || bad != nil {
-			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not bcrypt's hash of a password")
+			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not a bcrypt hash")
 		}
 		return hash, nil
 	}

@@ -167,8 +167,8 @@ func queueKeyValue(kv *mvccpb.KeyValue) *concurrencypb.KeyValue {
 	}
 }
 
-// beginWait is begin for a call that reads and watches by turns, as those of locks and elections do. Its context has an
-// account of its own, which queues.Watch empties, while the request stays charged to the call's.
+// beginWait is BeginStream for a call that alternates between reading and watching, as locks and elections do. Its
+// context has a separate account, which queues.Watch empties, while the request stays charged to the call's.
 func (s *queues) beginWait(ctx context.Context) (_ context.Context, done func(), err error) {
 	account := &memory.Account{}
 	account.Open(&s.Budget.Budget)

@@ -37,7 +37,7 @@ func (s *electionService) description() *grpc.ServiceDesc {
 	}
 }
 
-// campaign answers when the client leads. If the client goes away before that, its key leaves the queue.
+// campaign responds once the client is elected. If the client disconnects first, its key is deleted.
 func (s *electionService) campaign(
 	ctx context.Context, r *concurrencypb.CampaignRequest,
 ) (*concurrencypb.CampaignResponse, error) {

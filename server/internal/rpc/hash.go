@@ -38,7 +38,7 @@ func (s *MaintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*
 	return s.HashKVResponse(got), nil
 }
 
-// peerHashService answers HashKV to other members, also as a learner.
+// peerHashService serves HashKV to other members, also on a learner.
 type peerHashService struct {
 	pb.UnimplementedMaintenanceServer
 	*member.Member

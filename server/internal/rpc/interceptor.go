@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/tap"
 )
 
-// admit returns the error for a call that this member must not answer, or nil. Each handler runs after it. The
-// request is nil for calls that last.
+// admit returns an error if this member must not serve the call. It runs before each handler. The request is nil for
+// streaming RPCs.
 func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any) error {
 	if !m.ServedByLearner(request) && s.View.Learner() {
 		return rpctypes.ErrGRPCNotSupportedForLearner
@@ -38,7 +38,7 @@ func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method, request any)
 	case rpcinfo.NeedsCatchUp:
 		return s.AwaitReadable(ctx, true)
 	}
-	return nil // nothing, or the handler goes on
+	return nil // nothing is required, or the handler checks it
 }
 
 // checkUnreadBytes returns the error for a read of a client that has too much to read already.
@@ -53,9 +53,9 @@ func (s *Interceptor) checkUnreadBytes(ctx context.Context, c *clientlimit.Clien
 	return nil
 }
 
-// extraUnreadBytes is how much more a client may have to read when it asks for little. One large answer can take all
-// the room that there is, and must not keep its client from small reads. Values of single keys can be large as well, so
-// a client that leaves many of them unread is refused in the end.
+// extraUnreadBytes is the allowance beyond a client's limit for a small read. One large response can use up the limit,
+// and must not block its client's small reads. Single values can be large too, so a client that leaves many unread is
+// eventually rejected.
 func (s *Interceptor) extraUnreadBytes(request any) int64 {
 	r, ok := request.(*pb.RangeRequest)
 	switch {
@@ -69,8 +69,8 @@ func (s *Interceptor) extraUnreadBytes(request any) int64 {
 	return 0
 }
 
-// beginCall counts a call of a client, or returns why it is refused. If err says so already, it stays. The request is
-// nil for calls that last. The caller calls EndCall when the call has ended.
+// beginCall counts a call against its client's limits, or returns why it is rejected. A non-nil err is returned
+// unchanged. The request is nil for streaming RPCs. The caller calls clientlimit.EndCall when the call has ended.
 func (s *Interceptor) beginCall(
 	ctx context.Context, method string, request any, err error,
 ) (*clientlimit.Client, error) {
@@ -94,7 +94,7 @@ func (s *Interceptor) beginCall(
 // Interceptor runs around every handler: admission, authorization, client limits, metrics and the audit log.
 type Interceptor struct{ *member.Member }
 
-// interceptUnary runs around the handler of every method that answers once.
+// interceptUnary runs around the handler of every unary RPC.
 func (s *Interceptor) interceptUnary(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
 ) (any, error) {
@@ -135,7 +135,7 @@ func (s *Interceptor) interceptUnary(
 	return encoded, err
 }
 
-// interceptStream runs around the handler of every call that lasts.
+// interceptStream runs around the handler of every streaming RPC.
 func (s *Interceptor) interceptStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
@@ -164,7 +164,7 @@ func (s *Interceptor) interceptStream(
 	return err
 }
 
-// Ended is called at the end of each call, by the call's own goroutine, before the client has the answer.
+// Ended runs at the end of each call, in the call's goroutine, before the response is sent.
 func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 	s.Metrics.Calls.CallEnded(c, counted)
 	s.RecentKeys.Count(c)
@@ -186,7 +186,7 @@ func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context,
 	return s.Metrics.Calls.Tap(metered, call)
 }
 
-// WaitedFor says what a slow call spent most of its time on.
+// WaitedFor names what a slow call spent most of its time on.
 func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
 	ctx, ok := c.Ctx.(*member.CallContext)
 	if !ok {

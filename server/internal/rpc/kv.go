@@ -116,8 +116,8 @@ func (s *KVService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnRespon
 	return &got, nil
 }
 
-// serializable reports whether a transaction that only reads may be answered from this member's own state. It may
-// if it has reads, and all of them ask for that.
+// serializable reports whether a read-only transaction may be served from local state: it has reads, and all of them
+// are serializable.
 func serializable(r *pb.TxnRequest) bool {
 	reads := 0
 	for _, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {

@@ -20,8 +20,8 @@ type LeaseService struct {
 	*member.Member
 }
 
-// LeaseGrant makes a lease. As in etcd, a time to live that is too short to survive an election is made longer,
-// and the client is told.
+// LeaseGrant creates a lease. As in etcd, a TTL that is too short to survive an election is raised, and the response
+// has the new value.
 func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	request := kv.LeaseGrantRequest{ID: r.ID, TTL: max(r.TTL, s.ttlMin())}
 	for {
@@ -30,7 +30,7 @@ func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 		}
 		got, err := s.Propose(ctx, r, kv.Command{LeaseGrant: &request})
 		if r.ID == 0 && errors.Is(err, rpctypes.ErrGRPCLeaseExist) {
-			continue // the id that was drawn is taken
+			continue // the random ID is taken
 		}
 		if err != nil {
 			return nil, err
@@ -47,7 +47,7 @@ func (s *LeaseService) ttlMin() int64 {
 	return int64(math.Ceil((time.Duration(3*ticks/2) * s.Config.HeartbeatInterval).Seconds()))
 }
 
-// LeaseRevoke ends a lease, and deletes its keys.
+// LeaseRevoke revokes a lease and deletes its keys.
 func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	if err := s.noteLeaseKeys(ctx, r.ID); err != nil {
 		return nil, err
@@ -59,13 +59,12 @@ func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 	return &pb.LeaseRevokeResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, got.LeaseRevoke.Revision)}, nil
 }
 
-// LeaseKeepAlive renews leases. A lease that is gone is answered with a time to live of 0.
+// LeaseKeepAlive renews leases. A lease that no longer exists gets a TTL of 0.
 func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	return keepAliveOn(s.Member, stream, s.RenewFor)
 }
 
-// LeaseTimeToLive says how much time is left of a lease, and which keys are attached to it. The time is -1 if the
-// lease is gone.
+// LeaseTimeToLive returns a lease's remaining TTL and its keys. The TTL is -1 if the lease no longer exists.
 func (s *LeaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
@@ -117,7 +116,7 @@ type peerLeaseService struct {
 	*member.Member
 }
 
-// LeaseKeepAlive answers with TTLNotYet if the other member has to ask again.
+// LeaseKeepAlive responds with member.TTLNotYet if the other member must retry.
 func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	if !member.HasAuthOff(stream.Context()) {
 		return keepAliveOn(s.Member, stream, s.RenewLocally)
@@ -133,7 +132,7 @@ func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) 
 	})
 }
 
-// LeaseTimeToLive fails if the other member has to ask again. Only members of 0.2.0 ask for the keys.
+// LeaseTimeToLive fails if the other member must retry. Only 0.2.0 members request the keys.
 func (s *peerLeaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {

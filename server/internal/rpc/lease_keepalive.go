@@ -10,22 +10,22 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// keepAlive answers a stream of renewals, which comes from a client or from another member.
+// keepAlive serves a stream of renewals from a client or another member.
 type keepAlive struct {
 	*member.Member
 	stream  pb.Lease_LeaseKeepAliveServer
 	ctx     context.Context // its cause is the error with which the stream ends
 	renew   func(context.Context, []int64) ([]int64, error)
-	ahead   chan int64 // ids without an answer; closed when no more will come
-	charged int64      // for the ids that are being answered
+	ahead   chan int64 // pending IDs; closed when no more will come
+	charged int64      // for the current batch
 }
 
-// A stream answers renewalsUncharged renewals together however short memory is, so that no lease expires for that.
-// Each further one is charged renewalBytes, or waits for the next round.
+// A stream serves batches of renewalsUncharged however little memory is free, so that no lease expires for lack of it.
+// Each further renewal is charged renewalBytes, or waits for the next batch.
 const renewalsUncharged, renewalBytes = 16, 160
 
-// keepAliveOn answers in the order in which the stream asks. Renewals that arrive while others are being answered
-// are answered together. So one stream can renew thousands of leases a second.
+// keepAliveOn responds in request order. Renewals that arrive during a batch form the next batch, so one stream can
+// renew thousands of leases per second.
 func keepAliveOn(
 	s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew func(context.Context, []int64) ([]int64, error),
 ) error {
@@ -46,7 +46,7 @@ func keepAliveOn(
 	return <-received
 }
 
-// receive reads the ids of renewals while earlier ones are answered.
+// receive reads lease IDs while earlier renewals are served.
 func (k *keepAlive) receive() error {
 	defer close(k.ahead)
 	for {
@@ -65,7 +65,7 @@ func (k *keepAlive) receive() error {
 	}
 }
 
-// respond answers until no more renewals will come.
+// respond serves batches until no more renewals will come.
 func (k *keepAlive) respond() error {
 	for {
 		memory.Of(k.ctx).Give(k.charged)

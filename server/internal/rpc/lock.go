@@ -27,7 +27,7 @@ func (s *lockService) description() *grpc.ServiceDesc {
 	}
 }
 
-// lock answers when the client has the lock. If the client goes away before that, its key leaves the queue.
+// lock responds once the client holds the lock. If the client disconnects first, its key is deleted.
 func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*concurrencypb.LockResponse, error) {
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
 	place, err := s.enter(ctx, queue, r.Lease, nil)

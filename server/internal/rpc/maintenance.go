@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Alarm lists alarms, raises one or ends one. As in etcd, it is no error to end an alarm that is not on.
+// Alarm lists, raises or disarms alarms. As in etcd, disarming an inactive alarm is not an error.
 func (s *MaintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if err := s.AwaitReadable(ctx, false); err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func (s *MaintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb
 	case r.Action == pb.AlarmRequest_GET:
 		response.Alarms = member.AlarmsOf(s.Store, r.Alarm)
 	case r.Action != pb.AlarmRequest_ACTIVATE && r.Action != pb.AlarmRequest_DEACTIVATE:
-		return nil, status.Errorf(codes.InvalidArgument, "balsa: %d is no action for alarms", r.Action)
+		return nil, status.Errorf(codes.InvalidArgument, "balsa: unknown alarm action %d", r.Action)
 	case r.Alarm == pb.AlarmType_NONE: // as in etcd, nothing is asked for
 	default:
 		off := r.Action == pb.AlarmRequest_DEACTIVATE
@@ -50,7 +50,7 @@ type MaintenanceService struct {
 	snapshots *snapshotter
 }
 
-// Status answers from what this member knows, with or without a leader.
+// Status responds from local state, with or without a leader.
 func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	if err := s.AwaitStart(ctx); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	return response, nil
 }
 
-// MoveLeader hands the lead over to a voter. As in etcd, only the leader does it, and the answer has no header.
+// MoveLeader transfers leadership to a voter. As in etcd, only the leader serves it, and the response has no header.
 func (s *MaintenanceService) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
 	if err := s.moveLeader(ctx, balsa.NodeID(r.TargetID)); err != nil {
 		return nil, err
@@ -112,19 +112,18 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 		return etcdapi.TransferError(ctx, err)
 	}
 	if leader := s.Node.Status().Leader; leader != to {
-		return status.Errorf(codes.Aborted, "balsa: member %s leads now, and not the one that was asked for",
+		return status.Errorf(codes.Aborted, "balsa: member %s became leader instead of the requested one",
 			etcdapi.HexID(uint64(leader)))
 	}
 	return nil
 }
 
-// Defragment has nothing to do, because memory is freed anyway: see trimStore. As in etcd the answer has no
-// header.
+// Defragment does nothing, because space is reclaimed continuously. As in etcd, the response has no header.
 func (s *MaintenanceService) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	return &pb.DefragmentResponse{}, nil
 }
 
-// Downgrade answers as etcd does. Only where Balsa's store stands against a downgrade are the texts Balsa's own.
+// Downgrade responds as etcd does. It has its own error texts only where Balsa's store prevents a downgrade.
 func (s *MaintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	if err := s.HandleDowngrade(ctx, r); err != nil {
 		return nil, err

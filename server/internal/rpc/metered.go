@@ -18,6 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// This file passes every request and response through package grpcmem, which charges their memory.
+
 // meteredRegistrar registers each unary method as a stream with one message in each direction, which is the same on
 // the wire. So the handler decides when grpc-go reads the request, and still runs when it sends the response.
 type meteredRegistrar struct {

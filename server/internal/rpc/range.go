@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// rangeInOrder answers a range of several keys. If the answer is large, the keys are not in the response, but in
-// c.encoded.
+// rangeInOrder serves a range of several keys. If the result is large, the keys are in c.Encoded instead of the
+// response.
 func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.RangeResponse, error) {
 	for {
 		response, err := s.rangeOnce(c, r)
@@ -97,10 +97,10 @@ func (s *KVService) encodePart(ctx context.Context, p *ranges.Encoder, out *rang
 	})
 }
 
-// ExpectedBytes is about how much memory the parts of an answer will take.
+// ExpectedBytes estimates the memory for the parts of a response.
 func (s *KVService) ExpectedBytes(ctx context.Context, p *ranges.Encoder) (int64, error) {
 	if ranges.HasFilters(&p.Pages.Request) {
-		return 2 * ranges.PartBytes, nil // nobody knows how many keys pass
+		return 2 * ranges.PartBytes, nil // the number of matching keys is unknown
 	}
 	wanted := min(p.Pages.Wanted, math.MaxInt-int64(len(p.KVs))) + int64(len(p.KVs))
 	size, err := s.RangeScheduler.Measure(ctx, s.Store, &p.Pages.Request, p.KVs, int(wanted))

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// RangeStream answers a range in parts. However large the range is, this member holds one part of it in memory.
-// All parts are of one revision. If that revision is compacted meanwhile, the call fails.
+// RangeStream serves a range in parts, and holds one part in memory however large the range is. All parts are at one
+// revision. If that revision is compacted meanwhile, the call fails.
 func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	ctx := stream.Context()
-	s.RecentKeys.Add(r.Key, false) // member.ended does not see the requests of calls that last
+	s.RecentKeys.Add(r.Key, false) // the interceptor does not see the requests of streams
 	request := requests.Range(r)
 	if err := request.Check(); err != nil {
 		return etcdapi.StoreError(err)
@@ -43,7 +43,7 @@ func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 	return s.sendParts(request, stream)
 }
 
-// checkStreamable refuses what etcd does not stream. A range that is sorted or filtered must be read as a whole.
+// checkStreamable rejects what etcd does not stream. A sorted or filtered range must be read as a whole.
 func checkStreamable(r *kv.RangeRequest) error {
 	if r.SortOrder == kv.SortDescend || r.SortOrder == kv.SortAscend && r.SortTarget != kv.SortByKey {
 		return status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")

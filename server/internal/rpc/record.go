@@ -35,8 +35,9 @@ func (s recorderService) record(stream grpc.ServerStream) error {
 		return err
 	}
 	defer done()
-	s.Config.Logger.Info("a client records this member", "client", rpcinfo.ClientAddress(ctx), "values", !q.NoValues)
-	// The cause becomes the last words of the recording, which are for people.
+	s.Config.Logger.Info("started a recording for a client", "client", rpcinfo.ClientAddress(ctx), "values",
+		!q.NoValues)
+	// The cause is written at the end of the recording as human-readable text.
 	running, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	context.AfterFunc(ctx, func() { stop(errors.New(status.Convert(context.Cause(ctx)).Message())) })
@@ -53,7 +54,7 @@ func (s recorderService) record(stream grpc.ServerStream) error {
 	return err
 }
 
-// recordWriter sends a recording for as long as its client has the right to it.
+// recordWriter sends a recording for as long as its client is authorized.
 type recordWriter struct {
 	*member.Member
 	stream grpc.ServerStream

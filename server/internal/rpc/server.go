@@ -66,7 +66,7 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 // waits for the cluster keeps its worker, so there are as many workers as calls are often open.
 const streamWorkers = 256
 
-// unimplemented answers calls of methods that no service has.
+// unimplemented handles calls of unknown methods.
 func unimplemented(_ any, stream grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(stream)
 	return status.Errorf(codes.Unimplemented, "balsa: %s is not implemented in this version of Balsa",

@@ -20,18 +20,18 @@ import (
 )
 
 const (
-	// SnapshotFile is the file in the data folder to which a snapshot for a client is written.
+	// SnapshotFile is the temporary file in the data directory for a client's snapshot.
 	SnapshotFile = "client-snapshot.tmp"
 	// SnapshotBlobBytes is how much of the file is sent at a time.
 	SnapshotBlobBytes = 256 << 10
-	// snapshotStallMax is how long a client may take nothing before the next client has its turn.
+	// snapshotStallMax is how long a client may read nothing before its snapshot is aborted for the next client.
 	snapshotStallMax = time.Minute
 )
 
 var (
-	ErrNoSpace = status.Error(codes.ResourceExhausted, "balsa: a snapshot would leave too little room on this "+
-		"member's disk: make room there, or ask another member")
-	ErrStalled = status.Errorf(codes.DeadlineExceeded, "balsa: the client has taken nothing of the snapshot for %v",
+	ErrNoSpace = status.Error(codes.ResourceExhausted,
+		"balsa: not enough disk space on this member for a snapshot: free disk space, or use another member")
+	ErrStalled = status.Errorf(codes.DeadlineExceeded, "balsa: the client has read no snapshot data for %v",
 		snapshotStallMax)
 )
 
@@ -80,15 +80,15 @@ func (s *snapshotter) Send(stream grpc.ServerStreamingServer[pb.SnapshotResponse
 	})
 }
 
-// awaitNewest waits until this member has everything that was acknowledged before the call, if the cluster has a
-// majority. Without a majority, a snapshot of what this member has is worth even more, so the call goes on.
+// awaitNewest does a linearizable read if the cluster has a quorum. Without a quorum a snapshot of the local state is
+// even more valuable, so the call continues.
 func (s *snapshotter) awaitNewest(ctx context.Context) error {
 	if s.View.HasLeader() {
 		err := s.AwaitReadable(ctx, false)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		s.Config.Logger.Warn("a snapshot may lack the last writes: this member cannot ask the others", "error", err)
+		s.Config.Logger.Warn("linearizable read failed; the snapshot may lack the latest writes", "error", err)
 	}
 	return s.AwaitReadable(ctx, true)
 }
@@ -124,7 +124,7 @@ func (s *snapshotter) writeSnapshot(ctx context.Context) (*os.File, error) {
 	return f, nil
 }
 
-// RemoveTempSnapshot removes the file of a process that ended while it wrote a snapshot.
+// RemoveTempSnapshot removes the file that a crash during a snapshot leaves behind.
 func RemoveTempSnapshot(dir string) error {
 	if err := os.Remove(filepath.Join(dir, SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -12,15 +12,16 @@ import (
 	"google.golang.org/grpc"
 )
 
-// userStream is a call that lasts, of a user. The rights are checked for each message that the client sends, and again
-// before an answer to it if they have changed.
+// userStream authorizes a streaming RPC: each message from the client, and again before a response if the permissions
+// have changed.
 type userStream struct {
 	grpc.ServerStream
 	member *member.Member
 	method *rpcinfo.Method
 	ctx    context.Context // has the identity, if there is one
 
-	// Only calls with one request that reads keys have these. It is received before the first answer is sent.
+	// These are set only for calls with a single request that reads keys. It is received before the first response is
+	// sent.
 	request any
 	rights  *auth.State     // when the request was allowed
 	who     *authn.Identity // nil if authentication was off then
@@ -76,7 +77,7 @@ func (u *userStream) SendMsg(m any) error {
 		}
 	}
 	if _, ok := u.request.(*pb.SnapshotRequest); ok {
-		u.request = nil // all of it was read before the first answer
+		u.request = nil // all data was read before the first response
 	}
 	return u.ServerStream.SendMsg(m)
 }

@@ -19,15 +19,15 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// usageService is Balsa's own service that says who uses this member: see usagepb.
+// usageService is Balsa's own service for usage statistics: see usagepb.
 type usageService struct {
 	*member.Member
 	Turn chan struct{} // holds a token while a call scans the keys, one at a time
 
-	Spaces []*space // the last answers, oldest first; only the call that has the turn uses them
+	Spaces []*space // cached results, oldest first; guarded by Turn
 }
 
-// space is an answer of Space, which counts for a while.
+// space is a cached result of Space.
 type space struct {
 	question usage.Query
 	prefixes []*usagepb.Prefix
@@ -38,18 +38,19 @@ type space struct {
 const (
 	// ScanStep is how many keys are scanned before the scan rests. That takes about a millisecond.
 	ScanStep = 4096
-	// scanRests: a scan rests this many times as long as it works, and so leaves most of a processor to others.
+	// scanRests is how many times longer a scan sleeps than it works, which leaves most of a CPU to other calls.
 	scanRests = 3
-	// spaceKept: an answer counts this many times as long as it took to make, but at least for spaceKeptMin.
+	// spaceKept is how many times longer a result is cached than it took to compute; at least spaceKeptMin.
 	spaceKept    = 5
 	spaceKeptMin = time.Second
-	// SpacesMax is how many answers are kept, each for another question.
+	// SpacesMax is how many results are cached, each for a different query.
 	SpacesMax = 8
 	// depthMax is how many separators deep prefixes are looked for.
 	depthMax = 8
-	// UsageKeyBytesMax is how much of a key counts. An answer keeps thousands of keys, and each may have megabytes.
+	// UsageKeyBytesMax is the length to which keys are truncated. A result keeps thousands, and each may have
+	// megabytes.
 	UsageKeyBytesMax = 1024
-	// usageEntryBytes is what a recent key takes until the answer is made.
+	// usageEntryBytes is the memory of a recent key while the response is built.
 	usageEntryBytes = 2 * usage.RequestKeyMax
 )
 
@@ -79,7 +80,7 @@ func parseQuery(r *usagepb.Question) (usage.Query, error) {
 	return q, nil
 }
 
-// Space says what the keys take.
+// Space reports the space used by key prefix.
 func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb.SpaceAnswer, error) {
 	q, err := parseQuery(r)
 	if err != nil {
@@ -153,7 +154,7 @@ func afterPrefix(prefix string) string {
 	return ""
 }
 
-// recentRequests says what clients have recently asked of this member.
+// recentRequests reports the recent request rates by key prefix, and the slow requests.
 func (s *usageService) recentRequests(ctx context.Context, r *usagepb.Question) (*usagepb.RequestsAnswer, error) {
 	q, err := parseQuery(r)
 	if err != nil {

@@ -17,20 +17,20 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// states says how all members are. Many people may look at the same time: they share what one of them has asked for.
+// states reports the state of all members. Concurrent callers share one query.
 type states struct {
 	*member.Member
-	turn chan struct{} // holds a token while a call asks the members; the others wait for what it finds
+	turn chan struct{} // a semaphore: one call queries the members, and the others wait for its result
 
-	// Only the call that has the turn uses these.
+	// Guarded by turn.
 	last *usagepb.MembersAnswer
 	at   time.Time
 }
 
 const (
-	// statesAge is how long an answer counts for later calls.
+	// statesAge is how long a result is cached.
 	statesAge = 400 * time.Millisecond
-	// stateTimeout is how long a member may take to say how it is.
+	// stateTimeout is how long a member may take to report its state.
 	stateTimeout = 800 * time.Millisecond
 )
 
@@ -48,13 +48,13 @@ func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.
 		return nil, etcdapi.ContextError(ctx)
 	}
 	if s.last == nil || time.Since(s.at) > statesAge {
-		// Who asks may go away, and others wait for the answer.
+		// The caller may disconnect while others wait for the result.
 		s.last, s.at = s.ask(context.WithoutCancel(ctx)), time.Now()
 	}
 	return s.last, nil
 }
 
-// ask asks all members at the same time.
+// ask queries all members concurrently.
 func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
@@ -80,7 +80,7 @@ func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
 	return answer
 }
 
-// stateOf returns how a member is or, if it does not say, why not.
+// stateOf returns a member's state, or why it is unavailable.
 func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberState {
 	if uint64(m.ID) == s.Config.ID {
 		return s.LocalState()
@@ -97,9 +97,9 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 	}
 	switch {
 	case status.Code(err) == codes.Unimplemented:
-		return &usagepb.MemberState{Silent: "it runs an older version, which does not tell"}
+		return &usagepb.MemberState{Silent: "it runs an older version that does not report its state"}
 	case status.Code(err) == codes.DeadlineExceeded:
-		return &usagepb.MemberState{Silent: "it has said nothing for " + stateTimeout.String()}
+		return &usagepb.MemberState{Silent: "it has not responded for " + stateTimeout.String()}
 	case m.Incarnation == 0:
 		return &usagepb.MemberState{Silent: "it was added, and has not started yet"}
 	}

@@ -81,7 +81,7 @@ func (w *watchStream) receive() error {
 	}
 }
 
-// serve answers requests and sends events until the call ends.
+// serve handles requests and sends events until the call ends.
 func (w *watchStream) serve(failed <-chan error) error {
 	interval := w.Config.WatchProgressInterval
 	// Clients that have come back together are not all sent their progress at the same moment.
@@ -128,7 +128,7 @@ func (w *watchStream) endedBy(err error) error {
 	return err
 }
 
-// handle does what the client asks for. As in etcd, it ignores requests of unknown kinds.
+// handle handles one request. As in etcd, it ignores requests of unknown kinds.
 func (w *watchStream) handle(r *pb.WatchRequest) error {
 	switch r := r.RequestUnion.(type) {
 	case *pb.WatchRequest_CreateRequest:

@@ -11,17 +11,16 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// watchPermissions are the ranges that the watchers of a stream have asked for. A right may be taken away while they
-// watch.
+// watchPermissions has the ranges of a stream's watchers, because a permission may be revoked while they watch.
 type watchPermissions struct {
-	checked *auth.State                      // for which all watchers had their rights
+	checked *auth.State                      // the state for which all watchers were authorized
 	ranges  map[int64]*pb.WatchCreateRequest // by watcher; empty while authentication is off
 }
 
-// ErrWatchReauth ends a stream whose client has to say again who it is. Clients of etcd watch again upon this code,
-// from where they were, and miss nothing.
+// ErrWatchReauth ends a stream whose client must authenticate again. On this code etcd's clients resume their watches
+// without missing events.
 var ErrWatchReauth = status.Error(codes.Unavailable,
-	"balsa: the user or the password has changed, or authentication is on now: watch again")
+	"balsa: the user or password changed, or authentication was enabled: watch again")
 
 // errWatchExpired has the same code, for the same reason.
 var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
@@ -45,8 +44,8 @@ func (w *watchStream) created(id int64, r *pb.WatchCreateRequest) {
 	w.rights.ranges[id] = &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd}
 }
 
-// endForbidden ends the watchers whose user has lost the right to their keys. It reports whether this one has ended. It
-// runs after the events were read: see kv.Store.Auth.
+// endForbidden cancels the watchers whose user has lost the permission to read their keys, and reports whether watcher
+// id is among them. It runs after the events were read: see kv.Store.Auth.
 func (w *watchStream) endForbidden(id int64) (ended bool, err error) {
 	a := w.Store.Auth()
 	if a == w.rights.checked {

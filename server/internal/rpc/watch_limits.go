@@ -23,7 +23,7 @@ func (s *watchService) watching(ctx context.Context) clientWatches {
 	return clientWatches{clients: s.Clients, client: s.Clients.Of(ctx), memory: s.WatchMemory, open: map[int64]int64{}}
 }
 
-// begin counts a watcher of so many bytes, or returns why there must not be one. The caller calls created or undo.
+// begin charges a new watcher, or returns why it is rejected. The caller then calls created or undo.
 func (w *clientWatches) begin(bytes int64) error {
 	err := w.clients.Take(w.client, clientlimit.Watches, 1)
 	if err == nil {
@@ -32,7 +32,7 @@ func (w *clientWatches) begin(bytes int64) error {
 		}
 	}
 	if err != nil {
-		return errors.New(status.Convert(err).Message()) // a watch is refused with a text alone
+		return errors.New(status.Convert(err).Message()) // a rejected watch has only a text, and no code
 	}
 	return nil
 }

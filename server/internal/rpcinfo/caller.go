@@ -12,11 +12,11 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// A call over HTTP comes from this member's own gateway, which says in the call's metadata where the client is. Nobody
-// else is believed: see ClientAddress.
+// A call over HTTP comes from this member's own gateway, which puts the client's address into the call's metadata. That
+// metadata is not trusted from any other source: see ClientAddress.
 const (
 	MetadataAddress     = "balsa-http-client"
-	MetadataCertificate = "balsa-http-certificate-bin" // a name may have any letters
+	MetadataCertificate = "balsa-http-certificate-bin" // binary, because a name need not be ASCII
 )
 
 // GatewayMetadata is the metadata that the gateway adds to each call. It comes after whatever the client has sent under
@@ -44,7 +44,7 @@ func ClientAddress(ctx context.Context) string {
 	return ""
 }
 
-// ClientCommonName returns the common name in the certificate that the client has shown.
+// ClientCommonName returns the common name in the client's verified certificate.
 func ClientCommonName(ctx context.Context) string {
 	if OverHTTP(ctx) {
 		return lastOf(ctx, MetadataCertificate)
@@ -71,11 +71,11 @@ func HostOf(address string) string {
 	return host
 }
 
-// Call is a client's call that has ended, as the metrics and the log of slow requests want it.
+// Call is a completed call, for the metrics, the audit log and the slow request log.
 type Call struct {
 	Ctx               context.Context
 	Method            string // in full, as in "/etcdserverpb.KV/Put"
-	Request, Response any    // nil for calls that last
+	Request, Response any    // nil for streaming RPCs
 	Took              time.Duration
 	Err               error
 }

@@ -7,23 +7,24 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// This file decides which calls a member answers, and to whom. The table methods has a row for each method of gRPC.
-// admit and mayCall apply it before each handler. routes has the paths of HTTP/1.
+// Methods has a row for each gRPC method, which says which members serve it and who may call it. The interceptors of
+// package rpc apply it before each handler.
 //
-// To add a method, write it in the file of its service and add its row here. A server does not start without the row.
+// To add a method, implement it in package rpc and add its row here. A server does not start without the row.
 
-// Method is a method of gRPC that clients can call: where it is answered, by which members, what it does, and for whom.
+// Method describes a gRPC method for clients: which members serve it, what it requires and changes, and who may call
+// it.
 type Method struct {
 	ServedBy   servedBy
 	Needs      requirement
 	Effect     effect
 	Permission Permission
-	// Label is what etcd calls the method in metrics of its own: the type in etcd_server_request_duration_seconds, or
-	// for a call that lasts the API in etcd_network_server_stream_failures_total. Empty: it is in neither.
+	// Label is the method's name in etcd's own metrics: the type in etcd_server_request_duration_seconds or, for a
+	// stream, the API in etcd_network_server_stream_failures_total. If it is empty, the method is in neither.
 	Label string
 }
 
-// servedBy says which members answer a method.
+// servedBy is the set of members that serve a method.
 type servedBy int
 
 const (
@@ -31,29 +32,29 @@ const (
 	voters servedBy = iota + 1
 	// AnyMember: learners, too.
 	AnyMember
-	// anyIfSerializable: learners answer serializable reads only.
+	// anyIfSerializable: learners serve only serializable reads.
 	anyIfSerializable
 )
 
-// requirement says what a member must know, or whom it must ask, before it answers.
+// requirement is what a member needs before it serves a method.
 type requirement int
 
 const (
-	// NeedsNothing: the method is answered at once, in any state.
+	// NeedsNothing: the method is served at once, in any state.
 	NeedsNothing requirement = iota + 1
-	// NeedsLocalView: it is answered from what this member knows. But a client that wants a leader is refused while
-	// this member knows of none. The same holds for each need below.
+	// NeedsLocalView: it is served from local state. But a client that requires a leader is rejected while there is
+	// none. The same holds for each requirement below.
 	NeedsLocalView
 	// NeedsCatchUp: this member waits until it has all that it served before its last start.
 	NeedsCatchUp
-	// NeedsQuorum: the handler asks the leader, or a majority.
+	// NeedsQuorum: the handler contacts the leader or a quorum.
 	NeedsQuorum
-	// NeedsLeadership: only the leader answers. Any other member says at once that it is not the leader.
+	// NeedsLeadership: only the leader serves it. Any other member fails at once with "not leader".
 	NeedsLeadership
-	// needsByRequest: NeedsCatchUp for a serializable request, majority for any other. The handler checks the request
-	// first, and then calls ready.
+	// needsByRequest: NeedsCatchUp for a serializable request, NeedsQuorum otherwise. The handler validates the request
+	// and then calls AwaitReadable.
 	needsByRequest
-	// NeedsProposal: the handler calls propose, which checks the request first, and then needs a majority.
+	// NeedsProposal: the handler calls Propose, which validates the request and then needs a quorum.
 	NeedsProposal
 )
 
@@ -67,7 +68,8 @@ const (
 	Grows
 	// Frees: the store changes, and does not grow. CORRUPT forbids it.
 	Frees
-	// Administers: members, leader or alarms change. No alarm forbids it: it is how people end alarms.
+	// Administers: membership, leadership, users or alarms change. No alarm forbids it, or alarms could not be
+	// resolved.
 	Administers
 )
 
@@ -75,15 +77,15 @@ const (
 type Permission int
 
 const (
-	// Anyone: clients that do not say who they are, too.
+	// Anyone: anonymous clients too.
 	Anyone Permission = iota + 1
-	// AnyUser: clients that have proved who they are.
+	// AnyUser: authenticated clients.
 	AnyUser
 	// Admin: users with the role root.
 	Admin
 	// PerMessage: it depends on the request, and for a stream on each message: see permission.
 	PerMessage
-	// PerOperation: the handler does several things in the name of the user, and each of them needs its own right.
+	// PerOperation: the handler does several operations on behalf of the user, and authorizes each.
 	PerOperation
 )
 
@@ -156,13 +158,11 @@ var Methods = map[string]*Method{
 	"/grpc.health.v1.Health/Watch": {AnyMember, NeedsNothing, Reads, Anyone, ""},
 }
 
-// ServedByLearner reports whether a learner answers the request.
+// ServedByLearner reports whether a learner serves the request.
 func (m *Method) ServedByLearner(request any) bool {
 	r, isRange := request.(*pb.RangeRequest)
 	return m.ServedBy == AnyMember || m.ServedBy == anyIfSerializable && isRange && r.Serializable
 }
-
-// This file makes every request and response of every method pass through package grpcmem.
 
 // Classes has the methods that are not grpcmem.Short.
 var Classes = map[string]grpcmem.Class{
@@ -192,10 +192,10 @@ func IsReadOnlyTxn(r *pb.TxnRequest) bool {
 	return true
 }
 
-// RecordMethod needs NeedsCatchUp: a member that has just started may not know yet that authentication is on.
+// RecordMethod has NeedsCatchUp, because a member that has just started may not know yet that authentication is on.
 const RecordMethod = "/balsa.usage.Recorder/Record"
 
-// LargeReads are the methods that are refused first.
+// LargeReads are the methods that are shed first.
 var LargeReads = map[string]bool{
 	pb.KV_Range_FullMethodName: true, pb.KV_RangeStream_FullMethodName: true,
 	pb.Maintenance_Snapshot_FullMethodName: true, pb.Lease_LeaseLeases_FullMethodName: true,

@@ -37,14 +37,14 @@ func (u *Counts) heavy(total *Counts) bool {
 	return false
 }
 
-// Query says which keys are meant, and how they are cut into prefixes.
+// Query selects keys, and says how they are split into prefixes.
 type Query struct {
 	Prefix, Separator string
 	Depth             int
 }
 
-// cuts appends the places in a key where its prefixes end. A prefix ends with a separator. A key without a
-// separator has a prefix all the same if it begins with a word: user00017 has user, and web-1 has web-.
+// cuts appends the offsets at which a key's prefixes end. A prefix ends with a separator. A key without a separator
+// still has a prefix if it starts with a word: user00017 has user, and web-1 has web-.
 func (q *Query) cuts(ends []int, key string) []int {
 	for at := len(q.Prefix); len(ends) < q.Depth; {
 		i := strings.Index(key[at:], q.Separator)
@@ -101,7 +101,7 @@ const keptMin = 4096
 
 func NewPrefixes(q Query) *prefixes { return &prefixes{Query: q, pruneAt: keptMin} }
 
-// Add counts a key, which begins with the question's prefix and comes after the keys before.
+// Add counts a key. Keys must have the query's prefix, and be added in ascending order.
 func (p *prefixes) Add(key string, u *Counts) {
 	p.total.add(u)
 	p.ends = p.cuts(p.ends[:0], key)
@@ -160,8 +160,7 @@ func (p *prefixes) prune() {
 	p.kept = p.kept[:n]
 }
 
-// Result ends the count, and returns the prefixes. Reads and writes were counted for so many seconds, and are
-// returned per second.
+// Result finishes the count and returns the prefixes. Reads and writes are divided by seconds to give rates.
 func (p *prefixes) Result(seconds float64) []*usagepb.Prefix {
 	p.close(0)
 	p.prune()

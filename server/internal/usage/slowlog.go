@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SlowLog tells operators of calls that took long.
+// SlowLog logs slow requests at a bounded rate, and keeps the most recent ones.
 type SlowLog struct {
 	logger    *slog.Logger
 	threshold time.Duration // a call that takes longer is slow
@@ -29,7 +29,7 @@ type SlowLog struct {
 	worst      time.Duration // the longest of those
 
 	recent []*usagepb.SlowRequest // the last slow calls, in no particular order
-	next   int                    // the place in recent of the next one
+	next   int                    // the next index to overwrite in recent
 
 	flood chan struct{} // gets a token with the first call that is left out
 }
@@ -47,8 +47,7 @@ func NewSlowLog(logger *slog.Logger, least time.Duration) *SlowLog {
 	return &SlowLog{logger: logger, threshold: least, flood: make(chan struct{}, 1)}
 }
 
-// BlockingMethods are the calls that answer once, but wait for something other than their own work. They are never
-// slow.
+// BlockingMethods are unary RPCs that block by design. They never count as slow.
 var BlockingMethods = map[string]bool{
 	"/v3lockpb.Lock/Lock":             true,
 	"/v3electionpb.Election/Campaign": true,
@@ -60,7 +59,7 @@ func (l *SlowLog) IsSlow(c *rpcinfo.Call) bool {
 	return c.Took > l.threshold && c.Request != nil && !BlockingMethods[c.Method]
 }
 
-// Record takes in a slow call.
+// Record records a slow call.
 func (l *SlowLog) Record(c *rpcinfo.Call, waitedFor string) {
 	s := describe(c)
 	s.WaitedFor = waitedFor
@@ -69,7 +68,7 @@ func (l *SlowLog) Record(c *rpcinfo.Call, waitedFor string) {
 	}
 }
 
-// slowCall is what the log says about a slow call.
+// slowCall is the log entry of a slow call.
 type slowCall struct {
 	*usagepb.SlowRequest
 	operations []any // how many a transaction has
@@ -106,7 +105,7 @@ func describe(c *rpcinfo.Call) slowCall {
 	return s
 }
 
-// clientOf says where a call's client is.
+// clientOf describes the address of a call's client.
 func clientOf(ctx context.Context) string {
 	address := rpcinfo.ClientAddress(ctx)
 	host := rpcinfo.HostOf(address)
@@ -152,7 +151,7 @@ func messageSize(m any) int {
 	return 0
 }
 
-// printableKey is a key for people: printable, and not too long for a line.
+// printableKey escapes and truncates a key for display.
 func printableKey(key []byte) string {
 	more := ""
 	if len(key) > slowKeyMax {
@@ -189,7 +188,7 @@ func txnKeys(r *pb.TxnResponse) (n int64) {
 	return n
 }
 
-// admit remembers a slow call, and reports whether it may have a line of its own.
+// admit stores a slow call, and reports whether the rate limit allows logging it.
 func (l *SlowLog) admit(s slowCall, took time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,13 +204,13 @@ func (l *SlowLog) admit(s slowCall, took time.Duration) bool {
 		}
 	}
 	if l.suppressed++; l.suppressed == 1 {
-		l.flood <- struct{}{} // there is room: suppressed was 0, so run has taken the last token
+		l.flood <- struct{}{} // never blocks: suppressed was 0, so Run has taken the last token
 	}
 	l.worst = max(l.worst, took)
 	return false
 }
 
-// Run logs, at the end of a period, how many calls had no line of their own in it.
+// Run logs, at the end of a window, how many slow calls were suppressed in it.
 func (l *SlowLog) Run(ctx context.Context) {
 	for {
 		select {
@@ -227,7 +226,7 @@ func (l *SlowLog) Run(ctx context.Context) {
 		leftOut, worst := l.suppressed, l.worst
 		l.suppressed, l.worst = 0, 0
 		l.mu.Unlock()
-		l.logger.Warn("more slow requests, which have no lines of their own",
+		l.logger.Warn("more slow requests were not logged individually",
 			"requests", leftOut, "slowest", inMilliseconds(worst))
 	}
 }
