@@ -64,10 +64,13 @@ func TestJWTTimes(t *testing.T) {
 }
 
 // expire moves the end of a cached token into the past.
-func (s *testServer) expire(token string) {
-	s.Tokens.Mu.RLock()
-	defer s.Tokens.Mu.RUnlock()
-	s.Tokens.Cache[token].SetExpiry(time.Now().Add(-time.Second))
+func (s *testServer) expire(t *testing.T, token string) {
+	t.Helper()
+	cached, err := s.Tokens.Check(t.Context(), s.Store.Auth(), token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cached.SetExpiry(time.Now().Add(-time.Second))
 }
 
 // TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.
@@ -92,7 +95,7 @@ func TestExpiredTokenOnOpenStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		watches, _ := c.watch("a", ann)
-		s.expire(ann)
+		s.expire(t, ann)
 
 		if err := renew(); fmt.Sprint(err) != rpctypes.ErrGRPCInvalidAuthToken.Error() {
 			t.Errorf("%s: keepalive: %v", kind, err)

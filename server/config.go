@@ -427,7 +427,7 @@ const auditBytesDefault = 1 << 30
 func (c *Config) checkAudit() error {
 	for _, kind := range c.AuditCalls {
 		if !slices.Contains(AuditKinds(), kind) {
-			return fmt.Errorf("server: Config.AuditCalls has unknown value %q: use one of %s", kind,
+			return fmt.Errorf("server: Config.AuditCalls has %q: use one of %s", kind,
 				strings.Join(AuditKinds(), ", "))
 		}
 	}

@@ -112,9 +112,7 @@ func TestUnfinishedHeadersAreCharged(t *testing.T) {
 	const lines = 8000
 	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {
-		s.Conns.Mu.Lock()
-		charged := s.Conns.Bytes
-		s.Conns.Mu.Unlock()
+		charged, _, _ := s.Conns.Usage()
 		if charged >= lines*listener.HeaderLineBytes {
 			break
 		}

@@ -156,7 +156,7 @@ func (w *diskWaiter) handler() http.Handler {
 	mux.HandleFunc("/", refuse)
 	mux.HandleFunc("/livez", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "ok\n") })
 	mux.HandleFunc("/health", func(out http.ResponseWriter, r *http.Request) {
-		// An old kubeadm kills members that fail the check with serializable: see unhealthy.
+		// An old kubeadm kills members that fail the check with serializable.
 		code, health, reason := http.StatusServiceUnavailable, "false", w.reason()
 		if r.URL.Query().Get("serializable") == "true" {
 			code, health, reason = http.StatusOK, "true", ""

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -163,4 +164,19 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	if !IsDiskFull(failed) || IsDiskFull(balsa.ErrClosed) || IsDiskFull(nil) {
 		t.Error("a failed write on a full disk is not recognised")
 	}
+}
+
+func TestVoluntaryStopIsDiskFull(t *testing.T) {
+	if err := error(&resources.DiskFullError{}); !errors.Is(err, ErrDiskFull) || !IsDiskFull(err) {
+		t.Errorf("%v is not reported as a full disk", err)
+	}
+}
+
+// fakeDisk is a disk of 512 MiB, of which 64 are the reserve.
+type fakeDisk struct{ free atomic.Int64 }
+
+const fakeReserve = 64 << 20
+
+func (f *fakeDisk) measure(string) (resources.DiskSpace, error) {
+	return resources.DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }

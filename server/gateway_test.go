@@ -77,9 +77,7 @@ func awaitStreams(t *testing.T, s *testServer, want int) {
 	t.Helper()
 	got := -1
 	for end := time.Now().Add(patience); got != want && time.Now().Before(end); time.Sleep(time.Millisecond) {
-		s.Streams.Mu.Lock()
-		got = len(s.Streams.Open)
-		s.Streams.Mu.Unlock()
+		got = s.Streams.Len()
 	}
 	if got != want {
 		t.Fatalf("%d streams are open, and not %d", got, want)

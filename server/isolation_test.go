@@ -133,9 +133,7 @@ func TestSecondRequestIsNotDecoded(t *testing.T) {
 func TestGrowingConnectionEvictsItself(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.Conns.Mu.Lock()
-	s.Conns.BytesMax = listener.ConnBytesMin
-	s.Conns.Mu.Unlock()
+	s.Conns.SetBytesMax(listener.ConnBytesMin)
 	expectAlive := watchOverWebsocket(t, s)
 	conn, err := net.Dial("tcp", s.address())
 	if err != nil {
@@ -173,13 +171,10 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 	t.Parallel()
 	s, conn := dialHTTP2(t, 0)
 	held := func() int64 {
-		s.Conns.Mu.Lock()
-		defer s.Conns.Mu.Unlock()
-		return s.Conns.Bytes + s.Conns.StreamBytes
+		conns, streams, _ := s.Conns.Usage()
+		return conns + streams
 	}
-	s.Conns.Mu.Lock()
-	s.Conns.BytesMax = listener.ConnBytesMin // so that half of the requests are rejected
-	s.Conns.Mu.Unlock()
+	s.Conns.SetBytesMax(listener.ConnBytesMin) // so that half of the requests are rejected
 	const requests = 34
 	for i := range uint32(requests) {
 		conn.Write(http2Frame(1, 5, 2*i+1, "\x82\x87\x04\x08/version\x01\x01a"))

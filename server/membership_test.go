@@ -332,7 +332,7 @@ func TestMoveLeader(t *testing.T) {
 		{errors.New("it did not take over"),
 			"Aborted: etcdserver: request timed out, leader transfer took too long: it did not take over"},
 		{balsa.ErrClosed, "Unavailable: etcdserver: server stopped"},
-		{nil, "Aborted: balsa: member 8e9e05c52164694d leads now, and not the one that was asked for"},
+		{nil, "Aborted: balsa: member 8e9e05c52164694d became leader instead of the requested one"},
 	} {
 		f := func(balsa.NodeID) error { return test.err }
 		one.node.lead.Store(&f)

@@ -118,9 +118,9 @@ func TestConnectionsLeaveNothing(t *testing.T) {
 		c.Close()
 	}
 	eventually(t, "the connections to be forgotten", func() bool {
-		s.Conns.Mu.Lock()
-		defer s.Conns.Mu.Unlock()
-		return s.Conns.Conns.Len() == 0 && s.Conns.Bytes == 0 && len(s.Conns.Holders) == 0
+		open, _ := s.Conns.Stats()
+		bytes, _, addresses := s.Conns.Usage()
+		return open == 0 && bytes == 0 && addresses == 0
 	})
 }
 

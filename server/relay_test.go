@@ -76,9 +76,8 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 	conn.Close()
 	s.conn.Close()
 	eventually(t, "the budget to be empty", func() bool {
-		s.Conns.Mu.Lock()
-		defer s.Conns.Mu.Unlock()
-		return s.Conns.Bytes == 0 && s.Conns.StreamBytes == 0
+		conns, streams, _ := s.Conns.Usage()
+		return conns == 0 && streams == 0
 	})
 }
 

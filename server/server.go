@@ -213,13 +213,7 @@ func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
 
 // Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
 // returns nil while the member runs.
-func (s *Server) Err() error {
-	err := s.member.Node.Err()
-	if left := s.member.Quota.Disk.Stopped.Load(); left != nil && err != nil {
-		return left
-	}
-	return err
-}
+func (s *Server) Err() error { return s.member.StopReason() }
 
 // Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close
 // rejects new calls, gives calls in flight one second to finish, and stops the member. Acknowledged writes are durable

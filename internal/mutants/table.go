@@ -23,7 +23,8 @@ type room struct {
 
 var rooms = []room{
 	{"raft", "raft", true}, {"host", "host", true}, {"wal", "wal", true}, {"snapshot", "snapshot", true},
-	{"transport", "transport", false}, {"balsa", ".", false}, {"kv", "kv", false}, {"disk", "kv/disk", false},
+	{"transport", "transport", false}, {"ratelog", "internal/ratelog", false}, {"balsa", ".", false},
+	{"kv", "kv", false}, {"disk", "kv/disk", false},
 	{"auth", "auth", false}, {"watch", "watch", false},
 	{"lease", "lease", false}, {"requests", "internal/requests", false},
 	{"backup", "backup", false}, {"audit", "server/audit", false}, {"server", "server", false},

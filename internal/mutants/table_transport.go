@@ -206,8 +206,8 @@ var ofTransport = []mutant{
 		p.leave()`, `		t.leaving[id] = p
 		t.end(p)`,
 		"a member that was removed never hears of it, and disturbs the others"},
-	{"log-lines-without-bound", "transport/log.go",
-		`if len(q.seen) >= sightingsMax {`, `if len(q.seen) >= 1<<30 {`,
+	{"log-lines-without-bound", "internal/ratelog/ratelog.go",
+		`if len(d.seen) >= dedupKeysMax {`, `if len(d.seen) >= 1<<30 {`,
 		"strangers fill the memory with what was logged of them"},
 
 	// conversations

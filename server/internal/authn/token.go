@@ -34,7 +34,7 @@ type Tokens struct {
 	RemainingAtPeers func(ctx context.Context, token string) time.Duration
 	PeerLookups      chan struct{} // a semaphore for calls of RemainingAtPeers
 
-	Mu    sync.RWMutex
+	mu    sync.RWMutex
 	Cache map[string]*cachedToken // whose signature was good
 	swept time.Time
 }
@@ -83,9 +83,9 @@ func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
 // Check verifies a token and returns its user, or an error if it is invalid or has expired.
 func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cachedToken, error) {
 	now := time.Now()
-	t.Mu.RLock()
+	t.mu.RLock()
 	seen := t.Cache[token]
-	t.Mu.RUnlock()
+	t.mu.RUnlock()
 	if seen == nil || !bytes.Equal(seen.Key, t.Signer.ClusterKey(a)) {
 		var err error
 		if seen, err = t.read(a, token); err != nil {
@@ -151,8 +151,8 @@ func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
 	if len(token) > cachedTokenBytesMax || !seen.Valid(now) {
 		return
 	}
-	t.Mu.Lock()
-	defer t.Mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if age := now.Sub(t.swept); age > t.TTL || len(t.Cache) >= cachedTokensMax && age > time.Second {
 		t.swept = now
 		for token, seen := range t.Cache {
@@ -168,8 +168,8 @@ func (t *Tokens) remember(token string, seen *cachedToken, now time.Time) {
 
 // Remaining returns a token's remaining lifetime according to this member's cache.
 func (t *Tokens) Remaining(token string) time.Duration {
-	t.Mu.RLock()
-	defer t.Mu.RUnlock()
+	t.mu.RLock()
+	defer t.mu.RUnlock()
 	if seen := t.Cache[token]; seen != nil {
 		return max(0, time.Until(time.Unix(0, seen.Expiry.Load())))
 	}

@@ -12,13 +12,6 @@ const ClusterVersion = "3.7.0"
 // GRPCOverheadBytes is by how much a message may exceed MaxRequestBytes and still get etcd's error instead of gRPC's.
 const GRPCOverheadBytes = 512 << 10
 
-// A cluster can go back to 0.1.0 as long as its store has level 1 (see levels). 0.2.0 reads all levels. A downgrade
-// that is enabled holds the cluster at level 1: the member then reports that it supports no more.
-//
-// The hold cannot be in the store, where 0.1.0 could not read it. Each member keeps it in its DowngradeFile, and one
-// member that has it is enough. Members adopt it from each other. So it reaches members that ran 0.1.0 when it was
-// enabled, and it outlives members of 0.2.0, which keep it in memory only.
-
 const (
 	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
 	DowngradeVersion = "3.6"

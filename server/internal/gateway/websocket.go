@@ -15,7 +15,7 @@ import (
 // overWebsocket also serves the calls of h over websockets. Each message from the client is a line of the request, and
 // each line of the response is a message. When either side ends, so does the other. open counts the open connections.
 func overWebsocket(h http.Handler, messageMax int, open *sync.WaitGroup) http.Handler {
-	// Which sites' pages may connect has been decided: see access.
+	// listener.AccessPolicy has already checked the origin.
 	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !websocket.IsWebSocketUpgrade(r) {

@@ -22,12 +22,12 @@ type ConnBudget struct {
 	logger   *slog.Logger
 	logged   ratelog.Limiter
 
-	Mu          sync.Mutex
+	mu          sync.Mutex
 	countMax    int
-	Conns       list.List // of *clientConn, oldest first
-	Bytes       int64
-	StreamBytes int64 // see beginStream
-	Holders     map[string]*connHolder
+	conns       list.List // of *clientConn, oldest first
+	bytes       int64
+	streamBytes int64 // see beginStream
+	holders     map[string]*connHolder
 	rejected    []*clientConn // those of conns that are over their client's limit, oldest first
 	evictions   int64
 }
@@ -73,7 +73,7 @@ func NewConnBudget(memoryBytes int64, logger *slog.Logger) *ConnBudget {
 	return &ConnBudget{
 		BytesMax: max(memoryBytes/connMemoryShare, (memoryBytes-connMemoryBase)/3, ConnBytesMin),
 		countMax: connsWithin(DescriptorLimit(), 0),
-		start:    time.Now(), logger: logger, Holders: map[string]*connHolder{},
+		start:    time.Now(), logger: logger, holders: map[string]*connHolder{},
 	}
 }
 
@@ -82,14 +82,14 @@ func (b *ConnBudget) now() time.Duration { return time.Since(b.start) + 1 }
 
 // admit adds a connection that was just accepted from address.
 func (b *ConnBudget) admit(c *clientConn, address string) {
-	b.Mu.Lock()
-	h := b.Holders[address]
+	b.mu.Lock()
+	h := b.holders[address]
 	if h == nil {
 		h = &connHolder{address: address}
-		b.Holders[address] = h
+		b.holders[address] = h
 	}
 	h.count++
-	c.holder, c.opened, c.element = h, b.now(), b.Conns.PushBack(c)
+	c.holder, c.opened, c.element = h, b.now(), b.conns.PushBack(c)
 	var oldest *clientConn
 	if c.rejected != nil {
 		if b.rejected = append(b.rejected, c); len(b.rejected) > rejectedMax {
@@ -97,7 +97,7 @@ func (b *ConnBudget) admit(c *clientConn, address string) {
 			b.remove(oldest)
 		}
 	}
-	b.Mu.Unlock()
+	b.mu.Unlock()
 	if oldest != nil {
 		oldest.Close()
 	}
@@ -106,22 +106,22 @@ func (b *ConnBudget) admit(c *clientConn, address string) {
 
 // charge records that c takes more memory, and evicts other connections until all fit.
 func (b *ConnBudget) charge(c *clientConn, bytes int64) {
-	b.Mu.Lock()
+	b.mu.Lock()
 	if c.element != nil {
 		c.bytes += bytes
 		c.holder.bytes += bytes
-		b.Bytes += bytes
+		b.bytes += bytes
 	}
-	b.Mu.Unlock()
+	b.mu.Unlock()
 	for b.evict(c) {
 	}
 }
 
 // setCountMax changes how many connections there may be, and evicts the excess.
 func (b *ConnBudget) setCountMax(n int) {
-	b.Mu.Lock()
+	b.mu.Lock()
 	b.countMax = n
-	b.Mu.Unlock()
+	b.mu.Unlock()
 	for b.evict(nil) {
 	}
 }
@@ -129,25 +129,25 @@ func (b *ConnBudget) setCountMax(n int) {
 // evict closes one connection if the budget is exceeded, and reports whether it did. It spares keep, unless that is
 // large: a connection that keeps growing would evict all others.
 func (b *ConnBudget) evict(keep *clientConn) bool {
-	b.Mu.Lock()
+	b.mu.Lock()
 	var victim *clientConn
 	var advice string
 	switch {
-	case b.Conns.Len() > b.countMax:
+	case b.conns.Len() > b.countMax:
 		victim, advice = b.victim(keep, byCount), raiseDescriptorLimit
-	case b.Bytes > b.BytesMax && keep != nil && keep.element != nil && keep.bytes > largeConnBytes:
+	case b.bytes > b.BytesMax && keep != nil && keep.element != nil && keep.bytes > largeConnBytes:
 		victim, advice = keep, "raise --memory"
-	case b.Bytes > b.BytesMax:
+	case b.bytes > b.BytesMax:
 		victim, advice = b.victim(keep, byBytes), "raise --memory"
 	}
 	if victim == nil {
-		b.Mu.Unlock()
+		b.mu.Unlock()
 		return false
 	}
-	all, held := b.Conns.Len(), victim.holder.count
+	all, held := b.conns.Len(), victim.holder.count
 	b.remove(victim)
 	b.evictions++
-	b.Mu.Unlock()
+	b.mu.Unlock()
 	victim.Close()    // returns when the descriptor is free
 	runtime.Gosched() // otherwise an accept loop with a backlog evicts connections whose goroutines have not run yet
 	b.logged.Log(b.logger.Warn, "connection limit reached; closed a client connection",
@@ -158,8 +158,8 @@ func (b *ConnBudget) evict(keep *clientConn) bool {
 
 // release takes a connection that was closed out of the budget.
 func (b *ConnBudget) release(c *clientConn) {
-	b.Mu.Lock()
-	defer b.Mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.remove(c)
 }
 
@@ -168,12 +168,12 @@ func (b *ConnBudget) remove(c *clientConn) {
 	if c.element == nil {
 		return
 	}
-	b.Conns.Remove(c.element)
+	b.conns.Remove(c.element)
 	c.element = nil
-	b.Bytes -= c.bytes
+	b.bytes -= c.bytes
 	c.holder.bytes -= c.bytes
 	if c.holder.count--; c.holder.count == 0 {
-		delete(b.Holders, c.holder.address)
+		delete(b.holders, c.holder.address)
 	}
 	if c.rejected != nil {
 		b.rejected = slices.DeleteFunc(b.rejected, func(o *clientConn) bool { return o == c })
@@ -184,45 +184,59 @@ func (b *ConnBudget) remove(c *clientConn) {
 // the connection. The others share half as much as the connections have, and an address gets no more than it leaves
 // free. If beginStream reports true, the caller calls endStream.
 func (b *ConnBudget) beginStream(c *clientConn) bool {
-	b.Mu.Lock()
-	defer b.Mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if c.streams > 0 {
-		if c.holder.streamBytes+HTTP2StreamBytes > b.BytesMax/2-b.StreamBytes {
+		if c.holder.streamBytes+HTTP2StreamBytes > b.BytesMax/2-b.streamBytes {
 			return false
 		}
 		c.holder.streamBytes += HTTP2StreamBytes
-		b.StreamBytes += HTTP2StreamBytes
+		b.streamBytes += HTTP2StreamBytes
 	}
 	c.streams++
 	return true
 }
 
 func (b *ConnBudget) endStream(c *clientConn) {
-	b.Mu.Lock()
-	defer b.Mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if c.streams--; c.streams > 0 {
 		c.holder.streamBytes -= HTTP2StreamBytes
-		b.StreamBytes -= HTTP2StreamBytes
+		b.streamBytes -= HTTP2StreamBytes
 	}
 }
 
 // Stats returns how many connections are open, and how many were evicted so far.
 func (b *ConnBudget) Stats() (open int, evictions int64) {
-	b.Mu.Lock()
-	defer b.Mu.Unlock()
-	return b.Conns.Len(), b.evictions
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.conns.Len(), b.evictions
 }
 
 // CloseAll closes every connection below its TLS, whose goodbye would wait for clients that do not read. The gRPC
 // server does not know connections that have not finished their handshake, and net/http does not know websockets.
 func (b *ConnBudget) CloseAll() {
-	b.Mu.Lock()
+	b.mu.Lock()
 	var all []*clientConn
-	for e := b.Conns.Front(); e != nil; e = e.Next() {
+	for e := b.conns.Front(); e != nil; e = e.Next() {
 		all = append(all, e.Value.(*clientConn))
 	}
-	b.Mu.Unlock()
+	b.mu.Unlock()
 	for _, c := range all {
 		c.Close()
 	}
+}
+
+// Usage returns the bytes charged for connections and for HTTP/2 streams, and the number of client addresses.
+func (b *ConnBudget) Usage() (connBytes, streamBytes int64, addresses int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes, b.streamBytes, len(b.holders)
+}
+
+// SetBytesMax changes the memory limit. It takes effect with the next charge.
+func (b *ConnBudget) SetBytesMax(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.BytesMax = n
 }

@@ -104,8 +104,8 @@ func TestConnectionsFitTheMemory(t *testing.T) {
 			t.Errorf("%d connections are open", open)
 		}
 		b.CloseAll()
-		if b.Bytes != 0 || len(b.Holders) != 0 {
-			t.Errorf("%d bytes and %d holders are left", b.Bytes, len(b.Holders))
+		if b.bytes != 0 || len(b.holders) != 0 {
+			t.Errorf("%d bytes and %d holders are left", b.bytes, len(b.holders))
 		}
 	})
 }
@@ -142,8 +142,8 @@ func TestHTTP2StreamsAreBounded(t *testing.T) {
 	for _, c := range append(slices.Repeat([]*clientConn{greedy}, n), probe, other, other) {
 		b.endStream(c)
 	}
-	if b.StreamBytes != 0 {
-		t.Errorf("%d bytes are left", b.StreamBytes)
+	if b.streamBytes != 0 {
+		t.Errorf("%d bytes are left", b.streamBytes)
 	}
 }
 

@@ -41,16 +41,16 @@ func (c evictionCandidate) before(o evictionCandidate) bool {
 // addresses would evict the watches of any client that has a few.
 func (b *ConnBudget) victim(keep *clientConn, size measure) *clientConn {
 	var largest, spare int64
-	for _, h := range b.Holders {
+	for _, h := range b.holders {
 		largest, h.newer = max(largest, size(h.count, h.bytes)), 0
 	}
 	var ofLarge, ofSmall evictionCandidate
 	now, newer := b.now(), 0
-	for e := b.Conns.Back(); e != nil; e, newer = e.Prev(), newer+1 {
+	for e := b.conns.Back(); e != nil; e, newer = e.Prev(), newer+1 {
 		c := e.Value.(*clientConn)
 		h := c.holder
 		// Only a part of the connections counts as new. Otherwise a flood would be all new, and evict all others.
-		isNew := now-c.opened < connSettleTime && 4*h.newer < h.count && 2*newer < b.Conns.Len()
+		isNew := now-c.opened < connSettleTime && 4*h.newer < h.count && 2*newer < b.conns.Len()
 		if h.newer++; c == keep {
 			continue
 		}

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// FullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
+	// fullFor is how long a disk must be full before its member leaves. Members whose disks fill at the same time
 	// have learnt of each other's alarms by then.
-	FullFor = time.Second
+	fullFor = time.Second
 	// compactAgainAfter is the pause between two snapshots that are taken to free disk space.
 	compactAgainAfter = 10 * time.Second
 	// A log has outgrown the store when outgrownTimes its size were written to it, and at least outgrownLeast.
@@ -29,7 +29,7 @@ const (
 		"to raise the NOSPACE alarm"
 )
 
-// diskMonitor is what a QuotaMonitor remembers of the disk.
+// diskMonitor is what a quotaMonitor remembers of the disk.
 type diskMonitor struct {
 	warned       bool
 	first        balsa.Index // of the log, which the last snapshot has changed
@@ -41,7 +41,7 @@ type diskMonitor struct {
 }
 
 // checkDisk measures the disk. If space is low it warns, and frees what it can.
-func (k *QuotaMonitor) checkDisk() {
+func (k *quotaMonitor) checkDisk() {
 	r := k.Quota.Disk.Refresh()
 	switch {
 	case !r.IsLow():
@@ -59,7 +59,7 @@ func (k *QuotaMonitor) checkDisk() {
 // compactLog requests a log compaction if the store has shrunk to less than half or disk space is low, and the gain is
 // significant. Otherwise deleting keys would free nothing, because the next snapshot waits until the log has grown by
 // the size of the last one.
-func (k *QuotaMonitor) compactLog(r resources.DiskStatus) {
+func (k *quotaMonitor) compactLog(r resources.DiskStatus) {
 	st, next := k.Node.Status(), k.Quota.Disk.NextSnapshotBytes()
 	switch k.disk.first {
 	case st.FirstIndex:
@@ -83,13 +83,13 @@ func (k *QuotaMonitor) compactLog(r resources.DiskStatus) {
 
 // outgrows reports whether so much log is far more than the whole snapshot of a store on disk. Without this, a small
 // cluster that has used no lease would keep 80 MiB of log.
-func (k *QuotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
+func (k *quotaMonitor) outgrows(logBytes, snapshotBytes int64) bool {
 	return k.Config.OnDisk && snapshotBytes > 0 && logBytes >= max(outgrownLeast, outgrownTimes*snapshotBytes)
 }
 
 // transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at
 // the leader blocks the whole cluster.
-func (k *QuotaMonitor) transferLeadership(ctx context.Context) {
+func (k *quotaMonitor) transferLeadership(ctx context.Context) {
 	st := k.Node.Status()
 	if !k.Quota.Disk.Status().IsInsufficient() || st.Leader != st.ID || time.Now().Before(k.disk.passAfter) {
 		return
@@ -118,7 +118,7 @@ func votes(members []balsa.Member, id balsa.NodeID) bool {
 // stopIfDiskFull stops this member if its disk is full and the others have a quorum without it. No member lets its data
 // grow that far, so another process has filled the disk, and the alarm would block the cluster until space is freed. A
 // member that is needed for quorum keeps running while its WAL can grow.
-func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
+func (k *quotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 	if !k.Quota.Disk.Status().IsFull() || !k.hasQuorumWithoutSelf() {
 		k.disk.fullSince = time.Time{}
 		return false
@@ -126,7 +126,7 @@ func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 	if k.disk.fullSince.IsZero() {
 		k.disk.fullSince = time.Now()
 	}
-	if time.Since(k.disk.fullSince) < FullFor || !k.catchUp(ctx) || !k.hasQuorumWithoutSelf() {
+	if time.Since(k.disk.fullSince) < fullFor || !k.catchUp(ctx) || !k.hasQuorumWithoutSelf() {
 		return false
 	}
 	if !k.View.Learner() {
@@ -139,7 +139,7 @@ func (k *QuotaMonitor) stopIfDiskFull(ctx context.Context) bool {
 
 // hasQuorumWithoutSelf reports whether the other members are a quorum. Members with an alarm do not count, because they
 // may be about to stop too. While alarms cannot be raised such members cannot be identified, so it reports false.
-func (k *QuotaMonitor) hasQuorumWithoutSelf() bool {
+func (k *quotaMonitor) hasQuorumWithoutSelf() bool {
 	st, short := k.Node.Status(), k.Store.QuotaAlarms()
 	if !slices.Contains(short, k.Config.ID) && !k.View.Learner() {
 		return false
@@ -159,7 +159,7 @@ func (k *QuotaMonitor) hasQuorumWithoutSelf() bool {
 }
 
 // releaseForever releases rejected writers after this member has stopped.
-func (k *QuotaMonitor) releaseForever(ctx context.Context) {
+func (k *quotaMonitor) releaseForever(ctx context.Context) {
 	for {
 		select {
 		case tried := <-k.Quota.rejections:
@@ -168,4 +168,13 @@ func (k *QuotaMonitor) releaseForever(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// StopReason returns the node's error, or the full disk if that is why the member closed the node.
+func (s *Member) StopReason() error {
+	err := s.Node.Err()
+	if full := s.Quota.Disk.Stopped.Load(); full != nil && err != nil {
+		return full
+	}
+	return err
 }

@@ -50,24 +50,24 @@ func TestDiskAlarm(t *testing.T) {
 		f.free.Store(2 * fakeReserve)
 		q.mustBe(time.Minute)
 		q.mustSay(1, "disk space is low")
-		if err := q.CheckQuota(q.Context(), put); err != nil {
+		if err := q.checkQuota(q.Context(), put); err != nil {
 			q.Errorf("after the warning: %v", err)
 		}
 		f.free.Store(fakeReserve - 1)
-		q.mustBe(2*QuotaEvery, 1)
+		q.mustBe(2*quotaEvery, 1)
 		q.mustSay(1, diskIsShort)
-		if err := q.CheckQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
+		if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("on a full disk: %v", err)
 		}
 		del := kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("b")}}
-		if err := q.CheckQuota(q.Context(), del); err != nil {
+		if err := q.checkQuota(q.Context(), del); err != nil {
 			q.Errorf("a delete on a full disk: %v", err)
 		}
 		f.free.Store(fakeReserve + 1000) // that is not clearly room
 		q.mustBe(time.Hour, 1)
 		f.free.Store(2 * fakeReserve)
-		q.mustBe(recoveredFor-QuotaEvery, 1)
-		q.mustBe(3 * QuotaEvery)
+		q.mustBe(recoveredFor-quotaEvery, 1)
+		q.mustBe(3 * quotaEvery)
 		q.mustSay(1, "disk space is low")
 	})
 }
@@ -79,7 +79,7 @@ func TestDiskWithoutAlarm(t *testing.T) {
 		f.free.Store(0)
 		q.mustBe(time.Minute)
 		q.mustSay(6, diskIsShortAlone)
-		if err := q.CheckQuota(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
+		if err := q.checkQuota(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("on a full disk: %v", err)
 		}
 		if err := q.n.Err(); err != nil {
@@ -98,7 +98,7 @@ func TestPassLead(t *testing.T) {
 			q.Errorf("member %d leads, whose disk is full or which is silent", to)
 		}
 		q.ask(2, true, true)
-		q.mustBe(passAgainAfter+QuotaEvery, 1)
+		q.mustBe(passAgainAfter+quotaEvery, 1)
 		if to := q.n.passedTo.Load(); to != 2 {
 			q.Errorf("member %d leads, want 2", to)
 		}
@@ -127,7 +127,7 @@ func TestCompactWhenShort(t *testing.T) {
 		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 			q.fill(50)
 			q.n.log(1000, 0)
-			time.Sleep(2 * QuotaEvery)
+			time.Sleep(2 * quotaEvery)
 			q.n.log(1000+test.written, test.snapshot)
 			f.free.Store(test.free)
 			time.Sleep(compactAgainAfter / 2)
@@ -162,7 +162,7 @@ func TestSmallStoreKeepsLittleLog(t *testing.T) {
 		}
 		inQuotaTestOf(t, prepare, func(q *quotaTest) {
 			q.n.log(1000, 0)
-			time.Sleep(2 * QuotaEvery)
+			time.Sleep(2 * quotaEvery)
 			q.n.log(1000+test.written, 0)
 			if time.Sleep(5 * compactAgainAfter); q.n.compacted.Load() != test.want {
 				q.Errorf("%+v: the log was compacted %d times", test, q.n.compacted.Load())
@@ -194,3 +194,32 @@ type sizedStore struct {
 }
 
 func (s sizedStore) Size() int64 { return s.size }
+
+// TestLeave: a member whose disk is full leaves once the others are a majority without it, and then has no alarm. If
+// the others are about to leave, too, it stays.
+func TestLeave(t *testing.T) {
+	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+		q.n.connect(2, 3)
+		f.free.Store(fakeReserve / 2)
+		q.mustBe(time.Minute, 1) // short, and not full
+		q.ask(3, false, true)
+		f.free.Store(0)
+		q.mustBe(time.Minute, 1, 3)
+		q.ask(3, true, true)
+		q.n.connect(2)
+		q.mustBe(time.Minute, 1)
+		if err := q.n.Err(); err != nil {
+			q.Fatalf("the member has left, and the others needed it: %v", err)
+		}
+		q.n.connect(2, 3)
+		q.mustBe(fullFor-quotaEvery, 1)
+		q.mustBe(3 * quotaEvery)
+		if err := q.StopReason(); !errors.Is(err, resources.ErrDiskFull) {
+			q.Errorf("the member has stopped with %v", err)
+		}
+		q.mustBe(time.Hour) // the alarm does not come back
+		if err := q.checkQuota(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
+			q.Errorf("after it has left: %v", err)
+		}
+	})
+}

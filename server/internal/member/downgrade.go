@@ -18,6 +18,13 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
+// A cluster can roll back to 0.1.0 as long as its store has level 1 (see levels). 0.2.0 reads all levels. A downgrade
+// that is enabled holds the cluster at level 1: the member then reports that it supports no more.
+//
+// The hold cannot be in the store, where 0.1.0 could not read it. Each member keeps it in its DowngradeFile, and one
+// member that has it is enough. Members adopt it from each other. So it reaches members that ran 0.1.0 when it was
+// enabled, and it outlives members of 0.2.0, which keep it in memory only.
+
 var errDowngradeEnabled = status.Error(codes.FailedPrecondition, "balsa: a downgrade is enabled, "+
 	`and 0.1.0 does not support this request: end it with "balsa downgrade cancel"`)
 
@@ -107,7 +114,7 @@ func (s *Member) capLevels(ctx context.Context, capped bool) error {
 // SetDowngrade enables or cancels the downgrade on this member. It waits for a proposal that raises the level: after
 // that none is in flight here.
 func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
-	endTurn, err := s.Levels.acquire(ctx)
+	endTurn, err := s.levels.acquire(ctx)
 	if err != nil {
 		return etcdapi.ContextError(ctx)
 	}
@@ -120,8 +127,8 @@ func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
 	if err != nil {
 		return status.Errorf(codes.Internal, "balsa: failed to store the downgrade state: %v", err)
 	}
-	s.Levels.capped.Store(enabled)
-	s.Levels.cancelled, s.Levels.rejectedAt = !enabled, time.Time{}
+	s.levels.capped.Store(enabled)
+	s.levels.cancelled, s.levels.rejectedAt = !enabled, time.Time{}
 	s.Config.Logger.Info("changed downgrade state", "enabled", enabled)
 	return nil
 }
@@ -129,10 +136,10 @@ func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
 // adoptDowngrade enables the downgrade that another member has enabled. The caller holds the semaphore. After a cancel
 // it does nothing: otherwise members that the cancel has not reached yet would enable it again on those that it has.
 func (s *Member) adoptDowngrade() {
-	if s.Levels.cancelled || s.Store.Level() > 1 {
+	if s.levels.cancelled || s.Store.Level() > 1 {
 		return
 	}
-	s.Levels.capped.Store(true)
+	s.levels.capped.Store(true)
 	s.Config.Logger.Info("adopted enabled downgrade from another member")
 	if err := writeDowngradeFile(s.Config.Dir, s.Node.Status().Cluster); err != nil {
 		s.Config.Logger.Warn("failed to store the downgrade state; a restart of this member loses it", "error", err)
@@ -140,7 +147,7 @@ func (s *Member) adoptDowngrade() {
 }
 
 // DowngradeEnabled reports whether this member holds the cluster at level 1. Above that there is nothing to hold.
-func (s *Member) DowngradeEnabled() bool { return s.Levels.capped.Load() && s.Store.Level() == 1 }
+func (s *Member) DowngradeEnabled() bool { return s.levels.capped.Load() && s.Store.Level() == 1 }
 
 // DowngradeInfo is the part of Status about downgrades.
 func (s *Member) DowngradeInfo() *pb.DowngradeInfo {

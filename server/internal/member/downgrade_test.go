@@ -11,8 +11,8 @@ import (
 // TestDowngradeThatCannotBeStored: it is not reported as enabled, because a restart would lose it.
 func TestDowngradeThatCannotBeStored(t *testing.T) {
 	t.Parallel()
-	s := &Member{Config: Config{Dir: filepath.Join(t.TempDir(), "missing")}, Node: &oldPeer{}, Levels: NewLevels()}
-	if err := s.capLevels(t.Context(), true); status.Code(err) != codes.Internal || s.Levels.capped.Load() {
-		t.Errorf("enabled: %v, %v", s.Levels.capped.Load(), err)
+	s := &Member{Config: Config{Dir: filepath.Join(t.TempDir(), "missing")}, Node: &oldPeer{}, levels: newLevels()}
+	if err := s.capLevels(t.Context(), true); status.Code(err) != codes.Internal || s.levels.capped.Load() {
+		t.Errorf("enabled: %v, %v", s.levels.capped.Load(), err)
 	}
 }

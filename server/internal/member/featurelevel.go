@@ -53,7 +53,7 @@ const (
 	levelRetry = 2 * time.Second
 )
 
-func NewLevels() *levels { return &levels{semaphore: make(chan struct{}, 1)} }
+func newLevels() *levels { return &levels{semaphore: make(chan struct{}, 1)} }
 
 // acquire acquires the semaphore, and returns the function that releases it.
 func (l *levels) acquire(ctx context.Context) (end func(), err error) {
@@ -141,7 +141,7 @@ func (s *Member) checkLevel(ctx context.Context, command kv.Command) (proposed f
 	}
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
-	endTurn, err := s.Levels.acquire(waiting)
+	endTurn, err := s.levels.acquire(waiting)
 	if err != nil {
 		return nil, etcdapi.ReadError(ctx, err)
 	}
@@ -159,7 +159,7 @@ func (s *Member) checkLevelLocked(ctx, waiting context.Context, command kv.Comma
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
 		return etcdapi.ReadError(ctx, err)
 	}
-	level, l := command.Level(), s.Levels
+	level, l := command.Level(), s.levels
 	switch {
 	case level <= s.Store.Level():
 		return nil

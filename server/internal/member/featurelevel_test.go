@@ -85,7 +85,7 @@ func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 // itself, the cluster would no longer be new, and would wait for all members.
 func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	n := &silentPeer{}
-	m := &Member{Node: n, Store: n, Levels: NewLevels(), Timeout: patience}
+	m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: patience}
 	if err := m.PublishOnce(t.Context(), m.attributes()); status.Code(err) != codes.Unavailable {
 		t.Errorf("publish: %v", err)
 	}
@@ -96,7 +96,7 @@ func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 func TestRefusalIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}
-		m := &Member{Node: n, Store: n, Levels: NewLevels(), Timeout: patience}
+		m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: patience}
 		for round := range int64(3) {
 			var clients sync.WaitGroup
 			for i := range 100 {

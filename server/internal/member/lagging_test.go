@@ -113,7 +113,7 @@ func TestPublishedByAServerThatLags(t *testing.T) {
 	members := []balsa.Member{{ID: 1, Address: "one:1"}}
 	l.before = world{members, []kv.MemberAttributes{self}}
 	l.now = world{members, []kv.MemberAttributes{{ID: 1, Name: "another", ClientURLs: self.ClientURLs}}}
-	if !s.Publish(t.Context()) {
+	if !s.publish(t.Context()) {
 		t.Fatal("not published")
 	}
 	if !slices.ContainsFunc(l.proposed,

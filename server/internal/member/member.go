@@ -37,7 +37,7 @@ type Member struct {
 	Peers          raftnode.Peers
 	lessor         *lessor
 	forwarder      *forwarder
-	Levels         *levels
+	levels         *levels
 	Quota          *quota
 	Budget         *membudget.Budget
 	Clients        *clientlimit.Tracker
@@ -72,7 +72,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Watches:        watch.NewHub(st),
 		Streams:        newStreams(),
 		lessor:         newLessor(config, n, st, start),
-		Levels:         NewLevels(),
+		levels:         newLevels(),
 		Quota:          config.quota(),
 		Budget:         b,
 		WatchMemory:    &membudget.WatchMemory{Budget: b},
@@ -89,7 +89,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Timeout:        5*time.Second + 2*config.ElectionTimeout,
 	}
 	s.Watches.SetBudget(s.WatchMemory)
-	s.Levels.capped.Store(HasDowngradeFile(config.Dir, n.Status().Cluster))
+	s.levels.capped.Store(HasDowngradeFile(config.Dir, n.Status().Cluster))
 	s.Tokens.RemainingAtPeers = s.tokenRemainingAtPeers
 	s.forwarder = newForwarder(config, s.View, st, others)
 	metrics.Register(s.Metrics, collector{s})
@@ -99,7 +99,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 // StartLoops starts the background loops, which run until ctx ends. It closes ready once the member is published.
 func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan struct{}) {
 	start(func() {
-		if s.Publish(ctx) {
+		if s.publish(ctx) {
 			s.Config.Logger.Info("ready to serve client requests")
 			close(ready)
 			s.followPeerURLs(ctx)
@@ -121,7 +121,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 		case <-ctx.Done():
 		}
 	})
-	start(func() { (&QuotaMonitor{Member: s}).Run(ctx) })
+	start(func() { (&quotaMonitor{Member: s}).run(ctx) })
 	start(func() { s.compactOld(ctx) })
 	start(func() { s.watchCorruption(ctx) })
 	start(func() { s.SlowLog.Run(ctx) })
@@ -146,7 +146,7 @@ func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.
 	if err := s.RequireLeader(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.CheckQuota(ctx, command); err != nil {
+	if err := s.checkQuota(ctx, command); err != nil {
 		return nil, err
 	}
 	if err := s.checkLeaseSize(kv.Op{Put: command.Put, Txn: command.Txn}); err != nil {

@@ -18,9 +18,9 @@ const (
 	publishPauseMax = 2 * time.Second
 )
 
-// Publish replicates this member's name and client URLs, and retries until it succeeds. Success shows that the cluster
+// publish replicates this member's name and client URLs, and retries until it succeeds. Success shows that the cluster
 // accepts writes. It returns false if ctx ends first.
-func (s *Member) Publish(ctx context.Context) bool {
+func (s *Member) publish(ctx context.Context) bool {
 	self := s.attributes()
 	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
 		err := s.PublishOnce(ctx, self)

@@ -21,7 +21,7 @@ import (
 //
 // The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
 
-// quota is this member's storage limit. A QuotaMonitor raises and disarms the alarm.
+// quota is this member's storage limit. A quotaMonitor raises and disarms the alarm.
 type quota struct {
 	Limit      int64           // in bytes, never 0
 	unlimited  bool            // no write is rejected
@@ -30,8 +30,8 @@ type quota struct {
 }
 
 const (
-	// QuotaEvery is how often the store is compared with its limit.
-	QuotaEvery = 200 * time.Millisecond
+	// quotaEvery is how often the store is compared with its limit.
+	quotaEvery = 200 * time.Millisecond
 	// The alarm is disarmed once the store has been at most recoveredPercent full for recoveredFor. Without this
 	// hysteresis it would flap with each write.
 	recoveredPercent = 90
@@ -48,8 +48,8 @@ var quotaWarnings = []int64{90, 80}
 
 const warnAgainBelow = 5
 
-// NewQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
-func NewQuota(configured, memory int64) *quota {
+// newQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
+func newQuota(configured, memory int64) *quota {
 	q := &quota{Limit: configured, Disk: &resources.Disk{}, rejections: make(chan chan struct{})}
 	switch {
 	case configured < 0:
@@ -62,7 +62,7 @@ func NewQuota(configured, memory int64) *quota {
 
 // quota is the limit of the store that the configuration describes, and of its disk.
 func (c Config) quota() *quota {
-	q := NewQuota(c.QuotaBackendBytes, c.MemoryBytes)
+	q := newQuota(c.QuotaBackendBytes, c.MemoryBytes)
 	if c.OnDisk {
 		q = diskQuota(c.QuotaBackendBytes, c.Disk)
 	}
@@ -70,13 +70,13 @@ func (c Config) quota() *quota {
 	return q
 }
 
-// diskQuota is NewQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
+// diskQuota is newQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
 // diskMonitor watches.
 func diskQuota(configured int64, d *resources.Disk) *quota {
 	if configured > 0 {
-		return NewQuota(configured, 0)
+		return newQuota(configured, 0)
 	}
-	q := NewQuota(-1, math.MaxInt64)
+	q := newQuota(-1, math.MaxInt64)
 	if space, err := d.Measure(d.Dir); err == nil {
 		q.Limit = space.Total
 	}
@@ -89,9 +89,9 @@ func (q *quota) hasRecovered(size int64) bool {
 	return q.unlimited || size <= q.Limit/100*recoveredPercent
 }
 
-// CheckQuota returns the client's error for a command that an alarm forbids or that does not fit, and so keeps it out
+// checkQuota returns the client's error for a command that an alarm forbids or that does not fit, and so keeps it out
 // of the log. If an alarm is raised afterwards, the store rejects the command.
-func (s *Member) CheckQuota(ctx context.Context, command kv.Command) error {
+func (s *Member) checkQuota(ctx context.Context, command kv.Command) error {
 	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
 	growth := command.Growth() + kept
 	fits := func() bool {
@@ -154,9 +154,9 @@ func (q *quota) awaitAlarm(ctx context.Context) {
 	}
 }
 
-// QuotaMonitor raises and disarms this member's NOSPACE alarm. On the leader it also disarms the alarms of members that
-// cannot. It belongs to the goroutine of Run.
-type QuotaMonitor struct {
+// quotaMonitor raises and disarms this member's NOSPACE alarm. On the leader it also disarms the alarms of members that
+// cannot. It belongs to the goroutine of run.
+type quotaMonitor struct {
 	*Member
 	warned         int64 // the highest of quotaWarnings that was logged
 	recoveredSince time.Time
@@ -165,9 +165,9 @@ type QuotaMonitor struct {
 	disk           diskMonitor
 }
 
-func (k *QuotaMonitor) Run(ctx context.Context) {
+func (k *quotaMonitor) run(ctx context.Context) {
 	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
-	tick := time.NewTicker(QuotaEvery)
+	tick := time.NewTicker(quotaEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -192,7 +192,7 @@ func (k *QuotaMonitor) Run(ctx context.Context) {
 }
 
 // releaseWaiting releases the writers that were rejected meanwhile.
-func (k *QuotaMonitor) releaseWaiting() {
+func (k *quotaMonitor) releaseWaiting() {
 	for {
 		select {
 		case tried := <-k.Quota.rejections:
@@ -204,7 +204,7 @@ func (k *QuotaMonitor) releaseWaiting() {
 }
 
 // warn logs a warning when the store nears its limit.
-func (k *QuotaMonitor) warn() {
+func (k *quotaMonitor) warn() {
 	if k.Quota.unlimited && k.Config.OnDisk {
 		return // see checkDisk
 	}
@@ -230,13 +230,13 @@ func (k *QuotaMonitor) warn() {
 }
 
 // own is the alarm that this member's quota raises.
-func (k *QuotaMonitor) own() kv.AlarmRequest {
+func (k *quotaMonitor) own() kv.AlarmRequest {
 	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.Config.ID}, Quota: true}
 }
 
 // checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, and
 // disarms it when space is available. A learner never raises it, because the cluster does not depend on a learner.
-func (k *QuotaMonitor) checkOwnAlarm(ctx context.Context) {
+func (k *quotaMonitor) checkOwnAlarm(ctx context.Context) {
 	fits := func() bool {
 		return k.View.Learner() || k.Quota.fits(k.Store.Size()) && !k.Quota.Disk.Refresh().IsInsufficient()
 	}
@@ -260,14 +260,14 @@ func (k *QuotaMonitor) checkOwnAlarm(ctx context.Context) {
 }
 
 // catchUp does a linearizable read. Before that, the local store may be larger or smaller than the cluster's.
-func (k *QuotaMonitor) catchUp(ctx context.Context) bool {
+func (k *quotaMonitor) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, k.Timeout)
 	defer cancel()
 	_, err := k.Node.Read(ctx, balsa.Linearizable)
 	return err == nil
 }
 
-func (k *QuotaMonitor) raise(ctx context.Context) {
+func (k *quotaMonitor) raise(ctx context.Context) {
 	alarm := k.own()
 	if k.Store.AlarmIs(alarm) || time.Now().Before(k.raiseAfter) {
 		return
@@ -288,7 +288,7 @@ func (k *QuotaMonitor) raise(ctx context.Context) {
 	k.Config.Logger.Error(what, details...)
 }
 
-func (k *QuotaMonitor) disarm(ctx context.Context, member uint64, why string) {
+func (k *quotaMonitor) disarm(ctx context.Context, member uint64, why string) {
 	alarm := k.own()
 	alarm.Member, alarm.Off = member, true
 	if err := k.SetAlarm(ctx, alarm); err != nil {
@@ -301,7 +301,7 @@ func (k *QuotaMonitor) disarm(ctx context.Context, member uint64, why string) {
 
 // disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
 // member returns and is still full, it raises its alarm again.
-func (k *QuotaMonitor) disarmOthers(ctx context.Context) {
+func (k *quotaMonitor) disarmOthers(ctx context.Context) {
 	st := k.Node.Status()
 	silent := map[uint64]time.Time{}
 	if st.Leader == st.ID {

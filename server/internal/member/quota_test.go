@@ -100,7 +100,7 @@ type quotaTest struct {
 
 const testQuota = 100_000
 
-// inQuotaTest runs test while a QuotaMonitor runs.
+// inQuotaTest runs test while a quotaMonitor runs.
 func inQuotaTest(t *testing.T, test func(q *quotaTest)) {
 	t.Helper()
 	inQuotaTestOf(t, func(*Member) {}, test)
@@ -119,12 +119,12 @@ func inQuotaTestOf(t *testing.T, prepare func(*Member), test func(q *quotaTest))
 		m := &Member{
 			Config: Config{ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil))}, Node: n, Store: n.st,
 			View:   NewView(n),
-			Levels: NewLevels(), Quota: NewQuota(testQuota, math.MaxInt64), Timeout: patience,
+			levels: newLevels(), Quota: newQuota(testQuota, math.MaxInt64), Timeout: patience,
 		}
 		prepare(m)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { (&QuotaMonitor{Member: m}).Run(ctx) })
+		running.Go(func() { (&quotaMonitor{Member: m}).run(ctx) })
 		defer running.Wait()
 		defer stop()
 		test(&quotaTest{t, m, n, said})
@@ -174,15 +174,15 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 	big := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota/10)}}
 	inQuotaTest(t, func(q *quotaTest) {
 		q.fill(95)
-		if err := q.CheckQuota(q.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}); err != nil {
+		if err := q.checkQuota(q.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}); err != nil {
 			q.Errorf("there is room, and a write is refused: %v", err)
 		}
-		q.mustBe(2 * QuotaEvery)
-		if err := q.CheckQuota(q.Context(), big); err != rpctypes.ErrGRPCNoSpace {
+		q.mustBe(2 * quotaEvery)
+		if err := q.checkQuota(q.Context(), big); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("what does not fit is answered with %v", err)
 		}
 		q.mustBe(0, 1)
-		if err := q.CheckQuota(q.Context(),
+		if err := q.checkQuota(q.Context(),
 			kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}}); err != nil {
 			q.Errorf("in a full store a delete is refused: %v", err)
 		}
@@ -192,17 +192,17 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 		}
 		q.n.Propose(q.Context(), kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}})
 		q.n.Propose(q.Context(), kv.Command{Compact: &kv.CompactRequest{Revision: q.revision()}})
-		q.mustBe(recoveredFor-QuotaEvery, 1)
-		q.mustBe(3 * QuotaEvery)
-		if err := q.CheckQuota(q.Context(), big); err != nil {
+		q.mustBe(recoveredFor-quotaEvery, 1)
+		q.mustBe(3 * quotaEvery)
+		if err := q.checkQuota(q.Context(), big); err != nil {
 			q.Errorf("after the end of the alarm: %v", err)
 		}
 	})
 	inQuotaTest(t, func(q *quotaTest) {
 		q.fill(101)
-		q.mustBe(2*QuotaEvery, 1)
+		q.mustBe(2*quotaEvery, 1)
 		q.ask(1, true, false) // a person ends it, and the store is still full
-		q.mustBe(2*QuotaEvery, 1)
+		q.mustBe(2*quotaEvery, 1)
 	})
 }
 
@@ -218,7 +218,7 @@ func TestAlarmByHandStays(t *testing.T) {
 			q.Errorf("the quota still has alarms of %v", left)
 		}
 		put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
-		if err := q.CheckQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
+		if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("under an alarm a write is answered with %v", err)
 		}
 		q.ask(1, true, false)
@@ -237,13 +237,13 @@ func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 		q.ask(9, false, true) // is no member
 		q.mustBe(time.Hour, 2, 3, 9)
 		q.n.set(1, false)
-		q.mustBe(2*QuotaEvery, 2, 3)
-		q.mustBe(silentFor-3*QuotaEvery, 2, 3)
+		q.mustBe(2*quotaEvery, 2, 3)
+		q.mustBe(silentFor-3*quotaEvery, 2, 3)
 		q.n.set(2, false) // a new leader counts from the beginning
-		q.mustBe(2*QuotaEvery, 2, 3)
+		q.mustBe(2*quotaEvery, 2, 3)
 		q.n.set(1, false)
-		q.mustBe(silentFor-2*QuotaEvery, 2, 3)
-		q.mustBe(4*QuotaEvery, 2)
+		q.mustBe(silentFor-2*quotaEvery, 2, 3)
+		q.mustBe(4*quotaEvery, 2)
 		q.mustBe(time.Hour, 2)
 	})
 }
@@ -257,7 +257,7 @@ func TestQuotaWithoutAlarm(t *testing.T) {
 		for range 100 {
 			began := time.Now()
 			put := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota)}}
-			if err := q.CheckQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(began) > 0 {
+			if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(began) > 0 {
 				q.Fatalf("%v after %v", err, time.Since(began))
 			}
 		}
@@ -275,7 +275,7 @@ func TestQuotaWarnings(t *testing.T) {
 		for _, step := range []struct{ percent, warnings int }{{79, 0}, {82, 1}, {79, 1}, {83, 1}, {92, 2}, {88, 2},
 			{93, 2}, {84, 2}, {91, 3}, {20, 3}, {95, 4}} {
 			q.fill(step.percent)
-			q.mustBe(3 * QuotaEvery)
+			q.mustBe(3 * quotaEvery)
 			if n := strings.Count(q.said.String(), "% of its quota"); n != step.warnings {
 				q.Errorf("at %d %% there have been %d warnings, want %d\n%s", step.percent, n, step.warnings, q.said)
 			}
@@ -290,9 +290,9 @@ func TestLearnersStopNobody(t *testing.T) {
 		q.fill(150)
 		q.mustBe(time.Minute)
 		q.n.set(2, false)
-		q.mustBe(2*QuotaEvery, 1)
+		q.mustBe(2*quotaEvery, 1)
 		q.n.set(2, true)
-		q.mustBe(recoveredFor + 2*QuotaEvery)
+		q.mustBe(recoveredFor + 2*quotaEvery)
 	})
 }
 
@@ -304,7 +304,7 @@ func TestQuotaLimit(t *testing.T) {
 		{0, 9 << 30, 6 << 30, true}, {0, math.MaxInt64, math.MaxInt64 / 3 * 2, true}, {1000, 9 << 30, 1000,
 			true}, {-1, 9 << 30, 9 << 30, false},
 	} {
-		q := NewQuota(test.configured, test.memory)
+		q := newQuota(test.configured, test.memory)
 		if q.Limit != test.limit || q.fits(math.MaxInt64) == test.refuses || !q.fits(500) {
 			t.Errorf("%d with %d bytes of memory: %+v", test.configured, test.memory, q)
 		}

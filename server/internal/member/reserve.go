@@ -15,6 +15,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
+// The store charges a response to the call's account while it builds it. That alone keeps the member within its limit.
+// But a charge cannot wait, and a write has had its effect by then. So the store measures first, in a dry run, and the
+// call reserves what that finds.
+
 // Reserve reserves the memory for the response to an operation and for its encoding, and takes the client's share of
 // unread responses. It waits briefly for both. The caller calls done at the end.
 func (s *Member) Reserve(ctx context.Context, op kv.Op) (done func(), err error) {

@@ -12,8 +12,8 @@ import (
 // streams tracks the streaming RPCs, to cancel them when this member stops. Those that require a leader are also
 // canceled after a long time without one. Otherwise the client would wait here while other members serve.
 type streams struct {
-	Mu   sync.Mutex
-	Open map[*openStream]struct{}
+	mu   sync.Mutex
+	open map[*openStream]struct{}
 	over error // not nil if this member has stopped
 }
 
@@ -23,24 +23,24 @@ type openStream struct {
 	end         context.CancelCauseFunc
 }
 
-func newStreams() *streams { return &streams{Open: map[*openStream]struct{}{}} }
+func newStreams() *streams { return &streams{open: map[*openStream]struct{}{}} }
 
 // BeginStream returns the context for a streaming RPC. Its cause is the error that ends the call. The caller calls done
 // at the end.
 func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(), err error) {
 	ctx, end := context.WithCancelCause(ctx)
 	o := &openStream{wantsLeader: wantsLeader(ctx), end: end}
-	s.Streams.Mu.Lock()
-	defer s.Streams.Mu.Unlock()
+	s.Streams.mu.Lock()
+	defer s.Streams.mu.Unlock()
 	if s.Streams.over != nil {
 		end(s.Streams.over)
 		return nil, nil, s.Streams.over
 	}
-	s.Streams.Open[o] = struct{}{}
+	s.Streams.open[o] = struct{}{}
 	return ctx, func() {
-		s.Streams.Mu.Lock()
-		defer s.Streams.Mu.Unlock()
-		delete(s.Streams.Open, o)
+		s.Streams.mu.Lock()
+		defer s.Streams.mu.Unlock()
+		delete(s.Streams.open, o)
 		end(nil)
 	}, nil
 }
@@ -48,12 +48,12 @@ func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(
 // End cancels all streaming RPCs and rejects new ones. With leaderless it cancels only those that require a leader, and
 // accepts new ones.
 func (s *streams) End(why error, leaderless bool) {
-	s.Mu.Lock()
-	defer s.Mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if !leaderless {
 		s.over = why
 	}
-	for o := range s.Open {
+	for o := range s.open {
 		if o.wantsLeader || !leaderless {
 			o.end(why)
 		}
@@ -104,4 +104,11 @@ func (s *Member) followStore(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// Len returns the number of streaming RPCs in flight.
+func (s *streams) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
 }

@@ -53,7 +53,7 @@ type Metrics struct {
 	sendFailed, receiveFailed *prometheus.CounterVec
 	restoring                 prometheus.Gauge
 
-	// What the store reports: see applied.
+	// What the store reports: see ObserveApply.
 	applies            [opCount][2]*lazyObserver // by success
 	slowApplies        prometheus.Counter
 	leaseTTLs          prometheus.Histogram

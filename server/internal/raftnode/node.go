@@ -29,7 +29,7 @@ type Node interface {
 	Done() <-chan struct{}
 	Err() error
 	Close() error
-	// Dial and Listener are for calls between members: see between.
+	// Dial and Listener are for calls between members: see PeerTransport.
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
 	Listener() net.Listener
 }

@@ -125,9 +125,5 @@ func accepts(r *kv.RangeRequest, k *kv.KeyValue) bool {
 		within(k.CreateRevision, r.MinCreateRevision, r.MaxCreateRevision)
 }
 
-// The store charges a response to the call's account while it builds it. That alone keeps the member within its limit.
-// But a charge cannot wait, and a write has had its effect by then. So the store measures first, in a dry run, and the
-// call reserves what that finds.
-
 // SmallResponseBytes is up to which size a response needs no reservation.
 const SmallResponseBytes = 4 << 10

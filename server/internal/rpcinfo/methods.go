@@ -7,11 +7,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Methods has a row for each gRPC method, which says which members serve it and who may call it. The interceptors of
-// package rpc apply it before each handler.
-//
-// To add a method, implement it in package rpc and add its row here. A server does not start without the row.
-
 // Method describes a gRPC method for clients: which members serve it, what it requires and changes, and who may call
 // it.
 type Method struct {
@@ -83,13 +78,15 @@ const (
 	AnyUser
 	// Admin: users with the role root.
 	Admin
-	// PerMessage: it depends on the request, and for a stream on each message: see permission.
+	// PerMessage: it depends on the request, and for a stream on each message: see Member.Permits.
 	PerMessage
 	// PerOperation: the handler does several operations on behalf of the user, and authorizes each.
 	PerOperation
 )
 
-// Methods are all methods that clients can call, by full name. In JSON they can be called below /v3/: see gateway.
+// Methods has a row for each gRPC method, by full name. The interceptors of package rpc apply it before each handler.
+//
+// To add a method, implement it in package rpc and add its row here. A server does not start without the row.
 var Methods = map[string]*Method{
 	"/etcdserverpb.KV/Range":       {anyIfSerializable, needsByRequest, Reads, PerMessage, "Range"},
 	"/etcdserverpb.KV/RangeStream": {voters, needsByRequest, Reads, PerMessage, ""},
