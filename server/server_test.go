@@ -153,9 +153,8 @@ func (n *faultyNode) loseLeader() {
 type testServer struct {
 	*Server
 	*member.Member
-	config Config
-	node   *faultyNode
-	conn   *grpc.ClientConn
+	node *faultyNode
+	conn *grpc.ClientConn
 }
 
 // address is where the server answers clients.
@@ -210,7 +209,7 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	}
 	n := &faultyNode{Node: inner}
 	inside := newServer(config, n, over(st)).serve(listener.Set{Clients: clients})
-	s := &testServer{Server: inside, Member: inside.member, config: config, node: n}
+	s := &testServer{Server: inside, Member: inside.member, node: n}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Errorf("Close: %v", err)

@@ -292,7 +292,7 @@ var ofServer = []mutant{
 		`if a.hosts != nil && r.TLS == nil && !slices`, `if r == nil && !slices`,
 		"a page that somebody looks at reads and writes all, under a name of its own"},
 	{"calls-where-probes-are-answered", "server/server.go",
-		`listener.NewHTTP(probes, s.rejections)`, `listener.NewHTTP(clients, s.rejections)`,
+		`listener.NewHTTP(probes, s.rejections)`, `listener.NewHTTP([]http.Handler{clients, probes}[0], s.rejections)`,
 		"whoever may read the metrics may write all keys"},
 	{"body-that-never-comes", "server/internal/listener/http.go",
 		`SetReadDeadline(time.Now().Add(timeout))`, `SetReadDeadline(time.Time{})`,
