@@ -64,7 +64,8 @@ func (l *Limiter) Log(write func(msg string, args ...any), msg string, args ...a
 }
 
 const (
-	dedupPeriod  = time.Minute
+	dedupPeriod = time.Minute
+	// dedupKeysMax bounds the distinct warnings per period. Further ones are dropped.
 	dedupKeysMax = 256
 )
 
