@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -28,7 +29,7 @@ func startAudited(t *testing.T, kinds ...string) (s *testServer, close func() st
 // auditTo opens an audit log for the configuration. Call read after the member is closed.
 func auditTo(t *testing.T, c *Config, kinds ...string) (read func() string) {
 	file := filepath.Join(t.TempDir(), "audit.log")
-	c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, newDisk(c.Dir)
+	c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, resources.NewDisk(c.Dir)
 	if err := c.openAudit(); err != nil {
 		t.Fatal(err)
 	}
@@ -70,14 +71,14 @@ func TestAuditLog(t *testing.T) {
 	c.call("UserAdd", `name: "ann" password: "secret" hashedPassword: "secret"`)
 	c.call("Authenticate", `name: "ann" password: "secret"`)
 	c.call("RoleGrantPermission", `name: "r" perm: {permType: WRITE key: "a" range_end: "b"}`)
-	c.call("MemberRemove", `ID: 5`, metadataAddress, "secret", metadataCertificate, "secret")
+	c.call("MemberRemove", `ID: 5`, rpcinfo.MetadataAddress, "secret", rpcinfo.MetadataCertificate, "secret")
 	r, err := http.NewRequest("POST", "http://"+s.address()+"/v3/kv/put",
 		strings.NewReader(`{"key":"aA==","value":"c2VjcmV0"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"X-Forwarded-For", "Grpc-Metadata-" + metadataAddress, "Authorization",
-		"Grpc-Metadata-" + metadataCertificate} {
+	for _, name := range []string{"X-Forwarded-For", "Grpc-Metadata-" + rpcinfo.MetadataAddress, "Authorization",
+		"Grpc-Metadata-" + rpcinfo.MetadataCertificate} {
 		r.Header.Set(name, "c2VjcmV0") // "secret": the client may say so, and is not believed
 	}
 	if answer, err := http.DefaultClient.Do(r); err != nil {
@@ -202,7 +203,7 @@ func TestAuditCalls(t *testing.T) {
 func TestAuditedRefusals(t *testing.T) {
 	t.Parallel()
 	s, end := startAudited(t, AuditRefusals)
-	s.passwords.cost = BcryptCostMin
+	s.Passwords.Cost = BcryptCostMin
 	c, root, ann := s.withUsers(t)
 	c.mustCall("UserAdd", `name:"bob" options:{no_password:true}`, "token", root)
 	c.call("Lock", `name:"z"`, "token", ann)
@@ -219,29 +220,6 @@ func TestAuditedRefusals(t *testing.T) {
 			t.Errorf("want %s, got\n%s", want, got)
 		}
 	}
-}
-
-// TestAuditLeavesRoom: the log must not be what makes the cluster refuse writes. On a disk of its own it may take all.
-func TestAuditLeavesRoom(t *testing.T) {
-	t.Parallel()
-	d := newDisk(t.TempDir())
-	there := diskSpace{free: 10 << 30, total: 20 << 30}
-	d.measure = func(string) (diskSpace, error) { return there, nil }
-	d.next = func() int64 { return 1 << 30 }
-	may := d.sparesRoom("log/audit.log")
-	expect := func(what string, want error) {
-		t.Helper()
-		if err := may(1 << 20); !errors.Is(err, want) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	expect("before the disk was looked at", nil)
-	d.look()
-	expect("with room", nil)
-	there.free = d.room().needs + there.reserve()
-	expect("before the alarm", errAuditRoom)
-	there.total++
-	expect("on another disk", nil)
 }
 
 // TestAuditThatCannotBe: a server that was told to log calls does not start without the log.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -72,15 +73,15 @@ func TestAuditedUserAtAMemberThatLags(t *testing.T) {
 	fastPasswords(&config)
 	read := auditTo(t, &config, AuditWrites)
 	rights := &lateRights{}
-	s := openOver(t, config, func(st store) store {
-		rights.store = st
+	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+		rights.Store = st
 		return rights
 	})
 	<-s.Ready()
 	c, root, _ := s.withUsers(t)
 	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		defer rights.late.Store(c.Put == nil && rights.late.Load())
-		return s.node.node.Propose(ctx, c)
+		return s.node.Node.Propose(ctx, c)
 	}
 	s.node.propose.Store(&propose)
 	rights.late.Store(true)

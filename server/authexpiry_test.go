@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/golang-jwt/jwt/v5"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -24,12 +26,12 @@ func startWithJWT(t *testing.T) (s *testServer, sign func(claim string, value an
 	s = start(t, func(c *Config) {
 		var err error
 		c.BcryptCost, c.AuthToken = BcryptCostMin, "jwt,sign-method=HS256,priv-key="+file
-		if c.signer, err = newSigner(c.AuthToken); err != nil {
+		if c.signer, err = authn.NewSigner(c.AuthToken); err != nil {
 			t.Fatal(err)
 		}
 	})
 	return s, func(claim string, value any) string {
-		claims := jwt.MapClaims{"username": "root", "revision": s.store.Auth().Revision(), claim: value}
+		claims := jwt.MapClaims{"username": "root", "revision": s.Store.Auth().Revision(), claim: value}
 		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte("shared"))
 		if err != nil {
 			t.Fatal(err)
@@ -62,10 +64,13 @@ func TestJWTTimes(t *testing.T) {
 }
 
 // expire moves the end of a cached token into the past.
-func (s *testServer) expire(token string) {
-	s.tokens.mu.RLock()
-	defer s.tokens.mu.RUnlock()
-	s.tokens.seen[token].endsAt(time.Now().Add(-time.Second))
+func (s *testServer) expire(t *testing.T, token string) {
+	t.Helper()
+	cached, err := s.Tokens.Check(t.Context(), s.Store.Auth(), token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cached.SetExpiry(time.Now().Add(-time.Second))
 }
 
 // TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.
@@ -90,7 +95,7 @@ func TestExpiredTokenOnOpenStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		watches, _ := c.watch("a", ann)
-		s.expire(ann)
+		s.expire(t, ann)
 
 		if err := renew(); fmt.Sprint(err) != rpctypes.ErrGRPCInvalidAuthToken.Error() {
 			t.Errorf("%s: keepalive: %v", kind, err)
@@ -109,7 +114,7 @@ func TestExpiredTokenOnOpenStream(t *testing.T) {
 			CreateRequest: &pb.WatchCreateRequest{Key: []byte("b")}}})
 		r, err := watches.Recv()
 		if kind == "jwt" && r.GetCancelReason() != rpctypes.ErrGRPCInvalidAuthToken.Error() ||
-			kind == "simple" && status.Code(err) != status.Code(errWatchAgain) {
+			kind == "simple" && status.Code(err) != status.Code(rpc.ErrWatchReauth) {
 			t.Errorf("%s: a new watcher: %v, %v", kind, r, err)
 		}
 		if got := c.call("Range", `key:"a"`, "token", ann); got != old {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -105,7 +107,7 @@ func TestRequireLeader(t *testing.T) {
 		}
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * viewAgeMax)
+	time.Sleep(2 * member.ViewAgeMax)
 	for _, call := range calls {
 		got, want := c.call(call[0], call[1], "hasleader", "true"), "Unavailable: etcdserver: no leader"
 		if got != want {
@@ -125,7 +127,7 @@ func TestRequireLeader(t *testing.T) {
 func TestTimeouts(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	s.timeout = 30 * time.Millisecond
+	s.Timeout = 30 * time.Millisecond
 	wait := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
 		<-ctx.Done()
 		return balsa.Result[kv.Response]{}, fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, ctx.Err())
@@ -147,7 +149,7 @@ func TestTimeouts(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if got := contextError(ctx); got != nil {
+	if got := etcdapi.ContextError(ctx); got != nil {
 		t.Errorf("before the end: %v", got)
 	}
 	ctx, cancel = context.WithTimeout(context.Background(), 10*time.Millisecond)
@@ -177,7 +179,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("a transaction: %s", got)
 	}
 	// gRPC itself refuses a request that is far over the limit.
-	got = c.call("Put", put(grpcOverheadBytes+2000))
+	got = c.call("Put", put(etcdapi.GRPCOverheadBytes+2000))
 	if !strings.HasPrefix(got, "ResourceExhausted: grpc: received message larger than max") {
 		t.Errorf("far more: %s", got)
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
 func httpGet(t *testing.T, s *testServer, path string) (code int, body string) {
@@ -70,7 +72,8 @@ func TestHTTP(t *testing.T) {
 // TestHeaderBytes: a client cannot have the server keep a header of any length.
 func TestHeaderBytes(t *testing.T) {
 	s := start(t, nil)
-	for _, test := range []struct{ bytes, code int }{{headerBytesMax / 2, 200}, {2 * headerBytesMax, 431}} {
+	for _, test := range []struct{ bytes, code int }{{listener.HeaderBytesMax / 2, 200},
+		{2 * listener.HeaderBytesMax, 431}} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.address()+"/version", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -104,7 +107,7 @@ func TestUnhealthy(t *testing.T) {
 		t.Errorf("livez: %d", code)
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * viewAgeMax)
+	time.Sleep(2 * member.ViewAgeMax)
 	if code, body := httpGet(t, s, "/health"); code != 503 || body != `{"health":"false","reason":"RAFT NO LEADER"}` {
 		t.Errorf("no leader: %d %s", code, body)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -28,7 +29,7 @@ func TestForce(t *testing.T) {
 	var seen []bool
 	f := func(ctx context.Context, c balsa.Change) error {
 		seen = append(seen, c.Force)
-		return s.node.node.ChangeMembers(ctx, c)
+		return s.node.Node.ChangeMembers(ctx, c)
 	}
 	s.node.change.Store(&f)
 	var trailer metadata.MD
@@ -80,19 +81,19 @@ func TestReplace(t *testing.T) {
 			t.Errorf("%q is replaced", wrong)
 		}
 	}
-	r, err := cluster.MemberAdd(with(t, MetadataReplaces, hexID(three.config.ID)), request)
+	r, err := cluster.MemberAdd(with(t, MetadataReplaces, etcdapi.HexID(three.config.ID)), request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Members) != 3 || r.Member.ID == three.config.ID || len(two.store.Members()) != 2 {
-		t.Errorf("%v; %v is known", r, two.store.Members())
+	if len(r.Members) != 3 || r.Member.ID == three.config.ID || len(two.Store.Members()) != 2 {
+		t.Errorf("%v; %v is known", r, two.Store.Members())
 	}
 	var header metadata.MD
 	if _, err := cluster.MemberList(t.Context(), &pb.MemberListRequest{}, grpc.Header(&header)); err != nil {
 		t.Fatal(err)
 	}
 	got := header.Get(MetadataCatchingUp)
-	if len(got) != 1 || got[0] != hexID(r.Member.ID) || len(header.Get(MetadataPending)) != 1 {
+	if len(got) != 1 || got[0] != etcdapi.HexID(r.Member.ID) || len(header.Get(MetadataPending)) != 1 {
 		t.Errorf("%v", header)
 	}
 	c := testConfig(t)

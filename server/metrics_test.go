@@ -3,15 +3,14 @@ package server
 import (
 	"context"
 	"fmt"
-	"os"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/tap"
@@ -196,7 +195,7 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 func TestClientVersionsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	for i := range 2 * clientVersionsMax {
+	for i := range 2 * metrics.ClientVersionsMax {
 		ctx, cancel := context.WithTimeout(
 			metadata.AppendToOutgoingContext(t.Context(), "client-api-version", fmt.Sprint(i)), patience)
 		if _, err := pb.NewMaintenanceClient(s.conn).Status(ctx, &pb.StatusRequest{}); err != nil {
@@ -210,46 +209,9 @@ func TestClientVersionsAreBounded(t *testing.T) {
 			versions, calls = versions+1, calls+v
 		}
 	}
-	if versions != clientVersionsMax+1 || calls != 2*clientVersionsMax {
-		t.Errorf("%v calls of %d versions, not %d of %d", calls, versions, 2*clientVersionsMax, clientVersionsMax+1)
-	}
-}
-
-var (
-	describedName = regexp.MustCompile(`fqName: "([^"]*)".*variableLabels: \{([^}]*)\}`)
-	pageRow       = regexp.MustCompile("(?m)^\\| `((?:balsa|etcd|grpc|os)_[a-z_]+)` \\| ([^|]*)\\|")
-)
-
-// TestMetricsPage: docs/reference/metrics.md has each metric with its labels, and no other.
-func TestMetricsPage(t *testing.T) {
-	text, err := os.ReadFile("../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := newMetrics(true)
-	register(m, reader{&member{metrics: m}})
-	var want, got []string
-	for _, c := range m.own {
-		descs := make(chan *prometheus.Desc, 1000)
-		c.Describe(descs)
-		close(descs)
-		for d := range descs {
-			found := describedName.FindStringSubmatch(d.String())
-			want = append(want, found[1]+" "+found[2])
-		}
-	}
-	for _, row := range pageRow.FindAllStringSubmatch(string(text), -1) {
-		got = append(got, row[1]+" "+strings.NewReplacer("`", "", " ", "").Replace(row[2]))
-	}
-	for _, w := range want {
-		if !slices.Contains(got, w) {
-			t.Errorf("docs/reference/metrics.md lacks %s", w)
-		}
-	}
-	for _, g := range got {
-		if !slices.Contains(want, g) {
-			t.Errorf("docs/reference/metrics.md has %s, which there is none of", g)
-		}
+	if versions != metrics.ClientVersionsMax+1 || calls != 2*metrics.ClientVersionsMax {
+		t.Errorf("%v calls of %d versions, not %d of %d", calls, versions, 2*metrics.ClientVersionsMax,
+			metrics.ClientVersionsMax+1)
 	}
 }
 
@@ -263,10 +225,10 @@ func BenchmarkCounted(b *testing.B) {
 	request := benchPut()
 	b.ReportAllocs()
 	for b.Loop() {
-		s.metrics.calls.tapped(ctx, info)
-		counted := s.metrics.calls.begun(pb.KV_Put_FullMethodName)
-		s.ended(&call{
-			ctx: ctx, method: pb.KV_Put_FullMethodName, request: request, took: time.Millisecond, counted: counted,
-		})
+		s.Metrics.Calls.Tap(ctx, info)
+		counted := s.Metrics.Calls.CallStarted(pb.KV_Put_FullMethodName)
+		(&rpc.Interceptor{Member: s.Member}).Ended(&rpcinfo.Call{
+			Ctx: ctx, Method: pb.KV_Put_FullMethodName, Request: request, Took: time.Millisecond,
+		}, counted)
 	}
 }

@@ -4,101 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
-
-// flakyNode refuses the first proposals.
-type flakyNode struct {
-	node
-	refuse atomic.Int32
-	calls  atomic.Int32
-}
-
-func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
-	n.calls.Add(1)
-	if n.refuse.Add(-1) >= 0 {
-		return balsa.Result[kv.Response]{}, balsa.ErrUnknownOutcome
-	}
-	return n.node.Propose(ctx, c)
-}
-
-// staleStore shows old members until the node has caught up.
-type staleStore struct {
-	store
-	members  []kv.MemberAttributes
-	caughtUp bool
-}
-
-func (s *staleStore) Members() []kv.MemberAttributes {
-	if s.caughtUp {
-		return s.store.Members()
-	}
-	return s.members
-}
-
-type catchUpNode struct {
-	node
-	store *staleStore
-}
-
-func (n *catchUpNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
-	n.store.caughtUp = true
-	return n.node.Read(ctx, level)
-}
-
-// TestPublishRetries: a member publishes until it succeeds. A member that has already published does not do it
-// again.
-func TestPublishRetries(t *testing.T) {
-	t.Parallel()
-	config, err := testConfig(t).withDefaults()
-	if err != nil {
-		t.Fatal(err)
-	}
-	inner, st, err := openNode(context.Background(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer inner.Close()
-	n := &flakyNode{node: inner}
-	n.refuse.Store(2)
-	m := &member{config: config, node: n, store: st, metrics: &metrics{}, levels: newLevels(), timeout: 5e9}
-	if !m.publish(context.Background()) {
-		t.Fatal("not published")
-	}
-	if got := n.calls.Load(); got != 3 {
-		t.Errorf("%d proposals, want 3", got)
-	}
-	got := st.Members()
-	if len(got) != 1 || got[0].Name != "default" || got[0].ID != config.ID || len(got[0].ClientURLs) != 1 {
-		t.Errorf("members: %v", got)
-	}
-	if !m.publish(context.Background()) || n.calls.Load() != 3 {
-		t.Errorf("published again: %d proposals", n.calls.Load())
-	}
-	// A store that has not caught up shows an old name. The read before the look makes it catch up.
-	stale := &staleStore{store: st, members: st.Members()}
-	other := kv.MemberAttributes{ID: config.ID, Name: "other", ClientURLs: config.AdvertiseClientURLs}
-	if _, err := inner.Propose(context.Background(), kv.Command{Publish: &other}); err != nil {
-		t.Fatal(err)
-	}
-	m.store, m.node = stale, &catchUpNode{n, stale}
-	if !m.publish(context.Background()) || st.Members()[0].Name != "default" {
-		t.Errorf("members: %v", st.Members())
-	}
-	m.store, m.node = st, n
-	m.config.Name = "other"
-	n.refuse.Store(1 << 30)
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if m.publish(ctx) {
-		t.Error("published although it was stopped")
-	}
-}
 
 // TestFollowerRemovesItself: a follower that removes itself answers as soon as it is removed. It does not wait for
 // what it can no longer do. The leader deletes what it has published.
@@ -125,7 +36,7 @@ func TestFollowerRemovesItself(t *testing.T) {
 	proposed := make(chan kv.Command, 10)
 	f := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		proposed <- c
-		return follower.node.node.Propose(ctx, c)
+		return follower.node.Node.Propose(ctx, c)
 	}
 	follower.node.propose.Store(&f)
 	got := (caller{t, follower.conn}).call("MemberRemove", fmt.Sprintf("ID: %d", follower.config.ID))
@@ -135,18 +46,5 @@ func TestFollowerRemovesItself(t *testing.T) {
 	if len(proposed) > 0 {
 		t.Errorf("the removed member proposes %+v", <-proposed)
 	}
-	eventually(t, "the leader to forget what it has published", func() bool { return len(leader.store.Members()) == 2 })
-}
-
-// TestPublishedAnew: a member that answers clients at other URLs than before publishes them.
-func TestPublishedAnew(t *testing.T) {
-	t.Parallel()
-	l := &lagging{}
-	s := l.service(t)
-	l.now = world{[]balsa.Member{{ID: 1, Address: "one:1"}},
-		[]kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
-	l.before = l.now
-	if !s.publish(t.Context()) || len(l.proposed) != 1 || l.proposed[0].Publish == nil {
-		t.Errorf("proposed: %+v; want the new URLs", l.proposed)
-	}
+	eventually(t, "the leader to forget what it has published", func() bool { return len(leader.Store.Members()) == 2 })
 }

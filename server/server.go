@@ -10,33 +10,33 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/httpapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 )
 
-// closeGrace is how long Close waits for calls that are under way. A call that waits for a cluster without a
-// majority would hold Close up for the whole request timeout.
+// closeGrace is how long Close waits for calls in flight. Without a quorum they would block Close for the whole request
+// timeout.
 const closeGrace = time.Second
-
-// httpIdleTimeout is how long a connection of HTTP/1 may wait for its next request.
-const httpIdleTimeout = 2 * time.Minute
-
-// headerBytesMax bounds the header of a request over HTTP/1.
-const headerBytesMax = 64 << 10
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
-	*member
-	grpc      *grpc.Server
-	between   *between
-	health    *health.Server
-	gateway   *gateway
-	http      *http.Server // for clients
-	probes    *http.Server // for Config.ListenHTTP
-	sniffers  []*sniffer
-	strangers *strangers
+	config        Config
+	member        *member.Member
+	grpc          *grpc.Server
+	peerTransport *raftnode.PeerTransport
+	health        *health.Server
+	gateway       *gateway.Gateway
+	http          *http.Server // for clients
+	probes        *http.Server // for Config.ListenHTTP
+	muxes         []*listener.Mux
+	rejections    *listener.Rejections
 
 	ready  chan struct{} // closed once the member is published
 	stop   context.CancelFunc
@@ -45,49 +45,49 @@ type Server struct {
 	result error // of Close
 }
 
-// Open starts a member and answers clients at once. Until there is a leader, it answers them with errors. An error
-// of Open says what to change, such as an address that is taken or a folder that cannot be used.
+// Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
+// An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	if err := checkDescriptorLimit(descriptorLimit()); err != nil {
+	if err := listener.CheckDescriptorLimit(listener.DescriptorLimit()); err != nil {
 		return nil, err
 	}
 	if err := config.checkDisk(); err != nil {
 		return nil, err
 	}
-	ds, err := config.openDoors()
+	ds, err := config.openListeners()
 	if err != nil {
 		return nil, err
 	}
 	if len(config.AdvertiseClientURLs) == 0 {
-		for _, d := range ds.clients {
-			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.urls()...)
+		for _, d := range ds.Clients {
+			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.URLs()...)
 		}
 	}
 	if err := config.checkAuditLog(); err != nil {
-		ds.close()
+		ds.Close()
 		return nil, err
 	}
 	n, st, err := openNode(ctx, config)
 	if err != nil {
-		ds.close()
+		ds.Close()
 		return nil, err
 	}
 	if err := config.openAudit(); err != nil {
-		ds.close()
+		ds.Close()
 		return nil, errors.Join(err, n.Close())
 	}
 	s := newServer(config, n, st)
 	if config.InitialCorruptCheck {
-		if err := s.compareAtStart(ctx); err != nil {
-			ds.close()
-			s.node.Close()
-			s.between.close()
-			s.gateway.close()
-			s.config.audit.close()
+		if err := s.member.CompareAtStart(ctx); err != nil {
+			ds.Close()
+			s.member.Node.Close()
+			s.peerTransport.Close()
+			s.gateway.Close()
+			s.config.audit.Close()
 			s.wait.Wait()
 			return nil, err
 		}
@@ -96,141 +96,69 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 }
 
 // newServer starts the services for other members, over a node that runs. It owns the node from here on.
-func newServer(config Config, n node, st store) *Server {
-	if err := removeSnapshot(config.Dir); err != nil {
-		config.Logger.Warn("what is left of a snapshot takes room in the data folder", "error", err)
+func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
+	if err := rpc.RemoveTempSnapshot(config.Dir); err != nil {
+		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
 	n = closedOnce{n, sync.OnceValue(n.Close)}
-	budget := newBudget(config)
 	s := &Server{
-		member: &member{
-			config: config, node: n, store: st,
-			view:      newView(n),
-			metrics:   config.metrics,
-			watches:   watch.NewHub(st),
-			streams:   newStreams(),
-			levels:    newLevels(),
-			quota:     config.quota(),
-			budget:    budget,
-			clients:   newClients(config),
-			conns:     newConnBudget(config),
-			turns:     newTurns(),
-			hashes:    newHashes(),
-			full:      &fullLeases{},
-			drops:     &fewLines{},
-			tokens:    newTokens(config.signer, config.AuthTokenTTL),
-			passwords: newPasswords(config.BcryptCost),
-			requests:  &recentKeys{},
-			slow:      newSlowLog(config),
-			timeout:   5*time.Second + 2*config.ElectionTimeout,
-		},
-		health:    health.NewServer(),
-		strangers: &strangers{logger: config.Logger, all: config.metrics.strangers},
-		ready:     make(chan struct{}),
+		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(),
+		ready:      make(chan struct{}),
+		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
-	s.gateway = newGateway(s.member)
-	s.watchMemory = &watchMemory{budget: budget}
-	s.watches.SetBudget(s.watchMemory)
-	s.levels.capped.Store(hasDowngradeFile(config.Dir, n.Status().Cluster))
-	s.between = newBetween(s.member)
-	s.peers = s.between
-	s.tokens.elsewhere = s.leftElsewhere
-	s.lessor = newLessor(config, n, st, s.start)
-	s.passer = newPasser(config, s.view, s.store, s.peers)
-	register(s.metrics, reader{s.member})
-	s.start(s.between.serve)
+	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
+	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
+	rpc.RegisterPeerServices(s.peerTransport, s.member)
+	s.start(s.peerTransport.Serve)
 	return s
 }
 
-// closedOnce is a node that a member can close when it leaves, and the server again.
-type closedOnce struct {
-	node
-	close func() error
-}
-
-func (n closedOnce) Close() error { return n.close() }
-
-// serve starts the services for clients. It owns the doors from here on.
-func (s *Server) serve(ds doors) *Server {
-	s.grpc = s.newGRPC()
-	clients, probes := newMux(s.routes(ds.clientHTTP)), newMux(s.probeRoutes())
-	s.http, s.probes = newHTTP(s.clientHandler(clients), s.strangers), newHTTP(probes, s.strangers)
-	s.start(func() { s.grpc.Serve(s.gateway.calls) })
-	for _, d := range ds.clients {
-		s.serveClients(s.conns.guard(d, s.clients))
+// serve starts the services for clients. It takes ownership of the listeners.
+func (s *Server) serve(ds listener.Set) *Server {
+	c := s.config
+	s.grpc = rpc.NewServer(s.member, rpc.Options{
+		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
+		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
+	}, s.health, s.start)
+	options := httpapi.Options{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
+	clients, probes := httpapi.Handlers(s.member, s.gateway, options, ds.ClientHTTP)
+	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
+	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
+	for _, d := range ds.Clients {
+		s.serveClients(s.member.Conns.Guard(d, s.member.Clients))
 	}
-	for _, d := range ds.clientHTTP {
-		s.serveHTTP(s.http, s.conns.guard(d, s.clients))
+	for _, d := range ds.ClientHTTP {
+		s.serveHTTP(s.http, s.member.Conns.Guard(d, s.member.Clients))
 	}
-	for _, d := range ds.probes {
-		s.serveHTTP(s.probes, s.conns.guard(d, nil))
+	for _, d := range ds.Probes {
+		s.serveHTTP(s.probes, s.member.Conns.Guard(d, nil))
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
-	s.start(func() {
-		if s.publish(ctx) {
-			s.config.Logger.Info("ready to serve client requests")
-			close(s.ready)
-			s.followPeerURLs(ctx)
-		}
-	})
-	s.start(func() { s.keepRaisingLevel(ctx) })
+	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
-	s.start(func() { s.conns.followDescriptors(ctx) })
-	s.start(func() { s.forgetRemoved(ctx) })
-	s.start(func() { s.followStore(ctx) })
-	s.start(func() { s.lessor.run(ctx) })
-	s.start(func() { s.passer.run(ctx) })
-	s.start(func() { s.watchCertificates(ctx) })
-	s.start(func() { s.followLeader(ctx) })
-	s.start(func() {
-		// A store that is behind the log keeps all its files until it is written to, and a trim writes.
-		select {
-		case <-s.ready:
-			s.trimStore(ctx)
-		case <-ctx.Done():
-		}
-	})
-	s.start(func() { (&quotaKeeper{member: s.member}).run(ctx) })
-	s.start(func() { s.compactOld(ctx) })
-	s.start(func() { s.watchCorruption(ctx) })
-	s.start(func() { s.slow.run(ctx) })
-	s.start(func() { s.budget.run(ctx, s.config.Logger) })
 	return s
 }
 
-func (s *Server) serveClients(d door) {
-	sn := newSniffer(d, s.strangers)
-	s.sniffers = append(s.sniffers, sn)
-	s.start(func() { s.grpc.Serve(sn.grpc) })
-	s.start(func() { s.http.Serve(sn.http) })
+func (s *Server) serveClients(d listener.Listener) {
+	sn := listener.NewMux(d, s.rejections)
+	s.muxes = append(s.muxes, sn)
+	s.start(func() { s.grpc.Serve(sn.GRPC) })
+	s.start(func() { s.http.Serve(sn.HTTP) })
 	s.start(func() {
-		if err := sn.serve(); err != nil {
+		if err := sn.Serve(); err != nil {
 			s.config.Logger.Error("stopped accepting clients; restart this member",
 				"address", d.Addr().String(), "error", err)
 		}
 	})
 	s.config.Logger.Info("serving client traffic", "address", d.Addr().String(), "traffic", "grpc+http",
-		"tls", d.secure != nil)
+		"tls", d.TLS != nil)
 }
 
-func (s *Server) serveHTTP(h *http.Server, d door) {
-	s.start(func() { h.Serve(d.http(s.strangers)) })
+func (s *Server) serveHTTP(h *http.Server, d listener.Listener) {
+	s.start(func() { h.Serve(d.HTTP(s.rejections)) })
 	s.config.Logger.Info("serving client traffic", "address", d.Addr().String(), "traffic", "http",
-		"tls", d.secure != nil)
-}
-
-func newHTTP(h http.Handler, strangers *strangers) *http.Server {
-	protocols := onlyHTTP2()
-	protocols.SetHTTP1(true)
-	return &http.Server{
-		Protocols: protocols, HTTP2: &http.HTTP2Config{
-			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
-			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
-		},
-		Handler: withConn(h), ConnContext: rememberConn, ErrorLog: strangers.httpLog(),
-		ReadHeaderTimeout: sniffTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: headerBytesMax,
-	}
+		"tls", d.TLS != nil)
 }
 
 // start runs f for the server; Close waits for it.
@@ -242,35 +170,36 @@ func (s *Server) start(f func()) {
 	}()
 }
 
-// watchNode tells clients and operators if the member stops by itself.
+// watchNode fails health checks and streams, and logs the error, if the node stops by itself.
 func (s *Server) watchNode(ctx context.Context) {
 	select {
-	case <-s.node.Done():
+	case <-s.member.Node.Done():
 		s.health.Shutdown()
-		s.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
 		s.config.Logger.Error("this member has stopped", "error", s.Err())
 	case <-ctx.Done():
 	}
 }
 
-// Addrs returns the addresses on which clients are answered, in the order of Config.ListenClients.
+// Addrs returns the addresses of the client listeners, in the order of Config.ListenClients.
 func (s *Server) Addrs() []net.Addr {
 	var out []net.Addr
-	for _, sn := range s.sniffers {
-		out = append(out, sn.door.Addr())
+	for _, sn := range s.muxes {
+		out = append(out, sn.Listener.Addr())
 	}
 	return out
 }
 
-// Ready is closed once the cluster has a leader and knows this member's name and client URLs.
+// Ready returns a channel that is closed once the cluster has a leader and has recorded this member's name and client
+// URLs.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Status is this member's view of the cluster.
-func (s *Server) Status() balsa.Status { return s.node.Status() }
+// Status returns this member's view of the cluster.
+func (s *Server) Status() balsa.Status { return s.member.Node.Status() }
 
-// Others returns the client URLs of the other members, as far as this member knows them.
+// Others returns the client URLs of the other members, from this member's local state.
 func (s *Server) Others() (urls []string) {
-	for _, m := range s.store.Members() {
+	for _, m := range s.member.Store.Members() {
 		if m.ID != s.config.ID {
 			urls = append(urls, m.ClientURLs...)
 		}
@@ -279,29 +208,23 @@ func (s *Server) Others() (urls []string) {
 	return urls
 }
 
-// Done is closed when the member has stopped, by Close or by itself; Err says why.
-func (s *Server) Done() <-chan struct{} { return s.node.Done() }
+// Done returns a channel that is closed when the member has stopped, by Close or by itself. Err returns the reason.
+func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
 
-// Err says why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It is nil
-// while it runs.
-func (s *Server) Err() error {
-	err := s.node.Err()
-	if left := s.quota.disk.left.Load(); left != nil && err != nil {
-		return left
-	}
-	return err
-}
+// Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
+// returns nil while the member runs.
+func (s *Server) Err() error { return s.member.StopReason() }
 
-// Close hands the lead over if this member has it, and serves clients until another member leads. Then it refuses
-// new calls, gives those under way a second to end, and stops the member. What was acknowledged is durable, closed
-// or not.
+// Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close
+// rejects new calls, gives calls in flight one second to finish, and stops the member. Acknowledged writes are durable
+// whether or not Close is called.
 func (s *Server) Close() error {
 	s.close.Do(func() {
 		s.health.Shutdown() // first, so that load balancers send no more clients here
-		s.handOver()
-		s.streams.end(rpctypes.ErrGRPCStopped, false)
+		s.transferLeadership()
+		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
 		s.stop()
-		for _, sn := range s.sniffers {
+		for _, sn := range s.muxes {
 			sn.Close()
 		}
 		grace, cancel := context.WithTimeout(context.Background(), closeGrace)
@@ -309,9 +232,9 @@ func (s *Server) Close() error {
 		ended := make(chan struct{})
 		s.start(func() {
 			s.grpc.GracefulStop()
-			// Calls over HTTP end with those over gRPC. This lets their answers out.
+			// HTTP calls end with their gRPC calls. This flushes their responses.
 			if s.http.Shutdown(grace) == nil {
-				s.gateway.websockets.Wait()
+				s.gateway.Websockets.Wait()
 			}
 			close(ended)
 		})
@@ -320,15 +243,15 @@ func (s *Server) Close() error {
 		case <-grace.Done():
 		}
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
-		err := s.node.Close()
-		s.conns.closeAll()
+		err := s.member.Node.Close()
+		s.member.Conns.CloseAll()
 		s.grpc.Stop()
-		s.between.close()
-		s.gateway.close()
+		s.peerTransport.Close()
+		s.gateway.Close()
 		s.http.Close()
 		s.probes.Close()
 		s.wait.Wait()
-		s.config.audit.close()
+		s.config.audit.Close()
 		if err != nil && !errors.Is(err, balsa.ErrClosed) {
 			s.result = err
 		}
@@ -336,15 +259,20 @@ func (s *Server) Close() error {
 	return s.result
 }
 
-// handOver lets another member lead before this one stops answering. Otherwise every call to any member would wait
-// for a leader that nobody can reach. Raft chooses the successor, and tries another if the first fails.
-func (s *Server) handOver() {
-	if st := s.node.Status(); s.node.Err() != nil || st.Leader != st.ID {
+// transferLeadership runs before this member stops serving. Otherwise calls to all members would wait for an
+// unreachable leader. Raft chooses the successor, and tries another if the first fails.
+func (s *Server) transferLeadership() {
+	if st := s.member.Node.Status(); s.member.Node.Err() != nil || st.Leader != st.ID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
 	defer cancel()
-	if err := s.node.Transfer(ctx, 0); err != nil {
+	if err := s.member.Node.Transfer(ctx, 0); err != nil {
 		s.config.Logger.Info("failed to transfer leadership", "error", err)
 	}
+}
+
+// Calls returns the handler of the JSON gateway (/v3/), for a web UI that the application serves on another port.
+func (s *Server) Calls() http.Handler {
+	return listener.TimeBodies(s.gateway.Handler, listener.BodyTimeout)
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,9 +15,25 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 )
+
+// TestUnimplemented: a call of a method that no service has is answered with an error that names the method and
+// Balsa.
+func TestUnimplemented(t *testing.T) {
+	err := dial(t, start(t, nil).address()).Invoke(t.Context(), "/etcdserverpb.Future/Call", &emptypb.Empty{},
+		&emptypb.Empty{})
+	if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), "balsa: etcdserverpb.Future/Call") {
+		t.Error(err)
+	}
+}
 
 // patience is how long a test waits for something that takes milliseconds on a machine with time for it.
 const patience = 30 * time.Second
@@ -46,7 +63,7 @@ func (l testLog) Write(b []byte) (int, error) {
 
 // faultyNode is a node whose calls a test can replace.
 type faultyNode struct {
-	node
+	raftnode.Node
 	propose atomic.Pointer[func(context.Context, kv.Command) (balsa.Result[kv.Response], error)]
 	read    atomic.Pointer[func(context.Context) error]
 	change  atomic.Pointer[func(context.Context, balsa.Change) error]
@@ -60,12 +77,12 @@ func (n *faultyNode) Behind() error {
 	if why := n.behind.Load(); why != nil {
 		return *why
 	}
-	return n.node.Behind()
+	return n.Node.Behind()
 }
 
 // A test may call Close before the server does.
 func (n *faultyNode) Close() (err error) {
-	n.close.Do(func() { err = n.node.Close() })
+	n.close.Do(func() { err = n.Node.Close() })
 	return err
 }
 
@@ -73,7 +90,7 @@ func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv
 	if f := n.propose.Load(); f != nil {
 		return (*f)(ctx, c)
 	}
-	return n.node.Propose(ctx, c)
+	return n.Node.Propose(ctx, c)
 }
 
 func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, error) {
@@ -82,7 +99,7 @@ func (n *faultyNode) Read(ctx context.Context, level balsa.Level) (balsa.Index, 
 			return 0, err
 		}
 	}
-	return n.node.Read(ctx, level)
+	return n.Node.Read(ctx, level)
 }
 
 func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
@@ -91,18 +108,18 @@ func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
 			return err
 		}
 	}
-	return n.node.ChangeMembers(ctx, c)
+	return n.Node.ChangeMembers(ctx, c)
 }
 
 func (n *faultyNode) Transfer(ctx context.Context, to balsa.NodeID) error {
 	if f := n.lead.Load(); f != nil {
 		return (*f)(to)
 	}
-	return n.node.Transfer(ctx, to)
+	return n.Node.Transfer(ctx, to)
 }
 
 func (n *faultyNode) Status() balsa.Status {
-	s := n.node.Status()
+	s := n.Node.Status()
 	if f := n.status.Load(); f != nil {
 		return (*f)(s)
 	}
@@ -135,6 +152,7 @@ func (n *faultyNode) loseLeader() {
 // testServer is a member of a cluster of one, and a connection to it.
 type testServer struct {
 	*Server
+	*member.Member
 	node *faultyNode
 	conn *grpc.ClientConn
 }
@@ -161,7 +179,7 @@ func start(t testing.TB, change func(*Config)) *testServer {
 // open starts a member and does not wait.
 func open(t testing.TB, config Config) *testServer {
 	t.Helper()
-	return openOver(t, config, func(st store) store { return st })
+	return openOver(t, config, func(st raftnode.Store) raftnode.Store { return st })
 }
 
 // KeepOnDisk, if it is not nil, has each member keep its keys on disk. No file of this package may import Pebble, so
@@ -172,7 +190,7 @@ var KeepOnDisk func(*Config)
 func StartedIn(t testing.TB) string { return start(t, nil).config.Dir }
 
 // openOver is open with another store between the member and its own.
-func openOver(t testing.TB, config Config, over func(store) store) *testServer {
+func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
 	t.Helper()
 	if KeepOnDisk != nil && config.OpenStore == nil {
 		KeepOnDisk(&config)
@@ -181,7 +199,7 @@ func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clients, err := listen(config.ListenClients, config.ClientTLS)
+	clients, err := listener.Listen(config.ListenClients, config.ClientTLS)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -189,8 +207,9 @@ func openOver(t testing.TB, config Config, over func(store) store) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &faultyNode{node: inner}
-	s := &testServer{Server: newServer(config, n, over(st)).serve(doors{clients: clients}), node: n}
+	n := &faultyNode{Node: inner}
+	inside := newServer(config, n, over(st)).serve(listener.Set{Clients: clients})
+	s := &testServer{Server: inside, Member: inside.member, node: n}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Errorf("Close: %v", err)
@@ -229,7 +248,7 @@ func TestRestart(t *testing.T) {
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if got := second.store.Members(); len(got) != 1 || got[0].Name != "default" {
+	if got := second.Store.Members(); len(got) != 1 || got[0].Name != "default" {
 		t.Errorf("members: %v", got)
 	}
 }

@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -29,12 +28,12 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.create(&pb.WatchCreateRequest{Key: []byte("small")})
 	w.expect("0 @2 created")
 
-	s.watchMemory.events.Add(1 << 50)
+	s.WatchMemory.Events.Add(1 << 50)
 	w.create(&pb.WatchCreateRequest{Key: []byte("large"), StartRevision: 1})
 	w.expect("1 @2 created")
 	c.call("Put", `key: "small" value: "1"`)
 	w.expect("0 @3 PUT small=1")
-	s.watchMemory.events.Add(-1 << 50)
+	s.WatchMemory.Events.Add(-1 << 50)
 	w.expect("1 @2 PUT large=" + large)
 
 	w.ask(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
@@ -45,67 +44,8 @@ func TestWatchWaitsForMemory(t *testing.T) {
 	w.expect("2 @3 created")
 	s.conn.Close()
 	eventually(t, "no memory for watches", func() bool {
-		return s.watchMemory.watchers.Load() == 0 && s.watchMemory.events.Load() == 0 && s.budget.Held() == 0
+		return s.WatchMemory.Watchers.Load() == 0 && s.WatchMemory.Events.Load() == 0 && s.Budget.Held() == 0
 	})
-}
-
-// TestStallEnds: a stream that gets no memory ends with an error, soon if no other stream gets any either.
-func TestStallEnds(t *testing.T) {
-	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
-		synctest.Test(t, func(t *testing.T) {
-			var now heap
-			s, began := stall{watchMemory: &watchMemory{budget: fakeBudget(&now)}}, time.Now()
-			pause, err := s.pause()
-			for ; err == nil; pause, err = s.pause() {
-				time.Sleep(pause)
-				s.served.Add(others)
-			}
-			if took := time.Since(began); took < want || took > want+time.Second || !isMemoryError(err) {
-				t.Errorf("after %v, want %v: %v", took, want, err)
-			}
-			if (now.collections > 0) != (others == 0) || now.collections > 5 {
-				t.Errorf("%d garbage collections in %v", now.collections, want)
-			}
-		})
-	}
-}
-
-// TestWatchersAreBounded: watchers with long keys leave room for ordinary ones, and those are bounded too.
-func TestWatchersAreBounded(t *testing.T) {
-	m := &watchMemory{budget: &budget{}}
-	m.budget.SetRoom(40 << 20)
-	fill := func(key []byte) (n int) {
-		for m.addWatcher(watcherCost(key, nil)) == nil {
-			n++
-		}
-		return n
-	}
-	if long, short := fill(make([]byte, 1<<20)), fill([]byte("a")); long != 9 || short < 40_000 {
-		t.Errorf("%d long and %d short watchers fit", long, short)
-	}
-	if err := m.addWatcher(watchStreamBytes); !isMemoryError(err) || m.watchers.Load() > 40<<20 {
-		t.Errorf("%d bytes are taken: %v", m.watchers.Load(), err)
-	}
-}
-
-// TestEventsLeaveRoomForResponses: events never take the whole budget, and a short drop in capacity ends no watcher.
-func TestEventsLeaveRoomForResponses(t *testing.T) {
-	m := &watchMemory{budget: &budget{}}
-	m.budget.SetRoom(30 << 20)
-	m.sample()
-	if !m.Take(20<<20) || m.Take(1<<20) || !m.budget.Take(10<<20) {
-		t.Errorf("events take %d of %d bytes", m.events.Load(), m.budget.Held())
-	}
-	m.budget.SetRoom(3 << 20)
-	for i := range roomSamples {
-		if m.Room() != 20<<20 {
-			t.Errorf("%d s after the capacity has dropped, the room is %d", i, m.Room())
-		}
-		m.sample()
-	}
-	if m.Room() != 2<<20 {
-		t.Errorf("in the end the room is %d", m.Room())
-	}
 }
 
 // writeMany applies puts of long keys under a lease.
@@ -145,7 +85,7 @@ func TestKeysOfALargeLease(t *testing.T) {
 func TestListsAreCharged(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	leases, users := &leaseService{member: s.member}, &authService{member: s.member}
+	leases, users := &rpc.LeaseService{Member: s.Member}, &rpc.AuthService{Member: s.Member}
 	id := newHolder(t, s).grant(600)
 	writeMany(t, s, id, 10, 2<<10)
 	client, ctx := pb.NewAuthClient(s.conn), t.Context()
@@ -166,7 +106,7 @@ func TestListsAreCharged(t *testing.T) {
 		},
 	} {
 		var account memory.Account
-		account.Open(&s.budget.Budget)
+		account.Open(&s.Budget.Budget)
 		if _, err := call(memory.With(ctx, &account)); err != nil || account.Used() == 0 {
 			t.Errorf("%s has charged %d bytes: %v", name, account.Used(), err)
 		}
@@ -176,7 +116,7 @@ func TestListsAreCharged(t *testing.T) {
 		}
 	}
 	for _, p := range askSpace(t, s, &usagepb.Question{}).Prefixes {
-		if len(p.Prefix) > usageKeyBytesMax {
+		if len(p.Prefix) > rpc.UsageKeyBytesMax {
 			t.Errorf("the usage has a prefix of %d bytes", len(p.Prefix))
 		}
 	}

@@ -102,7 +102,7 @@ func (p *peer) recheck() {
 	for _, in := range inbounds {
 		if _, err := p.t.admit(p.id, in.incarnation); err != nil {
 			in.close()
-			p.t.log.warn("closed connection from a peer that is no longer admitted",
+			p.t.log.Warn("closed connection from a peer that is no longer admitted",
 				"member-id", p.id.Hex(), "cause", err)
 		}
 	}

@@ -89,7 +89,7 @@ func (p *peer) recheckConversations() {
 	for _, c := range all {
 		if _, err := p.t.admit(p.id, c.incarnation); err != nil {
 			c.Close()
-			p.t.log.warn("closed peer stream from a peer that is no longer admitted",
+			p.t.log.Warn("closed peer stream from a peer that is no longer admitted",
 				"member-id", p.id.Hex(), "cause", err)
 		}
 	}

@@ -44,7 +44,7 @@ func (t *Transport) sender(h wire.Hello) (*peer, error) {
 			"member-id", h.From.Hex(), "address", h.Address)
 	}
 	if crowded {
-		t.log.warn("too many connections from members that are not in the configuration; closed the longest idle",
+		t.log.Warn("too many connections from members that are not in the configuration; closed the longest idle",
 			"limit", guestsMax)
 	}
 	return p, nil

@@ -23,23 +23,26 @@ type room struct {
 
 var rooms = []room{
 	{"raft", "raft", true}, {"host", "host", true}, {"wal", "wal", true}, {"snapshot", "snapshot", true},
-	{"transport", "transport", false}, {"balsa", ".", false}, {"kv", "kv", false}, {"disk", "kv/disk", false},
+	{"transport", "transport", false}, {"ratelog", "internal/ratelog", false}, {"balsa", ".", false},
+	{"kv", "kv", false}, {"disk", "kv/disk", false},
 	{"auth", "auth", false}, {"watch", "watch", false},
 	{"lease", "lease", false}, {"requests", "internal/requests", false},
 	{"backup", "backup", false}, {"audit", "server/audit", false}, {"server", "server", false},
 }
 
 func (m *mutant) room() room {
+	dir := path.Dir(m.file)
 	has := func(r room) bool {
-		return r.dir == path.Dir(m.file) || slices.Contains(alsoIn[r.dir], path.Dir(m.file))
+		return r.dir == dir || slices.Contains(alsoIn[r.dir], dir) || slices.Contains(alsoIn[r.dir], path.Dir(dir)+"/...")
 	}
 	return rooms[slices.IndexFunc(rooms, has)]
 }
 
 // alsoIn lists further packages whose mutants and tests count as those of a room, by its dir.
 var alsoIn = map[string][]string{
-	".":    {"internal/arena", "internal/codec", "test/api"},
-	"host": {"host/internal/datadir", "host/internal/queue", "host/internal/session"},
+	".":      {"internal/arena", "internal/codec", "test/api"},
+	"host":   {"host/internal/..."},
+	"server": {"server/internal/..."},
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.

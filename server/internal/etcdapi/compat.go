@@ -1,0 +1,25 @@
+// Package etcdapi defines what etcd's clients see: error values, versions, member and cluster IDs, peer URLs, metadata
+// keys, and the conversion of store responses to etcd's messages.
+package etcdapi
+
+// EtcdVersion is the etcd version whose API is served. It has only numbers, because clients parse it.
+const EtcdVersion = "3.7.3"
+
+// ClusterVersion is EtcdVersion without its patch level, as etcd reports the versions of the cluster and the
+// storage.
+const ClusterVersion = "3.7.0"
+
+// GRPCOverheadBytes is by how much a message may exceed MaxRequestBytes and still get etcd's error instead of gRPC's.
+const GRPCOverheadBytes = 512 << 10
+
+const (
+	// DowngradeVersion is what etcd's tools call 0.1.0: the version of etcd before EtcdVersion.
+	DowngradeVersion = "3.6"
+	// ShortClusterVersion is the cluster version in Downgrade responses.
+	ShortClusterVersion = "3.7"
+)
+
+// Brings names, in the plural, the features that a feature level enables. It is empty for an unknown level.
+func Brings(level int) string {
+	return map[int]string{2: "leases and alarms", 3: "users and roles"}[level]
+}

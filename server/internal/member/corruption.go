@@ -1,0 +1,272 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/status"
+)
+
+// Members that have applied the same log have the same keys. Two checks compare the keys by a hash: the leader's,
+// which runs at intervals if the configuration says so, and that of a member that starts, before it serves
+// clients. A member that cannot be compared is unknown. It counts neither as equal nor as different.
+
+const (
+	// compareTimeout is how long a comparison waits for other members, beside the time for their hashes.
+	compareTimeout = time.Minute
+	// StartCompareTimeout is the same for a member that starts.
+	StartCompareTimeout = 10 * time.Second
+	// slowerHash is how many times as long as this member's hash that of another may take. Each reads all of its keys
+	// for it, so with a fixed time large stores would never be compared.
+	slowerHash = 3
+	// comparisonsMax is how often the members are compared at most, if one compacts in between each time.
+	comparisonsMax = 3
+)
+
+// memberHash is a member's response, or why there is none.
+type memberHash struct {
+	member balsa.NodeID
+	kv.HashKVResponse
+	err     error
+	reached bool // the member responded, possibly with an error
+}
+
+// comparison is the result of comparing the members.
+type comparison struct {
+	revision  int64
+	Same      []balsa.NodeID // the majority of all members, or all that could be compared
+	differing []balsa.NodeID // those that differ from same; without a majority all that could be compared
+	unknown   []memberHash   // with the reason in err
+}
+
+// judge compares hashes with the first, which is this member's. A hash at another revision or after another compaction
+// is not comparable.
+func judge(all []memberHash) comparison {
+	own := all[0]
+	c := comparison{revision: own.HashRevision}
+	groups := map[uint32][]balsa.NodeID{}
+	for _, m := range all {
+		switch {
+		case m.err == nil && m.HashRevision != own.HashRevision:
+			m.err = fmt.Errorf("it responded for revision %d", m.HashRevision)
+		case m.err == nil && m.CompactRevision != own.CompactRevision:
+			m.err = fmt.Errorf("its last compaction is at revision %d, and not %d",
+				m.CompactRevision, own.CompactRevision)
+		}
+		if m.err != nil {
+			c.unknown = append(c.unknown, m)
+			continue
+		}
+		groups[m.Hash] = append(groups[m.Hash], m.member)
+	}
+	for _, members := range groups {
+		if len(groups) == 1 || len(members) > len(all)/2 {
+			c.Same = members
+		} else {
+			c.differing = append(c.differing, members...)
+		}
+	}
+	slices.Sort(c.differing)
+	return c
+}
+
+// split reports whether members differ and no majority agrees.
+func (c comparison) split() bool { return len(c.differing) > 0 && len(c.Same) == 0 }
+
+// Compare compares all members at a revision that this member has; 0 means the latest. All hash at the same time,
+// because a compaction may pass the revision during a long hash. It waits for the others for patience plus the time
+// that their hashes take.
+func (s *Member) Compare(ctx context.Context, revision int64, patience time.Duration) (comparison, error) {
+	if revision == 0 {
+		revision, _ = s.Store.Revision()
+	}
+	st := s.Node.Status()
+	all := []memberHash{{member: st.ID}}
+	for _, m := range st.Members {
+		if m.ID != st.ID {
+			all = append(all, memberHash{member: m.ID})
+		}
+	}
+	asking, cancel := context.WithCancel(ctx)
+	var asked sync.WaitGroup
+	defer asked.Wait()
+	defer cancel()
+	for i := range all[1:] {
+		asked.Go(func() { all[i+1].ask(asking, s.Peers, revision) })
+	}
+	began := time.Now()
+	own, err := s.LocalHashKV(ctx, revision)
+	if err != nil {
+		return comparison{}, err
+	}
+	all[0].HashKVResponse = own
+	late := time.AfterFunc(patience+(slowerHash-1)*time.Since(began), cancel)
+	defer late.Stop()
+	asked.Wait()
+	return judge(all), nil
+}
+
+func (m *memberHash) ask(ctx context.Context, p raftnode.Peers, revision int64) {
+	conn, err := p.Conn(m.member)
+	if err != nil {
+		m.err = err
+		return
+	}
+	got, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+	if c, ok := conn.(*raftnode.PeerConn); ok && err != nil {
+		err = c.Explain(err)
+	}
+	_, isStatus := status.FromError(err)
+	m.err, m.reached = err, isStatus
+	m.HashKVResponse = kv.HashKVResponse{
+		Hash: got.GetHash(), HashRevision: got.GetHashRevision(), CompactRevision: got.GetCompactRevision(),
+	}
+}
+
+// watchCorruption runs the periodic corruption checks while this member is the leader.
+func (s *Member) watchCorruption(ctx context.Context) {
+	latest, stopLatest := every(s.Config.CorruptCheckInterval)
+	defer stopLatest()
+	compactions, stopCompactions := every(s.Config.CompactHashCheckInterval)
+	defer stopCompactions()
+	var compared int64 // the last compaction at which all members were compared
+	for {
+		select {
+		case <-latest:
+			if s.isLeader() {
+				s.CheckMembers(ctx, 0)
+			}
+		case <-compactions:
+			if _, compacted := s.Store.Revision(); compacted > compared && s.isLeader() &&
+				s.CheckMembers(ctx, compacted) {
+				compared = compacted
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// every returns a clock that ticks at the interval. With interval 0 it never ticks.
+func every(interval time.Duration) (<-chan time.Time, func()) {
+	if interval <= 0 {
+		return nil, func() {}
+	}
+	ticker := time.NewTicker(interval)
+	return ticker.C, ticker.Stop
+}
+
+// CheckMembers compares the members, and raises an alarm for those that differ from the majority. It reports
+// whether all members could be compared.
+func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
+	end := time.Now().Add(compareTimeout)
+	var c comparison
+	for range comparisonsMax {
+		var err error
+		if c, err = s.Compare(ctx, revision, time.Until(end)); err != nil {
+			s.Config.Logger.Warn("corruption check failed to run", "error", err)
+			return false
+		}
+		if len(c.unknown) == 0 || len(c.differing) > 0 || time.Now().After(end) {
+			break
+		}
+	}
+	s.report(ctx, c)
+	return len(c.unknown) == 0
+}
+
+// report logs the result of a comparison, and raises the CORRUPT alarm if members differ.
+func (s *Member) report(ctx context.Context, c comparison) {
+	log := s.Config.Logger
+	for _, m := range c.unknown {
+		log.Warn("corruption check skipped a member",
+			"member", s.memberText(m.member), "revision", c.revision, "reason", m.err)
+	}
+	corrupt := c.differing
+	switch {
+	case c.split():
+		log.Error("DATA CORRUPTION: members have different data and no majority agrees: stop all writers, save every "+
+			"member's data directory, compare them, and continue with the correct one (\"Data corruption (CORRUPT "+
+			"alarm)\" in docs/operate/troubleshooting.md)",
+			"members", s.memberTexts(c.differing), "revision", c.revision)
+		corrupt = []balsa.NodeID{0} // etcd's way to say that no member is known to be right
+	case len(c.differing) > 0:
+		log.Error("DATA CORRUPTION: a member's data differs from the majority: replace it with \"balsa members "+
+			"replace\", and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
+			"docs/operate/troubleshooting.md)",
+			"corrupt", s.memberTexts(c.differing), "right", s.memberTexts(c.Same), "revision", c.revision)
+	default:
+		log.Debug("corruption check passed", "members", len(c.Same), "revision", c.revision)
+	}
+	for _, id := range corrupt {
+		alarm := kv.Alarm{Type: kv.AlarmCorrupt, Member: uint64(id)}
+		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: alarm}); err != nil {
+			log.Error("failed to raise CORRUPT alarm", "error", err)
+		}
+	}
+}
+
+// memberText names a member for log messages.
+func (s *Member) memberText(id balsa.NodeID) string { return s.named("member " + id.Hex()) }
+
+func (s *Member) memberTexts(ids []balsa.NodeID) string {
+	var all []string
+	for _, id := range ids {
+		all = append(all, s.memberText(id))
+	}
+	return strings.Join(all, ", ")
+}
+
+// ErrCorrupt reports that the initial corruption check failed.
+var ErrCorrupt = errors.New("server: this member's data differs from that of other members")
+
+// CompareAtStart fails if this member's data differs from the majority's. It succeeds if no other member is reachable.
+// Otherwise the first member to start after a full outage would never serve.
+func (s *Member) CompareAtStart(ctx context.Context) error {
+	end := time.Now().Add(StartCompareTimeout)
+	trying, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	log := s.Config.Logger
+	for pause := publishPauseMin; ; pause = min(2*pause, publishPauseMax) {
+		c, err := s.Compare(ctx, 0, time.Until(end))
+		self := balsa.NodeID(s.Config.ID)
+		switch {
+		case err == nil && slices.Contains(c.differing, self):
+			differing := slices.DeleteFunc(c.differing, func(id balsa.NodeID) bool { return id == self })
+			others := cmp.Or(s.memberTexts(c.Same), s.memberTexts(differing))
+			return fmt.Errorf("%w (%s, at revision %d), so it does not serve clients: its disk or memory may be "+
+				"faulty. If the others are correct, stop it and use \"balsa members replace\" to replace it with a "+
+				"member that has an empty data directory", ErrCorrupt, others, c.revision)
+		case err == nil && len(c.Same) > 1 && s.Node.Behind() == nil:
+			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
+			return nil
+		case err == nil && !c.anyAnswer():
+			log.Info("initial corruption check skipped: no other member is reachable")
+			return nil
+		}
+		// This member lags, or another one has compacted meanwhile: try again.
+		_, _ = s.Node.Read(trying, balsa.Monotonic)
+		select {
+		case <-time.After(pause):
+		case <-trying.Done():
+			log.Warn("initial corruption check timed out without a result", "unknown", len(c.unknown))
+			return nil
+		}
+	}
+}
+
+// anyAnswer reports whether another member responded.
+func (c comparison) anyAnswer() bool {
+	reached := func(m memberHash) bool { return m.reached }
+	return len(c.Same)+len(c.differing) > 1 || slices.ContainsFunc(c.unknown, reached)
+}

@@ -1,0 +1,327 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Each member enforces a limit for its store and one for its disk (see package resources). It rejects a write that does
+// not fit before proposing it, and raises the NOSPACE alarm. Then every member rejects writes that grow the store;
+// otherwise members with more space would still fill this one. While a 0.1.0 member prevents alarms, each member
+// enforces only its own limit.
+//
+// The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
+
+// quota is this member's storage limit. A quotaMonitor raises and disarms the alarm.
+type quota struct {
+	Limit      int64           // in bytes, never 0
+	unlimited  bool            // no write is rejected
+	Disk       *resources.Disk // its free space is a limit too
+	rejections chan chan struct{}
+}
+
+const (
+	// quotaEvery is how often the store is compared with its limit.
+	quotaEvery = 200 * time.Millisecond
+	// The alarm is disarmed once the store has been at most recoveredPercent full for recoveredFor. Without this
+	// hysteresis it would flap with each write.
+	recoveredPercent = 90
+	recoveredFor     = 5 * time.Second
+	// silentFor is how long a member must be unreachable before the leader disarms its alarm. A restart takes less.
+	silentFor = time.Minute
+	// raiseAgainAfter is the pause after a failed attempt to raise the alarm. Rejected writers wait for each attempt.
+	raiseAgainAfter = 10 * time.Second
+)
+
+// quotaWarnings are the percentages of the limit at which operators are warned. A warning is repeated only after
+// the store has fallen warnAgainBelow percent below it.
+var quotaWarnings = []int64{90, 80}
+
+const warnAgainBelow = 5
+
+// newQuota makes the limit from Config.QuotaBackendBytes and the memory that this process may use.
+func newQuota(configured, memory int64) *quota {
+	q := &quota{Limit: configured, Disk: &resources.Disk{}, rejections: make(chan chan struct{})}
+	switch {
+	case configured < 0:
+		q.Limit, q.unlimited = memory, true
+	case configured == 0:
+		q.Limit = memory / 3 * 2 // the rest is for work on the store, and for garbage
+	}
+	return q
+}
+
+// quota is the limit of the store that the configuration describes, and of its disk.
+func (c Config) quota() *quota {
+	q := newQuota(c.QuotaBackendBytes, c.MemoryBytes)
+	if c.OnDisk {
+		q = diskQuota(c.QuotaBackendBytes, c.Disk)
+	}
+	q.Disk = c.Disk
+	return q
+}
+
+// diskQuota is newQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
+// diskMonitor watches.
+func diskQuota(configured int64, d *resources.Disk) *quota {
+	if configured > 0 {
+		return newQuota(configured, 0)
+	}
+	q := newQuota(-1, math.MaxInt64)
+	if space, err := d.Measure(d.Dir); err == nil {
+		q.Limit = space.Total
+	}
+	return q
+}
+
+func (q *quota) fits(size int64) bool { return q.unlimited || size <= q.Limit }
+
+func (q *quota) hasRecovered(size int64) bool {
+	return q.unlimited || size <= q.Limit/100*recoveredPercent
+}
+
+// checkQuota returns the client's error for a command that an alarm forbids or that does not fit, and so keeps it out
+// of the log. If an alarm is raised afterwards, the store rejects the command.
+func (s *Member) checkQuota(ctx context.Context, command kv.Command) error {
+	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
+	growth := command.Growth() + kept
+	fits := func() bool {
+		if growth == 0 {
+			return true
+		}
+		room := s.Quota.Disk.Status()
+		room.Needs += kept // the disk's reserve is for writes of the size of a request
+		return s.Quota.fits(s.Store.Size()+growth) && !room.IsInsufficient()
+	}
+	if s.Store.Refuses(command) == nil && fits() {
+		return nil
+	}
+	// The local state may be stale: the alarm may have been disarmed, or keys deleted.
+	waiting, cancel := s.Deadline(ctx)
+	defer cancel()
+	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
+		return etcdapi.ReadError(ctx, err)
+	}
+	if err := s.Store.Refuses(command); err != nil {
+		return etcdapi.StoreError(err)
+	}
+	if fits() {
+		return nil
+	}
+	s.Quota.awaitAlarm(waiting)
+	return rpctypes.ErrGRPCNoSpace
+}
+
+// keptBytes is the size of the values that puts with ignore_value write again. A small request can keep gigabytes.
+func (s *Member) keptBytes(ctx context.Context, op kv.Op) int64 {
+	if op.Put != nil && op.Put.IgnoreValue {
+		_, encoded := s.Store.Measure(ctx, kv.Op{Range: &kv.RangeRequest{Key: op.Put.Key}}, math.MaxInt64)
+		return encoded
+	}
+	if op.Txn == nil {
+		return 0
+	}
+	var branches [2]int64
+	for i, ops := range [...][]kv.Op{op.Txn.Success, op.Txn.Failure} {
+		for _, op := range ops {
+			branches[i] += s.keptBytes(ctx, op)
+		}
+	}
+	return max(branches[0], branches[1])
+}
+
+// awaitAlarm waits until the alarm is raised or cannot be raised, so that a rejected client finds it when it looks for
+// the reason.
+func (q *quota) awaitAlarm(ctx context.Context) {
+	tried := make(chan struct{})
+	select {
+	case q.rejections <- tried:
+	case <-ctx.Done():
+		return
+	}
+	select {
+	case <-tried:
+	case <-ctx.Done():
+	}
+}
+
+// quotaMonitor raises and disarms this member's NOSPACE alarm. On the leader it also disarms the alarms of members that
+// cannot. It belongs to the goroutine of run.
+type quotaMonitor struct {
+	*Member
+	warned         int64 // the highest of quotaWarnings that was logged
+	recoveredSince time.Time
+	raiseAfter     time.Time
+	silent         map[uint64]time.Time // members with an alarm, and since when the leader has not heard of them
+	disk           diskMonitor
+}
+
+func (k *quotaMonitor) run(ctx context.Context) {
+	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
+	tick := time.NewTicker(quotaEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case tried := <-k.Quota.rejections:
+			k.raise(ctx)
+			close(tried)
+			k.releaseWaiting()
+		case <-tick.C:
+			k.warn()
+			k.checkDisk()
+			k.checkOwnAlarm(ctx)
+			k.disarmOthers(ctx)
+			k.transferLeadership(ctx)
+			if k.stopIfDiskFull(ctx) {
+				k.releaseForever(ctx)
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// releaseWaiting releases the writers that were rejected meanwhile.
+func (k *quotaMonitor) releaseWaiting() {
+	for {
+		select {
+		case tried := <-k.Quota.rejections:
+			close(tried)
+		default:
+			return
+		}
+	}
+}
+
+// warn logs a warning when the store nears its limit.
+func (k *quotaMonitor) warn() {
+	if k.Quota.unlimited && k.Config.OnDisk {
+		return // see checkDisk
+	}
+	size := k.Store.Size()
+	percent, reached := int64(float64(size)/float64(k.Quota.Limit)*100), int64(0)
+	if i := slices.IndexFunc(quotaWarnings, func(mark int64) bool { return percent >= mark }); i >= 0 {
+		reached = quotaWarnings[i]
+	}
+	switch {
+	case reached > k.warned:
+		of, then := "its quota", "When it is full, the cluster rejects writes that add data."
+		if k.Quota.unlimited {
+			of = "the memory that this process may use"
+			then = "No quota stops writes before the process runs out of memory."
+		}
+		text := fmt.Sprintf("the store uses %d %% of %s. %s Delete keys and compact, or raise the limit",
+			percent, of, then)
+		k.Config.Logger.Warn(text, "size-bytes", size, "quota-bytes", k.Quota.Limit)
+	case percent >= k.warned-warnAgainBelow:
+		return
+	}
+	k.warned = reached
+}
+
+// own is the alarm that this member's quota raises.
+func (k *quotaMonitor) own() kv.AlarmRequest {
+	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.Config.ID}, Quota: true}
+}
+
+// checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, and
+// disarms it when space is available. A learner never raises it, because the cluster does not depend on a learner.
+func (k *quotaMonitor) checkOwnAlarm(ctx context.Context) {
+	fits := func() bool {
+		return k.View.Learner() || k.Quota.fits(k.Store.Size()) && !k.Quota.Disk.Refresh().IsInsufficient()
+	}
+	hasRoom := func() bool {
+		return k.View.Learner() || k.Quota.hasRecovered(k.Store.Size()) && k.Quota.Disk.Refresh().IsAmple()
+	}
+	raised := slices.Contains(k.Store.QuotaAlarms(), k.Config.ID)
+	switch {
+	case !raised:
+		k.recoveredSince = time.Time{}
+		if !fits() && k.catchUp(ctx) && !fits() {
+			k.raise(ctx)
+		}
+	case !hasRoom():
+		k.recoveredSince = time.Time{}
+	case k.recoveredSince.IsZero():
+		k.recoveredSince = time.Now()
+	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasRoom():
+		k.disarm(ctx, k.Config.ID, "space is available again")
+	}
+}
+
+// catchUp does a linearizable read. Before that, the local store may be larger or smaller than the cluster's.
+func (k *quotaMonitor) catchUp(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, k.Timeout)
+	defer cancel()
+	_, err := k.Node.Read(ctx, balsa.Linearizable)
+	return err == nil
+}
+
+func (k *quotaMonitor) raise(ctx context.Context) {
+	alarm := k.own()
+	if k.Store.AlarmIs(alarm) || time.Now().Before(k.raiseAfter) {
+		return
+	}
+	what := "the store is full: the cluster rejects writes that add data. Delete keys and compact, or raise " +
+		"--quota-backend-bytes"
+	alone := "the store of this member is full: this member rejects writes that add data, but failed to raise the " +
+		"NOSPACE alarm"
+	details := []any{"size-bytes", k.Store.Size(), "quota-bytes", k.Quota.Limit}
+	if r := k.Quota.Disk.Status(); r.IsInsufficient() {
+		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
+	}
+	if err := k.SetAlarm(ctx, alarm); err != nil {
+		k.raiseAfter = time.Now().Add(raiseAgainAfter)
+		what = alone
+		details = append(details, "error", err)
+	}
+	k.Config.Logger.Error(what, details...)
+}
+
+func (k *quotaMonitor) disarm(ctx context.Context, member uint64, why string) {
+	alarm := k.own()
+	alarm.Member, alarm.Off = member, true
+	if err := k.SetAlarm(ctx, alarm); err != nil {
+		k.Config.Logger.Debug("failed to disarm NOSPACE alarm; will retry", "member-id", etcdapi.HexID(member), "error",
+			err)
+		return
+	}
+	k.Config.Logger.Info("disarmed NOSPACE alarm: "+why, "member-id", etcdapi.HexID(member))
+}
+
+// disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
+// member returns and is still full, it raises its alarm again.
+func (k *quotaMonitor) disarmOthers(ctx context.Context) {
+	st := k.Node.Status()
+	silent := map[uint64]time.Time{}
+	if st.Leader == st.ID {
+		for _, id := range k.Store.QuotaAlarms() {
+			isMember := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return uint64(m.ID) == id })
+			isActive := func(p balsa.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
+			isHeard := id == k.Config.ID || slices.ContainsFunc(st.Peers, isActive)
+			since, known := k.silent[id]
+			switch {
+			case !isMember:
+				k.disarm(ctx, id, "its member was removed")
+			case isHeard:
+			case !known:
+				silent[id] = time.Now()
+			case time.Since(since) < silentFor:
+				silent[id] = since
+			default:
+				k.disarm(ctx, id, "its member is unreachable")
+			}
+		}
+	}
+	k.silent = silent
+}

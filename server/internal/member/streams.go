@@ -1,0 +1,114 @@
+package member
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+)
+
+// streams tracks the streaming RPCs, to cancel them when this member stops. Those that require a leader are also
+// canceled after a long time without one. Otherwise the client would wait here while other members serve.
+type streams struct {
+	mu   sync.Mutex
+	open map[*openStream]struct{}
+	over error // not nil if this member has stopped
+}
+
+// openStream is a streaming RPC in flight.
+type openStream struct {
+	wantsLeader bool
+	end         context.CancelCauseFunc
+}
+
+func newStreams() *streams { return &streams{open: map[*openStream]struct{}{}} }
+
+// BeginStream returns the context for a streaming RPC. Its cause is the error that ends the call. The caller calls done
+// at the end.
+func (s *Member) BeginStream(ctx context.Context) (_ context.Context, done func(), err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	o := &openStream{wantsLeader: wantsLeader(ctx), end: end}
+	s.Streams.mu.Lock()
+	defer s.Streams.mu.Unlock()
+	if s.Streams.over != nil {
+		end(s.Streams.over)
+		return nil, nil, s.Streams.over
+	}
+	s.Streams.open[o] = struct{}{}
+	return ctx, func() {
+		s.Streams.mu.Lock()
+		defer s.Streams.mu.Unlock()
+		delete(s.Streams.open, o)
+		end(nil)
+	}, nil
+}
+
+// End cancels all streaming RPCs and rejects new ones. With leaderless it cancels only those that require a leader, and
+// accepts new ones.
+func (s *streams) End(why error, leaderless bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !leaderless {
+		s.over = why
+	}
+	for o := range s.open {
+		if o.wantsLeader || !leaderless {
+			o.end(why)
+		}
+	}
+}
+
+func wantsLeader(ctx context.Context) bool {
+	wanted := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
+	return len(wanted) > 0 && wanted[0] == rpctypes.MetadataHasLeader
+}
+
+// leaderlessMax is the number of election timeouts without a leader after which streams that require one are canceled.
+// Reopening them at another member costs a client more than waiting for an election.
+const leaderlessMax = 3
+
+// followLeader ends calls that want a leader when there is none.
+func (s *Member) followLeader(ctx context.Context) {
+	ticker := time.NewTicker(s.Config.ElectionTimeout)
+	defer ticker.Stop()
+	for missing := 0; ; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if missing++; s.View.HasLeader() {
+			missing = 0
+		}
+		if missing >= leaderlessMax {
+			s.Streams.End(rpctypes.ErrGRPCNoLeader, true)
+		}
+	}
+}
+
+// followStore notifies the watches when the store changes.
+func (s *Member) followStore(ctx context.Context) {
+	changed := make(chan struct{}, 1)
+	s.Store.Notify(changed)
+	second := time.NewTicker(time.Second)
+	defer second.Stop()
+	for s.WatchMemory.Sample(); ; {
+		s.Watches.Advance()
+		select {
+		case <-changed:
+		case <-second.C:
+			s.WatchMemory.Sample()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Len returns the number of streaming RPCs in flight.
+func (s *streams) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.open)
+}

@@ -1,0 +1,236 @@
+package resources
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+)
+
+// A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:
+//
+//	free bytes                      the member
+//	---------------------------------------------------------------------------------------------
+//	below Needs plus two reserves   warns, and compacts its log early
+//	below Needs                     raises the NOSPACE alarm and transfers leadership
+//	below FullBytes                 stops voluntarily, if the others have a quorum without it
+//	none, and the WAL must grow     stops, as after any failed write
+//
+// Needs is the reserve plus the next snapshot. Only a new snapshot lets the log and the old snapshot be deleted, and so
+// frees space after clients have deleted keys. The reserve is for what is written while the alarm is active: writes in
+// flight, deletes, compactions, elections, and the store's own files.
+//
+// A stopped member starts again once space is available: see server.AwaitRoom.
+
+const (
+	// ReserveBytesMax is the reserve of a disk of 2 GiB or more. A smaller disk has the reserveShare-th part.
+	ReserveBytesMax = 256 << 20
+	reserveShare    = 8
+)
+
+// DiskSpace is a file system, as far as this process may write to it.
+type DiskSpace struct{ Free, Total int64 }
+
+func (s DiskSpace) Reserve() int64 { return min(ReserveBytesMax, s.Total/reserveShare) }
+
+// FullBytes is the free space below which the disk counts as full. The next WAL segment may no longer fit.
+func (s DiskSpace) FullBytes() int64 { return s.Reserve() / 4 }
+
+const snapshotsDir = "snapshots"
+
+// diskDirs are the data directory and those of its subdirectories that may be separate mounts.
+var diskDirs = []string{"", snapshotsDir, "wal", "store"}
+
+// DiskStatus is what a member has left of the disk that is the shortest.
+type DiskStatus struct {
+	DiskSpace
+	Dir       string
+	Needs     int64 // that many bytes are to be free
+	Known     bool  // false: the system does not report disk space, and nothing is rejected
+	transient int64 // that many bytes are taken by a snapshot that is being written, or will be removed next
+}
+
+// Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
+func (r DiskStatus) Surplus() int64 { return r.Free + r.transient - r.Needs }
+
+func (r DiskStatus) IsLow() bool          { return r.Known && r.Surplus() < 2*r.Reserve() }
+func (r DiskStatus) IsInsufficient() bool { return r.Known && r.Surplus() < 0 }
+func (r DiskStatus) IsFull() bool         { return r.Known && r.Free < r.FullBytes() }
+
+// IsAmple is the condition for recovering from IsInsufficient. Without this hysteresis the alarm would flap with each
+// write.
+func (r DiskStatus) IsAmple() bool { return !r.Known || r.Surplus() >= r.Reserve()/4 }
+
+func (r DiskStatus) String() string {
+	return fmt.Sprintf("the disk of %s has %d MiB free, and this member needs %d MiB there: %d MiB in reserve, and "+
+		"the rest for upcoming writes", r.Dir, r.Free>>20, r.Needs>>20, r.Reserve()>>20)
+}
+
+// Disk monitors the file systems of a data directory. The zero value measures nothing and rejects nothing.
+type Disk struct {
+	Dir               string
+	Measure           func(folder string) (DiskSpace, error)
+	NextSnapshotBytes func() int64 // about how many bytes the next snapshot takes
+	MergeBytes        func() int64 // about how much the store rewrites before it frees space; nil: nothing
+	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
+	FullSnapshotBytes func() int64
+
+	KeyMemory func() int64 // bytes of keys that a store on disk keeps in memory; nil: there is none
+
+	last    atomic.Pointer[DiskStatus]
+	Stopped atomic.Pointer[DiskFullError] // why this member has left the others; nil if it has not
+}
+
+func NewDisk(dir string) *Disk { return &Disk{Dir: dir, Measure: measureDisk} }
+
+// Refresh measures all disks, and caches the result for Status.
+func (d *Disk) Refresh() DiskStatus {
+	if d.Measure == nil {
+		return DiskStatus{}
+	}
+	r := d.Tightest(d.NextSnapshotBytes())
+	d.last.Store(&r)
+	return r
+}
+
+// Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
+func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
+	var own DiskSpace // of the data directory itself
+	for _, name := range diskDirs {
+		folder := filepath.Join(d.Dir, name)
+		space, err := d.Measure(folder)
+		for name == "" && errors.Is(err, fs.ErrNotExist) && folder != filepath.Dir(folder) {
+			folder = filepath.Dir(folder) // the data directory will be created here
+			space, err = d.Measure(folder)
+		}
+		if err != nil {
+			continue // it does not exist, or the system does not report it
+		}
+		r := DiskStatus{DiskSpace: space, Dir: folder, Needs: space.Reserve(), Known: true}
+		switch {
+		case name == "":
+			own = space
+		case space.Total == own.Total:
+			r.Dir = d.Dir // probably the same disk, which operators know by this name
+		}
+		if name == "store" && d.MergeBytes != nil {
+			r.Needs += d.MergeBytes()
+		}
+		if name == snapshotsDir {
+			r.Needs += next
+			r.transient = min(transientBytes(folder), next)
+		}
+		if !shortest.Known || r.Surplus() < shortest.Surplus() {
+			shortest = r
+		}
+	}
+	return shortest
+}
+
+// transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
+// while a snapshot is written or received, and until its predecessor is removed.
+func transientBytes(folder string) int64 {
+	files, _ := os.ReadDir(folder)
+	var all, largest int64
+	for _, f := range files {
+		if at, err := f.Info(); err == nil { // otherwise it is gone
+			all, largest = all+at.Size(), max(largest, at.Size())
+		}
+	}
+	return all - largest
+}
+
+// Status returns the result of the last Refresh.
+func (d *Disk) Status() DiskStatus {
+	if r := d.last.Load(); r != nil {
+		return *r
+	}
+	return DiskStatus{}
+}
+
+// errNoSnapshotSpace is why a snapshot was not written.
+var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
+
+// Fits reports whether bytes can be written without making the disk full.
+func (d *Disk) Fits(bytes int64) bool {
+	if d.Measure == nil {
+		return true
+	}
+	space, err := d.Measure(filepath.Join(d.Dir, snapshotsDir))
+	return err != nil || space.Free-bytes >= space.FullBytes()
+}
+
+// MaySnapshot implements balsa.Config.MaySnapshot. A snapshot never takes the last free space, which the WAL needs.
+func (d *Disk) MaySnapshot(written int64) error {
+	next := d.NextSnapshotBytes()
+	if next == 0 && d.FullSnapshotBytes != nil {
+		return d.checkOutgoingSnapshot(max(d.FullSnapshotBytes()-written, 0))
+	}
+	if !d.Fits(max(next-written, 0)) {
+		return errNoSnapshotSpace
+	}
+	return nil
+}
+
+// checkOutgoingSnapshot is MaySnapshot for the remaining bytes of a snapshot that only another member needs. No space
+// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm would stop all writes.
+func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
+	if d.Measure == nil {
+		return nil
+	}
+	space, err := d.Measure(d.Dir)
+	needs := bytes + space.Reserve() + space.Reserve()/4 + d.MergeBytes()
+	if err != nil || space.Free >= needs {
+		return nil
+	}
+	return fmt.Errorf("%w for another member: %s has %d MiB free, and needs %d MiB. Free disk space, or transfer "+
+		"leadership to a member that has enough", errNoSnapshotSpace, d.Dir, space.Free>>20, needs>>20)
+}
+
+// DiskGauge is a metric of the disk.
+type DiskGauge struct {
+	Name, Help string
+	Value      func(DiskStatus) int64
+}
+
+var (
+	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes",
+		"Free bytes on the disk of the data directory. With several disks, on the one with the least headroom.",
+		func(r DiskStatus) int64 { return r.Free }}
+	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
+		"Bytes that must be free on that disk. With less, the member raises the NOSPACE alarm.",
+		func(r DiskStatus) int64 { return r.Needs }}
+)
+
+var errAuditSpace = errors.New("the remaining disk space is reserved for this member's data")
+
+// AuditSpaceCheck returns the function that decides whether the audit log may write. On the data disk, the audit log
+// must not be what causes the NOSPACE alarm.
+func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
+	return func(bytes int64) error {
+		own := d.Status()
+		if !own.Known {
+			return nil
+		}
+		there, err := d.Measure(filepath.Dir(file))
+		if err == nil && there.Total == own.Total && there.Free-bytes < own.Needs-own.transient+own.Reserve() {
+			return errAuditSpace
+		}
+		return nil
+	}
+}
+
+// ErrDiskFull is server.ErrDiskFull.
+var ErrDiskFull = errors.New("the disk is full")
+
+// DiskFullError is why a member stopped voluntarily.
+type DiskFullError struct{ Status DiskStatus }
+
+func (e *DiskFullError) Error() string { return fmt.Sprintf("%v: %v", ErrDiskFull, e.Status) }
+func (e *DiskFullError) Unwrap() error { return ErrDiskFull }
+
+func (r DiskStatus) LogAttrs() []any {
+	return []any{"folder", r.Dir, "free-bytes", r.Free, "needed-bytes", r.Needs}
+}

@@ -1,0 +1,8 @@
+//go:build !darwin && !linux
+
+package resources
+
+import "errors"
+
+// measureDisk is not supported on this system, so a full disk is not detected in advance.
+func measureDisk(string) (DiskSpace, error) { return DiskSpace{}, errors.ErrUnsupported }

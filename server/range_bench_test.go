@@ -1,0 +1,58 @@
+package server
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// fill puts n keys with values of the given size below "/k/".
+func fill(t testing.TB, s *testServer, n, valueBytes int) {
+	t.Helper()
+	for i := 0; i < n; {
+		txn := &kv.TxnRequest{}
+		for ; len(txn.Success) < maxTxnOpsDefault && i < n; i++ {
+			put := &kv.PutRequest{Key: fmt.Appendf(nil, "/k/%09d", i), Value: make([]byte, valueBytes)}
+			txn.Success = append(txn.Success, kv.Op{Put: put})
+		}
+		if _, err := s.Member.Node.Propose(t.Context(), kv.Command{Txn: txn}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// BenchmarkLargeRange is what an answer with 100,000 keys costs until gRPC has it: time, and heap for each byte.
+func BenchmarkLargeRange(b *testing.B) {
+	for _, valueBytes := range []int{16, 256} {
+		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {
+			s := start(b, nil)
+			fill(b, s, 100_000, valueBytes)
+			service := &rpc.KVService{Member: s.Member}
+			request := &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0"), Serializable: true}
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			answered, calls := 0, 0
+			for b.Loop() {
+				c := &member.CallContext{Context: b.Context()}
+				if _, err := service.Range(c, request); err != nil {
+					b.Fatal(err)
+				}
+				encoded, err := c.Encoded.Marshal()
+				if err != nil {
+					b.Fatal(err)
+				}
+				answered += encoded.Len()
+				calls++
+				encoded.Free()
+			}
+			runtime.ReadMemStats(&after)
+			b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/float64(answered), "heap-B/B")
+			b.ReportMetric(float64(answered)/float64(calls), "B/answer")
+		})
+	}
+}
