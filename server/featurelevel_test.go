@@ -331,7 +331,7 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	late := startReleased(t, old, configs[1])
 	err := late.cmd.Wait()
 	if err == nil || !strings.Contains(late.said.String(),
-		"this binary cannot decode the command") { // docs/operating.md has its words
+		"is not a command that this program can read") { // docs/operate/upgrade.md quotes it
 		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.said)
 	}
 	again := open(t, configs[1])

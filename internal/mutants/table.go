@@ -33,7 +33,8 @@ var rooms = []room{
 func (m *mutant) room() room {
 	dir := path.Dir(m.file)
 	has := func(r room) bool {
-		return r.dir == dir || slices.Contains(alsoIn[r.dir], dir) || slices.Contains(alsoIn[r.dir], path.Dir(dir)+"/...")
+		also := alsoIn[r.dir]
+		return r.dir == dir || slices.Contains(also, dir) || slices.Contains(also, path.Dir(dir)+"/...")
 	}
 	return rooms[slices.IndexFunc(rooms, has)]
 }

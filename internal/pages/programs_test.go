@@ -91,9 +91,9 @@ func TestPrograms(t *testing.T) {
 	if len(all) == 0 {
 		t.Fatal("the pages show no program")
 	}
-	for _, p := range all {
+	for _, p := range append(all, packageCommentProgram(t)) {
 		t.Run(p.file.Page, func(t *testing.T) {
-			if p.file.Page != "README.md" {
+			if p.file.Page != "doc.go" {
 				long.Test(t)
 			}
 			t.Parallel()
@@ -189,18 +189,19 @@ func run(dir, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// TestPackageComment: the program in the package comment of balsa is the one in the README, which TestPrograms
-// runs.
-func TestPackageComment(t *testing.T) {
+// packageCommentProgram returns the program in the package comment of balsa.
+func packageCommentProgram(t *testing.T) program {
+	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, "doc.go"), nil,
 		parser.ParseComments|parser.PackageClauseOnly)
 	if err != nil {
 		t.Fatal(err)
 	}
 	shown := codeOf(file)
-	if want := programs(t)[0].file; len(shown) != 1 || shown[0] != want.Text {
-		t.Errorf("doc.go shows %q, and %s is %q", shown, want.At(), want.Text)
+	if len(shown) != 1 {
+		t.Fatalf("doc.go has %d code blocks, want 1", len(shown))
 	}
+	return program{file: Block{Page: "doc.go", Line: 1, Language: "go", Text: shown[0]}}
 }
 
 // codeOf returns the code in the package comment of a file.

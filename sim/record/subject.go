@@ -1,9 +1,10 @@
 package record
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -91,21 +92,33 @@ func (s *Subject) join(more Subject) {
 
 // read takes what an error's text names. What a member says of itself has no other form.
 func (s *Subject) read(text string) {
-	number := func(digits string) uint64 {
-		n, err := strconv.ParseUint(digits, 10, 64)
-		if err != nil {
-			return 0 // names nothing
+	// Not a regular expression: package regexp would add 100 kB to the playground's download.
+	words := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	word := func(i int) string {
+		if i < len(words) {
+			return words[i]
 		}
+		return ""
+	}
+	number := func(word string) uint64 {
+		n, _ := strconv.ParseUint(word, 10, 64)
 		return n
 	}
-	for _, found := range subjectText.FindAllStringSubmatch(text, -1) {
-		s.add(raft.NodeID(number(found[1])))
-		s.addEntry(EntryAt{raft.Index(number(found[2])), raft.Term(number(found[3]))})
-		s.add(raft.Term(number(found[4])))
+	for i := 0; i < len(words); i++ {
+		next := number(word(i + 1))
+		switch id, isMember := strings.CutPrefix(words[i], "n"); {
+		case isMember:
+			s.add(raft.NodeID(number(id)))
+		case words[i] == "term":
+			s.add(raft.Term(next))
+		case words[i] == "entry" && next != 0 && word(i+2) == "of" && word(i+3) == "term":
+			s.addEntry(EntryAt{raft.Index(next), raft.Term(number(word(i + 4)))})
+			i += 4
+		case words[i] == "entry":
+			s.addEntry(EntryAt{Index: raft.Index(next)})
+		}
 	}
 }
-
-var subjectText = regexp.MustCompile(`\bn(\d+)\b|\bentry (\d+)(?: of term (\d+))?|\bterm (\d+)`)
 
 func (s *Subject) addEntry(at EntryAt) {
 	if at.Index != 0 {
