@@ -121,7 +121,7 @@ export function label(m) {
 	const places = [...m.text.matchAll(/(\d+):t\d+(?=[\].])/g)].map((found) => found[1]);
 	switch (m.what) {
 		case "RequestVote":
-			return m.text.includes("pre-vote") ? ["could I win?", "ask"] : ["your vote?", "ask"];
+			return m.text.includes("pre-vote") ? ["pre-vote", "ask"] : ["RequestVote", "ask"];
 		case "RequestVoteReply":
 			return granted ? ["yes", "yes"] : ["no", "no"];
 		case "AppendEntries":
@@ -133,13 +133,13 @@ export function label(m) {
 		case "InstallSnapshotReply":
 			return ["ack", "yes"];
 		case "ForwardProposals":
-			return ["a write", "entries"];
+			return ["proposal", "entries"];
 		case "ReadIndex":
-			return ["a read", "ask"];
+			return ["ReadIndex", "ask"];
 		case "ReadIndexReply":
-			return ["read at …", "yes"];
+			return ["read index", "yes"];
 		case "TimeoutNow":
-			return ["take over", "ask"];
+			return ["TimeoutNow", "ask"];
 	}
 	return [m.what, "other"];
 }
@@ -205,7 +205,7 @@ function roleOf(c, m) {
 	if (!m.up) return "down";
 	if (!isMember(c, m.id)) return m.term > 0 ? "removed" : "new";
 	if (leaderOf(c)?.learners.includes(m.id)) return "learns";
-	return m.role === "follower" && !m.leader ? "waits" : roles[m.role];
+	return m.role === "follower" && !m.leader ? "no leader" : roles[m.role];
 }
 
 function drawMember(e, m, place, c, now, selected) {
