@@ -61,9 +61,9 @@ func TestBadChanges(t *testing.T) {
 		{ForwardChange{Term: 1, Change: Change{ID: 1, Members: []Member{{ID: 1, Suffrage: 3}}}}, "Suffrage(3)"},
 		{ForwardChangeReply{ID: 1}, "term zero"},
 		{AppendEntries{Term: 1, LeaderID: 2, Entries: []Entry{{Term: 1, Index: 1, Type: EntryConfiguration}}},
-			"entry 1 is no configuration"},
+			"entry 1 is not a configuration"},
 		{AppendEntries{Term: 1, LeaderID: 2, Entries: []Entry{{Term: 1, Index: 1, Type: EntryConfiguration,
-			Data: AppendConfiguration(nil, Configuration{})}}}, "entry 1 is no configuration"},
+			Data: AppendConfiguration(nil, Configuration{})}}}, "entry 1 is not a configuration"},
 		{InstallSnapshot{Term: 1, LeaderID: 2, LastIncludedIndex: 1, LastIncludedTerm: 1}, "too short"},
 	} {
 		err := r.Receive(2, test.m)

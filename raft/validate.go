@@ -196,7 +196,7 @@ func (m AppendEntries) validate(from NodeID) string {
 		index, term = e.Index, e.Term
 		if e.Type == EntryConfiguration {
 			if c, err := DecodeConfiguration(e.Data); err != nil || len(c.Members) == 0 {
-				return fmt.Sprintf("entry %d is no configuration: %v", e.Index, err)
+				return fmt.Sprintf("entry %d is not a configuration: %v", e.Index, err)
 			}
 		}
 	}

@@ -94,7 +94,7 @@ func decodeEntry(b []byte, e *raft.Entry) (rest []byte, err error) {
 func uvarint(b []byte, what string) (v uint64, rest []byte, err error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 || n > 1 && b[n-1] == 0 {
-		return 0, nil, fmt.Errorf("%w: %s is no varint", ErrMalformed, what)
+		return 0, nil, fmt.Errorf("%w: %s is not a varint", ErrMalformed, what)
 	}
 	return v, b[n:], nil
 }

@@ -69,7 +69,7 @@ func TestRealIncident(t *testing.T) {
 	b.play("recording")
 	b.await(lastRules + `.includes("the recorder was stopped")`)
 	const members = `[...document.querySelectorAll(".member")].map((m) => m.ariaLabel).join()`
-	b.await(`/n1 leads, term .*silent/.test(` + members + `)`)
+	b.await(`/n1 leader, term .*silent/.test(` + members + `)`)
 	b.await(`!document.getElementById("lamps").checkVisibility()`)
-	b.await(`(document.getElementById("back").click(), !` + members + `.includes("n1 leads"))`)
+	b.await(`(document.getElementById("back").click(), !` + members + `.includes("n1 leader"))`)
 }

@@ -39,7 +39,7 @@ function ofDeed({ t, deed, wrong }) {
 	const [name, object] = deed.split(".");
 	const what = `${name} ${name === "lose" ? "message " : ""}${object.replace("/", " and ")}`;
 	if (wrong) return { t, text: `This cannot be done (${what}): ${wrong}.`, kind: "wrong", main: true };
-	return { t, text: `By hand: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours" };
+	return { t, text: `Your action: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours" };
 }
 
 function ofLine(line, c) {

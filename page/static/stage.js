@@ -197,14 +197,14 @@ function newMember() {
 	);
 }
 
-const roles = { leader: "leads", follower: "follows", candidate: "candidate", "pre-candidate": "pre-vote" };
+const roles = { leader: "leader", follower: "follower", candidate: "candidate", "pre-candidate": "pre-vote" };
 
 // roleOf says in a word what a server does.
 function roleOf(c, m) {
-	if (m.unseen) return isCut(c, c.recorded, m.id) ? "silent" : c.members[c.recorded].leader === m.id ? "leads" : "";
+	if (m.unseen) return isCut(c, c.recorded, m.id) ? "silent" : c.members[c.recorded].leader === m.id ? "leader" : "";
 	if (!m.up) return "down";
 	if (!isMember(c, m.id)) return m.term > 0 ? "removed" : "new";
-	if (leaderOf(c)?.learners.includes(m.id)) return "learns";
+	if (leaderOf(c)?.learners.includes(m.id)) return "learner";
 	return m.role === "follower" && !m.leader ? "no leader" : roles[m.role];
 }
 
@@ -215,7 +215,7 @@ function drawMember(e, m, place, c, now, selected) {
 		.filter(Boolean)
 		.join(", ");
 	set(e, {
-		class: `member ${m.up ? m.role : role === "leads" ? "leader" : m.unseen && !role ? "" : "down"}`,
+		class: `member ${m.up ? m.role : role === "leader" ? "leader" : m.unseen && !role ? "" : "down"}`,
 		transform: `translate(${place.x} ${place.y})`,
 		"aria-pressed": selected,
 		"aria-label": `n${m.id} ${role}${m.up ? `, term ${m.term ?? 0}` : ""}${troubles && ", " + troubles}`,

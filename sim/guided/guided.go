@@ -87,7 +87,7 @@ func (g *Run) Do(deed string) error {
 	case g.over || g.w.Failure != nil:
 		return errors.New("the run is over")
 	case !g.w.Chaos && !g.w.Attempt.Calm:
-		return errors.New("everything is mended by now, and the run shows whether the cluster recovers:" +
+		return errors.New("all faults have been healed, and the run shows whether the cluster recovers:" +
 			" go back, and act earlier")
 	}
 	return hand.Do(g.w, deed)

@@ -22,25 +22,25 @@ type deed struct {
 
 // deeds are all that can be done. Their functions return errors.
 var deeds = []deed{
-	{"kill", "its process ends; the disk keeps all that was written", kill},
-	{"power", "it loses power, and all that was not synced", cutPower},
-	{"start", "it is started again", start},
-	{"pause", "its process stands still", pause},
-	{"resume", "its process goes on", resume},
-	{"stall", "its disk does not answer", stall},
-	{"unstall", "its disk answers again", unstall},
-	{"cut", "two members do not hear each other", cut},
-	{"mend", "they hear each other again", mend},
-	{"isolate", "nobody hears it, and it hears nobody", isolate},
-	{"join", "all hear it again, and it hears all", join},
-	{"lose", "the message with this number does not arrive", lose},
-	{"write", "a client asks it to write", write},
-	{"read", "a client asks it for the last value that was written", read},
-	{"peek", "a client asks it for the value that it has, which may be old", peek},
-	{"lead", "the leader is asked to hand over to it", lead},
+	{"kill", "its process is killed; the disk keeps everything that was written", kill},
+	{"power", "it loses power, and everything that was not fsynced", cutPower},
+	{"start", "it restarts", start},
+	{"pause", "its process is paused", pause},
+	{"resume", "its process resumes", resume},
+	{"stall", "its disk stalls", stall},
+	{"unstall", "its disk recovers", unstall},
+	{"cut", "the link between two members is cut", cut},
+	{"mend", "the link is restored", mend},
+	{"isolate", "it is partitioned from all other members", isolate},
+	{"join", "its partition heals", join},
+	{"lose", "the message with this number is dropped", lose},
+	{"write", "a client sends it a write", write},
+	{"read", "a client sends it a linearizable read", read},
+	{"peek", "a client sends it a local read, which may be stale", peek},
+	{"lead", "leadership is transferred to it", lead},
 	{"wipe", "it starts with an empty disk", wipe},
 	{"add", "it becomes a member, with an empty disk if it was one before", add},
-	{"remove", "it is to be a member no more", remove},
+	{"remove", "it is removed from the cluster", remove},
 }
 
 // Names returns the deeds' names and meanings.
@@ -57,7 +57,7 @@ func Do(w *cluster.World, text string) (err error) {
 	name, object, _ := strings.Cut(text, ".")
 	i := slices.IndexFunc(deeds, func(d deed) bool { return d.name == name })
 	if i < 0 {
-		return fmt.Errorf("%q is nothing that can be done", text)
+		return fmt.Errorf("unknown action %q", text)
 	}
 	h := hands.Of(w)
 	w.With(w.Stream(plan.OfHands, h.done, 0), func() { err = perform(w, deeds[i].do, object) })
@@ -73,7 +73,7 @@ func perform(w *cluster.World, do any, object string) error {
 	case func(*cluster.World, uint64) error:
 		n, err := strconv.ParseUint(object, 10, 64)
 		if err != nil {
-			return fmt.Errorf("%q is no number of a message", object)
+			return fmt.Errorf("%q is not a message number", object)
 		}
 		return do(w, n)
 	case func(*cluster.Member) error:
@@ -101,7 +101,7 @@ func perform(w *cluster.World, do any, object string) error {
 func memberOf(w *cluster.World, name string) (*cluster.Member, error) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(name, "n"), 10, 8)
 	if err != nil || n < 1 || n > uint64(len(w.Members)) {
-		return nil, fmt.Errorf("%q is no member: there are n1 to n%d", name, len(w.Members))
+		return nil, fmt.Errorf("unknown member %q: the members are n1 to n%d", name, len(w.Members))
 	}
 	return w.Member(raft.NodeID(n)), nil
 }

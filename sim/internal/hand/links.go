@@ -8,28 +8,28 @@ import (
 
 func cut(a, b *cluster.Member) error {
 	if !setCut(true, a, b) {
-		return fmt.Errorf("n%d and n%d do not hear each other", a.ID, b.ID)
+		return fmt.Errorf("the link between n%d and n%d is already cut", a.ID, b.ID)
 	}
 	return nil
 }
 
 func mend(a, b *cluster.Member) error {
 	if !setCut(false, a, b) {
-		return fmt.Errorf("n%d and n%d hear each other", a.ID, b.ID)
+		return fmt.Errorf("the link between n%d and n%d is not cut", a.ID, b.ID)
 	}
 	return nil
 }
 
 func isolate(m *cluster.Member) error {
 	if !setCut(true, m, m.W.Members...) {
-		return fmt.Errorf("n%d hears nobody", m.ID)
+		return fmt.Errorf("n%d is already isolated", m.ID)
 	}
 	return nil
 }
 
 func join(m *cluster.Member) error {
 	if !setCut(false, m, m.W.Members...) {
-		return fmt.Errorf("n%d hears all", m.ID)
+		return fmt.Errorf("n%d is not isolated", m.ID)
 	}
 	return nil
 }

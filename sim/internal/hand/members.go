@@ -34,11 +34,11 @@ func die(m *cluster.Member, d cluster.Death) error {
 func start(m *cluster.Member) error {
 	switch {
 	case m.Up:
-		return fmt.Errorf("n%d runs", m.ID)
+		return fmt.Errorf("n%d is already running", m.ID)
 	case m.Standing == cluster.IsRefused:
-		return fmt.Errorf("n%d was refused because its disk was lost: remove it, and add it again", m.ID)
+		return fmt.Errorf("n%d was rejected because its disk was lost: remove it, and add it again", m.ID)
 	case m.Standing != cluster.IsMember:
-		return fmt.Errorf("n%d is no member: add it", m.ID)
+		return fmt.Errorf("n%d is not a member: add it", m.ID)
 	}
 	m.Restart()
 	return nil
@@ -97,7 +97,7 @@ func stall(m *cluster.Member) error {
 
 func unstall(m *cluster.Member) error {
 	if !m.Up || m.StuckUntil <= m.W.Now {
-		return fmt.Errorf("the disk of n%d is not stuck", m.ID)
+		return fmt.Errorf("the disk of n%d is not stalled", m.ID)
 	}
 	m.StuckUntil = 0
 	m.Tell("has a disk that works again")
@@ -137,7 +137,7 @@ func ask(m *cluster.Member, call func(*client.Clients) *client.Operation) error 
 
 // What can be done to the members.
 
-var errNoLeader = errors.New("nobody leads")
+var errNoLeader = errors.New("there is no leader")
 
 func lead(m *cluster.Member) error {
 	leader := m.W.Leader()
@@ -145,9 +145,9 @@ func lead(m *cluster.Member) error {
 	case leader == nil:
 		return errNoLeader
 	case leader == m:
-		return fmt.Errorf("n%d leads", m.ID)
+		return fmt.Errorf("n%d is already the leader", m.ID)
 	case len(operator.Requests.Of(leader).Handovers) > 0:
-		return fmt.Errorf("n%d hands over to another member", leader.ID)
+		return fmt.Errorf("n%d is transferring leadership to another member", leader.ID)
 	}
 	operator.Transfer(leader, m.ID)
 	return nil
@@ -155,8 +155,8 @@ func lead(m *cluster.Member) error {
 
 func wipe(m *cluster.Member) error {
 	if !fault.MayLose(m.W, m) {
-		return errors.New("a cluster bears one lost disk at a time, once all voters know each other's disks:" +
-			" with more, what was committed may be gone for good")
+		return errors.New("only one disk may be lost at a time, and only once all voters have recorded each other's:" +
+			" otherwise committed entries could be lost")
 	}
 	operator.Lose(m)
 	m.Restart()
@@ -171,7 +171,7 @@ func add(m *cluster.Member) error {
 	case slices.ContainsFunc(want, func(o raft.Member) bool { return o.ID == m.ID }):
 		return fmt.Errorf("n%d is a member", m.ID)
 	case m.Incarnation > 0 && !operator.Replaced(m):
-		return fmt.Errorf("that n%d was removed is not committed yet", m.ID)
+		return fmt.Errorf("the removal of n%d is not committed yet", m.ID)
 	case m.Incarnation > 0:
 		operator.Recycle(m)
 	}
@@ -188,7 +188,7 @@ func remove(m *cluster.Member) error {
 	rest := slices.DeleteFunc(slices.Clone(want), func(o raft.Member) bool { return o.ID == m.ID })
 	switch {
 	case len(rest) == len(want):
-		return fmt.Errorf("n%d is no member", m.ID)
+		return fmt.Errorf("n%d is not a member", m.ID)
 	case len(rest) == 0:
 		return fmt.Errorf("n%d is the last member", m.ID)
 	}
@@ -203,7 +203,7 @@ func wanted(w *cluster.World) (*cluster.Member, []raft.Member, error) {
 		return nil, nil, errNoLeader
 	}
 	if len(operator.Requests.Of(leader).Wishes) > 0 || !leader.Group.Status().Configuration.AtRest() {
-		return nil, nil, errors.New("another change of the members is under way")
+		return nil, nil, errors.New("another membership change is in progress")
 	}
 	return leader, operator.Wants(leader), nil
 }

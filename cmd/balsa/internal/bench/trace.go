@@ -203,7 +203,7 @@ const (
 	partLeader   = "the leader"
 	partDisk     = "its disk, meanwhile"
 	partFollower = "a follower, meanwhile"
-	partEnd      = "the leader, when a majority has it"
+	partEnd      = "the leader, once a quorum has it"
 )
 
 // traceSteps names the legs, with the numbers that the steps have in ARCHITECTURE.md.
@@ -211,22 +211,22 @@ var traceSteps = [trace.LegCount]struct{ part, name string }{
 	trace.LegTaken:             {partLeader, "1-2 proposed, and taken from the shard's inbox"},
 	trace.LegStepped:           {partLeader, "3-4 stepped: appended by the core"},
 	trace.LegHandedOut:         {partLeader, "5   effects handed out"},
-	trace.LegBegun:             {partDisk, "6   the log's writer begins"},
+	trace.LegBegun:             {partDisk, "6   WAL write started"},
 	trace.LegWritten:           {partDisk, "7   written"},
 	trace.LegSynced:            {partDisk, "7   synced"},
-	trace.LegMatched:           {partDisk, "8   own match moved"},
+	trace.LegMatched:           {partDisk, "8   own match index advanced"},
 	trace.LegSent:              {partFollower, "6   sent to the peer"},
 	trace.LegReceived:          {partFollower, "    received there"},
 	trace.LegFollowerHandedOut: {partFollower, "    stepped there, effects handed out"},
-	trace.LegFollowerBegun:     {partFollower, "    its log's writer begins"},
+	trace.LegFollowerBegun:     {partFollower, "    its WAL write started"},
 	trace.LegFollowerWritten:   {partFollower, "    written"},
 	trace.LegFollowerSynced:    {partFollower, "    synced"},
-	trace.LegAcknowledged:      {partFollower, "8   its answer is sent"},
-	trace.LegHeard:             {partFollower, "9   its answer has arrived"},
+	trace.LegAcknowledged:      {partFollower, "8   acknowledgement sent"},
+	trace.LegHeard:             {partFollower, "9   acknowledgement received"},
 	trace.LegCommitted:         {partEnd, "10  committed"},
 	trace.LegApplying:          {partEnd, "11  given to the state machine"},
 	trace.LegApplied:           {partEnd, "11  applied"},
-	trace.LegAnswered:          {partEnd, "12  the caller has the answer"},
+	trace.LegAnswered:          {partEnd, "12  result returned to the caller"},
 }
 
 func (c *traceCluster) report(b *options, calls []trace.Call, took time.Duration) *TraceReport {
