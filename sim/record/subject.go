@@ -101,7 +101,10 @@ func (s *Subject) read(text string) {
 		return ""
 	}
 	number := func(word string) uint64 {
-		n, _ := strconv.ParseUint(word, 10, 64)
+		n, err := strconv.ParseUint(word, 10, 64)
+		if err != nil {
+			return 0 // names nothing
+		}
 		return n
 	}
 	for i := 0; i < len(words); i++ {
