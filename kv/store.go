@@ -12,8 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its state
-// is in memory. The replicated log, which is applied again when a member starts, makes it durable.
+// Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys
+// are in memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies
+// whatever its store lacks.
 type Store struct {
 	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
 	mu sync.RWMutex
@@ -292,6 +293,6 @@ func sortMembers(byID map[uint64]MemberAttributes) []MemberAttributes {
 	return members
 }
 
-// Size returns about how many bytes of memory the keys take with all their versions. It includes versions that a
-// compaction has made superfluous and that are not freed yet. Members with equal state may differ in it.
+// Size returns about how many bytes the keys take with all their versions, in memory or on disk. It includes
+// compacted versions that are not freed yet, so members with equal state may report different sizes.
 func (s *Store) Size() int64 { return s.glance.bytes.Load() }

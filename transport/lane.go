@@ -210,7 +210,8 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 		conn.Close()
 		return nil, plain(err)
 	}
-	p.t.config.Logger.Info("connected to peer", "member-id", p.id.Hex(), "address", address, "class", l.class)
+	p.t.config.Logger.Info("connected to peer", "member-id", p.id.Hex(), "address", address,
+		"class", l.class.String())
 	return conn, nil
 }
 

@@ -32,6 +32,8 @@ func WithHint(err error) error {
 		return fmt.Errorf("%w: free some space, or move this directory to a larger disk", err)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w: give this user write access; change --data-dir only for a new member", err)
+	case errors.As(err, &path) && errors.Is(err, fs.ErrNotExist) && path.Op != "mkdir":
+		return fmt.Errorf("%w: check the path", err)
 	case errors.As(err, &path) && !errors.Is(err, syscall.EIO):
 		return fmt.Errorf("%w: choose a directory that this user may write to with --data-dir", err)
 	}

@@ -18,6 +18,7 @@ func TestExplain(t *testing.T) {
 		{syscall.EACCES, "give this user write access"},
 		{syscall.EROFS, "give this user write access"},
 		{syscall.EIO, ""},
+		{syscall.ENOENT, "check the path"},
 		{syscall.ENOTDIR, "choose a directory that this user may write to with --data-dir"},
 	} {
 		cause := fmt.Errorf("wal: %w", &fs.PathError{Op: "write", Path: "/data/wal/1", Err: test.err})

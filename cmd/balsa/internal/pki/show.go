@@ -70,7 +70,7 @@ func showCerts(a *cli.App, paths []string) error {
 		}
 	}
 	if len(rows) > 0 {
-		(&client.Printer{W: a.Stdout}).Columns([]string{"FILE", "NAME", "ENDS", "SIGNED BY", "FOR"}, rows)
+		(&client.Printer{W: a.Stdout}).Columns([]string{"FILE", "NAME", "EXPIRES", "SIGNED BY", "FOR"}, rows)
 	} else if len(errs) == 0 {
 		return cli.InputError(`no certificates in %s: "balsa certs init" creates them`,
 			strings.Join(paths, ", "))
