@@ -10,6 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
+var _ = unexported{amount: 1} // only reflection reads the field, so staticcheck would report it
+
 type unexported struct {
 	Key    string
 	amount int
