@@ -33,7 +33,7 @@ type replica struct {
 
 	// listening ends when the Node of a Host's group is closed. Otherwise Accept would wait until the Host closes.
 	listening     context.Context
-	stopListening context.CancelFunc
+	stopListening *context.CancelFunc // a pointer, because Node was released as a comparable type
 
 	leave patientOnce // the first Close hands over and drains before done is closed
 	done  chan struct{}
@@ -91,7 +91,8 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 	n := &Node[C, R]{
 		process: p, replica: replica{number: id, versions: newVersions(), done: make(chan struct{})}, machine: m,
 	}
-	n.listening, n.stopListening = context.WithCancel(context.Background())
+	listening, stop := context.WithCancel(context.Background())
+	n.listening, n.stopListening = listening, &stop
 	m.node = n
 	if id != hostsGroup {
 		n.source = &source{feed: p.feed, group: id, status: n.Status}
