@@ -42,6 +42,7 @@ func TestPages(t *testing.T) {
 // quotes.
 func checkTyped(line string) error {
 	line, _, _ = strings.Cut(line, " #")
+	line, _, _ = strings.Cut(line, " <") // a redirection is not an argument
 	cmd, args, err := root.Command(clitest.NewApp(nil)).Find(strings.Fields(line))
 	if err != nil {
 		return err
