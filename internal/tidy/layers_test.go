@@ -124,6 +124,7 @@ var layers = []layer{
 	{path: "server/internal/listener", thirdParty: []string{grpc, etcdAPI, prometheus, websocket}},
 	{path: "server/internal/membudget", thirdParty: []string{grpc, etcdAPI, prometheus}},
 	{path: "server/internal/raftnode", thirdParty: []string{grpc, protobuf}},
+	{path: "server/internal/nodetest"}, // for tests
 	{path: "server/internal/ranges", thirdParty: []string{grpc, etcdAPI, protobuf}},
 	{path: "server/internal/metrics", thirdParty: []string{grpc, etcdAPI, prometheus}},
 	{path: "server/internal/auditing", thirdParty: []string{grpc, etcdAPI}},

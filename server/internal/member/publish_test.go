@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/nodetest"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
@@ -18,11 +19,11 @@ func TestPublishedAnew(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
 	s := l.member()
-	l.now = world{[]balsa.Member{{ID: 1, Address: "one:1"}},
-		[]kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
-	l.before = l.now
-	if !s.publish(t.Context()) || len(l.proposed) != 1 || l.proposed[0].Publish == nil {
-		t.Errorf("proposed: %+v; want the new URLs", l.proposed)
+	l.Now = nodetest.Cluster{Members: []balsa.Member{{ID: 1, Address: "one:1"}},
+		Published: []kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
+	l.Before = l.Now
+	if !s.publish(t.Context()) || len(l.Proposed) != 1 || l.Proposed[0].Publish == nil {
+		t.Errorf("proposed: %+v; want the new URLs", l.Proposed)
 	}
 }
 
