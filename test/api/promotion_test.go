@@ -158,6 +158,11 @@ func TestMembersWithoutState(t *testing.T) {
 			}
 			g.must(nodes[0].ChangeMembers(g.within(10), balsa.Change{Members: members}))
 			g.addOnes(nodes[0], 50)
+			// If compaction outran the first snapshot for the last member, the next one is taken five seconds later.
+			time.Sleep(10 * time.Second)
+			if sum := machines[2].sum(); sum != 50 {
+				t.Fatalf("the last member has the sum %d, want 50", sum)
+			}
 			for _, n := range nodes {
 				n.Abort()
 			}
