@@ -144,6 +144,7 @@ func TestJoinIsCorrected(t *testing.T) {
 func TestJoinThatCannotWork(t *testing.T) {
 	withFleet(t, 3, func(t *testing.T, f *bubbleFleet) {
 		f.up(0, 1, 2)
+		time.Sleep(10 * time.Second) // until the hosts have a leader, Join cannot know who is a host
 		_, err := balsa.Join(t.Context(), f.hosts[0], balsa.GroupConfig{ID: 1, Members: servers(1, 8, 9)}, &adder{})
 		expectError(t, err, "[8 9] are not hosts")
 		f.join(0, balsa.GroupConfig{ID: 2, Members: servers(1, 2, 9)})
@@ -153,7 +154,8 @@ func TestJoinThatCannotWork(t *testing.T) {
 			m.add(t, 1, i+1)
 		}
 		f.g.must(errors.Join(f.hosts[0].Remove(3), f.hosts[1].Remove(3)))
-		f.cut(2) // it may still have the group
+		f.cut(2)                // it may still have the group
+		time.Sleep(time.Second) // a heartbeat in flight would give the rejoined member a leader
 		_, err = f.join(0, config).Propose(shortly(t), 1)
 		expectError(t, err, "was removed from this host")
 		f.up(2)
