@@ -71,7 +71,7 @@ var ofBalsa = []mutant{
 		`Network: c.Network, `, ``,
 		"with a Network no new command version can be used, and ForceNewCluster splits a running cluster"},
 	{"listener-outlives-its-node", "host.go",
-		`	r.stopListening()
+		`	(*r.stopListening)()
 `, ``,
 		"Accept waits although the Node is closed"},
 	{"any-group-accepts", "dial.go",
