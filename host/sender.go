@@ -262,7 +262,7 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 	if g.leaderFor(st.peer, st.term) != st.leader || stopped || st.there >= st.size() || now-st.moved > streamTimeout {
 		return s.end(st, now)
 	}
-	// Chunks are sent again once in a while, and not whenever the token bucket has room: a member that does not
+	// Chunks are sent again once in a while, and not whenever the token bucket allows: a member that does not
 	// answer would leave nothing to the others.
 	if now-max(st.moved, st.retried) > streamRetry && st.sent > st.there {
 		if st.retried = now; g.hears(st.peer) {

@@ -369,7 +369,7 @@ func (r *Raft) behind(m Member) string {
 	case !r.hears(p):
 		return "is not responding"
 	case m.Incarnation == 0:
-		return "has not identified its data directory" // without it, the loss of the folder would go unnoticed
+		return "has not identified its data directory" // without it, its loss would go unnoticed
 	case !r.isCaughtUp(p), p.matchIndex < r.members.inForce().Index: // without that entry it does not vote: see mayVote
 		return "is catching up"
 	}

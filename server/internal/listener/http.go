@@ -37,7 +37,7 @@ const httpIdleTimeout = 2 * time.Minute
 // HeaderBytesMax bounds the header of a request over HTTP/1.
 const HeaderBytesMax = 64 << 10
 
-func NewHTTP(h http.Handler, strangers *Rejections) *http.Server {
+func NewHTTP(h http.Handler, rejections *Rejections) *http.Server {
 	protocols := onlyHTTP2()
 	protocols.SetHTTP1(true)
 	return &http.Server{
@@ -45,7 +45,7 @@ func NewHTTP(h http.Handler, strangers *Rejections) *http.Server {
 			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
 			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
 		},
-		Handler: withConn(h), ConnContext: RememberConn, ErrorLog: strangers.httpLog(),
+		Handler: withConn(h), ConnContext: RememberConn, ErrorLog: rejections.httpLog(),
 		ReadHeaderTimeout: HandshakeTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: HeaderBytesMax,
 	}
 }

@@ -33,11 +33,11 @@ func (d Listener) URLs() (all []string) {
 }
 
 // HTTP returns the listener for a server of HTTP/1 alone.
-func (d Listener) HTTP(strangers *Rejections) net.Listener {
+func (d Listener) HTTP(rejections *Rejections) net.Listener {
 	if d.TLS != nil {
 		d.TLS = withProtocols(d.TLS, "http/1.1")
 	}
-	sn := NewMux(d, strangers)
+	sn := NewMux(d, rejections)
 	sn.start(func() { sn.Serve() })
 	sn.start(func() { CloseAccepted(sn.GRPC) })
 	return onlyHTTP{sn}

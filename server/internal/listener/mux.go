@@ -33,8 +33,8 @@ type Mux struct {
 	mu     sync.Mutex // orders take and Close
 }
 
-func NewMux(d Listener, strangers *Rejections) *Mux {
-	s := &Mux{Listener: d, rejections: strangers, GRPC: NewQueue(d.Addr()), HTTP: NewQueue(d.Addr())}
+func NewMux(d Listener, rejections *Rejections) *Mux {
+	s := &Mux{Listener: d, rejections: rejections, GRPC: NewQueue(d.Addr()), HTTP: NewQueue(d.Addr())}
 	s.closed, s.cancel = context.WithCancel(context.Background())
 	return s
 }
