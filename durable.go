@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 )
 
 // Durable is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At startup
@@ -112,6 +113,14 @@ func (m soleKeeper[C, R]) Diagnosis() string {
 		return d.Diagnosis()
 	}
 	return ""
+}
+
+// Checkpoints passes on the storage of the server's state machine, whose files are sent instead of full snapshots.
+func (m soleKeeper[C, R]) Checkpoints() checkpoint.Store {
+	if c, ok := m.sole.(interface{ Checkpoints() checkpoint.Store }); ok {
+		return c.Checkpoints()
+	}
+	return nil
 }
 
 // forHost returns the machine as the host sees it.

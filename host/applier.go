@@ -42,6 +42,8 @@ type applyWork struct {
 	taking   *Taking // a caller asks for a snapshot
 	share    int64   // the log is to be no longer than this: see wal_shared.go
 
+	checkpoint *checkpointWork
+
 	barrier bool // see group_leave.go
 }
 
@@ -74,6 +76,8 @@ func (a *Applier) do(work *applyWork) {
 		a.squeeze(work.group, work.share)
 	case work.outgoing > 0:
 		a.outgoing(work.group, work.outgoing)
+	case work.checkpoint != nil:
+		a.checkpoint(work.group, work.checkpoint)
 	case work.refill != nil:
 		a.refill(work.group, *work.refill)
 	case work.taking != nil:
@@ -255,8 +259,12 @@ func (g *Group) restore(m snapshot.Meta) error {
 	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	err = g.restoreSessions(state, m.Index)
-	if err == nil && m.Index > g.kept && !r.Meta().Small {
+	switch {
+	case err != nil || m.Index <= g.kept:
+	case !r.Meta().Small:
 		err = g.restoreState(state, m)
+	case !g.recovering || !g.refill.lacks.Load():
+		err = g.restoreCheckpoint(m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)

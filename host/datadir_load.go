@@ -117,6 +117,15 @@ func (l *loading) resume() error {
 	if p.index, p.term, err = durable.Applied(); err != nil {
 		return err
 	}
+	if m := l.group.Snapshot; p.index < had.index {
+		// The member has stopped after it had received a checkpoint, and before it had restored it.
+		if files, err := l.checkpoints().Open(entryOf(m)); err != nil {
+			return err
+		} else if files != nil {
+			l.kept = m.Index
+			return restoreMachine(l.machine, files, had.index, had.term)
+		}
+	}
 	if p.index == 0 && had.index > 0 {
 		return ErrStateElsewhere
 	}

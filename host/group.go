@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -32,6 +33,8 @@ type Group struct {
 	began   bool          // this member is one of those that the cluster began with
 	resumed snapshot.Meta // from which the machine was restored by Join; zero: from none
 
+	files checkpoint.Store // of machine, if it sends and restores checkpoints
+
 	cameBack bool // after a removal from this host: its log may be far behind what this folder once had
 
 	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
@@ -44,6 +47,8 @@ type Group struct {
 	incoming    incoming      // owned by the receiver
 	unwritten   error         // owned by the snapshotter: why the last snapshot of this member's own was not written
 	repairAgain time.Duration // owned by the sender: from then on it tries again to replace a damaged snapshot
+
+	checkpointing bool // owned by the sender: it has asked for a checkpoint
 
 	shared
 	guarded

@@ -92,9 +92,7 @@ func (s *Sender) barrier(g *Group) {
 		return st.group == g
 	})
 	s.loads = slices.DeleteFunc(s.loads, func(w loadWork) bool { return w.group == g })
-	if o := s.outgoingOf(g); o != nil {
-		s.removeOutgoing(o)
-	}
+	s.forgetOutgoing(g)
 	s.host.writer.inbox.Put(saveWork{group: g, barrier: true}, 0, 0)
 }
 

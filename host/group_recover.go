@@ -22,6 +22,9 @@ import (
 func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
+	if c, ok := g.machine.(checkpointer); ok {
+		g.files = c.Checkpoints()
+	}
 	state := logState(g.host.log.Group(g.id))
 	if state.HardState == (raft.HardState{}) { // else the log has gone on from it
 		state.HardState = former.HardState
@@ -33,8 +36,12 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	if err := checkGap(g.host.config.Dir, state, newest, ok); err != nil {
 		return state, err
 	}
+	received, err := g.receivedWith(newest)
+	if err != nil {
+		return state, err
+	}
 	if ok && !holds(state, newest) {
-		if newest.Small { // it was made from this log, so the log was changed or lost since
+		if newest.Small && received == nil { // it was made from this log, so the log was changed or lost since
 			return state, fmt.Errorf("balsa: %s: the log does not have entry %d, term %d, with which the newest "+
 				"snapshot ends: restore the whole data directory, or replace this member",
 				g.host.config.Dir, newest.Index, newest.Term)
@@ -49,7 +56,13 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	if err := g.askApplied(&state, newest); err != nil {
 		return state, err
 	}
-	if newest.Small {
+	switch needs, err := g.needsCheckpoint(newest, received); {
+	case err != nil:
+		return state, adviseOn(err)
+	case needs:
+		err = g.resume(&state, newest)
+		return state, err
+	case newest.Small:
 		if newest, ok, err = g.chooseSnapshot(&state, newest); err != nil {
 			return state, adviseOn(err)
 		}
@@ -60,8 +73,6 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 		}
 		return state, g.findConfigurations(&state)
 	}
-	state.Applied = newest.Index
-	g.appliedTerm = newest.Term
 	if err := g.keep(&state, newest); err != nil {
 		return state, err
 	}
@@ -71,19 +82,26 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 			return state, adviseOn(err)
 		}
 	}
-	if err := g.restore(newest); err != nil {
-		return state, adviseOn(err)
+	err = g.resume(&state, newest)
+	return state, err
+}
+
+// resume restores what the state machine and the host lack of a snapshot, and completes s from there.
+func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
+	s.Applied, g.appliedTerm = m.Index, m.Term
+	if err := g.restore(m); err != nil {
+		return adviseOn(err)
 	}
-	g.resumed = newest
+	g.resumed = m
 	base, err := raft.DecodeConfiguration(g.machineAt)
 	if err != nil {
-		return state, fmt.Errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, newest.Index, err)
+		return fmt.Errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, m.Index, err)
 	}
-	state.Base = raft.ConfigurationAt{Index: newest.Index, Configuration: base}
-	if err := g.findConfigurations(&state); err != nil {
-		return state, err
+	s.Base = raft.ConfigurationAt{Index: m.Index, Configuration: base}
+	if err := g.findConfigurations(s); err != nil {
+		return err
 	}
-	return state, g.checkOthers(&state)
+	return g.checkOthers(s)
 }
 
 // checkGap returns an error if entries are missing between the newest snapshot and the log. ok says whether there

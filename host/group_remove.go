@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -75,7 +76,8 @@ func (h *Host) delete(id raft.GroupID) error {
 		h.checkLog(err)
 		return fmt.Errorf("balsa: remove the log of group %d: %w", publicID(id), err)
 	}
-	if err := h.snapshots.RemoveGroup(id); err != nil {
+	all := func(checkpoint.Key) bool { return true }
+	if err := errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, all)); err != nil {
 		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
 	h.preparer.poke() // some WAL segments may be obsolete now

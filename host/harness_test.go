@@ -73,8 +73,9 @@ type member struct {
 	host    *Host
 	group   *Group
 	machine *recorder
-	keeper  *keeper // that machine belongs to, if the cluster is durable
-	ended   []error // what OnStop was told
+	keeper  *keeper      // that machine belongs to, if the cluster is durable
+	files   *filesKeeper // if set, it wraps the keeper at each start
+	ended   []error      // what OnStop was told
 	notices []Notice
 }
 
@@ -177,6 +178,9 @@ func (m *member) start() {
 		machine, m.machine = m.keeper, &m.keeper.recorder
 		if m.c.alone {
 			machine = soleKeeper{m.keeper}
+		}
+		if m.files != nil {
+			m.files.soleKeeper, machine = soleKeeper{m.keeper}, m.files
 		}
 	}
 	if m.c.versioned != nil && m.c.versioned(m.id) {

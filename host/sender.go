@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -22,16 +23,21 @@ type Sender struct {
 	batch   []sendWork // scratch
 	streams []*stream
 	loads   []loadWork  // that wait: at most one for each member and group
-	offers  []*outgoing // at most one for each group
+	offers  []*outgoing // for each group at most one snapshot and one checkpoint
+	probes  []*probe    // at most one for each member and group
+	chunk   []byte      // scratch
 
 	chunks  tokenBucket
 	served  uint64 // chunks so far
 	entries tokenBucket
 	growth  growthRate // of the log
+
+	pace  commitPace
+	paced tokenBucket // for checkpoints
 }
 
 // sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a
-// snapshot that was made for others.
+// snapshot or checkpoint that was made for others.
 type sendWork struct {
 	group    *Group
 	peer     raft.NodeID
@@ -39,25 +45,36 @@ type sendWork struct {
 	load     *raft.Load
 	outgoing *snapshot.Meta
 
+	checkpoint *checkpointWork
+
 	barrier bool // see group_leave.go
 }
 
 // stream is a snapshot on its way to a member.
 type stream struct {
-	group      *Group
-	peer       raft.NodeID
-	term       raft.Term   // the stream ends with it
-	leader     raft.NodeID // of term: this member, or a peer that has lost its state
-	file       *snapshot.Stream
-	sent       uint64
-	served     uint64 // Sender.served at its last chunk
-	there      uint64 // bytes that the member has, as it says
-	repeats    int    // answers in a row that have brought nothing new
-	began      time.Duration
-	moved      time.Duration
-	retried    time.Duration // when chunks were last sent again
-	looked     bool          // the file was checked for damage
-	isOutgoing bool          // the file was taken for other members
+	group   *Group
+	peer    raft.NodeID
+	term    raft.Term   // the stream ends with it
+	leader  raft.NodeID // of term: this member, or a peer that has lost its state
+	file    streamFile
+	sent    uint64
+	served  uint64 // Sender.served at its last chunk
+	there   uint64 // bytes that the member has, as it says
+	repeats int    // answers in a row that have brought nothing new
+	began   time.Duration
+	moved   time.Duration
+	retried time.Duration // when chunks were last sent again
+	resent  uint64        // just beyond what had been sent then
+	looked  bool          // the file was checked for damage
+	paused  time.Duration // until then no chunk is sent
+	offer   *outgoing     // if the file was taken for other members
+}
+
+// streamFile is a *snapshot.Stream or a checkpointFile.
+type streamFile interface {
+	Meta() snapshot.Meta
+	Size() int64
+	Close() error
 }
 
 const (
@@ -84,10 +101,14 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 			s.loads = append(s.loads, loadWork{group: work.group, load: *work.load})
 		case work.outgoing != nil:
 			s.outgoing(work.group, *work.outgoing, now)
+		case work.checkpoint != nil:
+			s.checkpointed(work.group, work.checkpoint, now)
 		case work.reply == nil && raft.NodeID(work.group.leader.Load()) == work.peer:
 			// This member asked for it as the leader of an earlier term. The new leader has not asked for anything.
 		case work.reply == nil:
 			s.begin(work.group, work.peer, 1, now)
+		case work.reply.LastIncludedIndex == checkpoint.ProbeIndex:
+			s.probed(work.group, work.peer, work.reply.Offset, now)
 		case work.reply.LastIncludedIndex == 0: // see askForState
 			if work.group.leaderFor(work.peer, work.reply.Term) != 0 {
 				s.begin(work.group, work.peer, raft.Index(work.reply.Offset), now)
@@ -99,34 +120,45 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 		}
 	}
 	grown := s.growth.rate(s.host.writer.appended.Load(), now)
-	s.loadEntries(grown, now)
+	paced := s.pace.update(now)
+	s.loadEntries(grown, paced, now)
 	options := &s.host.config.Compaction
 	rate := cmp.Or(options.BytesPerSecond, max(snapshotBytesPerSecond, snapshotLead*grown))
 	s.chunks.refill(rate, streamWindow*int64(options.ChunkBytes), now)
+	s.paced.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), streamWindow*int64(options.ChunkBytes), now)
+	s.checkCheckpoints(now)
 	// The stream that was served the longest ago comes first. In any other order a member that does not answer
 	// could take the whole token bucket, chunk by chunk, as it comes.
 	slices.SortStableFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.served, b.served) })
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.move(st, now) })
 	s.expireOutgoing(now)
+	if len(s.streams) == 0 {
+		s.chunk = nil
+	}
 	return !s.inbox.Empty()
 }
 
-// loadEntries reads entries, as many as may be sent by now. The log has grown by so many bytes a second.
-func (s *Sender) loadEntries(grown int64, now time.Duration) {
-	rate := max(s.host.config.Compaction.EntryBytesPerSecond, growthLead*grown)
+// loadEntries reads entries, as many as may be sent by now. The log has grown by so many bytes a second. After
+// a checkpoint the rate is that of the commitPace.
+func (s *Sender) loadEntries(grown, paced int64, now time.Duration) {
+	rate := max(s.host.config.Compaction.EntryBytesPerSecond, growthLead*grown, paced)
 	s.entries.refill(rate, 0, now)
 	n := 0
 	for n < len(s.loads) && s.entries.bytes > 0 {
 		// What was read counts, not MaxBytes: a member that has nearly caught up asks for a few entries, again and
 		// again.
-		s.entries.bytes -= s.host.load(s.loads[n])
+		bytes := s.host.load(s.loads[n])
+		s.entries.bytes -= bytes
+		if s.loads[n].group == s.pace.group {
+			s.pace.used, s.pace.bytes = now, s.pace.bytes+bytes
+		}
 		n++
 	}
 	s.loads = slices.Delete(s.loads, 0, n)
 }
 
 // Busy reports whether there is something to send. Then Step has to be called now and then, because time passes.
-func (s *Sender) Busy() bool { return len(s.streams)+len(s.loads)+len(s.offers) > 0 }
+func (s *Sender) Busy() bool { return len(s.streams)+len(s.loads)+len(s.offers)+len(s.probes) > 0 }
 
 func (s *Sender) find(g *Group, peer raft.NodeID) *stream {
 	for _, st := range s.streams {
@@ -148,10 +180,10 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
+	st := &stream{group: g, peer: peer, term: term, leader: leader, began: now, moved: now}
 	file, err := s.newest(g, least)
-	isOutgoing := errors.Is(err, errSmall)
-	if isOutgoing {
-		file, err = s.outgoingFor(g, peer, least, now)
+	if st.file = file; errors.Is(err, errSmall) {
+		err = s.openOutgoing(st, least, now)
 	}
 	if errors.Is(err, errNoOffer) {
 		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
@@ -174,12 +206,9 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}
-	s.streams = append(s.streams, &stream{
-		group: g, peer: peer, term: term, leader: leader, file: file, began: now, moved: now,
-		isOutgoing: isOutgoing,
-	})
+	s.streams = append(s.streams, st)
 	s.host.logger.Info("sending snapshot", "group", uint64(g.id), "member-id", peer.Hex(),
-		"index", uint64(file.Meta().Index), "bytes", file.Size())
+		"index", uint64(st.file.Meta().Index), "bytes", st.file.Size(), "checkpoint", st.isCheckpoint())
 }
 
 // errFormer says that the newest snapshot was written before this folder became a new cluster. Other members would
@@ -208,13 +237,23 @@ func (s *Sender) newest(g *Group, least raft.Index) (*snapshot.Stream, error) {
 
 func (st *stream) size() uint64 { return uint64(st.file.Size()) }
 
+func (st *stream) isCheckpoint() bool { return st.offer != nil && st.offer.source != nil }
+
+// isRevoked reports whether the stream's checkpoint was closed. Unlike a snapshot's file, it cannot be read any more.
+func (st *stream) isRevoked() bool { return st.isCheckpoint() && st.offer.removed }
+
+// retransmit sends the chunks in flight again.
+func (st *stream) retransmit() { st.sent, st.resent = st.there, max(st.resent, st.sent+1) }
+
 // giveUp has the stream end at its next move.
 func (st *stream) giveUp(now time.Duration) { st.moved = now - streamTimeout - 1 }
 
 // answered takes in how much of the snapshot the member has.
 func (s *Sender) answered(st *stream, r *raft.InstallSnapshotReply, now time.Duration) {
 	switch {
-	case r.LastIncludedIndex != st.file.Meta().Index || r.Term != st.term:
+	case r.LastIncludedIndex != st.file.Meta().Index || r.Term != st.term || st.isRevoked():
+	case st.isCheckpoint():
+		s.answeredCheckpoint(st, r.Offset, now)
 	case r.Offset > st.there:
 		st.there, st.sent, st.repeats, st.moved = r.Offset, max(st.sent, r.Offset), 0, now
 	case r.Offset == 0 && st.there > 0:
@@ -242,7 +281,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 		st.giveUp(now)
 		return
 	}
-	if st.looked = true; st.isOutgoing {
+	if st.looked = true; st.offer != nil {
 		s.verifyOutgoing(st, now)
 		return
 	}
@@ -262,18 +301,30 @@ func (s *Sender) move(st *stream, now time.Duration) bool {
 	if g.leaderFor(st.peer, st.term) != st.leader || stopped || st.there >= st.size() || now-st.moved > streamTimeout {
 		return s.end(st, now)
 	}
+	if st.isRevoked() {
+		return s.end(st, now)
+	}
 	// Chunks are sent again once in a while, and not whenever the token bucket allows: a member that does not
 	// answer would leave nothing to the others.
 	if now-max(st.moved, st.retried) > streamRetry && st.sent > st.there {
 		if st.retried = now; g.hears(st.peer) {
-			st.sent = st.there
+			if st.isCheckpoint() {
+				s.verifyInFlight(st)
+			}
+			st.retransmit()
 		}
 	}
-	window := uint64(streamWindow * s.host.config.Compaction.ChunkBytes)
-	for st.sent < st.size() && st.sent-st.there < window && s.chunks.bytes > 0 {
-		if !s.sendChunk(st) {
+	tokens, chunkBytes := &s.chunks, uint64(s.host.config.Compaction.ChunkBytes)
+	if st.isCheckpoint() {
+		s.pace.use(g, now)
+		tokens, chunkBytes = &s.paced, s.pace.chunkBytes(chunkBytes)
+	}
+	for st.sent < st.size() && st.sent-st.there < streamWindow*chunkBytes && tokens.bytes > 0 && now >= st.paused {
+		n := min(chunkBytes, st.size()-st.sent)
+		if st.isRevoked() || !s.sendChunk(st, int(n)) {
 			return s.end(st, now)
 		}
+		tokens.bytes -= int64(n)
 	}
 	return true
 }
@@ -290,10 +341,21 @@ func (g *Group) leaderFor(peer raft.NodeID, t raft.Term) raft.NodeID {
 	return 0
 }
 
-func (s *Sender) sendChunk(st *stream) bool {
-	meta := st.file.Meta()
-	data := make([]byte, min(uint64(s.host.config.Compaction.ChunkBytes), st.size()-st.sent))
-	if _, err := st.file.ReadAt(data, int64(st.sent)); err != nil {
+// sendChunk sends the next n bytes.
+func (s *Sender) sendChunk(st *stream, n int) bool {
+	meta, size := st.file.Meta(), st.size()
+	var err error
+	switch file := st.file.(type) {
+	case checkpointFile:
+		size, s.pace.bytes = size|checkpoint.SizeFlag, s.pace.bytes+int64(n)
+		if s.chunk, err = file.AppendChunk(s.chunk[:0], int64(st.sent), n); err != nil {
+			s.removeOutgoing(st.offer)
+		}
+	case *snapshot.Stream:
+		s.chunk = slices.Grow(s.chunk[:0], n)[:n]
+		_, err = file.ReadAt(s.chunk, int64(st.sent))
+	}
+	if err != nil {
 		s.host.logger.Error("failed to read outgoing snapshot",
 			"group", uint64(st.group.id), "index", uint64(meta.Index), "error", err)
 		return false
@@ -301,12 +363,11 @@ func (s *Sender) sendChunk(st *stream) bool {
 	s.host.transport.Send(st.peer, wire.Packet{Group: st.group.id, Message: raft.InstallSnapshot{
 		Term: st.term, LeaderID: st.leader,
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
-		Size: st.size(), Offset: st.sent, Data: data,
+		Size: size, Offset: st.sent, Data: s.chunk,
 	}})
-	st.sent += uint64(len(data))
+	st.sent += uint64(n)
 	s.served++
 	st.served = s.served
-	s.chunks.bytes -= int64(len(data))
 	return true
 }
 
@@ -331,4 +392,10 @@ func (s *Sender) close() {
 		st.file.Close()
 	}
 	s.streams = nil
+	for _, o := range s.offers {
+		if o.source != nil {
+			o.source.Close()
+		}
+	}
+	s.offers = nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -24,6 +25,8 @@ type receiveWork struct {
 	from  raft.NodeID
 	chunk raft.InstallSnapshot
 
+	release raft.Index // instead of a chunk: the checkpoints up to this entry are obsolete
+
 	barrier bool // see group_leave.go
 }
 
@@ -33,17 +36,21 @@ const receiveBytesMax = 8 << 20
 // incoming is a snapshot that a group is being sent. Owned by the receiver.
 type incoming struct {
 	meta     snapshot.Meta
-	receiver *snapshot.Receiver // nil when it is whole
-	began    time.Duration      // by Host.clock
+	receiver *snapshot.Receiver // this and files are nil when it is whole
+	files    *checkpoint.Receiver
+	began    time.Duration // by Host.clock
 }
 
 // Step writes what has come in. It reports whether there is more to do.
 func (r *Receiver) Step() (more bool) {
 	r.batch = r.inbox.Take(r.batch)
 	for i := range r.batch {
-		if work := &r.batch[i]; work.barrier {
+		switch work := &r.batch[i]; {
+		case work.barrier:
 			r.barrier(work.group)
-		} else {
+		case work.release > 0:
+			r.release(work.group, work.release)
+		default:
 			r.take(work)
 		}
 	}
@@ -54,6 +61,10 @@ func (r *Receiver) take(work *receiveWork) {
 	g, c := work.group, &work.chunk
 	if g.Err() != nil || r.host.Err() != nil || c.Term < raft.Term(g.term.Load()) {
 		return // this member has stopped, or the leader was deposed
+	}
+	if c.LastIncludedIndex == checkpoint.ProbeIndex {
+		r.answerProbe(g, work.from, c.Term)
+		return
 	}
 	meta := snapshot.Meta{
 		Group: g.id, Index: c.LastIncludedIndex, Term: c.LastIncludedTerm, Configuration: c.Configuration,
@@ -74,7 +85,7 @@ func (r *Receiver) take(work *receiveWork) {
 	r.host.transport.Send(work.from, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 		Term: c.Term, LastIncludedIndex: meta.Index, Offset: offset,
 	}})
-	if err == nil && g.incoming.receiver == nil {
+	if err == nil && g.incoming.isWhole(meta) {
 		if !whole {
 			r.host.tookSince(trace.Receiving, work.from, g.incoming.began)
 		}
@@ -93,11 +104,14 @@ func (in *incoming) drop() {
 	if in.receiver != nil {
 		in.receiver.Close()
 	}
+	if in.files != nil {
+		in.files.Close()
+	}
 	*in = incoming{}
 }
 
 func (in *incoming) isWhole(meta snapshot.Meta) bool {
-	return in.meta.Index == meta.Index && in.meta.Term == meta.Term && in.receiver == nil
+	return in.meta.Index == meta.Index && in.meta.Term == meta.Term && in.receiver == nil && in.files == nil
 }
 
 // write adds a chunk, and returns how many bytes of the snapshot there are.
@@ -106,8 +120,14 @@ func (r *Receiver) write(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) 
 	if in.isWhole(meta) {
 		return c.Size, nil // complete already: the response was lost
 	}
-	if in.meta.Index != meta.Index || in.meta.Term != meta.Term {
+	if c.Size&checkpoint.SizeFlag != 0 && g.files != nil {
+		return r.writeCheckpoint(g, meta, c)
+	}
+	if in.meta.Index != meta.Index || in.meta.Term != meta.Term || in.files != nil {
 		in.drop()
+		if err := r.removeUnfinished(g, checkpoint.Key{}); err != nil {
+			return 0, err
+		}
 		in.meta, in.began = meta, r.host.now()
 		in.receiver, err = r.host.snapshots.Receive(meta, int64(c.Size))
 		if errors.Is(err, snapshot.ErrExists) {
@@ -141,5 +161,6 @@ func (r *Receiver) forgetOvertaken(g *Group, meta snapshot.Meta) {
 	newest, ok, err := r.host.snapshots.Latest(g.id)
 	if err == nil && ok && newest.Index > meta.Index && newest.Index <= g.Executed() {
 		r.host.pruneSnapshots(g, newest.Index)
+		r.release(g, meta.Index)
 	}
 }

@@ -127,7 +127,9 @@ func (g *Group) restoreMachine(m snapshot.Meta) error {
 	}
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
-	if _, err = ReadSessionTable(state); err == nil {
+	if r.Meta().Small {
+		err = g.restoreCheckpoint(m)
+	} else if _, err = ReadSessionTable(state); err == nil {
 		err = g.restoreState(state, m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {

@@ -43,6 +43,8 @@ type snapshotWork struct {
 	outgoing bool                  // it is for other members
 	taking   *Taking               // a caller waits for it: see snapshot_request.go
 
+	checkpoint *checkpointWork // instead of a snapshot: the state machine is synced, and the applier continues
+
 	barrier bool // see group_leave.go
 }
 
@@ -71,6 +73,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		s.take(work)
 		return
 	}
+	hasState := !g.refill.lacks.Load() // otherwise the sync does nothing
 	// This comes before the snapshot exists. Once the snapshot is the newest, a durable state machine's own state
 	// counts only if it is at least as new.
 	if err := g.sync(); err != nil {
@@ -79,8 +82,15 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		s.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
+	if work.checkpoint != nil {
+		s.host.applier.put(applyWork{group: g, checkpoint: work.checkpoint})
+		return
+	}
 	if work.write == nil {
 		s.host.pruneSnapshots(g, s.pruneBefore(m))
+		if hasState {
+			s.releaseCheckpoints(g, m, true)
+		}
 		return
 	}
 	began := s.host.now()
@@ -109,6 +119,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
 	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))
+	s.releaseCheckpoints(g, m, false)
 }
 
 // writeOutgoing writes a snapshot for members that lack what the log has forgotten.

@@ -21,19 +21,28 @@ var (
 // Open opens the store on a disk, which belongs to the store from then on. The newest and the most used keys are kept
 // in memory, up to cacheBytes.
 func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
+	s, err := openState(disk, cacheBytes)
+	if err != nil {
+		return DurableStore{}, fmt.Errorf("kv: open the store: %w", err)
+	}
+	return DurableStore{newStore(s)}, nil
+}
+
+// openState returns the state that a disk has.
+func openState(disk Disk, cacheBytes int64) (state, error) {
 	on := disk.State()
 	s := newState()
 	s.current, s.compacted, s.keys.present, s.bytes = on.Current, on.Compacted, int(on.Keys), on.Bytes
 	s.disk = newOnDisk(disk, cacheBytes)
 	if err := s.readNotes(disk); err != nil {
-		return DurableStore{}, fmt.Errorf("kv: open the store: %w", err)
+		return state{}, err
 	}
 	if s.disk.unfinished {
 		for id := range s.leases.byID {
 			s.leases.moved(id, s.current+1)
 		}
 	}
-	return DurableStore{newStore(s)}, nil
+	return s, nil
 }
 
 // Applied implements balsa.Durable.

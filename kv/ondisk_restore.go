@@ -7,17 +7,23 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 )
 
 // restoreOnDisk is Restore for a store on a disk. The new state is written beside the old one, which stays until the
 // new one is durable.
 func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	old := s.disk
-	next, err := old.disk.Successor()
+	next, err := successorFor(old.disk, r)
 	if err != nil {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
 	}
-	restored, err := readSnapshot(r, &diskLoader{disk: next, index: uint64(i), term: uint64(t)})
+	var restored state
+	if files, ok := r.(*checkpoint.Received); ok {
+		restored, err = openCheckpoint(next, files.Applied, i, t, old.cache.max)
+	} else if restored, err = readSnapshot(r, &diskLoader{disk: next, index: uint64(i), term: uint64(t)}); err == nil {
+		restored.disk = newOnDisk(next, old.cache.max)
+	}
 	if err == nil {
 		err = s.precedes(&restored)
 	}
@@ -27,11 +33,42 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	if err != nil {
 		return fmt.Errorf("kv: restore snapshot: %w", errors.Join(err, next.Close()))
 	}
-	restored.disk = newOnDisk(next, old.cache.max)
 	restored.disk.partBytes = old.partBytes
 	s.replace(restored)
 	old.release()
 	return nil
+}
+
+// checkpointDisk is a Disk that can use the files of another member's.
+type checkpointDisk interface {
+	// SuccessorFrom is Successor for a disk that has the files of a checkpoint.
+	SuccessorFrom(*checkpoint.Received) (Disk, error)
+}
+
+// successorFor returns the disk that r is restored to: an empty one, unless r is a checkpoint.
+func successorFor(old Disk, r io.Reader) (Disk, error) {
+	files, ok := r.(*checkpoint.Received)
+	if !ok {
+		return old.Successor()
+	}
+	if d, ok := old.(checkpointDisk); ok {
+		return d.SuccessorFrom(files)
+	}
+	return nil, errors.New("it consists of another member's files, which this disk cannot use: open it with kv/disk")
+}
+
+// openCheckpoint returns the state in the files of a checkpoint, whose sender had applied the given entry. It records
+// index i and term t instead.
+func openCheckpoint(disk Disk, applied, i balsa.Index, t balsa.Term, cacheBytes int64) (state, error) {
+	on := disk.State()
+	if on.Index != uint64(applied) { // the commands in between would be skipped, or applied twice
+		return state{}, fmt.Errorf("the checkpoint's files are at entry %d instead of %d", on.Index, applied)
+	}
+	on.Index, on.Term = uint64(i), uint64(t)
+	if err := disk.Commit(&DiskBatch{State: on}); err != nil {
+		return state{}, err
+	}
+	return openState(disk, cacheBytes)
 }
 
 // diskLoader writes the keys of a snapshot to an empty disk.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -129,6 +130,13 @@ func (s diagnosedStore) Diagnosis() string {
 		return d.Diagnosis()
 	}
 	return ""
+}
+
+// Checkpoints lets the node send the store's files to other members. It is not a method of kv.DurableStore: an
+// application that embeds that type may add state of its own to snapshots, which the files do not have.
+func (s diagnosedStore) Checkpoints() checkpoint.Store {
+	files, _ := s.disk.(checkpoint.Store)
+	return files
 }
 
 // mergedBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.

@@ -60,6 +60,7 @@ var layers = []layer{
 	{path: "recording", only: []string{"internal/must", "raft"}},
 	{path: "vfs/memfs", only: []string{"internal/must", "vfs"}},
 	{path: "transport/memnet", only: []string{}},
+	{path: "internal/checkpoint", only: []string{"vfs", "raft"}, tests: []string{"vfs/memfs"}}, // ADR 22
 	{path: "wal"},
 	{path: "snapshot"},
 	{path: "host/internal/queue", only: []string{"internal/must"}},
@@ -100,7 +101,7 @@ var layers = []layer{
 	{path: "page", only: []string{}},
 	{path: "page/live", only: []string{"page"}},
 	{path: "auth", only: []string{}},
-	{path: "kv", only: []string{root, "auth", "internal/memory"}, // an embedder like any other
+	{path: "kv", only: []string{root, "auth", "internal/memory", "internal/checkpoint"}, // an embedder
 		thirdParty: []string{"github.com/tidwall/btree"}, tests: []string{"vfs"}},
 	{path: "internal/requests", only: []string{"kv"}, thirdParty: []string{etcdAPI}}, // etcd's, as kv has them
 	{path: "backup", only: []string{"vfs", root, "auth", "kv", "internal/requests"}, // data in and out
@@ -139,7 +140,8 @@ var layers = []layer{
 		"golang.org/x/crypto/bcrypt", "github.com/golang-jwt/jwt/v5"}},
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
-	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "kv", "kv/disk/diskfs"}, thirdParty: []string{pebble}},
+	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs"},
+		thirdParty: []string{pebble}},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},

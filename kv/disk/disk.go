@@ -61,6 +61,7 @@ type store struct {
 
 	opened    atomic.Bool // pebble.Open has returned
 	diagnosis string      // see Diagnosis
+	pins      *pinningFS  // see checkpoint.go
 
 	backlog backlog
 	written atomic.Int64 // the revision up to which Pebble has all changes

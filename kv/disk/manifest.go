@@ -70,9 +70,11 @@ func validChunk(b []byte, size int) bool {
 	if size > len(b) {
 		return false
 	}
-	sum := crc32.Checksum(b[6:size], castagnoli)
-	return binary.LittleEndian.Uint32(b) == (sum>>15|sum<<17)+0xa282ead8
+	return binary.LittleEndian.Uint32(b) == maskChecksum(crc32.Checksum(b[6:size], castagnoli))
 }
+
+// maskChecksum returns a CRC as Pebble stores it.
+func maskChecksum(sum uint32) uint32 { return (sum>>15 | sum<<17) + 0xa282ead8 }
 
 // hasFlippedLength reports whether one wrong bit in its length is all that makes a chunk invalid. A length that is too
 // large would hide the records after it.

@@ -443,6 +443,8 @@ func TestModel(t *testing.T) {
 					p.crash()
 				case 2:
 					p.succeed()
+				case 3:
+					p.transfer()
 				}
 			default:
 				p.batch()

@@ -11,7 +11,8 @@ import (
 // openDB is pebble.Open. Pebble removes its old log in the background while it goes on opening. A deterministic store
 // postpones that, or a crash after the same number of file operations would leave other files in each run.
 func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
-	if !s.folder.Deterministic {
+	s.pins = newPinningFS(o.FS, dir)
+	if o.FS = s.pins; !s.folder.Deterministic {
 		return pebble.Open(dir, o)
 	}
 	files := &postponingFS{FS: o.FS}

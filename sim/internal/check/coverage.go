@@ -94,9 +94,10 @@ func CoverStep(m *cluster.Member, p host.Part) {
 func CoverArrival(m *cluster.Member, sent cluster.Packet, msg raft.Message) bool {
 	c := CheckerOf(m.W)
 	c.W.ReachIf(record.StaleMessage, sent.At < m.Started)
-	if in, ok := msg.(raft.InstallSnapshot); ok && m.Group != nil {
+	if in, ok := msg.(raft.InstallSnapshot); ok && m.Group != nil && in.Size > 0 {
 		s := m.Group.Status()
-		Progresses.Of(m).LastChunk = in.Offset+uint64(len(in.Data)) >= in.Size
+		size, end := extent(&in)
+		Progresses.Of(m).LastChunk = end >= size
 		c.W.ReachIf(record.InstallStale, in.Term < s.Term)
 		c.W.ReachIf(record.InstallFirstWord, in.Term > s.Term && Progresses.Of(m).LastChunk)
 		c.W.ReachIf(record.InstallBeforeTail, Progresses.Of(m).LastChunk && c.hasOthersBehind(m, &in))

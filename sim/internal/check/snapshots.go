@@ -2,10 +2,12 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -213,6 +215,9 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 			m.ID, msg.Term)
 		return
 	}
+	if msg.LastIncludedIndex == checkpoint.ProbeIndex {
+		return
+	}
 	at := place{msg.LastIncludedIndex, msg.LastIncludedTerm}
 	s := c.SnapshotOf(m)
 	offered := m.Machine.IsSoleKeeper() // then it may be one that was made for others, which a crash may take away
@@ -220,13 +225,16 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 		c.W.Fail("Snapshot Durable", "n%d sends a snapshot at %d (t%d), and its newest durable one is at %d",
 			m.ID, at.index, at.term, s.Index)
 	}
-	sized := c.sized(msg.Term, at)
-	if size, ok := c.sizes[sized]; ok && size != msg.Size {
-		c.W.Fail("Snapshot State", "the snapshot at %d has %d bytes on n%d, and %d elsewhere",
-			at.index, msg.Size, m.ID, size)
-	}
-	c.sizes[sized] = msg.Size
 	key := streamed{msg.Term, to, at}
+	size, end := extent(msg)
+	if c.sizes[key] = size; size == msg.Size { // the bytes of a checkpoint differ between members
+		sized := c.sized(msg.Term, at)
+		if other, ok := c.sizes[sized]; ok && other != size {
+			c.W.Fail("Snapshot State", "the snapshot at %d has %d bytes on n%d, and %d elsewhere",
+				at.index, size, m.ID, other)
+		}
+		c.sizes[sized] = size
+	}
 	if _, ok := c.streams[key]; !ok {
 		c.W.Report.Streams++
 		c.checkSpared(m, c.W.Member(to), msg.Term)
@@ -238,7 +246,15 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 				m.ID, at.index, m.Disk.Durable.First)
 		}
 	}
-	c.streams[key] = max(c.streams[key], msg.Offset+uint64(len(msg.Data)))
+	c.streams[key] = max(c.streams[key], end)
+}
+
+// extent returns the size of the snapshot or checkpoint that a chunk belongs to, and where in it the chunk ends.
+func extent(msg *raft.InstallSnapshot) (size, end uint64) {
+	if size, end = msg.Size&^checkpoint.SizeFlag, msg.Offset+uint64(len(msg.Data)); size != msg.Size {
+		end -= checkpoint.IDBytes
+	}
+	return size, end
 }
 
 // checkSpared checks that a member that a leader has sent a snapshot finds what comes after it in the leader's log, and
@@ -259,9 +275,13 @@ func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 
 // received takes in how much of a snapshot a member says to have.
 func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshotReply) {
+	if msg.LastIncludedIndex == checkpoint.ProbeIndex {
+		return
+	}
 	tidies.Of(m).received = true
 	last := place{msg.LastIncludedIndex, c.CommittedEntry(msg.LastIncludedIndex).Term}
-	Progresses.Of(m).Receives = msg.Offset < c.sizes[c.sized(msg.Term, last)]
+	size := cmp.Or(c.sizes[streamed{msg.Term, m.ID, last}], c.sizes[c.sized(msg.Term, last)])
+	Progresses.Of(m).Receives = msg.Offset < size
 	for key, sent := range c.streams {
 		if key.term != msg.Term || key.to != m.ID || key.at.index != msg.LastIncludedIndex {
 			continue
@@ -271,11 +291,11 @@ func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallS
 			c.W.Reach(record.StreamResumed)
 			c.streams[key] = msg.Offset
 		}
-		if s := c.SnapshotOf(m); msg.Offset >= c.sizes[c.sized(key.term, key.at)] && s.Index < key.at.index {
+		if s := c.SnapshotOf(m); msg.Offset >= c.sizes[key] && s.Index < key.at.index {
 			c.W.Fail("Durable First", "n%d says to have the whole snapshot at %d, and its newest durable one is at %d",
 				m.ID, key.at.index, s.Index)
 		}
-		if c.spared[key] && msg.Offset >= c.sizes[c.sized(key.term, key.at)] {
+		if c.spared[key] && msg.Offset >= c.sizes[key] {
 			c.filled[ballot{m.ID, m.Identity.Incarnation, key.term}] = key.at.index
 		}
 		return

@@ -117,6 +117,10 @@ func (r *Register) Snapshot() (func(io.Writer) error, error) {
 
 // Restore implements host.Machine.
 func (r *Register) Restore(from io.Reader) error {
+	from, err := snapshotIn(from)
+	if err != nil {
+		return err
+	}
 	b, err := r.ownSnapshot(from)
 	if err != nil {
 		return err
