@@ -95,7 +95,7 @@ func (g *Group) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error
 func (g *Group) restoreCheckpoint(m snapshot.Meta) error {
 	files, err := g.host.checkpoints().Open(entryOf(m))
 	if files == nil {
-		return cmp.Or(err, errors.New("the files of its checkpoint are missing: restart this member"))
+		return cmp.Or(err, fmt.Errorf("%w: its checkpoint lacks a file or a valid header", snapshot.ErrCorrupt))
 	}
 	// The state gets the applied index that the snapshot records, which the next start expects. If this member
 	// wrote the snapshot itself, the sender's may differ by entries that are not commands.

@@ -99,9 +99,6 @@ func (r *Receiver) receiveCheckpoint(
 // removeUnfinished removes what other transfers than that of key have left. A checkpoint with a snapshot may still have
 // to be restored, unless it is of the same entry: then has would have found it.
 func (r *Receiver) removeUnfinished(g *Group, key checkpoint.Key) error {
-	if g.files == nil {
-		return nil
-	}
 	return r.host.checkpoints().Remove(g.id, func(k checkpoint.Key) bool {
 		_, finished := r.snapshotOf(k.Entry)
 		return k != key && (!finished || k.Entry == key.Entry)

@@ -231,6 +231,7 @@ func TestCheckpointAfterDowngrade(t *testing.T) {
 	away.start()
 	c.stepUntil(away.caughtUp, nil)
 	c.expectNumbered(checkpointCommands)
+	expect(t, "files left", len(away.receivedFiles()), 0)
 }
 
 // TestCheckpointCrashesAnywhere: the receiver loses power before any disk operation. It always starts, never without

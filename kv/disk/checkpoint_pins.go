@@ -14,8 +14,8 @@ import (
 // pinningFS lets Pebble take a checkpoint without writing to the disk. The checkpoint's directory is in memory, and a
 // hard link into it pins the table instead: Pebble's removal of a pinned table is deferred until it is unpinned.
 //
-// So a checkpoint needs neither hard links nor free space, and a crash leaves only obsolete tables, which Pebble removes
-// at the next start.
+// So a checkpoint needs neither hard links nor free space, and a crash leaves only obsolete tables, which Pebble
+// removes at the next start.
 type pinningFS struct {
 	pebblevfs.FS
 	target string // the checkpoint's directory

@@ -27,11 +27,11 @@ func noError(t testing.TB, err error) {
 }
 
 // receive transfers a checkpoint of the given applied index to a directory, and closes it.
-func receive(t testing.TB, c checkpoint.Checkpoint, applied uint64, by kv.Disk, to checkpoint.Dir) *checkpoint.Received {
+func receive(t testing.TB, c checkpoint.Checkpoint, at uint64, by kv.Disk, to checkpoint.Dir) *checkpoint.Received {
 	t.Helper()
 	h := checkpoint.Header{Format: checkpointFormat}
 	setIndex(&h.Index, 1<<40)
-	setIndex(&h.Applied, applied)
+	setIndex(&h.Applied, at)
 	source, err := checkpoint.NewSource(h, c)
 	noError(t, err)
 	defer source.Close()
@@ -88,7 +88,9 @@ func putMany(t testing.TB, d kv.Disk, n int) {
 }
 
 func openSmall(t testing.TB, files vfs.FS, dir string) *store {
-	d, err := Open(Options{Dir: dir, FS: files, CacheBytes: 1 << 20, MemtableBytes: 1 << 20, Deterministic: files != nil})
+	d, err := Open(Options{
+		Dir: dir, FS: files, CacheBytes: 1 << 20, MemtableBytes: 1 << 20, Deterministic: files != nil,
+	})
 	noError(t, err)
 	return d.(*store)
 }
@@ -290,7 +292,8 @@ func TestRestoreCheckpointFails(t *testing.T) {
 		st.Close()
 		to = openSmall(t, files, "d")
 		is := to.State()
-		if isOld, isNew := is.Index == 3 && is.Keys == 6, is.Index == 77 && is.Keys == 80; !isNew && (!isOld || err == nil) {
+		isOld, isNew := is.Index == 3 && is.Keys == 6, is.Index == 77 && is.Keys == 80
+		if !isNew && (!isOld || err == nil) {
 			t.Fatalf("operation %d: the state is %+v after %v", n, is, err)
 		}
 		noError(t, errors.Join(to.Sync(), to.Close()))

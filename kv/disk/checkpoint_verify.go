@@ -95,8 +95,8 @@ func verifyTable(file readable) error {
 	return verifyBlocks(file, blocks)
 }
 
-// verifyBlob verifies a file of values. Pebble exports no decoder for its index, which is a columnar block with a header
-// of 4 bytes. Column 1 has the offset of each block, and then the end of the last.
+// verifyBlob verifies a file of values. Pebble exports no decoder for its index, which is a columnar block with a
+// header of 4 bytes. Column 1 has the offset of each block, and then the end of the last.
 func verifyBlob(file readable) error {
 	ctx := context.Background()
 	r, err := blob.NewFileReader(ctx, file, blob.FileReaderOptions{})
@@ -123,7 +123,8 @@ func verifyBlob(file readable) error {
 	}
 	blocks := make([]sstblock.Handle, d.Rows())
 	for i := range blocks {
-		blocks[i] = sstblock.Handle{Offset: offsets.At(i), Length: offsets.At(i+1) - offsets.At(i) - sstblock.TrailerLen}
+		from, to := offsets.At(i), offsets.At(i+1)
+		blocks[i] = sstblock.Handle{Offset: from, Length: to - from - sstblock.TrailerLen}
 	}
 	return verifyBlocks(file, blocks)
 }
@@ -135,7 +136,8 @@ const verifyBytes = 128 << 10
 func verifyBlocks(file readable, blocks []sstblock.Handle) error {
 	w := window{file: file, buf: make([]byte, 0, min(verifyBytes, file.size))}
 	for _, h := range blocks {
-		if size := uint64(file.size); h.Offset > size || h.Length > size || h.Offset+h.Length+sstblock.TrailerLen > size {
+		size := uint64(file.size)
+		if h.Offset > size || h.Length > size || h.Offset+h.Length+sstblock.TrailerLen > size {
 			return fmt.Errorf("the block at offset %d is beyond the end of the file", h.Offset)
 		}
 		sum, at, end := uint32(0), int64(h.Offset), int64(h.Offset+h.Length+1)

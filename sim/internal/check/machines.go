@@ -5,10 +5,12 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/record"
 	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // Applied takes in that a register has executed a command; previous is the command before it.
@@ -176,7 +178,7 @@ func lookAtJournal(m *cluster.Member, last, snapshot raft.Index) {
 
 // checkSynced checks a snapshot that a member has taken, when it gets its name. What the register has kept by
 // itself must be durable up to the same command: otherwise a machine that has its state would have to be restored
-// after the next loss of power.
+// after the next loss of power. The snapshot of a received checkpoint needs that checkpoint to be durable instead.
 func checkSynced(m *cluster.Member, name string) {
 	if m.Machine == nil || !m.Machine.Keeps() || !strings.HasSuffix(name, ".tmp") {
 		return
@@ -184,6 +186,15 @@ func checkSynced(m *cluster.Member, name string) {
 	i, _, ok := parseSnapshot(path.Base(name))
 	if !ok {
 		m.W.Fail("Snapshot Durable", "n%d names a snapshot %q", m.ID, name)
+		return
+	}
+	if m.Part == host.PartReceiver {
+		dir := checkpoint.Dir{FS: m.Disk.FS.CrashClone(memfs.CrashConfig{}), Path: cluster.SnapshotsDir}
+		entry := checkpoint.Entry{Group: cluster.Group, Index: i, Term: CheckerOf(m.W).CommittedEntry(i).Term}
+		if files, err := dir.Open(entry); files == nil && !m.Disk.Rotten {
+			m.W.Fail("Machine Durable", "n%d names the snapshot at %d, and its checkpoint is not durable (%v)",
+				m.ID, i, err)
+		}
 		return
 	}
 	if at, _ := CheckerOf(m.W).stateAt(i); m.Machine.Journal.Synced < at {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/snapshot"
 )
 
 // Checkpoints makes three of four registers with a journal send and restore checkpoints. So most clusters are mixed.
@@ -59,7 +60,7 @@ func readPart(f checkpoint.File, content io.ReaderAt) ([]byte, error) {
 	}
 	n := len(b) - sumBytes
 	if n < 0 || crc32.Checksum(b[:n], journalTable) != binary.LittleEndian.Uint32(b[n:]) {
-		return nil, fmt.Errorf("checksum mismatch in %s", f.Name)
+		return nil, fmt.Errorf("%w: checksum mismatch in %s", snapshot.ErrCorrupt, f.Name)
 	}
 	return b[:n], nil
 }
