@@ -54,6 +54,14 @@ func frameCRC(b []byte, seed uint32) uint32 {
 	return crc32.Update(crc32.Update(seed, castagnoli, b[:frameCRCOffset]), castagnoli, b[frameHeaderBytes:])
 }
 
+// claimedBytes is the length of the frame at the front of b by its header, or zero if b is too short for one.
+func claimedBytes(b []byte) int64 {
+	if len(b) < frameHeaderBytes {
+		return 0
+	}
+	return frameHeaderBytes + int64(binary.LittleEndian.Uint32(b[4:]))
+}
+
 // parseFrame reads the frame at the front of b. ok says that it is one of segment seq's and passes its checksum;
 // without that, the header is what the bytes say, and payload is nil unless its length fits into b.
 func parseFrame(b []byte, seq uint64, seed uint32) (f frame, payload []byte, ok bool) {

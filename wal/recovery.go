@@ -19,7 +19,7 @@ type recovery struct {
 	temps    []string // names of files that a crash left half-made
 	opened   []vfs.File
 
-	b   []byte // the segment that is being read
+	b   []byte // the segment that is being read, as far as it is loaded
 	lsn uint64 // of the next frame
 	crc uint32 // of the last frame
 
@@ -112,7 +112,7 @@ func (r *recovery) readHeader(f *found) error {
 	}
 	f.size = size
 	b := make([]byte, min(blockBytes, size))
-	if err := readFull(f.file, b); err != nil {
+	if err := readFull(f.file, b, 0); err != nil {
 		return fmt.Errorf("wal: %w", err)
 	}
 	f.header, err = parseHeader(b)
@@ -134,8 +134,8 @@ func (r *recovery) readHeader(f *found) error {
 	return nil
 }
 
-func readFull(f vfs.File, b []byte) error {
-	n, err := f.ReadAt(b, 0)
+func readFull(f vfs.File, b []byte, offset int64) error {
+	n, err := f.ReadAt(b, offset)
 	if errors.Is(err, io.EOF) && n == len(b) {
 		return nil
 	}
@@ -179,15 +179,33 @@ func (r *recovery) judgeHeaders(files []*found) error {
 	return nil
 }
 
-func (r *recovery) load(f *found) error {
-	if int64(cap(r.b)) < f.size {
-		r.b = make([]byte, f.size)
+// loadBytes is how much of a segment is read at a time. The checksums then find it in the CPU's cache, the kernel reads
+// ahead meanwhile, and the unused end of a segment is not read.
+const loadBytes = 256 << 10
+
+// load extends r.b to the offset end of a segment, at least. r.b is empty, or the start of that segment.
+func (r *recovery) load(f *found, end int64) error {
+	has := int64(len(r.b))
+	if has >= min(end, f.size) {
+		return nil
 	}
-	r.b = r.b[:f.size]
-	if err := readFull(f.file, r.b); err != nil {
+	if int64(cap(r.b)) < f.size {
+		r.b = make([]byte, 0, f.size)
+	}
+	r.b = r.b[:min(max(end, has+loadBytes), f.size)]
+	if err := readFull(f.file, r.b[has:], has); err != nil {
 		return fmt.Errorf("wal: %w", err)
 	}
 	return nil
+}
+
+// loadFrame loads as much as the frame at an offset claims to have, and returns the bytes from there on.
+func (r *recovery) loadFrame(f *found, at int64) ([]byte, error) {
+	err := r.load(f, at+frameHeaderBytes)
+	if err == nil {
+		err = r.load(f, at+claimedBytes(r.b[min(at, f.size):]))
+	}
+	return r.b[min(at, int64(len(r.b))):], err
 }
 
 // readSegments reads all frames, and tells Options.Recovering how far it is.
@@ -210,13 +228,15 @@ func (r *recovery) readSegments() error {
 // readSegment reads the frames of segment i.
 func (r *recovery) readSegment(i int) error {
 	f := r.segments[i]
-	if err := r.load(f); err != nil {
-		return err
-	}
+	r.b = r.b[:0]
 	last := i == len(r.segments)-1
 	at := int64(blockBytes)
 	for last || r.lsn < r.segments[i+1].header.firstLSN {
-		fr, payload, ok := parseFrame(r.b[min(at, f.size):], f.seq, r.log.seed)
+		b, err := r.loadFrame(f, at)
+		if err != nil {
+			return err
+		}
+		fr, payload, ok := parseFrame(b, f.seq, r.log.seed)
 		if !ok || fr.lsn != r.lsn || fr.prevCRC != r.crc {
 			if err := r.judgeEnd(i, at); err != nil {
 				return err
@@ -264,6 +284,9 @@ func (r *recovery) hold(h *held) error {
 // that frame was durable once, and nil if its write was interrupted or never begun.
 func (r *recovery) judgeEnd(i int, at int64) error {
 	f := r.segments[i]
+	if err := r.load(f, f.size); err != nil {
+		return err
+	}
 	if i < len(r.segments)-1 {
 		next := r.segments[i+1]
 		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though %s continues frame %d",
@@ -302,7 +325,8 @@ func (r *recovery) judgeSpare() (reusable bool, err error) {
 	if f == nil {
 		return false, nil
 	}
-	if err := r.load(f); err != nil {
+	r.b = r.b[:0]
+	if err := r.load(f, f.size); err != nil {
 		return false, err
 	}
 	if p, fr := r.nextFrame(f, blockBytes, 0); p >= 0 {
