@@ -72,9 +72,9 @@ func (c *compaction) count(es []raft.Entry) {
 	for i := range es {
 		c.total += int64(es[i].Size())
 	}
-	if n := len(c.marks); n == 0 || c.total-c.marks[n-1].total >= c.tailBytes()/8 {
+	if n := len(c.marks); n == 0 || c.total-c.marks[n-1].total >= c.options.TailBytes/8 {
 		c.marks = append(c.marks, mark{index: es[len(es)-1].Index, total: c.total})
-		for len(c.marks) > 1 && c.total-c.marks[1].total >= c.tailBytes() {
+		for len(c.marks) > 1 && c.total-c.marks[1].total >= c.options.TailBytes {
 			c.marks = c.marks[1:]
 		}
 	}
@@ -98,15 +98,6 @@ func (c *compaction) fit(stateBytes int64) {
 	c.small = min(max(stateBytes/smallLogShare, smallLogBytes), c.options.LogBytes)
 }
 
-// tailBytes is how much of the log is kept. It reaches back to the second newest metadata-only snapshot: see
-// chooseSnapshot.
-func (c *compaction) tailBytes() int64 {
-	if c.small <= smallLogBytes {
-		return c.options.TailBytes
-	}
-	return max(c.options.TailBytes, 2*c.small)
-}
-
 // due reports whether it is time for a snapshot.
 func (c *compaction) due() bool {
 	return c.total-c.since >= max(c.options.LogBytes, c.snapshotSize.Load()) && !c.busy.Load()
@@ -117,17 +108,26 @@ func (c *compaction) due() bool {
 func (c *compaction) begin() raft.Index {
 	c.busy.Store(true)
 	c.since, c.share = c.total, 0
-	if len(c.marks) > 0 && c.total-c.marks[0].total >= c.tailBytes() {
+	if len(c.marks) > 0 && c.total-c.marks[0].total >= c.options.TailBytes {
 		return c.marks[0].index
 	}
 	return 0
+}
+
+// beginSmall is begin for a metadata-only snapshot. If those are further apart than usual, the tail reaches back to the
+// previous one: see chooseSnapshot. It is no longer than that, because each start reads the whole log.
+func (c *compaction) beginSmall(previous raft.Index) raft.Index {
+	if c.small <= smallLogBytes || c.share > 0 {
+		return c.begin()
+	}
+	return min(c.begin(), previous)
 }
 
 // squeeze has the log forget all before the next snapshot, of entry i. Other members that lack some of it are spared a
 // snapshot as long as the group's log is smaller than its share.
 func (c *compaction) squeeze(i raft.Index, share int64) {
 	c.share = share
-	c.marks = []mark{{index: i, total: c.total - c.tailBytes()}}
+	c.marks = []mark{{index: i, total: c.total - c.options.TailBytes}}
 }
 
 // postpone is called when no snapshot could be taken: the next attempt comes after as much log again.

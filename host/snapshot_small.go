@@ -143,11 +143,12 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 		return true
 	}
 	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.outgoingAt}
+	previous, _ := g.host.snapshots.End(g.id)
 	a.host.snapshotter.put(snapshotWork{
 		group:   g,
 		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Small: true},
 		write:   withSessions(g.sessions.Pin(), g.place.write),
-		compact: g.compaction.begin(),
+		compact: g.compaction.beginSmall(previous),
 		spare:   keep,
 	})
 	return true

@@ -406,3 +406,19 @@ func TestLostStateComesFromAnyLeader(t *testing.T) {
 		}
 	}
 }
+
+// TestTailOfLargeState: with a large state the log reaches back to the previous snapshot, and no further.
+func TestTailOfLargeState(t *testing.T) {
+	c := compaction{options: CompactionOptions{}.withDefaults()}
+	c.fit(1 << 30)
+	entry, previous := raft.Entry{Data: make([]byte, 1<<20)}, raft.Index(0)
+	for range 300 {
+		entry.Index++
+		if c.count([]raft.Entry{entry}); c.dueSmall() {
+			expect(t, "compacted up to", c.beginSmall(previous), previous)
+			c.done(0)
+			previous = entry.Index
+		}
+	}
+	expect(t, "the last snapshot", previous, 256)
+}
