@@ -203,7 +203,7 @@ func TestStore(t *testing.T) {
 	for _, g := range storeGoals {
 		want := 1
 		switch g.value {
-		case valJoin, valTail:
+		case valJoin, valJoinOverCopy, valTail:
 			want = 2 // of both engines
 		case valPageFirst, valPageNext, valLargeStart, valLargeKilled:
 			want = 0 // there is no etcd, and the row large is not asked for

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -49,9 +52,95 @@ func (r *storeRun) join(ctx context.Context) error {
 			empty := &serverProcess{engine: e, name: "empty", dir: filepath.Join(dir, "empty"),
 				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
 			defer empty.stop(syscall.SIGKILL) // the others are stopped later, and need no majority for that
-			return (&joinRun{storeRun: r, engine: e, cluster: c, empty: empty}).run(ctx)
+			j := &joinRun{storeRun: r, engine: e, cluster: c, empty: empty}
+			if err := j.timeJoin(ctx); err != nil {
+				return err
+			}
+			return j.run(ctx)
 		})
 	})
+}
+
+// timeJoin measures how long the newcomer takes to become a voter beside a paced load, and compares that with a plain
+// copy of the same files. Then it removes the newcomer again.
+func (j *joinRun) timeJoin(ctx context.Context) error {
+	store := filepath.Join(j.cluster.members[0].dir, "store")
+	if _, err := os.Stat(store); err != nil { // the keys are in memory
+		store = filepath.Join(j.cluster.members[0].dir, "snapshots")
+	}
+	bytes, copied, err := plainCopy(store, j.empty.dir+".copy")
+	if err != nil {
+		return err
+	}
+	paced := j.load()
+	paced.rate = pacedRate
+	values, id, err := j.whileFilled(ctx, paced)
+	if err != nil {
+		return err
+	}
+	values[valJoinOverCopy] = values[valSeconds] / copied.Seconds()
+	j.tell("a voter after %.1f s; a plain copy of the %s GB takes %.1f s; the ratio is %.2f",
+		values[valSeconds], short(float64(bytes)/1e9), copied.Seconds(), values[valJoinOverCopy])
+	j.point(j.engine, "3,000 puts per second while a member joins", j.store.keys, values)
+	if err := j.leave(ctx, id); err != nil {
+		return err
+	}
+	return os.RemoveAll(j.empty.dir)
+}
+
+// plainCopy sends the files of a directory over a loopback connection into one file, and fsyncs that.
+func plainCopy(dir, to string) (bytes int64, took time.Duration, err error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer listener.Close()
+	start := time.Now()
+	out, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		return 0, 0, err
+	}
+	sent := make(chan error, 1)
+	go func() { sent <- errors.Join(sendFiles(out, dir), out.Close()) }()
+	in, err := listener.Accept()
+	if err != nil {
+		return 0, 0, err
+	}
+	defer in.Close()
+	file, err := os.Create(to)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer os.Remove(to)
+	if bytes, err = io.Copy(file, in); err == nil {
+		err = errors.Join(file.Sync(), <-sent)
+	}
+	return bytes, time.Since(start), errors.Join(err, file.Close())
+}
+
+func sendFiles(to io.Writer, dir string) error {
+	return filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		file, err := os.Open(name)
+		if errors.Is(err, fs.ErrNotExist) { // a compaction has removed it
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		_, err = io.Copy(to, file)
+		return err
+	})
+}
+
+// leave removes the newcomer.
+func (j *joinRun) leave(ctx context.Context, id uint64) error {
+	err := j.cluster.client.removeMember(ctx, id)
+	_ = j.empty.stop(syscall.SIGKILL) // it may have ended by itself, because it was removed
+	return err
 }
 
 // run keeps a third of the processors for the newcomer, from the first measurement to the last. A real one brings its
@@ -87,7 +176,7 @@ func (j *joinRun) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	during, id, err := j.whileFilled(ctx)
+	during, id, err := j.whileFilled(ctx, j.load())
 	if err != nil {
 		return err
 	}
@@ -95,10 +184,9 @@ func (j *joinRun) compare(ctx context.Context) error {
 	if _, err := j.puts(ctx, "with one member more", j.joinLength()); err != nil {
 		return err
 	}
-	if err := j.cluster.client.removeMember(ctx, id); err != nil {
+	if err := j.leave(ctx, id); err != nil {
 		return err
 	}
-	_ = j.empty.stop(syscall.SIGKILL) // it may have ended by itself, because it was removed
 	after, err := j.puts(ctx, "after it has left", j.joinLength())
 	if err != nil {
 		return err
@@ -123,7 +211,7 @@ func (j *joinRun) puts(ctx context.Context, what string, length time.Duration) (
 }
 
 // whileFilled starts the newcomer, and measures the load until it votes.
-func (j *joinRun) whileFilled(ctx context.Context) (values map[string]float64, id uint64, err error) {
+func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values map[string]float64, id uint64, err error) {
 	if err = j.empty.start(ctx); err == nil && j.cores != nil {
 		err = confine(j.empty.cmd.Process.Pid, j.cores)
 	}
@@ -140,7 +228,7 @@ func (j *joinRun) whileFilled(ctx context.Context) (values map[string]float64, i
 		cancel()
 	}()
 	start := time.Now()
-	values, err = j.measureCompacting(joined, j.cluster, j.load(), 24*time.Hour)
+	values, err = j.measureCompacting(joined, j.cluster, l, 24*time.Hour)
 	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
 		err = nil // this is how it ends
 	}

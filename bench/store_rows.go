@@ -27,6 +27,7 @@ const (
 	valWrittenTenth = "writtenPerByteTenth"
 	valWrittenFull  = "writtenPerByteFull"
 	valJoin         = "writesWhileJoining"
+	valJoinOverCopy = "joinOverPlainCopy"
 	valTail         = "p99OverP50Full"
 	valPageFirst    = "firstPageOverEtcd"
 	valPageNext     = "nextPagesOverEtcd"
@@ -44,6 +45,7 @@ var storeGoals = []goal{
 	{valWrittenTenth, "bytes written a byte put, 1 million keys", 5, false},
 	{valWrittenFull, "bytes written a byte put, 10 million keys", 8, false},
 	{valJoin, "writes while an empty member is filled with 10 GB, over those without it", 0.8, true},
+	{valJoinOverCopy, "time until an empty member with 10 GB votes, over that of a plain copy", 3, false},
 	{valTail, "put p99 over p50, 512 callers, a state of 1 GB, over five minutes", goalTail, false},
 	{valPageFirst, "time of the first 500 keys of a million and their count, over etcd's", 1, false},
 	{valPageNext, "time of the next pages, over etcd's", 1, false},
@@ -62,8 +64,8 @@ const (
 	nextPages       = 9
 	// fillRate and overwriteRate are keys a second on a slow machine, for estimates.
 	fillRate, overwriteRate = 60_000, 30_000
-	// joinRate is how many bytes a second a new member is sent, about: see docs/reference/limits.md.
-	joinRate = 16 * mib
+	// joinRate is how many bytes a second a new member is sent, about.
+	joinRate = 100 * mib
 )
 
 // etcdProgram is built by conformance/build.sh. The row page leaves etcd out if it is empty.
@@ -88,7 +90,7 @@ var storeRows = []storeRow{
 		}},
 	{"join", "an empty member joins, and gets 10 GB", false, (*storeRun).join,
 		func(s *scale) time.Duration {
-			return at(s.store.keys, fillRate/4) + at(s.store.keys*joinValue, joinRate) + 5*s.joinLength()
+			return at(s.store.keys, fillRate/4) + 3*at(s.store.keys*joinValue, joinRate) + 5*s.joinLength()
 		}},
 	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", false, (*storeRun).tail,
 		func(s *scale) time.Duration { return s.soak + at(s.store.keys*3/10, fillRate) + s.warmUp }},
