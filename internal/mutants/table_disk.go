@@ -16,4 +16,10 @@ var ofDisk = []mutant{
 	}
 	if err := s.folder.use`, `	if err := s.folder.use`,
 		"a power cut after a restore leaves an empty store"},
+	{"checkpoint-pins-nothing", "kv/disk/checkpoint_pins.go",
+		`if p.deferRemoval(name) {`, `if p.deferRemoval(name) && false {`,
+		"each Pebble compaction ends the transfer"},
+	{"checkpoint-is-not-flushed", "kv/disk/checkpoint.go",
+		`if err := s.Sync(); err != nil {`, `if err := s.startWriting(); err != nil {`,
+		"the files lack the last commands"},
 }

@@ -84,6 +84,10 @@ func TestKillsWithStoresAlone(t *testing.T) {
 	stop()
 	l.wait.Wait()
 	c.verify(t, l.acked)
+	c.awaitSameHash(t)
+}
+
+func (c *processCluster) awaitSameHash(t *testing.T) {
 	await(t, "all members to have the same hash", func() bool {
 		hashes := map[string]bool{}
 		for i := range c.processes {
