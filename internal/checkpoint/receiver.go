@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"strconv"
 
@@ -15,6 +16,8 @@ const syncBytes = 8 << 20
 
 // errRejected is wrapped by errors about one file's content. The files before it are still good.
 var errRejected = errors.New("verification failed")
+
+var errHeaderChecksum = errors.New("header checksum mismatch")
 
 // Receiver writes the stream of a checkpoint to a Dir. One goroutine at a time uses it, and no other changes the
 // group's checkpoints meanwhile.
@@ -119,7 +122,7 @@ func (r *Receiver) writeHeader(data []byte) (n int, err error) {
 		return n, nil
 	}
 	if idOf(r.buf) != r.key.ID {
-		return n, errors.New("header checksum mismatch")
+		return n, errHeaderChecksum
 	}
 	h, err := decodeHeader(r.buf)
 	if err == nil {
@@ -132,10 +135,20 @@ func (r *Receiver) writeHeader(data []byte) (n int, err error) {
 		_, err = r.part.WriteAt(r.buf, 0)
 	}
 	if err == nil {
-		err = r.publish(headerSuffix)
+		err = r.publish(headerSuffix, r.verifyHeader)
 	}
 	r.buf = nil
 	return n, err
+}
+
+func (r *Receiver) verifyHeader() error {
+	if _, err := r.part.ReadAt(r.buf, 0); err != nil && err != io.EOF {
+		return err
+	}
+	if idOf(r.buf) != r.key.ID {
+		return errHeaderChecksum
+	}
+	return nil
 }
 
 func (r *Receiver) accept(h *Header, length int) error {
@@ -176,11 +189,8 @@ func (r *Receiver) advance() error {
 			return nil
 		}
 		f := r.header.Files[r.next]
-		if err := r.store.VerifyFile(f, r.part); err != nil {
-			return fmt.Errorf("%s: %w: %w", f.Name, errRejected, err)
-		}
-		if err := r.publish(strconv.Itoa(r.next)); err != nil {
-			return err
+		if err := r.publish(strconv.Itoa(r.next), func() error { return r.store.VerifyFile(f, r.part) }); err != nil {
+			return fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
 	// Otherwise a power failure could keep the snapshot that the caller writes next, without these files.
@@ -200,9 +210,15 @@ func (r *Receiver) createPart() (err error) {
 	return err
 }
 
-// publish makes the content of the part durable, and then gives it its final name.
-func (r *Receiver) publish(suffix string) error {
-	err := errors.Join(r.part.Sync(), r.part.Close())
+// publish makes the content of the part durable, verifies it as it was written, and then gives it its final name.
+func (r *Receiver) publish(suffix string, verify func() error) error {
+	if err := r.part.Sync(); err != nil {
+		return err
+	}
+	if err := verify(); err != nil {
+		return fmt.Errorf("%w: %w", errRejected, err)
+	}
+	err := r.part.Close()
 	if r.part = nil; err != nil {
 		return err
 	}

@@ -56,6 +56,9 @@ func damageOf(c *check.Checker, m *cluster.Member, name string, two bool, before
 		}
 		return damagedFile
 	case cluster.SnapshotsDir:
+		if isOfCheckpoint(name) {
+			return damagedSnapshot // it is verified again only at a start
+		}
 		if strings.Contains(path.Base(name), ".") {
 			return harmless // this snapshot is not whole yet
 		}
@@ -84,6 +87,11 @@ func damageOf(c *check.Checker, m *cluster.Member, name string, two bool, before
 			m.ID, name, &has, &m.Disk.Durable)
 	}
 	return damagedEnd
+}
+
+// isOfCheckpoint reports whether a file is a complete one of a received checkpoint.
+func isOfCheckpoint(name string) bool {
+	return strings.HasPrefix(path.Base(name), "ckpt-") && !strings.HasSuffix(name, ".part")
 }
 
 // compareLog compares a log that was opened with what is durable, and with that and what is being saved. Either it

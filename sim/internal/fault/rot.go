@@ -109,6 +109,7 @@ func hasRot(m *cluster.Member, is damage, name string, at int64, n int) {
 	m.W.Report.Rots++
 	m.W.Strikes(plan.FaultRot, m)
 	m.Disk.Rotten = true
+	m.Disk.JournalHadRot = m.Disk.JournalHadRot || isOfCheckpoint(name) // it may be the only copy of the state
 	m.Disk.Refuses = m.Disk.Refuses || is == damagedFile
 	m.Tell("has rot in %s: %d bytes at %d, %v", name, n, at, is)
 	m.W.Reach(damageReached[is])
