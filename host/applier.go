@@ -161,7 +161,7 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
 	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
-		g.outgoingAt = i
+		g.noteOutgoing(i)
 		g.compaction.busy.Store(true)
 	} else {
 		work.spare.upTo = g.compaction.share

@@ -98,7 +98,7 @@ type applierSide struct {
 	taken, kept raft.Index
 	place       place // the last command of the machine's state, if placed says that it is known
 	placed      bool
-	outgoingAt  raft.Index // the index of the last outgoing snapshot: see snapshot_outgoing.go
+	outgoingAt  [2]raft.Index // of outgoing snapshots: see noteOutgoing
 	appliedTerm raft.Term
 	machineAt   []byte  // the configuration that is in force at taken, encoded
 	broken      bool    // the machine has failed, and is given nothing more

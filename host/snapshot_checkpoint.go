@@ -63,7 +63,7 @@ func (a *Applier) checkpoint(g *Group, w *checkpointWork) {
 	default:
 		w.meta = snapshot.Meta{Group: g.id, Index: g.taken, Term: g.termTaken(), Configuration: g.machineAt}
 		if w.source, w.err = g.takeCheckpoint(w.meta); w.err == nil {
-			g.outgoingAt = g.taken
+			g.noteOutgoing(g.taken)
 		}
 	}
 	a.host.sender.inbox.Put(sendWork{group: g, checkpoint: w}, 0, 0)

@@ -45,7 +45,7 @@ func (s *Sender) acceptsCheckpoint(st *stream, least raft.Index, now time.Durati
 	if p.least, p.wanted = least, now; p.answered {
 		return p.accepts, nil
 	}
-	if now >= p.resend {
+	if now >= p.resend && s.host.Err() == nil && g.Err() == nil {
 		p.resend = now + streamRetry
 		s.host.transport.Send(st.peer, wire.Packet{Group: g.id, Message: raft.InstallSnapshot{
 			Term: st.term, LeaderID: st.leader, LastIncludedIndex: checkpoint.ProbeIndex, LastIncludedTerm: st.term,

@@ -170,19 +170,30 @@ func (g *Group) canSendNewest() bool {
 
 // spare says how much of the log is kept to spare other members a snapshot.
 type spare struct {
-	upTo  int64      // bytes of log
-	after raft.Index // of the last outgoing snapshot
+	upTo  int64         // bytes of log
+	after [2]raft.Index // of outgoing snapshots, ascending
+}
+
+// noteOutgoing records that a peer will continue from entry i. An earlier index that is still in the log is kept too:
+// a snapshot for one member and a checkpoint for another can be in flight together.
+func (g *Group) noteOutgoing(i raft.Index) {
+	if g.outgoingAt[0] < g.Status().FirstIndex {
+		g.outgoingAt[0] = g.outgoingAt[1]
+	}
+	g.outgoingAt[1] = i
 }
 
 // compact compacts the log up to i. While the log is smaller than spare allows, it retains what a peer still needs;
 // beyond that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the
 // entries after it are retained until the log has grown that much again.
 func (g *Group) compact(i raft.Index, s spare) {
-	switch {
+	switch first := g.raft.Status().FirstIndex; {
 	case g.host.log.GroupBytes(g.id) < s.upTo:
 		i = g.raft.HeldByAll(i)
-	case s.after >= g.raft.Status().FirstIndex:
-		i = min(i, s.after)
+	case s.after[0] >= first:
+		i = min(i, s.after[0])
+	case s.after[1] >= first:
+		i = min(i, s.after[1])
 	}
 	g.raft.Compact(i)
 }

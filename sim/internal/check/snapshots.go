@@ -209,8 +209,12 @@ func (c *Checker) sized(t raft.Term, at place) streamed {
 // chunk takes in a part of a snapshot at the moment that it leaves its sender.
 func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshot) {
 	c.W.Report.Chunks++
-	c.checkVote(m, msg.Term, m.ID, "leads term")
-	if was := c.Leaders[msg.Term]; was.Member != m.ID || was.incarnation != m.Incarnation {
+	was := c.Leaders[msg.Term]
+	toLeader := msg.LeaderID == to && was.Member == to // which has lost its state, and has asked for it
+	if !toLeader {
+		c.checkVote(m, msg.Term, m.ID, "leads term")
+	}
+	if !toLeader && (was.Member != m.ID || was.incarnation != m.Incarnation) {
 		c.W.Fail("Election Safety", "n%d sends InstallSnapshot in term %d, which it was not elected to lead",
 			m.ID, msg.Term)
 		return
@@ -239,7 +243,7 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 		c.W.Report.Streams++
 		c.checkSpared(m, c.W.Member(to), msg.Term)
 		alone := c.W.Knobs.Keeps && c.W.Knobs.Alone.Yes && c.W.Now >= c.W.Knobs.Alone.From
-		c.spared[key] = alone && at.index+1 >= m.Disk.Durable.First
+		c.spared[key] = alone && !toLeader && at.index+1 >= m.Disk.Durable.First
 		lags := at.index+1 < m.Disk.Durable.First && at.index > Pasts.Of(m).SendsLate
 		if lags && c.W.Knobs.Compaction.BytesPerSecond == 0 {
 			c.W.Fail("Compaction", "n%d begins to send the snapshot at %d, and its log begins with entry %d",
