@@ -8,7 +8,6 @@ import (
 	"iter"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -68,23 +67,11 @@ func startBalsa(dir string) (*cluster, error) {
 
 // startBalsaTLS starts three members that speak TLS.
 func startBalsaTLS(dir string) (*cluster, error) {
-	ca, err := certs.NewCA("bench", time.Hour)
+	c, err := newCertificates(dir)
 	if err != nil {
 		return nil, err
 	}
-	pair, err := ca.Issue(certs.Request{CommonName: "member", Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
-	if err != nil {
-		return nil, err
-	}
-	config := certs.Config{
-		Cert: filepath.Join(dir, "member.crt"), Key: filepath.Join(dir, "member.key"), CA: filepath.Join(dir, "ca.crt"),
-	}
-	err = errors.Join(os.WriteFile(config.Cert, pair.Cert, 0o600), os.WriteFile(config.Key, pair.Key, 0o600),
-		os.WriteFile(config.CA, ca.Cert, 0o600))
-	if err != nil {
-		return nil, err
-	}
-	files, err := certs.Load(config)
+	files, err := certs.Load(c.files)
 	if err != nil {
 		return nil, err
 	}
@@ -154,15 +141,23 @@ func balsaWrite(n *balsa.Node[[]byte, struct{}]) func(context.Context, []byte) e
 
 // balsaMembers returns members at ports that are free at this moment.
 func balsaMembers(n int) (members []balsa.Member, err error) {
-	for i := range n {
+	ports, err := freePorts(n)
+	for i, port := range ports {
+		members = append(members, balsa.Member{ID: balsa.NodeID(i + 1), Address: fmt.Sprintf("127.0.0.1:%d", port)})
+	}
+	return members, err
+}
+
+func freePorts(n int) (ports []int, err error) {
+	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
 		}
 		defer l.Close() // only once all ports are chosen, so that they differ
-		members = append(members, balsa.Member{ID: balsa.NodeID(i + 1), Address: l.Addr().String()})
+		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
-	return members, nil
+	return ports, nil
 }
 
 func (c *balsaCluster) awaitLeader() (*balsa.Node[[]byte, struct{}], error) {

@@ -27,7 +27,7 @@ import (
 
 // TestMain lets the test's own program be the process that bench starts for each system.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "-only" || os.Args[1] == childCommand) {
+	if len(os.Args) > 1 && (os.Args[1] == "-only" || os.Args[1] == childCommand || os.Args[1] == floorCommand) {
 		main()
 		return
 	}

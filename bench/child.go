@@ -19,7 +19,7 @@ import (
 
 // childSpec says what a process does that scale starts. The process writes points as lines of JSON.
 type childSpec struct {
-	Kind    string // log, members, soak, member, answers, idle or active
+	Kind    string // log, members, soak, member, idle or active
 	Dir     string
 	Entries []uint64 // log: the lengths at which it is measured
 	Voters  int      // members
@@ -27,8 +27,7 @@ type childSpec struct {
 	WarmUp  time.Duration
 	Length  time.Duration
 
-	// These are for the kind member, one of three processes. The member that leads makes the writes. The kind
-	// answers uses only the address.
+	// These are for the kind member, one of three processes. The member that leads makes the writes.
 	Member       balsa.NodeID
 	Members      []balsa.Member
 	Writes, Step uint64
@@ -114,7 +113,6 @@ func runChild(args []string, stdin io.Reader, stdout io.Writer) error {
 		"members": func() error { return manyMembers(spec, emit) },
 		"soak":    func() error { return soak(spec, emit) },
 		"member":  func() error { return oneMember(spec, stdin, emit) },
-		"answers": func() error { return answer(spec) },
 		"idle":    func() error { return idleGroups(spec, emit) },
 		"active":  func() error { return activeGroups(spec, emit) },
 	}[spec.Kind]()

@@ -39,18 +39,14 @@ func (s *scale) runConnections(ctx context.Context, emit func(point)) error {
 	}
 	defer os.RemoveAll(dir)
 	program := filepath.Join(dir, "balsa")
-	if err := buildServer(ctx, program); err != nil {
+	if err := buildServer(ctx, checkout, program); err != nil {
 		return err
 	}
-	server, endpoints, err := startAnswers(ctx)
+	if err := s.measureFloor(ctx, program, dir, emit); err != nil {
+		return err
+	}
+	server, endpoints, err := startDev(ctx, program, dir)
 	if err != nil {
-		return err
-	}
-	if err := errors.Join(s.measureConnections(ctx, floorName, program, server, endpoints, emit),
-		end(server)); err != nil {
-		return err
-	}
-	if server, endpoints, err = startDev(ctx, program, dir); err != nil {
 		return err
 	}
 	err = s.measureConnections(ctx, ownName, program, server, endpoints, emit)
@@ -58,11 +54,24 @@ func (s *scale) runConnections(ctx context.Context, emit func(point)) error {
 		err = s.measureConnections(ctx, steadyName, program, server, endpoints, emit, "--rate",
 			strconv.Itoa(steadyRate))
 	}
-	return errors.Join(err, end(server))
+	return errors.Join(err, server.Process.Signal(syscall.SIGTERM), server.Wait())
 }
 
-func end(server *exec.Cmd) error {
-	return errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait())
+func (s *scale) measureFloor(ctx context.Context, program, dir string, emit func(point)) error {
+	floor, err := floorEngine(0)
+	if err != nil {
+		return err
+	}
+	ports, err := freePorts(2)
+	if err != nil {
+		return err
+	}
+	c, err := startServers(ctx, floor, dir, ports)
+	if err != nil {
+		return err
+	}
+	err = s.measureConnections(ctx, floorName, program, c.members[0].cmd, c.members[0].address(), emit)
+	return errors.Join(err, c.stop(syscall.SIGKILL))
 }
 
 // measureConnections measures a server over each number of connections. limits are further flags for "balsa

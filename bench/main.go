@@ -6,9 +6,13 @@
 //	go run . -dir /mnt/disk -output report.html -json results.json
 //	go run . scale -with results.json -output report.html
 //	go run . groups
+//	go run . server
+//	go run . compare
+//	go run . pgo
 //
 // The first three lines measure systems beside each other. The fourth one measures Balsa alone, with more of
-// everything: see parts.go. The last one measures many groups in one process: see groups.go.
+// everything: see parts.go. The fifth measures many groups in one process: see groups.go. The last three run servers
+// as processes: beside etcd (server.go), beside another commit (compare.go), and for a CPU profile (pgo.go).
 //
 // Three members run in one process. Each has its own log, and TCP over loopback connects them. A majority syncs
 // every write before it is acknowledged. A caller waits for each answer before it calls again (a closed loop), and
@@ -64,14 +68,23 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	if len(args) > 0 && args[0] == "scale" {
-		return runScale(ctx, args[1:], stdout, stderr)
-	}
-	if len(args) > 0 && args[0] == "groups" {
-		return runGroups(ctx, args[1:], stdout, stderr)
-	}
-	if len(args) > 0 && args[0] == childCommand {
-		return runChild(args[1:], os.Stdin, stdout)
+	if len(args) > 0 {
+		switch args[0] {
+		case "scale":
+			return runScale(ctx, args[1:], stdout, stderr)
+		case "groups":
+			return runGroups(ctx, args[1:], stdout, stderr)
+		case "server":
+			return runServer(ctx, args[1:], stdout, stderr)
+		case "compare":
+			return runCompare(ctx, args[1:], stdout, stderr)
+		case "pgo":
+			return runPGO(ctx, args[1:], stdout, stderr)
+		case childCommand:
+			return runChild(args[1:], os.Stdin, stdout)
+		case floorCommand:
+			return serveFloorAPI(ctx, args[1:])
+		}
 	}
 	s, err := parse(args, stderr)
 	if err != nil {
@@ -126,7 +139,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		fmt.Fprint(stderr, "Measure Balsa beside other Raft libraries, and beside the floor: "+
 			"the same disks and sockets with no protocol.\n\n"+
 			"  go run .\n  go run . -systems floor,balsa -ops write -conc 1,64 -seconds 5 -rounds 5\n"+
-			"  go run . scale\n\nFlags:\n")
+			"\nOther commands, each with its own -help: server, compare, pgo, scale, groups.\n\nFlags:\n")
 		fs.PrintDefaults()
 	}
 	which := fs.String("systems", strings.Join(names, ","), "what to measure; there is balsa-tls, too")
@@ -160,16 +173,22 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		}
 		s.workload.ops = append(s.workload.ops, op)
 	}
-	for _, text := range list(*conc) {
+	var e error
+	s.workload.conc, e = concurrencies("-conc", *conc)
+	return s, errors.Join(err, e, s.check(fs.Args()))
+}
+
+// concurrencies parses a flag that lists numbers of callers, and sorts them.
+func concurrencies(name, value string) (all []int, err error) {
+	for _, text := range list(value) {
 		n, e := strconv.Atoi(text)
 		if e != nil || n < 1 || n > 100_000 {
-			err = errors.Join(err, fmt.Errorf("-conc %q: write numbers from 1 to 100000", text))
+			err = errors.Join(err, fmt.Errorf("%s %q: write numbers from 1 to 100000", name, text))
 		}
-		s.workload.conc = append(s.workload.conc, n)
+		all = append(all, n)
 	}
-	slices.Sort(s.workload.conc)
-	s.workload.conc = slices.Compact(s.workload.conc)
-	return s, errors.Join(err, s.check(fs.Args()))
+	slices.Sort(all)
+	return slices.Compact(all), err
 }
 
 func (s *settings) check(more []string) error {

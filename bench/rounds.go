@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,7 +49,7 @@ func runProcess(ctx context.Context, s *settings, sys system, progress io.Writer
 	w := s.workload
 	ctx, cancel := context.WithTimeout(ctx, 2*s.duration()+time.Minute) // a system that hangs must end, too
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "-only", sys.name, "-dir", dir,
+	cmd := exec.CommandContext(ctx, cmp.Or(sys.program, program), "-only", sys.name, "-dir", dir,
 		"-ops", strings.Join(w.ops, ","), "-conc", join(w.conc), "-payload", fmt.Sprint(w.payload),
 		"-seconds", fmt.Sprint(w.length.Seconds()), "-warm-up", fmt.Sprint(w.warmUp.Seconds()))
 	var said bytes.Buffer // its errors

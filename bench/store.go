@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -33,6 +32,8 @@ type storeSettings struct {
 const (
 	// memoryEngine is the name of the engine that others are compared with.
 	memoryEngine = "memory"
+	// noQuota lets a store grow beyond the default quota.
+	noQuota = "--quota-backend-bytes=-1"
 	// roomMax is how much of the disk stays free. On a small disk it is half of what is free at the beginning.
 	roomMax = 10e9
 )
@@ -129,7 +130,7 @@ func (s *scale) runStore(ctx context.Context, emit func(point)) error {
 	}
 	defer os.RemoveAll(dir)
 	program := filepath.Join(dir, "balsa")
-	if err := buildServer(ctx, program); err != nil {
+	if err := buildServer(ctx, checkout, program); err != nil {
 		return err
 	}
 	r := &storeRun{scale: s, dir: dir, filled: s.store.filled, emit: emit}
@@ -137,7 +138,8 @@ func (s *scale) runStore(ctx context.Context, emit func(point)) error {
 		r.filled = filepath.Join(dir, "filled")
 	}
 	for _, e := range s.store.engines {
-		r.engines = append(r.engines, engine{e.name, program, append([]string{"server"}, e.args...)})
+		r.engines = append(r.engines, engine{name: e.name, program: program,
+			args: append([]string{"server", noQuota}, e.args...)})
 	}
 	if r.port, err = freeDevPort(); err != nil {
 		return err
@@ -267,14 +269,4 @@ func (r *storeRun) fill(ctx context.Context, c *serverCluster, keys uint64, size
 		valOps: float64(keys) / took.Seconds(), valCPU: us(c.cpu()-cpu) / float64(keys), valSeconds: took.Seconds(),
 		valWritten: (c.written() - written) / (float64(keys) * float64(keyBytes+size)),
 	}, err
-}
-
-// buildServer builds Balsa's program from the source.
-func buildServer(ctx context.Context, program string) error {
-	build := exec.CommandContext(ctx, "go", "build", "-o", program, "./cmd/balsa")
-	build.Dir = ".." // the module that this one is nested in
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the server (run this in the folder bench of the source): %w: %s", err, out)
-	}
-	return nil
 }

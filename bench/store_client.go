@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -32,10 +31,17 @@ const (
 // storeClient calls the members of a cluster by turns. It makes the bytes of its requests itself and does not look
 // at most answers, because it shares the processors with the servers.
 type storeClient struct {
-	conns []*grpc.ClientConn // the first ones lead to one member each, in their order
-	lean  []*leanConn        // for small requests, once the members answer
-	turn  atomic.Uint64
+	conns  []*grpc.ClientConn // the first ones lead to one member each, in their order
+	lean   []*leanConn        // for small requests, after connect
+	spread int                // how many of the connections carry the load
+	turn   atomic.Uint64
 }
+
+// next returns the index of the connection for the next request.
+func (c *storeClient) next() int { return int(c.turn.Add(1) % uint64(c.spread)) }
+
+// kv returns a client for the next request.
+func (c *storeClient) kv() pb.KVClient { return pb.NewKVClient(c.conns[c.next()]) }
 
 // connect makes the lean connections.
 func (c *storeClient) connect(members []*serverProcess) error {
@@ -49,18 +55,11 @@ func (c *storeClient) connect(members []*serverProcess) error {
 	return nil
 }
 
-func dialServers(members []*serverProcess) (*storeClient, error) {
-	const window = 4 << 20 // a small one would cost both sides time for asking for more
-	c := &storeClient{}
-	for i := range storeConnections {
-		conn, err := grpc.NewClient("passthrough:///"+members[i%len(members)].address(),
-			grpc.WithTransportCredentials(insecure.NewCredentials()),
-			grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.WaitForReady(true)),
-			// A start is measured by the first answer, so a client must not wait for long before it tries again.
-			grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: callTimeout, Backoff: backoff.Config{
-				BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond,
-			}}))
+// dialServers connects to the members by turns. token is empty unless authentication is enabled.
+func dialServers(members []*serverProcess, connections int, token bearerToken) (*storeClient, error) {
+	c := &storeClient{spread: connections}
+	for i := range max(connections, len(members)) {
+		conn, err := members[i%len(members)].dial(token)
 		if err != nil {
 			c.close()
 			return nil, err
@@ -68,6 +67,23 @@ func dialServers(members []*serverProcess) (*storeClient, error) {
 		c.conns = append(c.conns, conn)
 	}
 	return c, nil
+}
+
+func (p *serverProcess) dial(token bearerToken) (*grpc.ClientConn, error) {
+	const window = 4 << 20 // a small one would cost both sides CPU for window updates
+	options := []grpc.DialOption{
+		grpc.WithTransportCredentials(p.engine.certs.client()),
+		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.WaitForReady(true)),
+		// A start is measured by the first response, so a client must reconnect without a long backoff.
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: callTimeout, Backoff: backoff.Config{
+			BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond,
+		}}),
+	}
+	if token != "" {
+		options = append(options, grpc.WithPerRPCCredentials(token))
+	}
+	return grpc.NewClient("passthrough:///"+p.address(), options...)
 }
 
 func (c *storeClient) close() {
@@ -116,8 +132,8 @@ const (
 
 // call sends a request to the next member.
 func (c *storeClient) call(ctx context.Context, method string, request []byte) error {
-	turn := int(c.turn.Add(1) % storeConnections)
-	if len(request) <= leanBytesMax {
+	turn := c.next()
+	if c.lean != nil && len(request) <= leanBytesMax {
 		return c.lean[turn].call(ctx, method, request)
 	}
 	return c.conns[turn].Invoke(ctx, method, request, nil, grpc.ForceCodecV2(rawCodec{}))

@@ -3,9 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,11 +13,11 @@ import (
 func (r *storeRun) pages(ctx context.Context) error {
 	engines := r.engines
 	if etcdProgram != "" {
-		folder, err := buildEtcd(ctx)
+		program, err := buildEtcd(ctx)
 		if err != nil {
 			return err
 		}
-		engines = append([]engine{{name: "etcd", program: filepath.Join(folder, etcdProgram)}}, engines...)
+		engines = append([]engine{{name: "etcd", program: program, args: []string{noQuota}}}, engines...)
 	}
 	var etcd map[string]float64
 	for _, e := range engines {
@@ -89,15 +86,4 @@ func (c *storeClient) list(ctx context.Context, keys uint64, length time.Duratio
 	}
 	took := time.Since(start)
 	return seen(callers[:1], took), seen(callers[1:], took), nil
-}
-
-// buildEtcd builds the real etcd, unless that was done before, and returns the folder that has it.
-func buildEtcd(ctx context.Context) (string, error) {
-	build := exec.CommandContext(ctx, "bash", "build.sh", etcdProgram)
-	build.Dir = "../conformance"
-	out, err := build.Output()
-	if err != nil {
-		return "", fmt.Errorf("conformance/build.sh: %w", err)
-	}
-	return strings.TrimSpace(string(out)), nil
 }

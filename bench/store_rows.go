@@ -243,7 +243,7 @@ func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64
 		took := time.Since(starting)
 		r.tell("%s: the stop has taken %v", last.what, stopped.Round(time.Millisecond))
 		r.point(e, last.what, keys, map[string]float64{valSeconds: took.Seconds(), last.value: took.Seconds(),
-			valRSS: procField(c.members[0].cmd.Process.Pid, "status", "VmRSS:") / 1024})
+			valRSS: c.residentMiB()})
 		if err := c.stop(syscall.SIGTERM); err != nil {
 			return err
 		}
@@ -315,7 +315,7 @@ func (r *storeRun) resident(ctx context.Context) error {
 			}
 			pid := c.members[0].cmd.Process.Pid
 			delete(values, valCPU) // it has the gets, too
-			values[valRSS] = procField(pid, "status", "VmRSS:") / 1024
+			values[valRSS] = c.residentMiB()
 			if peak := procField(pid, "status", "VmHWM:"); peak > 0 {
 				values[valPeak] = peak / 1024
 			}

@@ -12,7 +12,8 @@ type system struct {
 	title   string // in tables and plots
 	modules []string
 	start   func(dir string) (*cluster, error)
-	onlyIf  bool // it is measured only if it is named
+	program string // the build of this command that measures it; empty: the running one
+	onlyIf  bool   // it is measured only if it is named
 }
 
 // systems are all systems, in the order in which they run.

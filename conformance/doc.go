@@ -1,5 +1,5 @@
-// Package conformance compares Balsa's server with the real etcd. It has only tests, and the command beside, which
-// measures watches and leases at both. It is a module of its own, so that users of Balsa do not download etcd.
+// Package conformance compares Balsa's server with the real etcd. It has only tests. It is a module of its own, so that
+// users of Balsa do not download etcd.
 //
 // Every test sends the same requests to one member of etcd 3.7 and to the members of a cluster of Balsa. It
 // compares the answers field by field, and errors with their code and text. etcd is the oracle: no test says what

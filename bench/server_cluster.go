@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,12 @@ import (
 	"time"
 )
 
-// engine is a way to run a server: a program and its first arguments. The engines of Balsa differ in how they keep
-// their state.
+// engine is a way to run a server: a binary and its first arguments.
 type engine struct {
 	name    string
 	program string
 	args    []string
+	certs   *certificates // nil: no TLS
 }
 
 const (
@@ -33,7 +34,8 @@ const (
 type serverProcess struct {
 	engine    engine
 	name, dir string
-	port      int      // for clients; the next one is for the other members
+	port      int      // for clients
+	peerPort  int      // zero: port+1
 	cluster   []string // further arguments, which say to which cluster it belongs
 
 	cmd   *exec.Cmd
@@ -42,8 +44,15 @@ type serverProcess struct {
 }
 
 func (p *serverProcess) address() string { return fmt.Sprintf("127.0.0.1:%d", p.port) }
-func (p *serverProcess) peerURL() string { return fmt.Sprintf("http://127.0.0.1:%d", p.port+1) }
+func (p *serverProcess) peerURL() string { return p.url(cmp.Or(p.peerPort, p.port+1)) }
 func (p *serverProcess) logFile() string { return p.dir + ".log" }
+
+func (p *serverProcess) url(port int) string {
+	if p.engine.certs != nil {
+		return fmt.Sprintf("https://127.0.0.1:%d", port)
+	}
+	return fmt.Sprintf("http://127.0.0.1:%d", port)
+}
 
 // start starts the process. It does not wait until the server answers.
 func (p *serverProcess) start(ctx context.Context) error {
@@ -52,12 +61,11 @@ func (p *serverProcess) start(ctx context.Context) error {
 		return err
 	}
 	defer log.Close() // the process has its own
-	url := "http://" + p.address()
+	url := p.url(p.port)
 	args := slices.Concat(p.engine.args[:min(1, len(p.engine.args))], []string{
 		"--name", p.name, "--data-dir", p.dir, "--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", p.peerURL(), "--initial-advertise-peer-urls", p.peerURL(), "--log-level", "warn",
-		"--quota-backend-bytes=-1",
-	}, p.cluster, p.engine.args[min(1, len(p.engine.args)):])
+	}, p.engine.certs.flags(), p.cluster, p.engine.args[min(1, len(p.engine.args)):])
 	p.cmd = exec.CommandContext(ctx, p.engine.program, args...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := p.cmd.Start(); err != nil {
@@ -104,14 +112,32 @@ type serverCluster struct {
 	client  *storeClient
 }
 
-// open starts n members with their data below dir, and returns when all of them answer. A folder that has data is
-// used again.
+// open starts n members with their data below dir, and returns when all of them serve. Existing data is used again.
 func (r *storeRun) open(ctx context.Context, e engine, dir string, n int) (*serverCluster, error) {
+	var ports []int
+	for i := range n {
+		ports = append(ports, r.port+portStep*i, r.port+portStep*i+1)
+	}
+	c, err := startServers(ctx, e, dir, ports)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.client.grantLease(ctx); err == nil {
+		err = c.client.connect(c.members)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.stop(syscall.SIGKILL))
+	}
+	return c, nil
+}
+
+// startServers starts a member for each pair of a client port and a peer port, and returns when all of them serve.
+func startServers(ctx context.Context, e engine, dir string, ports []int) (*serverCluster, error) {
 	c := &serverCluster{}
 	var initial []string
-	for i := range n {
+	for i := range len(ports) / 2 {
 		p := &serverProcess{engine: e, name: fmt.Sprintf("n%d", i+1), dir: filepath.Join(dir, strconv.Itoa(i+1)),
-			port: r.port + portStep*i}
+			port: ports[2*i], peerPort: ports[2*i+1]}
 		initial = append(initial, p.name+"="+p.peerURL())
 		c.members = append(c.members, p)
 	}
@@ -125,14 +151,8 @@ func (r *storeRun) open(ctx context.Context, e engine, dir string, n int) (*serv
 		}
 	}
 	var err error
-	if c.client, err = dialServers(c.members); err == nil {
+	if c.client, err = dialServers(c.members, storeConnections, ""); err == nil {
 		err = c.await(ctx)
-	}
-	if err == nil {
-		err = c.client.grantLease(ctx)
-	}
-	if err == nil {
-		err = c.client.connect(c.members)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.stop(syscall.SIGKILL))
@@ -185,6 +205,19 @@ func (c *serverCluster) stop(signal syscall.Signal) error {
 func (c *serverCluster) cpu() (sum time.Duration) {
 	for _, p := range c.members {
 		sum += processCPU(p.cmd.Process.Pid)
+	}
+	return sum
+}
+
+// residentMiB returns the resident memory of the process.
+func (p *serverProcess) residentMiB() float64 {
+	return procField(p.cmd.Process.Pid, "status", "VmRSS:") / 1024
+}
+
+// residentMiB returns the resident memory of all members.
+func (c *serverCluster) residentMiB() (sum float64) {
+	for _, p := range c.members {
+		sum += p.residentMiB()
 	}
 	return sum
 }

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// checkout is the root of the repository. This command runs in its directory bench.
+const checkout = ".."
+
+// buildServer builds the balsa binary from a source tree.
+func buildServer(ctx context.Context, tree, program string) error {
+	return buildGo(ctx, filepath.Join(tree, "cmd", "balsa"), program)
+}
+
+func buildGo(ctx context.Context, dir, program string) error {
+	program, err := filepath.Abs(program)
+	if err != nil {
+		return err
+	}
+	if _, err := runIn(ctx, dir, "go", "build", "-o", program, "."); err != nil {
+		return fmt.Errorf("build %s (run this command in the directory bench): %w", dir, err)
+	}
+	return nil
+}
+
+// buildEtcd returns the path of etcd. The first call on a machine builds it from Go modules, which takes minutes.
+func buildEtcd(ctx context.Context) (string, error) {
+	dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", etcdProgram)
+	return filepath.Join(dir, etcdProgram), err
+}
+
+// runIn runs a command in dir, and returns its output.
+func runIn(ctx context.Context, dir string, command ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return strings.TrimSpace(string(out)), nil
+}

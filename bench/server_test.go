@@ -1,0 +1,252 @@
+package main
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/pprof/profile"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+)
+
+// TestServer runs the command against real members, with very small loads.
+func TestServer(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "balsa")
+	if err := buildServer(t.Context(), checkout, program); err != nil {
+		t.Fatal(err)
+	}
+	server := func(t *testing.T, args ...string) (string, error) {
+		dir := t.TempDir()
+		var out bytes.Buffer
+		err := run(t.Context(), append([]string{"server", "-clients", "4", "-keys", "50", "-seconds", "0.05",
+			"-warm-up", "0.01", "-rounds", "1", "-dir", dir}, args...), &out, io.Discard)
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("left behind: %v", left)
+		}
+		return out.String(), err
+	}
+	t.Run("all loads", func(t *testing.T) {
+		out, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "all")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range serverLoads {
+			if !strings.Contains(out, "  "+l.name+", 4 clients ") && !strings.Contains(out, "  "+l.name+" ") {
+				t.Errorf("the table lacks %s:\n%s", l.name, out)
+			}
+		}
+	})
+	t.Run("TLS, users and profiles", func(t *testing.T) {
+		profiles := t.TempDir()
+		if _, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "get,kubernetes", "-tls", "-users",
+			"-connections", "1", "-profile", profiles); err != nil {
+			t.Fatal(err)
+		}
+		if files, _ := os.ReadDir(profiles); len(files) != 2*serverMembers {
+			t.Errorf("profiles: %v", files)
+		}
+	})
+	t.Run("failed operation", func(t *testing.T) {
+		limited := filepath.Join(t.TempDir(), "limited")
+		script := "#!/bin/sh\nexec '" + program + "' \"$@\" --max-request-bytes=65536\n"
+		if err := os.WriteFile(limited, []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		_, err := server(t, "-systems", "limited="+limited, "-loads", "watch-keys", "-size", "100000", "-seconds", "1")
+		if err == nil || !strings.Contains(err.Error(), "operations failed") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// scriptedWatch creates a watcher, sends its responses, and keeps the stream open.
+type scriptedWatch struct {
+	pb.UnimplementedWatchServer
+	responses []*pb.WatchResponse
+}
+
+func (s scriptedWatch) Watch(stream pb.Watch_WatchServer) error {
+	for _, r := range append([]*pb.WatchResponse{{Created: true}}, s.responses...) {
+		if err := stream.Send(r); err != nil {
+			return err
+		}
+	}
+	<-stream.Context().Done()
+	return nil
+}
+
+// TestWatchEvents: a watcher must receive exactly one event for each write.
+func TestWatchEvents(t *testing.T) {
+	events := func(n int) *pb.WatchResponse {
+		r := &pb.WatchResponse{Header: floorHeader}
+		for range n {
+			r.Events = append(r.Events, &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("a")}})
+		}
+		return r
+	}
+	for name, test := range map[string]struct {
+		responses []*pb.WatchResponse
+		timeout   time.Duration
+		want      string
+	}{
+		"complete":  {[]*pb.WatchResponse{events(1), events(2)}, time.Minute, ""},
+		"missed":    {[]*pb.WatchResponse{events(2)}, 50 * time.Millisecond, "events, want 3"},
+		"duplicate": {[]*pb.WatchResponse{events(4)}, time.Minute, "received 4 events, want 3"},
+		"canceled":  {[]*pb.WatchResponse{events(1), {Canceled: true}}, time.Minute, "canceled the watch"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			s := grpc.NewServer()
+			pb.RegisterWatchServer(s, scriptedWatch{responses: test.responses})
+			go s.Serve(l)
+			defer s.Stop()
+			conn, err := (&serverProcess{port: l.Addr().(*net.TCPAddr).Port}).dial("")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			w, err := openWatch(t.Context(), conn, allKeys())
+			if err != nil {
+				t.Fatal(err)
+			}
+			go w.read()
+			r := &loadRun{serverBench: &serverBench{}, serverCluster: &serverCluster{}}
+			err = r.throughput(t.Context(), nil, func(int64) error { return awaitEvents(3, test.timeout, w) })
+			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+				t.Errorf("got %v, want %q", err, test.want)
+			}
+		})
+	}
+}
+
+func TestObjects(t *testing.T) {
+	var raw int
+	var compressed bytes.Buffer
+	for i := range 100 {
+		size := objectBytes(i)
+		if size < objectBytesMin || size > objectBytesMax {
+			t.Errorf("object %d has %d bytes", i, size)
+		}
+		w, _ := flate.NewWriter(&compressed, flate.DefaultCompression)
+		w.Write(objectValue(size))
+		w.Close()
+		raw += size
+	}
+	if ratio := float64(raw) / float64(compressed.Len()); ratio < 3 || ratio > 5 {
+		t.Errorf("objects compress by %.1f, want about 4", ratio)
+	}
+}
+
+func TestRatioTable(t *testing.T) {
+	var table ratioTable
+	for _, round := range [][2]float64{{100, 150}, {2000, 4000}, {400, 200}} {
+		table.add("put", "rate", "old", round[0])
+		table.add("put", "rate", "new", round[1])
+	}
+	table.add("watch", "rate", "old", 0.25)
+	var out bytes.Buffer
+	table.write(&out)
+	const want = "put old new ratio rate 400 200 1.50 (0.50..2.00) watch old new ratio rate 0.25"
+	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
+		t.Errorf("got\n%s", &out)
+	}
+}
+
+// TestMergeProfiles: samples with the same two innermost frames add up, and a bound drops the lightest ones.
+func TestMergeProfiles(t *testing.T) {
+	p := &profile.Profile{SampleType: []*profile.ValueType{{Type: "samples", Unit: "count"}},
+		PeriodType: &profile.ValueType{}}
+	for id := uint64(1); id <= 300; id++ {
+		f := &profile.Function{ID: id, Name: string(appendStoreKey(nil, id)), Filename: "/home/f.go", StartLine: 3}
+		l := &profile.Location{ID: id, Address: id, Line: []profile.Line{{Function: f, Line: 7}}}
+		p.Function, p.Location = append(p.Function, f), append(p.Location, l)
+		p.Sample = append(p.Sample, &profile.Sample{Location: []*profile.Location{l, p.Location[0], p.Location[0]},
+			Value: []int64{int64(id)}, Label: map[string][]string{"a": {"b"}}})
+	}
+	dir := t.TempDir()
+	var data bytes.Buffer
+	p.Write(&data)
+	for _, name := range []string{"a", "b"} {
+		if err := os.WriteFile(filepath.Join(dir, name), data.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const bytesMax = 2000
+	merged, err := mergeProfiles(dir, bytesMax)
+	if err != nil || len(merged) > bytesMax {
+		t.Fatalf("%d bytes, %v", len(merged), err)
+	}
+	if p, err = profile.ParseData(merged); err != nil {
+		t.Fatal(err)
+	}
+	s := p.Sample[0]
+	if f := s.Location[0].Line[0].Function; s.Value[0] != 600 || len(s.Location) != 2 || len(s.Label) > 0 ||
+		f.Filename != "" || f.StartLine != 3 {
+		t.Errorf("got %v", p)
+	}
+}
+
+func TestResolveCommit(t *testing.T) {
+	dir := t.TempDir()
+	git := func(args ...string) string {
+		out, err := runIn(t.Context(), dir, append([]string{"git", "-c", "user.name=a",
+			"-c", "user.email=a@example.com", "-c", "commit.gpgsign=false"}, args...)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	expect := func(rev, want string) {
+		t.Helper()
+		if got, err := resolveCommit(t.Context(), dir, rev); err != nil || got != git("rev-parse", "--short", want) {
+			t.Errorf("%q: got %s, %v, want %s", rev, got, err, want)
+		}
+	}
+	git("init")
+	git("commit", "--allow-empty", "-m", "first")
+	git("commit", "--allow-empty", "-m", "second")
+	expect("", "HEAD~1")
+	expect("HEAD", "HEAD")
+	if err := os.WriteFile(filepath.Join(dir, "new.go"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("", "HEAD")
+}
+
+func TestServerFlags(t *testing.T) {
+	for _, test := range []struct{ args, want string }{
+		{"server -loads put,fly", `load "fly"`},
+		{"server -loads put,put", `repeated load "put"`},
+		{"server -loads ,", "must not be empty"},
+		{"server -systems paxos", `unknown system "paxos"`},
+		{"server -systems floor,floor", "twice"},
+		{"server -clients 0", "-clients"},
+		{"server -connections 0", "-connections"},
+		{"server -keys 0", "-keys"},
+		{"server -size 0", "-size"},
+		{"server -seconds 0", "-seconds"},
+		{"server -rounds 0", "-rounds"},
+		{"server put", "not a flag"},
+		{"compare -rev no-such-commit", "not a commit"},
+		{"compare -ops fly", `"fly"`},
+		{"compare -ops , -loads ,", "both be empty"},
+		{"pgo -profile here", "-profile"},
+	} {
+		err := run(context.Background(), strings.Fields(test.args), io.Discard, io.Discard)
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: got %v, want %q in it", test.args, err, test.want)
+		}
+	}
+}
