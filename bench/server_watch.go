@@ -251,7 +251,7 @@ func (r *loadRun) watchLatency(ctx context.Context) error {
 			}
 		}
 	}()
-	var puts, delays latency.Histogram
+	var puts, events, delays latency.Histogram
 	kv := pb.NewKVClient(r.client.conns[0])
 	put := &pb.PutRequest{Key: appendStoreKey(nil, 0), Value: randomValue(r.size)}
 	for end := time.Now().Add(r.length); puts.Count() == 0 || time.Now().Before(end); {
@@ -265,11 +265,12 @@ func (r *loadRun) watchLatency(ctx context.Context) error {
 			return errors.New("the watcher missed an event")
 		}
 		puts.Add(responded.Sub(start))
-		delays.Add(at.Sub(responded))
+		events.Add(at.Sub(start))
+		delays.Add(at.Sub(responded)) // zero if the event came first
 	}
 	r.record("p50 latency of the put, us", us(puts.Quantile(0.5)))
-	r.record("p50 delay of the event, us", us(delays.Quantile(0.5)))
-	r.record("p99 delay of the event, us", us(delays.Quantile(0.99)))
+	r.record("p50 from the request to its event, us", us(events.Quantile(0.5)))
+	r.record("p99 from the response to its event, us", us(delays.Quantile(0.99)))
 	return nil
 }
 
