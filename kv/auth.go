@@ -42,6 +42,9 @@ func (v *view) permits(c *Command) error {
 	if s.auth == nil {
 		s.auth = nobody // also if the command is refused, because the log has it: see Level
 	}
+	if !s.auth.Enabled() {
+		return nil // without an allocation
+	}
 	return (&permission{auth: s.auth, view: v}).command(c)
 }
 
@@ -191,17 +194,16 @@ func (v *view) leased(l *lease, visit func(key []byte) bool) {
 
 // leasedBefore is view.leased.
 func (d *onDisk) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
-	more := true
-	d.read(v, func(r DiskReader) error {
+	more, changed := true, d.pendingKeys()
+	d.read(v, v.current, func(r DiskReader) error {
 		return r.Leased(id, "", func(key []byte) bool {
-			more = d.changed.find(key) != nil || visit(bytes.Clone(key))
+			more = changed.Contains(string(key)) || visit(bytes.Clone(key))
 			return more
 		})
 	})
-	if !more {
-		return
+	if more {
+		changed.Scan(func(key string) bool { return d.find(v, key, numberMax, false).lease != id || visit([]byte(key)) })
 	}
-	d.changed.ascend("", func(c *chain) bool { return c.latest.lease != id || visit([]byte(c.key)) })
 }
 
 // authRevision is 0 if there has never been a command about users.

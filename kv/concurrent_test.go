@@ -21,7 +21,7 @@ func TestReadersDuringApply(t *testing.T) { eachStore(t, readersDuringApply) }
 func readersDuringApply(t *testing.T, s *Store) {
 	const keys, rounds = 3 * scanChunk, 60
 	if s.disk != nil {
-		s.disk.partBytes = scanChunk * pendingChangeBytes
+		s.disk.partBytes = scanChunk * 200
 	}
 	var done atomic.Bool
 	var running sync.WaitGroup

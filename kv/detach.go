@@ -1,7 +1,5 @@
 package kv
 
-import "fmt"
-
 // Detach forgets the cluster in which the store was: what its members have published, their alarms, and which of
 // them keeps the leases. Keys, leases, users and revisions stay, though not the tokens that users have. It is called
 // before anything else uses the store. If the store is on a disk that fails, so does what comes next.
@@ -38,10 +36,10 @@ func (s *Store) settle(changed []DiskNote) error {
 			}
 		}
 		d.shown.current = false
-		on := &d.batch.State
-		on.Current, on.Compacted = s.current, s.compacted
-		if err := d.disk.Commit(&DiskBatch{Notes: changed, State: *on}); err != nil {
-			return d.fail(fmt.Errorf("kv: write to the store: %w", err))
+		d.state.Current, d.state.Compacted = s.current, s.compacted
+		d.backlog.add(d.state, d.end, changed, 0)
+		if err := d.writeBacklog(); err != nil {
+			return err
 		}
 	}
 	s.show()

@@ -47,7 +47,7 @@ func openState(disk Disk, cacheBytes int64) (state, error) {
 
 // Applied implements balsa.Durable.
 func (s DurableStore) Applied() (balsa.Index, balsa.Term, error) {
-	on := s.disk.disk.State()
+	on := s.disk.backlog.lastState()
 	return balsa.Index(on.Index), balsa.Term(on.Term), nil
 }
 
@@ -66,6 +66,9 @@ func (s DurableStore) Sync() error {
 		return errClosed
 	}
 	defer d.release()
+	if err := d.writeBacklog(); err != nil {
+		return err
+	}
 	if err := d.disk.Sync(); err != nil {
 		return d.fail(fmt.Errorf("kv: sync the store: %w", err))
 	}

@@ -191,7 +191,9 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 	}
 	f.s.pins.add(v.current)
 	f.s.pins.remove(f.at)
-	f.at, f.keys = v.current, v.keys
+	if f.at, f.keys = v.current, v.keys; v.disk != nil {
+		v.disk.backlog.followed.Store(f.at)
+	}
 	return f.at, cmp.Or(err, v.err)
 }
 

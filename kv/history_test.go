@@ -103,7 +103,7 @@ func TestFollowerOnDisk(t *testing.T) {
 		follow(t, seed, s.Store, func() {
 			for s.Trim() {
 			}
-			s.disk.tail = tail{from: s.current + 1}
+			dropTail(t, s)
 		})
 		if err := s.Close(); err != nil {
 			t.Error(err)

@@ -190,7 +190,7 @@ func (s *Store) CountLeaseKeys(id int64) (n int64) {
 	v := s.begin()
 	defer v.end()
 	if v.disk != nil {
-		v.disk.read(&v, func(r DiskReader) error {
+		v.disk.read(&v, v.current, func(r DiskReader) error {
 			return r.Leased(id, "", func([]byte) bool { n++; return true })
 		})
 	} else if l := s.leases.byID[id]; l != nil {

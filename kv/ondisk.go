@@ -11,23 +11,24 @@ import (
 
 // onDisk is the keys of a store that has them on a disk, and what is in memory of them.
 //
-// The commands of a batch change pending. Readers do not see that. They see what was committed to the disk, as of the
-// revision that Store.show has told them. The cache and the tail only save them the way to the disk.
+// The changes of a command are pending until the end of its batch: only later commands see them. Then they are
+// committed: they join the backlog, and Store.show tells readers their revision. The disk gets the backlog in bulk, or
+// when something needs it there.
 type onDisk struct {
 	disk  Disk
-	users atomic.Int64 // the store, and the views that may still read
+	users atomic.Int64 // the store, the views that may still read, and goroutines of inBackground
 	done  chan struct{}
 
 	closing atomic.Bool // DurableStore.Close waits for the users
 
-	cache cache
-	tail  tail        // guarded by Store.mu
-	debt  trimDebt    // guarded by Store.mu
-	shown shownTables // guarded by Store.mu
+	recent  *recent
+	backlog backlog
+	debt    trimDebt    // guarded by Store.mu
+	shown   shownTables // guarded by Store.mu
 
 	pending             // only the goroutine that applies uses it
-	next     []logEntry // the same; commands taken from the batch that wait: see ondisk_lookahead.go
-	cached   bool       // the same; the last batch has found all its keys in the cache
+	reader   keptReader // the same
+	latest   chain      // the same: see latestOf
 	trimming sync.Mutex // one at a time trims the disk
 
 	// Only the goroutine that applies uses these: see parts.go.
@@ -43,13 +44,14 @@ type onDisk struct {
 }
 
 func newOnDisk(disk Disk, cacheBytes int64) *onDisk {
-	d := &onDisk{disk: disk, done: make(chan struct{}), cache: newCache(cacheBytes), partBytes: math.MaxInt}
+	d := &onDisk{disk: disk, done: make(chan struct{}), partBytes: math.MaxInt}
 	if _, ok := disk.(undoer); ok {
 		d.partBytes = partBytesMax
 	}
-	d.tail.from = disk.State().Current + 1
-	d.batch.State = disk.State()
-	d.pending.reset()
+	d.backlog.open(disk)
+	d.state = disk.State()
+	d.recent = newRecent(d.state, cacheBytes)
+	d.pending.reset(moment{mod: d.state.Current + 1})
 	d.users.Store(1)
 	return d
 }
@@ -94,23 +96,32 @@ func (d *onDisk) failed() error {
 	return d.failure.err
 }
 
-// read has the view read from the disk, without the lock. After an error the view is of no use.
-func (d *onDisk) read(v *view, read func(DiskReader) error) {
+func (d *onDisk) failRead(err error) error {
+	return d.fail(fmt.Errorf("kv: read from the store: %w", err))
+}
+
+// read has the view read from the disk, without the lock, once the disk has all that is committed up to a revision.
+// After an error the view is of no use.
+func (d *onDisk) read(v *view, revision int64, read func(DiskReader) error) {
 	if v.err != nil {
 		return
 	}
 	v.unlocked(func() {
-		switch {
-		case v.applying:
-			v.err = d.reader.read(d.disk, read)
-		case !v.held:
+		if !v.applying && !v.held {
 			v.err = errClosed
+		} else if revision > d.backlog.written.Load() {
+			v.err = d.writeBacklog()
+		}
+		switch {
+		case v.err != nil:
+		case v.applying:
+			v.err = d.reader.read(d.disk, d.backlog.writes.Load(), read)
 		default:
 			v.err = readFrom(d.disk, read)
 		}
 	})
 	if v.err != nil && v.err != errClosed {
-		v.err = d.fail(fmt.Errorf("kv: read from the store: %w", v.err))
+		v.err = d.failRead(v.err)
 	}
 }
 
@@ -122,13 +133,20 @@ func readFrom(disk Disk, read func(DiskReader) error) error {
 	return errors.Join(read(r), r.Close())
 }
 
-// keptReader is a reader that is made when it is first needed, and kept until the next commit: making one takes longer
+// keptReader is a reader that is made when it is first needed, and kept until the next write: making one takes longer
 // than what most commands read.
-type keptReader struct{ r DiskReader }
+type keptReader struct {
+	r      DiskReader
+	writes int64
+}
 
-func (k *keptReader) isOpen() bool { return k.r != nil }
-
-func (k *keptReader) read(disk Disk, read func(DiskReader) error) (err error) {
+// read reads from a disk that has got so many batches.
+func (k *keptReader) read(disk Disk, writes int64, read func(DiskReader) error) (err error) {
+	if writes != k.writes {
+		if k.writes, err = writes, k.end(); err != nil {
+			return err
+		}
+	}
 	if k.r == nil {
 		if k.r, err = disk.Read(); err != nil {
 			return err
@@ -161,57 +179,38 @@ func (v *version) stored() Stored {
 	return Stored{Version: v.told(), Sub: v.sub, Length: v.length()}
 }
 
-// changeTo returns the change that makes a version of a key whose latest version is known.
-func (c *chain) changeTo(next *version) DiskChange {
-	change := DiskChange{Key: c.key, Now: next.stored()}
-	if !c.latest.tombstone() {
-		change.Before = c.latest.stored()
-		change.Before.Value = nil
+// find returns the newest version of a key that is not newer than the revision, which may be a tombstone. It has no
+// revision if there is none.
+func (d *onDisk) find(v *view, key string, revision int64, value bool) version {
+	ver, known := d.recent.find(key, revision, value)
+	switch {
+	case known && (!value || ver.elsewhere == 0):
+		return ver
+	case known && !v.applying && !v.meter.fits(int64(ver.elsewhere)):
+		return version{} // otherwise each of many concurrent reads would have a large value before it is rejected
 	}
-	return change
+	ver = d.findWritten(v, key, revision, value)
+	if revision < v.current || v.err != nil {
+		return ver
+	}
+	if ver.tombstone() {
+		d.recent.missed()
+	} else {
+		d.recent.offer(key, &ver, v.current)
+	}
+	return ver
 }
 
-// find returns a key with the newest version that is not newer than the revision, and perhaps others. It returns nil
-// if there is none.
-func (d *onDisk) find(v *view, key []byte, revision int64, value bool) *chain {
-	if v.applying {
-		if c := d.changed.find(key); c != nil && c.has(revision, value) {
-			return c
-		}
-		if c, known := d.ahead[string(key)]; known && (c == nil || c.answers(revision, value)) {
-			return c
-		}
-	}
-	switch c := d.cache.find(key); {
-	case c == nil:
-	case c.answers(revision, value):
-		return c
-	case value && !v.applying && c.latest.mod <= revision && !v.meter.fits(int64(c.latest.elsewhere)):
-		return nil // otherwise each of many concurrent reads would have a large value before it is rejected
-	}
-	var c *chain
-	d.read(v, func(r DiskReader) error {
-		found, ok, err := r.Find(string(key), revision, value)
+// findWritten is find for a key that has no unwritten change up to the revision.
+func (d *onDisk) findWritten(v *view, key string, revision int64, value bool) (ver version) {
+	d.read(v, 0, func(r DiskReader) error {
+		found, ok, err := r.Find(key, revision, value)
 		if ok {
-			c = &chain{key: string(key), latest: versionOf(&found, value)}
+			ver = versionOf(&found, value)
 		}
 		return err
 	})
-	if c != nil && revision >= v.current {
-		d.cache.offer(c, v.current)
-	}
-	return c
-}
-
-// answers reports whether the latest version is the one that a read at the revision wants.
-func (c *chain) answers(revision int64, value bool) bool {
-	return c.latest.mod <= revision && (!value || c.latest.elsewhere == 0)
-}
-
-// has reports whether a pending key has the version that a read at the revision wants. If not, that is a committed one.
-func (c *chain) has(revision int64, value bool) bool {
-	ver := c.newest(revision)
-	return ver != nil && (!value || ver.elsewhere == 0)
+	return ver
 }
 
 // keysPerReader is how many keys are read before a reader is given back: it keeps files that compactions have
@@ -226,7 +225,7 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 	}
 	for more := true; more && v.err == nil; {
 		more = false
-		d.read(v, func(r DiskReader) error {
+		d.read(v, revision, func(r DiskReader) error {
 			n := 0
 			return r.Scan(from, end, revision, values, func(key []byte, found *Stored) bool {
 				if n++; n > keysPerReader {
@@ -242,13 +241,16 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 
 // count is view.count for keys in [from, end).
 func (d *onDisk) count(v *view, from, end string, revision int64) (n int64) {
-	d.read(v, func(r DiskReader) (err error) {
+	d.read(v, revision, func(r DiskReader) (err error) {
 		n, err = r.Count(from, end, revision)
 		return err
 	})
-	for i := 0; v.applying && i < len(d.made) && d.made[i].now.mod <= revision; i++ {
-		if c := &d.batch.Changes[i]; c.Key >= from && (end == "" || c.Key < end) {
-			n += min(c.Now.Version.Version, 1) - min(c.Before.Version.Version, 1)
+	if !v.applying {
+		return n
+	}
+	for c := range d.pendingChanges(d.pending.from, moment{mod: revision + 1}) {
+		if c.key >= from && (end == "" || c.key < end) {
+			n += int64(presence(&c.now) - presence(&c.before))
 		}
 	}
 	return n

@@ -91,7 +91,7 @@ func TestEventsOfALargeDelete(t *testing.T) {
 		if err != nil || first-before > manyValues*largeBytes/4 {
 			t.Errorf("from %s: the first event takes %d bytes, %v", from, first-before, err)
 		}
-		s.disk.tail = tail{from: revision + 1}
+		dropTail(t, s)
 	}
 }
 

@@ -10,17 +10,27 @@ const changesPerReader = 4000
 func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) {
 	to = min(to, v.current)
 	for goOn := true; goOn && from <= to && v.err == nil; {
-		events, next, ok := d.tail.next(from, to)
-		if !ok || from == thinned {
-			next, goOn = d.eventsFrom(v, from, to, thinned, previous, visit)
-			events = nil
+		var few [4][]keyChange
+		if blocks, ok := d.recent.changes(few[:0], moment{mod: from}, moment{mod: to + 1}); ok && from != thinned {
+			d.tellAll(v, blocks, previous, visit)
+			return
 		}
-		for i := 0; goOn && i < len(events); i++ {
-			if goOn = d.tell(v, &events[i], previous, visit); i%scanChunk == scanChunk-1 {
-				v.pause()
+		// The newest changes are read from the tail, so that the backlog need not be written for them.
+		from, goOn = d.eventsFrom(v, from, min(to, max(from, d.backlog.written.Load())), thinned, previous, visit)
+	}
+}
+
+func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
+	var e Event
+	for n, block := range blocks {
+		if n > 0 {
+			v.pause()
+		}
+		for i := range block {
+			if e = d.eventOf(v, &block[i], previous); v.err != nil || !visit(&e) {
+				return
 			}
 		}
-		from = next
 	}
 }
 
@@ -55,7 +65,7 @@ func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous,
 func (d *onDisk) someChanges(v *view, from, to int64, visit func(DiskReader, string, *Stored) (bool, error)) (
 	next int64, goOn bool) {
 	next, goOn = to+1, true
-	d.read(v, func(changes DiskReader) error {
+	d.read(v, to, func(changes DiskReader) error {
 		return readFrom(d.disk, func(versions DiskReader) (err error) {
 			n, last := 0, int64(-1)
 			read := changes.Changes(from, to, true, func(key []byte, s *Stored) bool {
@@ -73,21 +83,24 @@ func (d *onDisk) someChanges(v *view, from, to int64, visit func(DiskReader, str
 	return next, goOn && v.err == nil
 }
 
-// tell calls visit with a change of the tail.
-func (d *onDisk) tell(v *view, e *tailEvent, previous Previous, visit func(*Event) bool) bool {
-	now, before := e.now, e.before
-	if before.elsewhere > 0 && previous.wants(e.key) {
-		c := d.find(v, []byte(e.key), now.mod-1, true)
-		if c == nil {
-			return v.err == nil // the disk has failed
+// eventOf returns the event of a change in the tail.
+func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
+	e, before := Event{Key: c.key, Now: c.now.told()}, c.before
+	switch {
+	case c.now.number == 1:
+		return e
+	case before.mod == c.now.mod: // the revision has changed the key more than once
+		before = d.find(v, c.key, c.now.mod-1, previous.wants(c.key))
+	case before.elsewhere > 0 && previous.wants(c.key):
+		if !d.recent.attach(&before) {
+			before = d.findWritten(v, c.key, c.now.mod-1, true)
 		}
-		before = *c.newest(now.mod - 1)
+		d.recent.offer(c.key, &c.now, c.now.mod-1) // the next change of the key will want this value
 	}
-	told := Event{Key: e.key, Now: now.told()}
-	if before.number > 0 {
-		told.Before = before.told()
+	if !before.tombstone() {
+		e.Before = before.told()
 	}
-	return visit(&told)
+	return e
 }
 
 // keeps reports whether a version is still part of the state after the last compaction, given the newest version of its
@@ -166,7 +179,7 @@ func (d *onDisk) weigh(v *view, from, end string, most int, visit func(Weight)) 
 		}
 		visit(w)
 	}
-	d.read(v, func(r DiskReader) error {
+	d.read(v, v.current, func(r DiskReader) error {
 		return r.Versions(from, 0, 0, false, func(key []byte, s *Stored) bool {
 			if s.ModRevision > v.current {
 				return end == "" || string(key) < end

@@ -16,7 +16,7 @@ func (l *leases) moved(id, revision int64) {
 // false. The disk's index is of its newest state, which may have changes that are not shown yet, or half of a command.
 func (d *onDisk) leaseKeys(v *view, l *lease, visit func(key string) bool) {
 	done := true
-	d.read(v, func(r DiskReader) error {
+	d.read(v, v.current, func(r DiskReader) error {
 		if l.changed.Load() <= v.current { // loaded after the reader was made, so it knows of all that the reader has
 			return r.Leased(l.ID, "", func(key []byte) bool { return visit(string(key)) })
 		}

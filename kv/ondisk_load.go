@@ -31,7 +31,7 @@ func (o *ontoDisk) latest(key string) (v version, err error) {
 	if v, ok := o.newest[key]; ok {
 		return v, nil
 	}
-	err = o.reader.read(o.disk, func(r DiskReader) error {
+	err = o.reader.read(o.disk, 0, func(r DiskReader) error {
 		found, ok, err := r.Find(key, math.MaxInt64, false)
 		if ok && err == nil {
 			v = versionOf(&found, false)
@@ -43,7 +43,7 @@ func (o *ontoDisk) latest(key string) (v version, err error) {
 
 // put writes the next version of a key.
 func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
-	change := (&chain{key: key, latest: *before}).changeTo(v)
+	change := (&keyChange{key, *v, *before}).onDisk()
 	l.bytes += change.Now.Bytes(len(key))
 	l.keys.present += presence(v) - presence(before)
 	v.elsewhere, v.value = int32(len(v.value)), nil

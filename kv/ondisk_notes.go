@@ -103,9 +103,14 @@ func (s *state) writeAuth(all []DiskNote, since *auth.State) []DiskNote {
 
 // noteLease notes that a lease was granted or has ended.
 func (s *Store) noteLease(grant uint64) {
-	if s.disk != nil {
-		s.disk.notes.leases[grant] = struct{}{}
+	if s.disk == nil {
+		return
 	}
+	n := &s.disk.notes
+	if n.leases == nil {
+		n.leases = map[uint64]struct{}{}
+	}
+	n.leases[grant] = struct{}{}
 }
 
 func leaseNote(grant uint64) string {

@@ -2,49 +2,63 @@ package kv
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"iter"
 	"slices"
+
+	"github.com/tidwall/btree"
 
 	"github.com/balsa-raft/balsa"
 )
 
-// pending is what commands have changed since the last commit to the disk.
-//
-// A chain in changed has the versions that they have made of a key, and the one before these.
+// pending is what commands have changed since the last commit. The changes themselves are in recent.
 type pending struct {
-	changed changedKeys
-	batch   DiskBatch
-	made    []tailEvent
-	bytes   int        // about how much memory the changes take
-	any     bool       // a command was applied, though it may have changed nothing
-	notes   notes      // which have changed
-	reader  keptReader // of what was committed last
+	state     DiskState // its index is that of the last command, and the rest is of the last commit
+	from, end moment    // of the changes
+	changes   int
+	bytes     int   // about how much memory they take
+	any       bool  // a command was applied, though it may have changed nothing
+	notes     notes // which have changed
 
-	ahead map[string]*chain // the last committed version of some keys, or nil: see ondisk_lookahead.go
+	// keys has the keys of the changes before keysEnd. Few batches need them, so they are gathered only then.
+	keys    *btree.Set[string]
+	keysEnd moment
 }
 
-// changesReusedMax is how many changes a batch may have for the next one to take over its memory.
-const changesReusedMax = 1024
+// reset begins the next batch, whose changes come at or after a moment.
+func (p *pending) reset(from moment) {
+	*p = pending{state: p.state, from: from, end: from, keysEnd: from}
+}
 
-// reset begins the next batch.
-func (p *pending) reset() {
-	if len(p.made) > changesReusedMax {
-		*p = pending{batch: DiskBatch{State: p.batch.State}}
+// pendingChanges yields the pending changes in [from, end).
+func (d *onDisk) pendingChanges(from, end moment) iter.Seq[*keyChange] {
+	return func(yield func(*keyChange) bool) {
+		blocks, _ := d.recent.changes(nil, from, end)
+		for _, block := range blocks {
+			for i := range block {
+				if !yield(&block[i]) {
+					return
+				}
+			}
+		}
 	}
-	clear(p.made)
-	clear(p.batch.Changes)
-	*p = pending{
-		made:    p.made[:0],
-		changed: p.changed.emptied(),
-		batch:   DiskBatch{Changes: p.batch.Changes[:0], State: p.batch.State},
-		notes:   notes{leases: map[uint64]struct{}{}},
+}
+
+// pendingKeys returns the keys that have pending changes.
+func (d *onDisk) pendingKeys() *btree.Set[string] {
+	if d.keys == nil {
+		d.keys = &btree.Set[string]{}
 	}
+	for c := range d.pendingChanges(d.keysEnd, d.end) {
+		d.keys.Insert(c.key)
+	}
+	d.keysEnd = d.end
+	return d.keys
 }
 
 // follows checks that an entry comes after all that are part of the state.
 func (d *onDisk) follows(index balsa.Index) error {
-	if last := d.batch.State.Index; index > 0 && uint64(index) <= last {
+	if last := d.state.Index; index > 0 && uint64(index) <= last {
 		return fmt.Errorf("kv: entry %d is already applied: the applied index is %d", index, last)
 	}
 	return nil
@@ -53,9 +67,6 @@ func (d *onDisk) follows(index balsa.Index) error {
 // pendingBytesMax is how much commands may change before that is committed. The size of a batch says nothing about it:
 // a put of a few bytes can keep a value of a megabyte, which is written again.
 const pendingBytesMax = 8 << 20
-
-// pendingChangeBytes is what a change takes besides its tailEvent: its chain, and its place in the batches.
-const pendingChangeBytes = 600
 
 // beginOnDisk prepares for a command. The disk keeps an error, and the command fails with it.
 func (s *Store) beginOnDisk(c *Command) {
@@ -76,39 +87,28 @@ func (s *Store) beginOnDisk(c *Command) {
 
 // took notes that an entry was applied. It fails if the disk has failed: then the response means nothing.
 func (d *onDisk) took(index balsa.Index, term balsa.Term) error {
-	d.batch.State.Index, d.batch.State.Term = uint64(index), uint64(term)
+	d.state.Index, d.state.Term = uint64(index), uint64(term)
 	return d.failed()
 }
 
-// latest is view.latest.
-func (d *onDisk) latest(v *view, key []byte, value bool) *chain {
-	c := d.find(v, key, v.s.current+1, value)
-	switch {
-	case c == nil:
-		return &chain{key: string(key)}
-	case d.changed.find(key) == c:
-		return c
-	}
-	return &chain{key: c.key, latest: c.latest} // others may read c
+// latestOf is view.latest. The result is valid until the next call.
+func (d *onDisk) latestOf(v *view, key string, value bool) *chain {
+	d.latest = chain{key: key, latest: d.find(v, key, v.s.current+1, value)}
+	return &d.latest
 }
 
 // record adds a version of a key whose latest version is known. It may commit all that is pending, so it is not called
 // while a reader is in use.
 func (d *onDisk) record(v *view, c *chain, next version) {
-	d.changed.add(c)
 	if next.lease != c.latest.lease {
 		v.s.leases.moved(c.latest.lease, next.mod)
 		v.s.leases.moved(next.lease, next.mod)
 	}
-	change := c.changeTo(&next)
-	event := tailEvent{key: c.key, now: next}
-	if before := c.at(next.mod - 1); before != nil && next.number != 1 {
-		event.before = *before
-	}
-	v.s.bytes += change.Now.Bytes(len(c.key))
-	d.batch.Changes = append(d.batch.Changes, change)
-	d.made, d.bytes = append(d.made, event), d.bytes+event.bytes()+pendingChangeBytes
-	c.push(next)
+	change := keyChange{key: c.key, now: next, before: c.latest}
+	d.recent.add(&change)
+	stored := next.stored()
+	v.s.bytes += stored.Bytes(len(c.key))
+	d.end, d.changes, d.bytes = next.moment().next(), d.changes+1, d.bytes+change.bytes()
 	if d.bytes-d.start.pending >= d.partBytes {
 		v.err = cmp.Or(v.err, v.s.commitPart())
 	}
@@ -122,27 +122,27 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 	visit func(*chain, *version) bool) {
 	for more := true; more && v.err == nil; {
 		more = false
-		next := end
+		next, changed := end, d.pendingKeys()
 		var part []*chain
-		d.read(v, func(r DiskReader) error {
+		d.read(v, revision, func(r DiskReader) error {
 			bytes := 0
 			return r.Scan(from, end, revision, values, func(key []byte, found *Stored) bool {
 				if len(part) == scanChunk || bytes >= scanBytesMax {
 					next, more = string(key), true
 					return false
 				}
-				if d.changed.find(key) == nil {
+				if !changed.Contains(string(key)) {
 					part = append(part, &chain{key: string(key), latest: versionOf(found, values)})
 					bytes += len(key) + len(found.Value)
 				}
 				return true
 			})
 		})
-		d.changed.ascend(from, func(c *chain) bool {
-			if next != "" && c.key >= next {
+		changed.Ascend(from, func(key string) bool {
+			if next != "" && key >= next {
 				return false
 			}
-			part = append(part, c)
+			part = append(part, &chain{key: key})
 			return true
 		})
 		slices.SortFunc(part, func(a, b *chain) int { return cmp.Compare(a.key, b.key) })
@@ -155,35 +155,32 @@ func (d *onDisk) scanApplied(v *view, from, end string, revision int64, values b
 	}
 }
 
-// visitApplied calls visit with a key if it exists at the revision.
+// visitApplied calls visit with a key if it exists at the revision. A key with pending changes comes without a version.
 func (d *onDisk) visitApplied(v *view, c *chain, revision int64, values bool, visit func(*chain, *version) bool) bool {
-	if !c.has(revision, values) {
-		if c = d.find(v, []byte(c.key), revision, values); c == nil {
-			return true
-		}
+	if c.latest.mod == 0 {
+		c.latest = d.find(v, c.key, revision, values)
 	}
-	ver := c.at(revision)
-	return ver == nil || visit(c, ver)
+	return c.latest.tombstone() || visit(c, &c.latest)
 }
 
 // attached is view.attached. Before it, everything was committed.
 func (d *onDisk) attached(v *view, lease int64, visit func(*chain)) {
 	for from, more := "", true; more && v.err == nil; {
-		var keys [][]byte
+		var keys []string
 		more = false
-		d.read(v, func(r DiskReader) error {
+		d.read(v, v.current, func(r DiskReader) error {
 			bytes := 0
 			return r.Leased(lease, from, func(key []byte) bool {
 				if len(keys) == scanChunk || bytes >= scanBytesMax {
 					from, more = string(key), true
 					return false
 				}
-				keys, bytes = append(keys, slices.Clone(key)), bytes+len(key)
+				keys, bytes = append(keys, string(key)), bytes+len(key)
 				return true
 			})
 		})
 		for _, key := range keys {
-			visit(d.latest(v, key, false))
+			visit(d.latestOf(v, key, false))
 		}
 	}
 }
@@ -194,40 +191,47 @@ func (s *Store) commit() error {
 	if err := d.failed(); err != nil || !d.any {
 		return err
 	}
-	state := &d.batch.State
-	state.Current, state.Compacted, state.Keys, state.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
+	// A trim must not reach the disk before its compaction does. The first batch shows whether the disk takes writes.
+	now := s.compacted != d.state.Compacted || d.backlog.writes.Load() == 0
+	on := &d.state
+	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
 	d.notes.auth = s.shownAuth.Load()
-	d.batch.Notes = s.write(d.notes)
+	notes := s.write(d.notes)
 	if d.inParts {
-		d.batch.Notes = append(d.batch.Notes, DiskNote{Name: noteUnfinished})
+		notes, d.inParts = append(notes, DiskNote{Name: noteUnfinished}), false
 	}
-	d.cached = !d.reader.isOpen()
-	if err := s.commitPending(); err != nil {
+	if err := s.commitPending(notes, now); err != nil {
 		return err
 	}
-	if d.inParts { // the tail has whole revisions without a gap
-		d.tail, d.inParts = tail{from: s.current + 1}, false
-	} else {
-		d.tail.add(slices.Clone(d.made))
-	}
-	d.pending.reset()
 	s.show()
 	s.glance.take(&s.state)
+	if d.backlog.bulkBytes > 0 && d.recent.beginRebuild(on.Keys) {
+		d.inBackground(d.rebuildFilter)
+	}
 	return nil
 }
 
-// commitPending gives the batch to the disk, without the lock, and its keys to the cache.
-func (s *Store) commitPending() error {
-	d := s.disk
-	s.mu.Unlock()
-	err := errors.Join(d.disk.Commit(&d.batch), d.reader.end())
-	s.mu.Lock()
-	if err != nil {
-		return d.fail(err)
+// commitPending adds what is pending to the backlog. It writes that now if it is asked to, or if too much waits. The
+// caller holds the lock, which is released meanwhile.
+func (s *Store) commitPending(notes []DiskNote, now bool) error {
+	d, b := s.disk, &s.disk.backlog
+	bytes := b.add(d.state, d.end, notes, d.bytes)
+	d.debt.wrote(d.changes)
+	d.pending.reset(d.end)
+	switch {
+	case now || bytes >= backlogBulks*b.bulkBytes || bytes >= b.bulkBytes && !b.background:
+		s.mu.Unlock()
+		defer s.mu.Lock()
+		return cmp.Or(d.endReader(), d.writeBacklog())
+	case bytes >= b.bulkBytes && b.start():
+		d.inBackground(func() { _ = d.writeBacklog() }) // the error is kept
 	}
-	d.debt.wrote(len(d.batch.Changes))
-	for _, c := range d.changed.all {
-		d.cache.put(c)
+	return d.endReader()
+}
+
+func (d *onDisk) endReader() error {
+	if err := d.reader.end(); err != nil {
+		return d.failRead(err)
 	}
 	return nil
 }

@@ -14,15 +14,16 @@ import (
 // new one is durable.
 func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	old := s.disk
+	_ = old.writeBacklog() // reads in progress must not write to a disk that was succeeded; the error is kept
 	next, err := successorFor(old.disk, r)
 	if err != nil {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
 	}
 	var restored state
 	if files, ok := r.(*checkpoint.Received); ok {
-		restored, err = openCheckpoint(next, files.Applied, i, t, old.cache.max)
+		restored, err = openCheckpoint(next, files.Applied, i, t, old.recent.bytesMax)
 	} else if restored, err = readSnapshot(r, &diskLoader{disk: next, index: uint64(i), term: uint64(t)}); err == nil {
-		restored.disk = newOnDisk(next, old.cache.max)
+		restored.disk = newOnDisk(next, old.recent.bytesMax)
 	}
 	if err == nil {
 		err = s.precedes(&restored)
@@ -145,7 +146,7 @@ func checkChanges(r DiskReader, first, current int64) error {
 
 // loadOnDisk writes a version of l.chain. The chain keeps only the latest, by which the next one is checked.
 func (l *loader) loadOnDisk(d *decoder, v version, last bool) {
-	change := l.chain.changeTo(&v)
+	change := (&keyChange{l.chain.key, v, l.chain.latest}).onDisk()
 	if err := l.disk.add(change); err != nil && d.err == nil {
 		d.err = err
 	}

@@ -13,7 +13,7 @@ func (p *snapshot) readVersions(at place) (next place, more bool) {
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
 	c := versionCopier{view: v, versions: p.versions[:0]}
-	v.disk.read(v, func(r DiskReader) error {
+	v.disk.read(v, v.current, func(r DiskReader) error {
 		return r.Versions(at.key, at.mod, at.sub, true, c.add)
 	})
 	if !c.full {

@@ -13,6 +13,8 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
+type logEntry = balsa.Entry[Command, Response]
+
 // onDiskTest is a store on a disk beside a store in memory and the model. All three are given the same commands.
 type onDiskTest struct {
 	*testing.T
@@ -44,11 +46,12 @@ func (o *onDiskTest) open() {
 	if err != nil {
 		o.Fatal(err)
 	}
-	store, err := Open(disk, int64(o.Intn(3))*1000) // so that much, little and nothing is cached
+	store, err := Open(disk, int64(o.Intn(3))*10_000) // so that much, little and nothing is cached
 	if err != nil {
 		o.Fatal(err)
 	}
 	o.store, store.disk.partBytes = store, 1<<o.Intn(14) // from a part for each change to none
+	store.disk.backlog.bulkBytes = o.Intn(3) * o.Intn(5000)
 	place, _, err := store.Applied()
 	if err != nil {
 		o.Fatal(err)
@@ -169,13 +172,15 @@ func TestOnDisk(t *testing.T) {
 
 func playOnDisk(t *testing.T, disk testDisk, seed int64) {
 	o := newOnDiskTest(t, disk, seed)
-	for step := range 60 {
+	for step := range 90 {
 		for range 1 + o.Intn(8) {
 			o.add()
 		}
 		o.apply()
-		o.disturb()
-		if o.compare(); t.Failed() {
+		if o.disturb(); o.Intn(3) > 0 { // a comparison writes the backlog
+			o.compare()
+		}
+		if t.Failed() {
 			t.Fatalf("seed %d, step %d, after %d entries, the last of which is %s",
 				seed, step, len(o.log), show(o.log[len(o.log)-1]))
 		}

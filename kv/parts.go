@@ -46,14 +46,12 @@ func (s *Store) commitPart() error {
 	}
 	before := s.state
 	before.auth = d.start.auth
-	on := &d.batch.State // its index is still that of the entry before
+	on := &d.state // its index is still that of the entry before
 	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(d.start.keys), d.start.bytes
 	d.notes.auth = s.shownAuth.Load()
-	d.batch.Notes = append(before.write(d.notes), DiskNote{noteUnfinished, []byte{1}})
-	if err := s.commitPending(); err != nil {
+	if err := s.commitPending(append(before.write(d.notes), DiskNote{noteUnfinished, []byte{1}}), true); err != nil {
 		return err
 	}
-	d.pending.reset()
 	d.any, d.inParts, d.start.pending = true, true, 0
 	return nil
 }

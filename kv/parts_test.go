@@ -90,7 +90,7 @@ func TestPartsOnDisk(t *testing.T) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
 		disk, memory := anyDisk(), New()
 		s, hooked := openHooked(t, disk, seed%3*1000)
-		s.disk.partBytes = 1 + int(seed%4/3)*2*pendingChangeBytes
+		s.disk.partBytes = 1 + int(seed%4/3)*2*200
 		log, states := []Command{}, []string{observed(t, memory)}
 		hooked.committed = func(b *DiskBatch) {
 			if got := observed(t, s.Store); !slices.Contains(states[:b.State.Index+1], got) {
@@ -195,22 +195,5 @@ func TestLargeCommands(t *testing.T) {
 		if mustApply(s.Store, c); changes != keys || s.Close() != nil {
 			t.Errorf("%s: %d changes", name, changes)
 		}
-	}
-}
-
-// TestLookAheadIsBounded: few large transactions are decoded at a time.
-func TestLookAheadIsBounded(t *testing.T) {
-	s := openEmpty(t, 0)
-	defer s.Close()
-	large := txn(TxnRequest{Failure: slices.Repeat([]Op{getOp("a", 0)}, lookAheadMax/2)})
-	err := s.Apply(func(yield func(logEntry) bool) {
-		for i := 0; i < 10 && yield(logEntry{Command: large}); i++ {
-			if waiting := len(s.disk.next); waiting > 1 {
-				t.Errorf("%d transactions wait", waiting)
-			}
-		}
-	})
-	if err != nil {
-		t.Error(err)
 	}
 }

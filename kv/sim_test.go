@@ -37,7 +37,7 @@ func TestSimulatedOnDisk(t *testing.T) {
 			if err != nil {
 				return nil, errors.Join(err, disk.Close())
 			}
-			s.disk.partBytes = 2 * pendingChangeBytes // many commands are committed in parts
+			s.disk.partBytes = 2 * 200 // many commands are committed in parts
 			return s, nil
 		}),
 		Command:    randomCommand,

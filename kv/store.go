@@ -25,8 +25,9 @@ type Store struct {
 	shownAuth atomic.Pointer[auth.State]
 	shownKeys int // how many there are at the shown revision
 
-	sub  int32 // how many changes the command being applied has made
-	work int   // how many commands were applied since readers could have the lock
+	applying view  // of the command being applied; a local one would be allocated for each
+	sub      int32 // how many changes the command being applied has made
+	work     int   // how many commands were applied since readers could have the lock
 
 	pins   pins // has a lock of its own
 	glance glance
@@ -117,6 +118,7 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.notify()
+	defer func() { s.applying = view{} }() // it would keep a caller's context and a replaced state alive
 	changed := s.changes.len
 	var began time.Time
 	if s.observer != nil {
@@ -124,7 +126,6 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	}
 	var ended time.Duration // of the last command, since began
 	if s.disk != nil {
-		batch = s.lookingAhead(batch)
 		defer s.disk.reader.end() // of a batch that fails; else Close would wait for it
 	}
 	for entry := range batch {
@@ -186,7 +187,8 @@ func (s *Store) applyCommand(c Command, m meter) (response Response, dropped err
 	if err := s.alarms.refuse(&c); err != nil {
 		return Response{Err: err}, nil
 	}
-	v := view{s: s, keys: s.keys, disk: s.disk, revisions: revisions{s.current, s.compacted}, applying: true, meter: m}
+	v := &s.applying
+	*v = view{s: s, keys: s.keys, disk: s.disk, revisions: revisions{s.current, s.compacted}, applying: true, meter: m}
 	if s.auth != nil || c.Auth != nil || c.Caller != nil {
 		if err := v.permits(&c); err != nil {
 			return Response{Err: err}, nil

@@ -10,7 +10,7 @@ import "sync"
 // s.current. No other view sees them before the command is done.
 //
 // Only a view knows where the keys are. In memory a chain has all of a key's versions. From a disk it has the one that
-// was looked for, and those that the commands being applied have made.
+// was looked for.
 type view struct {
 	s         *Store
 	keys      *index  // in memory
@@ -102,10 +102,11 @@ func (v *view) unpin() {
 // wanted.
 func (v *view) at(key []byte, revision int64, value bool) (*chain, *version) {
 	var c *chain
-	if v.disk != nil {
-		c = v.disk.find(v, key, revision, value)
-	} else {
+	if v.disk == nil {
 		c = v.keys.find(key)
+	} else {
+		c = &chain{key: string(key)}
+		c.latest = v.disk.find(v, c.key, revision, value)
 	}
 	if c == nil {
 		return nil, nil

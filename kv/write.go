@@ -56,7 +56,7 @@ func (v *view) put(r *PutRequest) *PutResponse {
 // latest returns a key with its latest version, for a new one to be recorded. The key need not exist.
 func (v *view) latest(key []byte, value bool) *chain {
 	if v.disk != nil {
-		return v.disk.latest(v, key, value)
+		return v.disk.latestOf(v, string(key), value)
 	}
 	c := v.keys.find(key)
 	if c == nil {

@@ -2,11 +2,6 @@ package main
 
 // ofDisk are what can go wrong between a Sync of the store and its files.
 var ofDisk = []mutant{
-	{"backlog-is-not-flushed", "kv/disk/pace.go",
-		`	s.awaitFlush()
-	if s.settle() != nil {`, `	s.awaitFlush()
-	if s.stopped() != nil {`,
-		"a power cut loses the last writes before a Sync"},
 	{"store-file-is-not-synced", "kv/disk/guard.go",
 		`f.g.do(func() error { return f.File.Sync() })`, `f.g.do(func() error { return nil })`,
 		"a power cut loses writes after the log was compacted"},

@@ -24,11 +24,7 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	if !s.folder.Deterministic {
 		s.pace.rests.wrote(bytes)
 	}
-	if s.backlog.takes(bytes) {
-		if full := s.backlog.add(batch, bytes); full {
-			s.settleBeside()
-		}
-	} else if s.settle() == nil {
+	if s.stopped() == nil {
 		s.write(batch, bytes)
 	}
 	s.mu.Lock()
@@ -39,9 +35,18 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 	return s.err
 }
 
+// bulkBytesMax bounds the wait of a range read for the batch that has the newest writes.
+const bulkBytesMax = 1 << 20
+
+// Bulk returns how many bytes of changes a kv.Store should gather for one Commit, and whether it may do so in the
+// background. Finding each version's place in a memtable is most of the work, and is much faster for thousands in order.
+func (s *store) Bulk() (bytes int, background bool) {
+	return int(min(s.folder.MemtableBytes/16, bulkBytesMax)), !s.folder.Deterministic
+}
+
 // write gives Pebble a batch of about so many bytes. An error stops the store.
 func (s *store) write(batch *kv.DiskBatch, bytes int64) {
-	w := writer{b: s.db.NewBatchWithSize(int(bytes))}
+	w := writer{b: s.db.NewBatchWithSize(int(bytes), pebble.WithMaxRetainedSizeBytes(4*bulkBytesMax))}
 	defer w.b.Close()
 	// Pebble looks for the place of a key from that of the last one on. So those that are beside each other come after
 	// each other.
@@ -62,7 +67,6 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	w.key = append(w.key[:0], stateKey...)
 	w.set(appendState(w.val[:0], &batch.State))
 	if s.commitCounted(&w, batch.Changes) == nil {
-		s.numbers.commit(batch.Changes)
 		s.written.Store(lastRevision(batch))
 	}
 }

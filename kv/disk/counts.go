@@ -209,7 +209,7 @@ func (s *store) splitBlock(at int) error {
 	if at+1 < len(c.blocks) {
 		end = c.blocks[at+1].first
 	}
-	r, err := s.readWritten()
+	r, err := s.Read()
 	if err != nil {
 		return err
 	}

@@ -30,11 +30,10 @@ type Options struct {
 	Logger *slog.Logger // nil: slog.Default
 
 	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
-	// Calls of Read and Notes count, too: they decide which batches are joined.
 	Deterministic bool
 
 	// For tests with few keys. Zero: the constants of the same names, and half a memtable.
-	blockKeys, recentBytesMax, numbersBytesMax, bulkBytes int64
+	blockKeys, recentBytesMax, bulkBytes int64
 }
 
 const (
@@ -53,17 +52,15 @@ const (
 
 // store is a kv.Disk.
 type store struct {
-	folder  *folder
-	number  uint64
-	db      *pebble.DB
-	logger  *slog.Logger
-	numbers numbers
+	folder *folder
+	number uint64
+	db     *pebble.DB
+	logger *slog.Logger
 
 	opened    atomic.Bool // pebble.Open has returned
 	diagnosis string      // see Diagnosis
 	pins      *pinningFS  // see checkpoint.go
 
-	backlog backlog
 	written atomic.Int64 // the revision up to which Pebble has all changes
 
 	pace   pace
@@ -91,7 +88,6 @@ func Open(o Options) (kv.Disk, error) {
 	o.MemtableBytes = orDefault(o.MemtableBytes, memtableBytes)
 	o.blockKeys = orDefault(o.blockKeys, blockKeys)
 	o.recentBytesMax = orDefault(o.recentBytesMax, min(recentBytesMax, o.CacheBytes/16))
-	o.numbersBytesMax = orDefault(o.numbersBytesMax, min(numbersBytesMax, o.CacheBytes/2))
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -153,8 +149,6 @@ func (f *folder) openCurrent() (*store, error) {
 func (f *folder) openStore(number uint64, exists bool) (*store, error) {
 	s := &store{folder: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
 	f.add(s)
-	s.backlog.bytesMax = f.MemtableBytes / backlogShare
-	s.numbers = newNumbers(f.numbersBytesMax)
 	s.users = 1 // this call
 	err := s.openPebble(exists)
 	if s.db == nil {
@@ -318,9 +312,6 @@ func (s *store) Notes(visit func(name string, value []byte) error) error {
 		return err
 	}
 	defer s.leave()
-	if err := s.settle(); err != nil {
-		return err
-	}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindNote, 0}, UpperBound: []byte{kindNote + 1, 0}})
 	if err != nil {
 		return wrap(err)

@@ -4,7 +4,7 @@
 // It holds every version of every key, an index of the keys changed in each revision, and the rest of the state, such
 // as the applied index. All of that changes one kv.DiskBatch at a time. So a crash leaves a prefix of whole batches,
 // with the applied index of the last of them. Pebble's own WAL is disabled: the replicated log is replayed from that
-// index. While there are no reads, many batches are passed to Pebble at once: see backlog.go.
+// index.
 //
 // # Keys
 //

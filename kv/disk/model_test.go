@@ -107,7 +107,7 @@ func (p *play) must(err error) {
 func (p *play) open() {
 	d, err := Open(Options{
 		Dir: "d", FS: p.fs, CacheBytes: 1 << 20, MemtableBytes: 256 << 10, Deterministic: !p.beside,
-		blockKeys: 1 + p.r.Int64N(3), recentBytesMax: 1 + p.r.Int64N(1000), numbersBytesMax: 1 + p.r.Int64N(2000),
+		blockKeys: 1 + p.r.Int64N(3), recentBytesMax: 1 + p.r.Int64N(1000),
 		bulkBytes: 1 + p.r.Int64N(5000),
 	})
 	p.must(err)
@@ -449,7 +449,7 @@ func TestModel(t *testing.T) {
 			default:
 				p.batch()
 			}
-			if seed%2 == 0 || p.r.IntN(10) == 0 { // without reads there is a backlog
+			if seed%2 == 0 || p.r.IntN(10) == 0 {
 				p.check()
 			}
 		}
@@ -458,8 +458,8 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// TestModelWithBacklog: keys are overwritten, deleted, leased and trimmed while a backlog is written in the background.
-func TestModelWithBacklog(t *testing.T) {
+// TestModelInBackground: keys are overwritten, deleted, leased and trimmed while Pebble works in the background.
+func TestModelInBackground(t *testing.T) {
 	for seed := range uint64(10) {
 		p := newPlay(t, seed)
 		p.must(p.d.Close())
@@ -467,7 +467,7 @@ func TestModelWithBacklog(t *testing.T) {
 		p.open()
 		for range 8 {
 			for range p.r.IntN(30) {
-				if p.batch(); p.more { // a trim that has begun does not wait for the backlog
+				if p.batch(); p.more {
 					p.trim(1)
 				}
 			}

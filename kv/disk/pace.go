@@ -10,9 +10,10 @@ import (
 // pace keeps writes from outrunning the disk. Pebble would do that itself, but its writers wait for ever if the disk
 // fails.
 type pace struct {
-	written atomic.Int64  // bytes, since somebody has looked how much is in memory
-	ended   chan struct{} // has a token after the end of a flush or a compaction
-	flushes atomic.Int64  // in a deterministic store
+	written   atomic.Int64  // bytes, since somebody has looked how much is in memory
+	unflushed atomic.Int64  // bytes, since the last flush began
+	ended     chan struct{} // has a token after the end of a flush or a compaction
+	flushes   atomic.Int64  // in a deterministic store
 
 	rests    *rests
 	flushing atomic.Pointer[chan struct{}] // is closed at the end of the flush that is under way; nil: none is
@@ -36,6 +37,7 @@ func newPace() pace { return pace{ended: make(chan struct{}, 1), rests: newRests
 func (p *pace) flushBegins(pebble.FlushInfo) {
 	ended := make(chan struct{})
 	p.flushing.Store(&ended)
+	p.unflushed.Store(0)
 	p.rests.lead.Store(0)
 }
 
@@ -70,7 +72,13 @@ func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*en
 // makeRoom waits until there is memory for a batch, or the store has failed.
 func (s *store) makeRoom(bytes int64) {
 	o := &s.folder.Options
-	if s.startWriting() != nil || s.pace.written.Add(bytes) < o.MemtableBytes/4 {
+	if s.startWriting() != nil {
+		return
+	}
+	if !o.Deterministic {
+		s.flushEarly(bytes)
+	}
+	if s.pace.written.Add(bytes) < o.MemtableBytes/4 {
 		return
 	}
 	s.pace.written.Store(0)
@@ -89,6 +97,22 @@ func (s *store) makeRoom(bytes int64) {
 	s.pace.poke() // Commit and Trim may both have waited
 }
 
+// The memtable of a small store is flushed before it is full, at one part in memtableDataShare of the store's size, but
+// not below memtableLeast. Larger memtables save compactions only in proportion to the data that these rewrite.
+const memtableDataShare, memtableLeast = 16, 4 << 20
+
+// flushEarly starts a flush if a batch of so many bytes would make the memtable too large for the store's size.
+func (s *store) flushEarly(bytes int64) {
+	most := max((s.State().Bytes-s.Trimmed())/memtableDataShare, memtableLeast)
+	if most >= s.folder.MemtableBytes || s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
+		return
+	}
+	if _, err := s.db.AsyncFlush(); err != nil {
+		s.fail(err)
+	}
+	s.pace.unflushed.Store(0)
+}
+
 // crowded reports whether writes have to wait. It also tells the rests how far the merges lag.
 func (s *store) crowded() bool {
 	m := s.db.Metrics()
@@ -101,7 +125,7 @@ func (s *store) crowded() bool {
 // flush writes to files what is in memory. It returns when that is done, or the store has failed.
 func (s *store) flush() {
 	s.awaitFlush()
-	if s.settle() != nil {
+	if s.stopped() != nil {
 		return
 	}
 	flushed, err := s.db.AsyncFlush()

@@ -23,19 +23,6 @@ func (s *store) Read() (kv.DiskReader, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	s.backlog.read.Store(true)
-	if err := s.settle(); err != nil {
-		return nil, err
-	}
-	return s.readWritten()
-}
-
-// readWritten returns a reader of what Pebble has.
-func (s *store) readWritten() (kv.DiskReader, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
 	current := s.written.Load()
 	it, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: []byte{kindVersion, 0}, UpperBound: []byte{kindVersion + 1, 0},
@@ -94,11 +81,6 @@ func (r *reader) value(it *pebble.Iterator) (err error) {
 
 // Find implements kv.DiskReader.
 func (r *reader) Find(key string, revision int64, value bool) (kv.Stored, bool, error) {
-	if !value {
-		if v, ok := r.s.numbers.find(key, min(revision, r.current)); ok {
-			return v, true, nil
-		}
-	}
 	r.buf = appendAt(r.buf[:0], key, revision)
 	if !r.it.SeekPrefixGE(r.buf) {
 		return kv.Stored{}, false, wrap(r.it.Error())

@@ -58,9 +58,6 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 			s.reclaim()
 			return false, nil
 		}
-		if err := s.settle(); err != nil { // else the walk would miss changes before the floor
-			return false, err
-		}
 		s.trimmer = &t
 	}
 	t := s.trimmer

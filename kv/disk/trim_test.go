@@ -168,7 +168,6 @@ func TestBlocksAreJoinedWhileFloorRises(t *testing.T) {
 		b.State.Keys = n * keys
 		p.must(p.d.Commit(b))
 	}
-	p.must(s.settle())
 	before := len(s.counts.blocks)
 	for floor := p.m.Current; floor == p.m.Current || s.trimmer != nil; floor++ {
 		_, err := p.d.Trim(floor, 1)

@@ -16,9 +16,6 @@ func (s *store) Undo() error {
 		return err
 	}
 	defer s.leave()
-	if err := s.settle(); err != nil {
-		return err
-	}
 	revision := s.State().Current + 1
 	for end := (moment{mod: revision + 1}); end.mod > revision || end.sub > 0; {
 		last, err := s.lastChanges(moment{mod: revision}, end)
@@ -39,7 +36,7 @@ func (s *store) Undo() error {
 
 // lastChanges returns the last changes in [from, end), the newest first, without their values.
 func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) {
-	opened, err := s.readWritten()
+	opened, err := s.Read()
 	if err != nil {
 		return nil, err
 	}
@@ -86,11 +83,7 @@ func (s *store) undo(changes []kv.DiskChange) error {
 		w.lease(&inverse[i])
 	}
 	s.makeRoom(w.bytes())
-	if err := s.commitCounted(&w, inverse); err != nil {
-		return err
-	}
-	s.numbers.commit(inverse)
-	return nil
+	return s.commitCounted(&w, inverse)
 }
 
 // newestRevision returns the revision after the current one if the store has a part of that, and else the current one.

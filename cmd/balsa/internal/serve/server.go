@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
@@ -82,6 +83,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	}
 	if err := c.Config.LimitMemory(); err != nil {
 		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
+	}
+	if !c.Config.Pprof {
+		runtime.MemProfileRate = 0 // the samples take megabytes, and nothing could read them
 	}
 	notifier := systemd.New(a, c.Config.Logger)
 	c.Config.Progress = notifier.Progress

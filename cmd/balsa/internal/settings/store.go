@@ -28,10 +28,10 @@ func (c *Server) ConfigureStore() {
 // UseDiskStore has a server keep its keys on disk, with so much memory for a cache, and for each of a few memtables.
 func UseDiskStore(c *server.Config, cache, memtable int64) {
 	// Whole keys are found the fastest, and blocks of the disk's files serve ranges, too.
-	c.StoreCacheBytes = max(cache/4, 1)
+	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
 		Dir: filepath.Join(c.Dir, StoreDir), Logger: c.Logger,
-		CacheBytes: max(cache/4*3, 1), MemtableBytes: memtable,
+		CacheBytes: max(cache/2, 1), MemtableBytes: memtable,
 	}
 	c.OutsideBytes = options.OutsideBytes()
 	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }

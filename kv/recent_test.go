@@ -1,0 +1,317 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// bulkMemDisk is a memDisk that asks for large batches, and counts its calls.
+type bulkMemDisk struct {
+	*memDisk
+	bytes          int
+	background     bool
+	finds, commits atomic.Int64
+	beforeCommit   func() error
+}
+
+type bulkReader struct {
+	DiskReader
+	of *bulkMemDisk
+}
+
+func (d *bulkMemDisk) Bulk() (int, bool) { return d.bytes, d.background }
+
+func (d *bulkMemDisk) Read() (DiskReader, error) {
+	r, err := d.memDisk.Read()
+	return bulkReader{r, d}, err
+}
+
+func (d *bulkMemDisk) Commit(b *DiskBatch) error {
+	if d.commits.Add(1); d.beforeCommit != nil {
+		if err := d.beforeCommit(); err != nil {
+			return err
+		}
+	}
+	return d.memDisk.Commit(b)
+}
+
+func (r bulkReader) Find(key string, revision int64, value bool) (Stored, bool, error) {
+	r.of.finds.Add(1)
+	return r.DiskReader.Find(key, revision, value)
+}
+
+func openBulk(t *testing.T, d *bulkMemDisk, cacheBytes int64) DurableStore {
+	t.Helper()
+	s, err := Open(d, cacheBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	return s
+}
+
+// dropTail leaves the changes only on the disk.
+func dropTail(t *testing.T, s DurableStore) {
+	t.Helper()
+	if err := s.disk.writeBacklog(); err != nil {
+		t.Fatal(err)
+	}
+	s.disk.recent.tail = tail{from: s.current + 1}
+}
+
+func putKeys(s DurableStore, prefix string, n, valueBytes int) {
+	for i := range n {
+		mustApply(s.Store, put(fmt.Sprint(prefix, i), strings.Repeat("v", valueBytes)))
+	}
+}
+
+// TestWritesNeedNoDisk: new keys, overwrites and point reads of recent writes neither read the disk nor force a write.
+func TestWritesNeedNoDisk(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
+	s := openBulk(t, d, 1<<20)
+	putKeys(s, "k", 500, 100)
+	putKeys(s, "k", 500, 100)
+	for _, revision := range []int64{0, 600} {
+		if got, err := s.Range(RangeRequest{Key: b("k499"), Revision: revision}); err != nil || len(got.KVs) != 1 {
+			t.Fatalf("at revision %d: %+v, %v", revision, got, err)
+		}
+	}
+	if d.finds.Load() != 0 || d.commits.Load() != 1 {
+		t.Errorf("%d reads and %d batches, want only the first batch", d.finds.Load(), d.commits.Load())
+	}
+	if got, err := s.Range(RangeRequest{Key: b("k"), RangeEnd: b("l"), CountOnly: true}); err != nil || got.Count != 500 {
+		t.Errorf("a range has %d keys: %v", got.Count, err)
+	}
+}
+
+// TestNewKeysNeedNoDisk: that also holds once the index has overflowed, and after a start.
+func TestNewKeysNeedNoDisk(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 20 << 10}
+	for _, prefix := range []string{"first", "restarted"} {
+		s, err := Open(d, 50<<10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.finds.Store(0)
+		putKeys(s, prefix, 2000, 1)
+		if s.disk.recent.index.used > 1000 || d.finds.Load() > 200 {
+			t.Errorf("%s: %d reads for 2,000 new keys, %d in the index", prefix, d.finds.Load(), s.disk.recent.index.used)
+		}
+		putKeys(s, "first", 2000, 1)
+		if keys := s.Counts().Keys; keys%2000 != 0 {
+			t.Errorf("%s: existing keys were taken for new ones: there are %d", prefix, keys)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestMemoryFollowsTheData: it is bounded, and neither deleted keys nor values that nobody reads use it up.
+func TestMemoryFollowsTheData(t *testing.T) {
+	const limit = 1 << 20
+	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 100 << 10}, limit)
+	r := s.disk.recent
+	held := func() int64 { return r.index.bytes() + r.values.bytes + r.filter.bytes() }
+	for i := range 1500 {
+		key := fmt.Sprintf("%0500d", i)
+		mustApply(s.Store, put(key, "v"))
+		mustApply(s.Store, del(key))
+	}
+	if putKeys(s, "k", 300, 10<<10); held() > limit/3 {
+		t.Errorf("%d bytes for 300 keys that were never read", held())
+	}
+	f := s.Follow()
+	putKeys(s, "other", 1, 1)
+	if _, err := f.Next(nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if putKeys(s, "other", 20, 10<<10); r.tail.bytes > 2*tailBytesMin {
+		t.Errorf("the tail has %d bytes, most of which its follower has read", r.tail.bytes)
+	}
+	for i := range 300 {
+		if got, err := s.Range(RangeRequest{Key: b(fmt.Sprint("k", i))}); err != nil || len(got.KVs[0].Value) != 10<<10 {
+			t.Fatalf("key %d: %v", i, err)
+		}
+	}
+	if held() > limit || held() < limit/2 {
+		t.Errorf("after reads the cache has %d bytes of %d", held(), limit)
+	}
+	if putKeys(s, "unread", 1000, 10<<10); r.tail.bytes > tailBytesMax+200<<10 {
+		t.Errorf("the tail has %d bytes for a follower that lags", r.tail.bytes)
+	}
+}
+
+// TestValueInUseStays: values that are read once do not push out one that is read all the time.
+func TestValueInUseStays(t *testing.T) {
+	var c valueCache
+	hot := version{mod: 1, value: make([]byte, 100)}
+	slot := c.add(&hot, 2000)
+	for mod := int64(2); mod < 200; mod++ {
+		if !c.attach(slot, &hot) || c.bytes > 2000 {
+			t.Fatalf("after %d values it is gone, or the cache has %d bytes", mod, c.bytes)
+		}
+		c.add(&version{mod: mod, value: make([]byte, 100)}, 2000)
+	}
+	long := version{mod: 999, value: make([]byte, cachedValueMax+1)}
+	if c.attach(c.add(&long, 1<<30), &long) {
+		t.Error("a long value is cached")
+	}
+}
+
+// TestStaleReadIsNotCached: a version that was read before a change is not the latest, also once the change is evicted.
+func TestStaleReadIsNotCached(t *testing.T) {
+	r := newRecent(DiskState{Current: 6, Keys: 1}, 0)
+	old, now := version{mod: 5, create: 5, number: 1}, version{mod: 7, create: 5, number: 2}
+	r.add(&keyChange{"k", now, old})
+	r.offer("k", &old, 6)
+	if v, _ := r.find("k", 7, false); v.mod != 7 {
+		t.Errorf("revision %d takes the place of a newer one", v.mod)
+	}
+	r.wrote(nil, moment{mod: 8}, 0)
+	r.offer("k", &old, 6)
+	if v, known := r.find("k", 7, false); known {
+		t.Errorf("revision %d is taken for the latest", v.mod)
+	}
+	r.offer("k", &now, 7)
+	if v, _ := r.find("k", 7, false); v.mod != 7 {
+		t.Error("a version that was read after all changes is not kept")
+	}
+}
+
+// TestKeyIndex compares the index with a map.
+func TestKeyIndex(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	x, want := newKeyIndex(0), map[string]int64{}
+	x.first = 1<<16 - 20 // the numbers of chunks wrap around
+	for step := int64(1); step < 50_000; step++ {
+		key := fmt.Sprintf("%0*d", 1+r.IntN(2)*r.IntN(2)*5000, r.IntN(300))
+		e := x.find(key)
+		if (e == nil) != (want[key] == 0) || e != nil && e.moment().mod != want[key] {
+			t.Fatalf("step %d: %.20s has %v, want revision %d", step, key, e != nil, want[key])
+		}
+		switch n := r.IntN(10); {
+		case n == 0 && len(x.chunks) > 0:
+			x.recycleOldest(func(e indexEntry) (keep bool) {
+				if keep = r.IntN(2) == 0; !keep {
+					delete(want, string(e.key()))
+				}
+				return keep
+			})
+		case n < 3 && e != nil:
+			x.remove(key)
+			delete(want, key)
+		default:
+			if e == nil {
+				e = x.add(key)
+			}
+			e.set(&version{mod: step})
+			want[key] = step
+		}
+		if x.used != len(want) || x.live > x.size {
+			t.Fatalf("step %d: %d keys, want %d; %d of %d bytes are live", step, x.used, len(want), x.live, x.size)
+		}
+	}
+}
+
+// TestPointReadsBesideWrites: while the backlog is written in the background and the index evicts, reads of the latest
+// and of older revisions, of the changes and of counts get what a store in memory gives.
+func TestPointReadsBesideWrites(t *testing.T) {
+	for seed := range uint64(6) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << (9 + seed), background: true}
+		s, memory := openBulk(t, d, int64(seed%3)*10_000), New()
+		var readers sync.WaitGroup
+		for range 150 {
+			var batch []balsa.Entry[Command, Response]
+			for range 1 + r.IntN(8) {
+				c := put(fmt.Sprintf("%060d", r.IntN(150)), fmt.Sprint(r.Int()))
+				if r.IntN(4) == 0 {
+					c = del(string(c.Put.Key))
+				}
+				applyOne(memory, c)
+				batch = append(batch, balsa.NewEntry[Command, Response](0, 0, c, nil))
+			}
+			if err := s.Apply(slices.Values(batch)); err != nil {
+				t.Fatal(err)
+			}
+			own := rand.New(rand.NewPCG(r.Uint64(), 0))
+			readers.Go(func() { comparePointReads(t, own, s.Store, memory) })
+			if r.IntN(4) == 0 {
+				readers.Wait()
+			}
+		}
+		if readers.Wait(); s.Hash() != memory.Hash() {
+			t.Errorf("seed %d: the stores differ", seed)
+		}
+	}
+}
+
+func comparePointReads(t *testing.T, r *rand.Rand, s, memory *Store) {
+	for range 20 {
+		current, _ := s.Revision()
+		request := RangeRequest{
+			Key: fmt.Appendf(nil, "%060d", r.IntN(150)), Revision: max(1, current-r.Int64N(2)*r.Int64N(60)),
+		}
+		if r.IntN(200) == 0 {
+			request.RangeEnd, request.Limit = []byte{0}, 1
+		}
+		got, err := s.Range(request)
+		want, _ := memory.Range(request)
+		if err != nil || got.Count != want.Count || kvsString(got.KVs) != kvsString(want.KVs) {
+			t.Errorf("%+v: got %+v, %v, want %+v", request, got, err, want)
+		}
+		var events [2]bytes.Buffer
+		for i, store := range []*Store{s, memory} {
+			err = errors.Join(err, store.Events(request.Revision, request.Revision, nil, func(e *Event) bool {
+				fmt.Fprintln(&events[i], *e)
+				return true
+			}))
+		}
+		if err != nil || events[0].String() != events[1].String() {
+			t.Errorf("revision %d has %s%v, want %s", request.Revision, &events[0], err, &events[1])
+		}
+	}
+}
+
+// TestBacklogIsBounded: Apply waits for a disk that does not take the batch before.
+func TestBacklogIsBounded(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 10 << 10, background: true}
+	s := openBulk(t, d, 1<<20)
+	putKeys(s, "first", 1, 1)
+	d.beforeCommit = func() error {
+		s.disk.backlog.mu.Lock()
+		defer s.disk.backlog.mu.Unlock()
+		if s.disk.backlog.bytes > (backlogBulks+1)*d.bytes {
+			return fmt.Errorf("%d bytes wait", s.disk.backlog.bytes)
+		}
+		return nil
+	}
+	putKeys(s, "k", 1000, 1<<10)
+	if err := s.Sync(); err != nil || d.commits.Load() < 20 || d.commits.Load() > 250 || d.State().Keys != 1001 {
+		t.Errorf("the disk has %d keys from %d batches: %v", d.State().Keys, d.commits.Load(), err)
+	}
+}
+
+// TestFailedBacklogStopsTheStore: nothing is applied, synced or scanned after a batch that the disk has not taken.
+func TestFailedBacklogStopsTheStore(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
+	s, full := openBulk(t, d, 1<<20), errors.New("full")
+	putKeys(s, "k", 5, 1)
+	d.beforeCommit = func() error { return full }
+	_, scan := s.Range(RangeRequest{Key: b("k"), RangeEnd: b("l")})
+	d.beforeCommit = nil
+	apply := s.Apply(slices.Values([]logEntry{{Command: put("a", "1")}}))
+	if sync := s.Sync(); !errors.Is(scan, full) || !errors.Is(apply, full) || !errors.Is(sync, full) {
+		t.Errorf("scan: %v; Apply: %v; Sync: %v", scan, apply, sync)
+	}
+}

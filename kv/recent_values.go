@@ -1,0 +1,71 @@
+package kv
+
+// valueCache has the values of some versions. It shares them with responses and with the tail, so neither a read nor a
+// write copies one. It evicts with the CLOCK algorithm.
+//
+// A caller remembers the slot of a value. The slot may have been reused since, which the version's moment shows.
+type valueCache struct {
+	slots []cachedValue
+	free  []int32
+	hand  int
+	bytes int64
+}
+
+type cachedValue struct {
+	value []byte // nil: the slot is free
+	of    moment
+	read  bool // since the hand last passed
+}
+
+const (
+	// cachedBytes is about how much memory a value takes in the cache besides its bytes.
+	cachedBytes = 64
+	// cachedValueMax is the longest value that is cached. A few longer ones would take the place of many.
+	cachedValueMax = 64 << 10
+)
+
+func (c *valueCache) has(slot int32, of moment) bool {
+	return int(slot) < len(c.slots) && c.slots[slot].of == of
+}
+
+// attach gives a version its value, and reports whether the cache had it.
+func (c *valueCache) attach(slot int32, v *version) bool {
+	if !c.has(slot, v.moment()) {
+		return false
+	}
+	c.slots[slot].read = true
+	v.value, v.elsewhere = c.slots[slot].value, 0
+	return true
+}
+
+// add caches the value of a version if it fits into bytesMax, and returns its slot.
+func (c *valueCache) add(v *version, bytesMax int64) (slot int32) {
+	bytes := cachedBytes + int64(len(v.value))
+	if len(v.value) > cachedValueMax || bytes > bytesMax {
+		return 0
+	}
+	for ; c.bytes+bytes > bytesMax; c.hand = (c.hand + 1) % len(c.slots) {
+		if s := &c.slots[c.hand]; s.read {
+			s.read = false
+		} else if s.value != nil {
+			c.drop(int32(c.hand), s.of)
+		}
+	}
+	if n := len(c.free); n > 0 {
+		slot, c.free = c.free[n-1], c.free[:n-1]
+	} else {
+		slot, c.slots = int32(len(c.slots)), append(c.slots, cachedValue{})
+	}
+	c.slots[slot], c.bytes = cachedValue{value: v.value, of: v.moment()}, c.bytes+bytes
+	return slot
+}
+
+// drop evicts the value of a version, and reports whether the cache had it.
+func (c *valueCache) drop(slot int32, of moment) bool {
+	if !c.has(slot, of) {
+		return false
+	}
+	c.bytes -= cachedBytes + int64(len(c.slots[slot].value))
+	c.slots[slot], c.free = cachedValue{}, append(c.free, slot)
+	return true
+}
