@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -91,12 +92,25 @@ func (h *Hub) advance() {
 		for i := range h.fresh {
 			h.tail.add(encode(&h.fresh[i], h.previous > 0))
 		}
-		h.tail.trim()
+		if h.tail.isDue(len(h.streams)) {
+			h.tail.trim(h.firstUnread())
+		}
 	}
 	clear(h.fresh) // otherwise it would keep values alive
 	if h.fresh, h.found = h.fresh[:0], 0; cap(h.fresh) > freshKept {
 		h.fresh = nil
 	}
+}
+
+// firstUnread returns the first revision that a stream may still read from the tail.
+func (h *Hub) firstUnread() int64 {
+	first := h.told + 1
+	for s := range h.streams {
+		if unread := cmp.Or(s.reading, s.marked); unread != 0 {
+			first = min(first, unread)
+		}
+	}
+	return first
 }
 
 // events is History.Events for streams.

@@ -220,3 +220,29 @@ func TestUnreadableStore(t *testing.T) {
 		t.Errorf("it tells %+v", r)
 	}
 }
+
+// TestTailKeepsWhatIsUnread: the hub holds events for a stream that lags, and frees them once it has read them.
+func TestTailKeepsWhatIsUnread(t *testing.T) {
+	store := kv.New()
+	hub := NewHub(store)
+	s := hub.NewStream(1 << 20)
+	defer s.Close()
+	create(t, s, Request{Key: []byte("k")})
+	write := func(read bool) {
+		for range 300 {
+			apply(store, put("k", strings.Repeat("x", 10<<10)))
+			hub.Advance()
+			for more := read; more; {
+				_, more = s.Next()
+			}
+		}
+	}
+	if write(true); hub.tail.bytes > 2*tailStepBytes {
+		t.Errorf("the tail has %d bytes that were read", hub.tail.bytes)
+	}
+	unread := hub.told + 1
+	write(false)
+	if events, ok := hub.tail.since(unread); !ok || len(events) != 300 {
+		t.Errorf("the tail has %d of 300 unread events", len(events))
+	}
+}

@@ -43,11 +43,11 @@ func (s *Stream) look() bool {
 	defer s.hub.mu.Unlock()
 	s.until = s.hub.told
 	if s.marked == 0 {
-		s.current.at = s.until + 1
+		s.current.at, s.reading = s.until+1, 0
 		return false
 	}
 	s.current.at = max(s.current.at, s.marked)
-	s.marked = 0
+	s.marked, s.reading = 0, s.current.at
 	return s.current.at <= s.until
 }
 
@@ -58,6 +58,7 @@ func (s *Stream) readCurrent() bool {
 	}
 	s.hub.mu.Lock()
 	events, ok := s.hub.tail.since(s.current.at)
+	s.reading = s.current.at
 	s.hub.mu.Unlock()
 	if ok {
 		s.readTail(events)

@@ -88,6 +88,9 @@ type Stream struct {
 	// marked is the first revision since the last look at it that has an event for a watcher, or 0. The hub's lock
 	// guards it.
 	marked int64
+	// reading is where the current watchers were when they last read the tail, or 0 if they had nothing to read at the
+	// last look. The hub's lock guards it.
+	reading int64
 
 	watchers map[int64]*watcher
 	nextID   int64

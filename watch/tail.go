@@ -12,6 +12,7 @@ type tail struct {
 	events []Event
 	bytes  int // of the events
 	max    int
+	kept   int // bytes after the last drop
 }
 
 // eventBytes is about how much memory an event takes besides its encoded bytes.
@@ -24,17 +25,24 @@ func (t *tail) add(e Event) {
 	t.bytes += e.heldBytes()
 }
 
-// trim drops the older half, in bytes, of a tail that is too large. It never cuts a revision.
-func (t *tail) trim() {
-	if t.bytes <= t.max {
-		return
-	}
+// tailStepBytes is by how much the tail grows at least before it drops the events that all streams have read.
+const tailStepBytes = 256 << 10
+
+// isDue reports whether the tail is too large, or has doubled. Finding what all streams have read takes a step for
+// each, so that waits for as many events.
+func (t *tail) isDue(streams int) bool {
+	return t.bytes > t.max || t.bytes > 2*t.kept+tailStepBytes && len(t.events) >= streams
+}
+
+// trim drops the events before a revision, and more if the tail is over half of its limit. It never cuts a revision.
+func (t *tail) trim(needed int64) {
+	t.from = max(t.from, needed)
 	i := 0
 	for ; i < len(t.events) && (t.bytes > t.max/2 || t.events[i].Revision < t.from); i++ {
 		t.bytes -= t.events[i].heldBytes()
-		t.from = t.events[i].Revision + 1
+		t.from = max(t.from, t.events[i].Revision+1)
 	}
-	t.events = slices.Clone(t.events[i:])
+	t.events, t.kept = slices.Clone(t.events[i:]), t.bytes
 }
 
 // clear forgets all events. New ones will come from the revision on.
