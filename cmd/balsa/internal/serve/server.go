@@ -87,6 +87,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	if !c.Config.Pprof {
 		runtime.MemProfileRate = 0 // the samples take megabytes, and nothing could read them
 	}
+	tuning, stopTuning := context.WithCancel(ctx)
+	defer stopTuning()
+	go tuneGC(tuning)
 	notifier := systemd.New(a, c.Config.Logger)
 	c.Config.Progress = notifier.Progress
 	full := diskFullWaiter{settings: c, notifier: notifier}

@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"context"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to
+// scan, and most members allocate little. So the collector runs earlier, as long as that takes next to no CPU.
+const (
+	gcPercentMin, gcPercentMax = 25, 100
+	gcCoreShare                = 0.005 // how much of one core the collector may take before the percentage rises
+	gcTuneEvery                = 250 * time.Millisecond
+)
+
+// gcSample is what the runtime has counted since the start, and the size of the live heap.
+type gcSample struct{ cycles, cpuSeconds, allocated, live float64 }
+
+func readGC() gcSample {
+	s := []metrics.Sample{
+		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/cpu/classes/gc/total:cpu-seconds"},
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"},
+	}
+	metrics.Read(s)
+	return gcSample{
+		cycles: float64(s[0].Value.Uint64()), cpuSeconds: s[1].Value.Float64(),
+		allocated: float64(s[2].Value.Uint64()), live: float64(s[3].Value.Uint64()),
+	}
+}
+
+// gcTuner chooses the percentage from the allocation rate and the cost of a collection.
+type gcTuner struct {
+	last         gcSample
+	cycleSeconds float64 // of CPU, in the last collections
+}
+
+func (t *gcTuner) percent(now gcSample, elapsed time.Duration) int {
+	if cycles := now.cycles - t.last.cycles; cycles > 0 {
+		t.cycleSeconds = (now.cpuSeconds - t.last.cpuSeconds) / cycles
+	}
+	garbage := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds / gcCoreShare
+	t.last = now
+	return int(min(max(100*garbage/max(now.live, 1), gcPercentMin), gcPercentMax)) / 25 * 25
+}
+
+// tuneGC sets the collector's percentage until ctx ends, unless GOGC has set it.
+func tuneGC(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	defer debug.SetGCPercent(gcPercentMax)
+	tick := time.NewTicker(gcTuneEvery)
+	defer tick.Stop()
+	var t gcTuner
+	for set, last := gcPercentMax, time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if percent := t.percent(readGC(), time.Since(last)); percent != set { // each change stops the world
+			set = percent
+			debug.SetGCPercent(set)
+		}
+		last = time.Now()
+	}
+}

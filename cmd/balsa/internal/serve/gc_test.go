@@ -1,0 +1,30 @@
+package serve
+
+import (
+	"testing"
+	"time"
+)
+
+// TestGCPercent: a member keeps much garbage only while collecting it earlier would take CPU.
+func TestGCPercent(t *testing.T) {
+	const mib = 1 << 20
+	for _, test := range []struct {
+		name                          string
+		allocated, live, cycleSeconds float64
+		want                          int
+	}{
+		{"idle", 0, 10 * mib, 0.005, gcPercentMin},
+		{"busy", 50 * mib, 10 * mib, 0.005, gcPercentMax},
+		{"busy, with a large cache", 50 * mib, 190 * mib, 0.010, 50},
+		{"busy, with the keys in memory", 50 * mib, 1000 * mib, 1, gcPercentMax},
+	} {
+		var tuner gcTuner
+		now := gcSample{cycles: 2, cpuSeconds: 2 * test.cycleSeconds, allocated: test.allocated, live: test.live}
+		first := tuner.percent(now, time.Second)
+		now.allocated *= 2
+		if second := tuner.percent(now, time.Second); first != test.want || second != test.want {
+			t.Errorf("%s: %d percent, and %d after a second without a collection, want %d",
+				test.name, first, second, test.want)
+		}
+	}
+}
