@@ -38,21 +38,21 @@ func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit
 // revision can have replaced more than memory has room for.
 func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) (
 	next int64, goOn bool) {
-	return d.someChanges(v, from, to, func(versions DiskReader, key string, now *Stored) (bool, error) {
+	var e Event
+	return d.someChanges(v, from, to, func(r changeReaders, key string, now *Stored) (bool, error) {
 		made := versionOf(now, true)
-		e := Event{Key: key, Now: made.told()}
+		e = Event{Key: key, Now: made.told()}
 		if made.mod == thinned {
 			// Of each key there is only the last change, as if the others had been trimmed already.
-			if newest, _, err := versions.Find(key, thinned, false); err != nil || newest.Sub != made.sub {
+			if newest, _, err := r.versions.Find(key, thinned, false); err != nil || newest.Sub != made.sub {
 				return true, err
 			}
 		} else if made.number != 1 {
-			value := previous.wants(key)
-			found, ok, err := versions.Find(key, made.mod-1, value)
+			before, err := r.before(key, made.mod, previous.wants(key))
 			if err != nil {
 				return false, err
 			}
-			if before := versionOf(&found, value); ok && !before.tombstone() {
+			if !before.tombstone() {
 				e.Before = before.told()
 			}
 		}
@@ -60,9 +60,32 @@ func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous,
 	})
 }
 
+// changeReaders is a reader that is visiting changes, and another one for lookups meanwhile.
+type changeReaders struct{ changes, versions DiskReader }
+
+// replacedReader is a DiskReader that knows, while Changes visits a version, which one that has replaced.
+type replacedReader interface {
+	// Replaced returns that version without its value. If it is a tombstone or not known, its Version is 0.
+	Replaced() Stored
+}
+
+// before returns the version that the key being visited had before a revision.
+func (r changeReaders) before(key string, revision int64, value bool) (version, error) {
+	if changes, ok := r.changes.(replacedReader); ok && !value {
+		if before := changes.Replaced(); before.Version.Version > 0 && before.ModRevision < revision {
+			return versionOf(&before, false), nil
+		}
+	}
+	found, ok, err := r.versions.Find(key, revision-1, value)
+	if !ok {
+		return version{}, err
+	}
+	return versionOf(&found, value), err
+}
+
 // someChanges calls visit with the changes of some revisions from from on, without the lock, until it returns false or
-// an error of the disk. It returns where the next ones begin. Visit may use the reader that it is given.
-func (d *onDisk) someChanges(v *view, from, to int64, visit func(DiskReader, string, *Stored) (bool, error)) (
+// an error of the disk. It returns where the next ones begin.
+func (d *onDisk) someChanges(v *view, from, to int64, visit func(changeReaders, string, *Stored) (bool, error)) (
 	next int64, goOn bool) {
 	next, goOn = to+1, true
 	d.read(v, to, func(changes DiskReader) error {
@@ -74,7 +97,7 @@ func (d *onDisk) someChanges(v *view, from, to int64, visit func(DiskReader, str
 					return false
 				}
 				last = s.ModRevision
-				goOn, err = visit(versions, string(key), s)
+				goOn, err = visit(changeReaders{changes, versions}, string(key), s)
 				return goOn && err == nil
 			})
 			return cmp.Or(err, read)
@@ -120,17 +143,17 @@ func (v *view) keeps(ver, newest *Stored) bool {
 // That can take an hour, so it ends when the store is closed.
 func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Change) error) error {
 	var stopped error
-	kept := func(versions DiskReader, key string, s *Stored) (bool, error) {
+	kept := func(r changeReaders, key string, s *Stored) (bool, error) {
 		if d.closing.Load() {
 			stopped = errClosed
 			return false, nil
 		}
 		if s.ModRevision <= v.compacted {
-			if newest, _, err := versions.Find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
+			if newest, _, err := r.versions.Find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
 				return true, err
 			}
 		}
-		stopped = visit(versions, &Change{Key: key, Sub: s.Sub, Now: s.Version})
+		stopped = visit(r.versions, &Change{Key: key, Sub: s.Sub, Now: s.Version})
 		return stopped == nil, nil
 	}
 	for from, goOn := int64(0), true; goOn && from <= revision; {

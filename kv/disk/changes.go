@@ -27,9 +27,9 @@ type part struct {
 // made is a version that a change has made.
 type made struct {
 	moment
-	key  []byte
-	v    kv.Stored
-	read bool // v is there, with its value if that is wanted
+	key       []byte
+	v, before kv.Stored
+	read      bool // v is there, with its value if that is wanted
 }
 
 // Changes implements kv.DiskReader.
@@ -56,13 +56,17 @@ func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *k
 				}
 				c.v = r.v
 			}
-			if !visit(c.key, &c.v) {
+			if r.replaced = c.before; !visit(c.key, &c.v) {
 				return nil
 			}
 		}
 	}
 	return wrap(events.Error())
 }
+
+// Replaced returns the version before the one that Changes is visiting, as far as its event has it. That saves a watcher
+// that catches up a lookup for each change.
+func (r *reader) Replaced() kv.Stored { return r.replaced }
 
 // readEvents reads the next n events, or fewer if their keys are long.
 func (p *part) readEvents(events *pebble.Iterator, n int) error {
@@ -81,7 +85,7 @@ func (p *part) readEvents(events *pebble.Iterator, n int) error {
 			return err
 		}
 		p.order = append(p.order, len(p.changes))
-		p.changes = append(p.changes, made{moment: m, key: p.keep(c.key)})
+		p.changes = append(p.changes, made{moment: m, key: p.keep(c.key), before: c.before})
 	}
 	return nil
 }

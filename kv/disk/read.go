@@ -10,12 +10,13 @@ import (
 
 // reader is a kv.DiskReader.
 type reader struct {
-	s       *store
-	current int64            // revision
-	it      *pebble.Iterator // over the versions
-	others  []*pebble.Iterator
-	buf     []byte
-	v       kv.Stored // what visit is given
+	s        *store
+	current  int64            // revision
+	it       *pebble.Iterator // over the versions
+	others   []*pebble.Iterator
+	buf      []byte
+	v        kv.Stored // what visit is given
+	replaced kv.Stored
 }
 
 // Read implements kv.Disk.
