@@ -101,11 +101,28 @@ func (r *TxnRequest) Check(limits Limits) error {
 	}
 	// After the limits, which bound what the search for duplicates costs.
 	for _, branch := range [][]Op{r.Success, r.Failure} {
+		if !mayConflict(branch) {
+			continue // the usual transaction, for which the sets would be most of the check
+		}
 		if _, _, err := checkDuplicates(branch); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// mayConflict reports whether operations have more than one write, or a nested transaction.
+func mayConflict(ops []Op) bool {
+	writes := 0
+	for i := range ops {
+		if ops[i].Range == nil {
+			writes++
+		}
+		if writes > 1 || ops[i].Txn != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Check returns the error that etcd answers the request with before it looks at the data, or nil.

@@ -91,10 +91,8 @@ func (m *dryRun) rangeKeys(r *RangeRequest) {
 		m.add(r, sizes.top(r.kvsToHold()), sizes.top(cmp.Or(max(r.Limit, 0), math.MaxInt64)))
 	default:
 		one := keySizes{n: 1, keys: int64(len(r.Key))}
-		if _, ver := v.at(r.Key, v.revisionOf(r), false); ver != nil {
-			one.values = int64(ver.length())
-		}
-		one.values = max(one.values, int64(m.longestPut(r.Key)))
+		ver := v.at(r.Key, v.revisionOf(r), false)
+		one.values = int64(max(ver.length(), m.longestPut(r.Key)))
 		m.add(r, one, one)
 	}
 }

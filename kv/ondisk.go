@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"sync/atomic"
 )
@@ -189,7 +190,7 @@ func (d *onDisk) find(v *view, key string, revision int64, value bool) version {
 	case known && !v.applying && !v.meter.fits(int64(ver.elsewhere)):
 		return version{} // otherwise each of many concurrent reads would have a large value before it is rejected
 	}
-	ver = d.findWritten(v, key, revision, value)
+	ver = d.findWritten(v, strings.Clone(key), revision, value) // a copy, so that the key of a hit stays on the stack
 	if revision < v.current || v.err != nil {
 		return ver
 	}

@@ -72,8 +72,31 @@ func (v *view) checkRevision(r *RangeRequest) error {
 func (v *view) rangeKeys(r *RangeRequest) RangeResponse {
 	v.ops++
 	v.s.counters.ranges.Add(1)
+	if len(r.RangeEnd) == 0 {
+		return v.rangeKey(r)
+	}
+	return v.rangeMany(*r) // a copy, so that the request for one key stays on the stack
+}
+
+// rangeKey is rangeKeys for one key, which needs no closure, sorting or limit.
+func (v *view) rangeKey(r *RangeRequest) RangeResponse {
 	response := RangeResponse{Revision: v.current}
-	v.collect(r, &response)
+	ver := v.at(r.Key, v.revisionOf(r), !r.KeysOnly && !r.CountOnly)
+	if ver.tombstone() {
+		return response
+	}
+	if response.Count = 1; r.KeysOnly {
+		ver.value = nil
+	}
+	if !r.CountOnly && r.accepts(&ver) && v.meter.hold(v.keyCost(len(r.Key), len(ver.value))) {
+		response.KVs = []KeyValue{ver.keyValue(bytes.Clone(r.Key))}
+	}
+	return response
+}
+
+func (v *view) rangeMany(r RangeRequest) RangeResponse {
+	response := RangeResponse{Revision: v.current}
+	v.collect(&r, &response)
 	r.sort(response.KVs)
 	if r.Limit > 0 && int64(len(response.KVs)) > r.Limit {
 		clear(response.KVs[r.Limit:])
@@ -114,7 +137,7 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 		}
 		return int64(len(response.KVs)) < keep
 	})
-	if int64(len(response.KVs)) == keep && len(r.RangeEnd) > 0 {
+	if int64(len(response.KVs)) == keep {
 		last := response.KVs[keep-1].Key
 		response.Count += v.count(append(last[:len(last):len(last)], 0), r.RangeEnd, revision)
 	}

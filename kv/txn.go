@@ -82,16 +82,27 @@ func (v *view) choose(r *TxnRequest, path []bool) []bool {
 // holds reports whether every key in the range of the compare satisfies it. If the range has no key, a compare of
 // the value fails, and other compares compare with zero.
 func (v *view) holds(c *Compare) bool {
+	if len(c.RangeEnd) > 0 {
+		return v.holdsForRange(c)
+	}
+	if ver := v.at(c.Key, v.current, c.Target == CompareValue); !ver.tombstone() {
+		return c.satisfiedBy(&ver)
+	}
+	return c.satisfiedByNone()
+}
+
+func (v *view) holdsForRange(c *Compare) bool {
 	none, all := true, true
 	v.scan(c.Key, c.RangeEnd, v.current, c.Target == CompareValue, func(_ *chain, ver *version) bool {
 		none = false
 		all = c.satisfiedBy(ver)
 		return all
 	})
-	if none {
-		return c.Target != CompareValue && c.satisfiedBy(&version{})
-	}
-	return all
+	return all && (!none || c.satisfiedByNone())
+}
+
+func (c *Compare) satisfiedByNone() bool {
+	return c.Target != CompareValue && c.satisfiedBy(&version{})
 }
 
 func (c *Compare) satisfiedBy(v *version) bool {

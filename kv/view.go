@@ -98,29 +98,38 @@ func (v *view) unpin() {
 	}
 }
 
-// at returns the version of a key that exists at the revision, or nil. From a disk it has its value only if that is
-// wanted.
-func (v *view) at(key []byte, revision int64, value bool) (*chain, *version) {
+// at returns the version of a key at the revision, which is a tombstone if the key does not exist there. From a disk it
+// has its value only if that is wanted.
+func (v *view) at(key []byte, revision int64, value bool) version {
+	if v.disk != nil {
+		return v.disk.find(v, string(key), revision, value)
+	}
+	if c := v.keys.find(key); c != nil {
+		if ver := c.newest(revision); ver != nil {
+			return *ver
+		}
+	}
+	return version{}
+}
+
+// scanKey is scan for one key.
+func (v *view) scanKey(key []byte, revision int64, value bool, visit func(*chain, *version) bool) {
 	var c *chain
 	if v.disk == nil {
 		c = v.keys.find(key)
 	} else {
-		c = &chain{key: string(key)}
-		c.latest = v.disk.find(v, c.key, revision, value)
+		c = &chain{key: string(key), latest: v.at(key, revision, value)}
 	}
-	if c == nil {
-		return nil, nil
+	if c != nil && c.at(revision) != nil {
+		visit(c, c.at(revision))
 	}
-	return c, c.at(revision)
 }
 
 // scan calls visit with each key of a range that exists at the revision, in order, until visit returns false. From a
 // disk the versions have their values only if these are wanted.
 func (v *view) scan(key, rangeEnd []byte, revision int64, values bool, visit func(*chain, *version) bool) {
 	if len(rangeEnd) == 0 {
-		if c, ver := v.at(key, revision, values); ver != nil {
-			visit(c, ver)
-		}
+		v.scanKey(key, revision, values, visit)
 		return
 	}
 	end, ok := endOf(key, rangeEnd)

@@ -8,7 +8,7 @@ func (v *view) checkPut(r *PutRequest) error {
 		return ErrLeaseNotFound
 	}
 	if r.IgnoreValue || r.IgnoreLease {
-		if _, ver := v.at(r.Key, v.current, false); ver == nil {
+		if ver := v.at(r.Key, v.current, false); ver.tombstone() {
 			return ErrKeyNotFound
 		}
 	}
