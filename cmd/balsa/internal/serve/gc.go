@@ -9,11 +9,14 @@ import (
 )
 
 // By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to
-// scan, and most members allocate little. So the collector runs earlier, as long as that takes next to no CPU.
+// scan, and most members allocate little: they collect earlier, while that takes next to no CPU. A small heap under a
+// load of large values would be collected many times per second: it may have more garbage, up to a bound.
 const (
-	gcPercentMin, gcPercentMax = 25, 100
-	gcCoreShare                = 0.005 // how much of one core the collector may take before the percentage rises
-	gcTuneEvery                = 250 * time.Millisecond
+	gcPercentMin, gcPercentDefault = 25, 100
+	gcGarbageMax                   = 64 << 20 // beyond the default
+	// How much of one core the collector may take before the percentage rises to the default, and beyond it.
+	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.02
+	gcTuneEvery                     = 250 * time.Millisecond
 )
 
 // gcSample is what the runtime has counted since the start, and the size of the live heap.
@@ -41,9 +44,11 @@ func (t *gcTuner) percent(now gcSample, elapsed time.Duration) int {
 	if cycles := now.cycles - t.last.cycles; cycles > 0 {
 		t.cycleSeconds = (now.cpuSeconds - t.last.cpuSeconds) / cycles
 	}
-	garbage := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds / gcCoreShare
+	// With so many bytes of garbage per cycle, the collector would take one core.
+	perCore := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds
 	t.last = now
-	return int(min(max(100*garbage/max(now.live, 1), gcPercentMin), gcPercentMax)) / 25 * 25
+	garbage := max(min(perCore/gcCoreShareLow, now.live), min(perCore/gcCoreShareHigh, gcGarbageMax))
+	return max(int(100*garbage/max(now.live, 1))/gcPercentMin, 1) * gcPercentMin
 }
 
 // tuneGC sets the collector's percentage until ctx ends, unless GOGC has set it.
@@ -51,11 +56,11 @@ func tuneGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	defer debug.SetGCPercent(gcPercentMax)
+	defer debug.SetGCPercent(gcPercentDefault)
 	tick := time.NewTicker(gcTuneEvery)
 	defer tick.Stop()
 	var t gcTuner
-	for set, last := gcPercentMax, time.Now(); ; {
+	for set, last := gcPercentDefault, time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return

@@ -14,9 +14,10 @@ func TestGCPercent(t *testing.T) {
 		want                          int
 	}{
 		{"idle", 0, 10 * mib, 0.005, gcPercentMin},
-		{"busy", 50 * mib, 10 * mib, 0.005, gcPercentMax},
+		{"busy", 25 * mib, 10 * mib, 0.005, gcPercentDefault},
+		{"busy, with large values", 500 * mib, 16 * mib, 0.005, 400},
 		{"busy, with a large cache", 50 * mib, 190 * mib, 0.010, 50},
-		{"busy, with the keys in memory", 50 * mib, 1000 * mib, 1, gcPercentMax},
+		{"busy, with the keys in memory", 50 * mib, 1000 * mib, 1, gcPercentDefault},
 	} {
 		var tuner gcTuner
 		now := gcSample{cycles: 2, cpuSeconds: 2 * test.cycleSeconds, allocated: test.allocated, live: test.live}
