@@ -115,7 +115,7 @@ func bufferBytes(n int) int64 {
 	return pooledBytesMax
 }
 
-// pooledBytesMax is the largest message that gets a buffer of grpc-go's pool. The next size there is 1 MiB.
+// pooledBytesMax is the largest request that gets a buffer of grpc-go's pool. The next size there is 1 MiB.
 const pooledBytesMax = 32 << 10
 
 func (c *Call) signal() {

@@ -38,24 +38,45 @@ type Encoded struct {
 	first [1]mem.Buffer
 }
 
-// Encode charges a response and encodes it. It waits up to memory.Wait, and fails with a *memory.Error.
-func (c *Call) Encode(m proto.Message) (*Encoded, error) {
+// Fields are more fields of a response, which its handler encodes itself.
+type Fields interface {
+	Size() int
+	Append(b []byte) []byte
+}
+
+// Encode charges a response and encodes it, followed by more unless that is nil. It waits up to memory.Wait, and fails
+// with a *memory.Error.
+func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
 	size := proto.Size(m)
-	if err := c.await(func() error { return c.queue(bufferBytes(size)) }); err != nil {
+	if more != nil {
+		size += more.Size()
+	}
+	if err := c.await(func() error { return c.queue(responseBytes(size)) }); err != nil {
 		return nil, err
 	}
-	e, options := &Encoded{}, proto.MarshalOptions{UseCachedSize: true}
-	e.data = e.first[:]
-	if mem.IsBelowBufferPoolingThreshold(size) || size > pooledBytesMax {
-		b, err := options.Marshal(m)
-		e.data[0] = mem.SliceBuffer(b)
-		return e, err
+	var pooled *[]byte
+	var b []byte
+	if isPooled(size) {
+		pooled = responseBuffers.Get(size)
+		b = (*pooled)[:0]
+	} else {
+		b = make([]byte, 0, size)
 	}
-	pool := mem.DefaultBufferPool()
-	b := pool.Get(size)
-	_, err := options.MarshalAppend((*b)[:0], m)
-	e.data[0] = mem.NewBuffer(b, pool)
-	return e, err
+	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, m)
+	if err != nil {
+		return nil, err
+	}
+	if more != nil {
+		b = more.Append(b)
+	}
+	e := &Encoded{}
+	if e.data = e.first[:]; pooled == nil {
+		e.data[0] = mem.SliceBuffer(b)
+	} else {
+		*pooled = b // with a wrong size, the client would get bytes of another response
+		e.data[0] = mem.NewBuffer(pooled, &responseBuffers)
+	}
+	return e, nil
 }
 
 // Adopt is Encode for a response that the handler has encoded itself, in buffers for which it has charged bytes to

@@ -82,13 +82,18 @@ func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, res
 		}
 		return call.Adopt(data, r.Charged)
 	}
+	var more grpcmem.Fields
+	var moreBytes int
+	if e, ok := response.(*eventResponse); ok {
+		response, more, moreBytes = &e.response, e, e.Size()
+	}
 	m := response.(proto.Message)
 	if rpcinfo.OverHTTP(ctx) {
-		if err := gateway.AwaitHeadroom(ctx, gateway.CopiesOverHTTP*int64(proto.Size(m))); err != nil {
+		if err := gateway.AwaitHeadroom(ctx, gateway.CopiesOverHTTP*int64(proto.Size(m)+moreBytes)); err != nil {
 			return nil, err
 		}
 	}
-	return call.Encode(m)
+	return call.Encode(m, more)
 }
 
 // meteredStream is the innermost wrapper of a streaming call.

@@ -13,7 +13,6 @@ import (
 	"github.com/balsa-raft/balsa/watch"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/mem"
 )
 
 // watchService is etcdserverpb.Watch.
@@ -202,12 +201,24 @@ func (w *watchStream) sendNext() (sent bool, again <-chan time.Time, err error) 
 	return true, nil, err
 }
 
-// pooledBytesMax is up to which size responses are encoded into buffers of responseBuffers. A buffer for each
-// stream would stay while the stream is idle.
-const pooledBytesMax = 128 << 10
+// eventResponse is a WatchResponse with events. They are encoded already, once for all watchers, and are copied
+// straight into the buffer that is sent.
+type eventResponse struct {
+	response pb.WatchResponse
+	header   pb.ResponseHeader
+	events   watch.Response
+}
 
-var responseBuffers = mem.NewTieredBufferPool(
-	256, 512, 1<<10, 2<<10, 4<<10, 8<<10, 16<<10, 32<<10, 64<<10, pooledBytesMax)
+// Size implements grpcmem.Fields.
+func (r *eventResponse) Size() int { return r.events.Bytes }
+
+// Append implements grpcmem.Fields.
+func (r *eventResponse) Append(b []byte) []byte {
+	for i := range r.events.Events {
+		b = r.events.Events[i].AppendField(b, r.events.Previous)
+	}
+	return b
+}
 
 // revisionTooLarge is why a watcher ends whose events of one revision can never fit.
 const revisionTooLarge = "balsa: memory limit: the events of one revision do not fit: read the keys again, and watch " +
@@ -216,9 +227,13 @@ const revisionTooLarge = "balsa: memory limit: the events of one revision do not
 // sendEvents sends what package watch has for a watcher.
 func (w *watchStream) sendEvents(r *watch.Response) error {
 	revision := r.Revision
-	response := &pb.WatchResponse{
-		WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted, Fragment: r.Fragment,
+	if len(r.Events) > 0 {
+		e := &eventResponse{events: *r}
+		e.response.WatchId, e.response.Fragment = r.ID, r.Fragment
+		e.response.Header = w.View.FillHeader(&e.header, revision)
+		return w.grpc.SendMsg(e)
 	}
+	response := &pb.WatchResponse{WatchId: r.ID, Canceled: r.Compacted != 0, CompactRevision: r.Compacted}
 	if r.Compacted != 0 {
 		delete(w.rights.ranges, r.ID)
 		var compacted int64
@@ -226,22 +241,6 @@ func (w *watchStream) sendEvents(r *watch.Response) error {
 			w.Budget.Rejected[membudget.RejectedResponse].Add(1)
 			response.CancelReason = revisionTooLarge
 		}
-	}
-	if len(r.Events) > 0 {
-		var encoded []byte // the stream has charged for it with the events
-		if r.Bytes <= pooledBytesMax {
-			buffer := responseBuffers.Get(r.Bytes)
-			defer responseBuffers.Put(buffer)
-			encoded = (*buffer)[:0]
-		} else {
-			encoded = make([]byte, 0, r.Bytes)
-		}
-		for i := range r.Events {
-			encoded = r.Events[i].AppendField(encoded, r.Previous)
-		}
-		// The events are encoded already, once for all watchers. A message writes the bytes of unknown fields as
-		// they are, and the client finds the events in them.
-		response.ProtoReflect().SetUnknown(encoded)
 	}
 	return w.send(response, revision)
 }
