@@ -42,6 +42,7 @@ var layers = []layer{
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
+	{path: "internal/rawsock", only: []string{}},
 	{path: "internal/ratelog", only: []string{}},
 	{path: "internal/memory", only: []string{}},
 	{path: "internal/grpcmem", only: []string{"internal/memory"}, thirdParty: []string{grpc, protobuf, etcdAPI}},

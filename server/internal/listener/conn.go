@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/rawsock"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"google.golang.org/grpc/peer"
@@ -39,7 +40,7 @@ func (l clientListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, address := &clientConn{Conn: conn, budget: l.budget}, rpcinfo.HostOf(conn.RemoteAddr().String())
+	c, address := &clientConn{Conn: rawsock.Wrap(conn), budget: l.budget}, rpcinfo.HostOf(conn.RemoteAddr().String())
 	if s := l.clients; s != nil {
 		c.client = s.Get(clientlimit.Name{Address: address}, clientlimit.Connections)
 		if limit := s.Limits[clientlimit.Connections]; limit >= 0 &&
