@@ -202,7 +202,9 @@ func (d *onDisk) leasedBefore(v *view, id int64, visit func(key []byte) bool) {
 		})
 	})
 	if more {
-		changed.Scan(func(key string) bool { return d.find(v, key, numberMax, false).lease != id || visit([]byte(key)) })
+		changed.Scan(func(key string) bool {
+			return d.find(v, key, numberMax, false).lease != id || visit([]byte(key))
+		})
 	}
 }
 

@@ -61,10 +61,10 @@
 //
 // Open opens a store whose keys, with all their versions, are on a Disk. Package kv/disk implements one. Such a store
 // can be much larger than memory, and resumes from the disk at startup. Both kinds run the same code, except for the
-// files ondisk*.go, parts.go and shown.go, and are tested against each other. Commands write to a pending set that only
-// they see. At the end of a batch it is committed to the disk together with the applied index, and then readers see all
-// of it at once: keys, leases, users, alarms and members. They read the disk without the store's lock. A command that
-// changes more than a few MiB is committed in parts, and is still atomic.
+// files ondisk*.go, recent*.go, parts.go and shown.go, and are tested against each other. At the end of a batch of
+// commands, readers see all of it at once: keys, leases, users, alarms and members. The disk gets the changes together
+// with the applied index: package kv/disk in bulk, and any other Disk after each batch. Readers use the disk without
+// the store's lock. A command that changes more than a few MiB is committed in parts, and is still atomic.
 //
 // # Responses
 //

@@ -18,8 +18,8 @@ var (
 	_ balsa.RestorerAt                      = DurableStore{}
 )
 
-// Open opens the store on a disk, which belongs to the store from then on. The newest and the most used keys are kept
-// in memory, up to cacheBytes.
+// Open opens the store on a disk, which belongs to the store from then on. The metadata of recently used keys, and
+// the values that were read, are kept in memory, up to cacheBytes.
 func Open(disk Disk, cacheBytes int64) (DurableStore, error) {
 	s, err := openState(disk, cacheBytes)
 	if err != nil {

@@ -185,7 +185,7 @@ func (d *onDisk) attached(v *view, lease int64, visit func(*chain)) {
 	}
 }
 
-// commit makes what the commands have changed part of the state, and shows it to readers. The caller holds the lock.
+// commit adds what the commands have changed to the backlog, and shows it to readers. The caller holds the lock.
 func (s *Store) commit() error {
 	d := s.disk
 	if err := d.failed(); err != nil || !d.any {

@@ -88,7 +88,8 @@ func TestWritesNeedNoDisk(t *testing.T) {
 	if d.finds.Load() != 0 || d.commits.Load() != 1 {
 		t.Errorf("%d reads and %d batches, want only the first batch", d.finds.Load(), d.commits.Load())
 	}
-	if got, err := s.Range(RangeRequest{Key: b("k"), RangeEnd: b("l"), CountOnly: true}); err != nil || got.Count != 500 {
+	got, err := s.Range(RangeRequest{Key: b("k"), RangeEnd: b("l"), CountOnly: true})
+	if err != nil || got.Count != 500 {
 		t.Errorf("a range has %d keys: %v", got.Count, err)
 	}
 }
@@ -103,8 +104,8 @@ func TestNewKeysNeedNoDisk(t *testing.T) {
 		}
 		d.finds.Store(0)
 		putKeys(s, prefix, 2000, 1)
-		if s.disk.recent.index.used > 1000 || d.finds.Load() > 200 {
-			t.Errorf("%s: %d reads for 2,000 new keys, %d in the index", prefix, d.finds.Load(), s.disk.recent.index.used)
+		if used := s.disk.recent.index.used; used > 1000 || d.finds.Load() > 200 {
+			t.Errorf("%s: %d reads for 2,000 new keys, %d in the index", prefix, d.finds.Load(), used)
 		}
 		putKeys(s, "first", 2000, 1)
 		if keys := s.Counts().Keys; keys%2000 != 0 {
@@ -139,7 +140,8 @@ func TestMemoryFollowsTheData(t *testing.T) {
 		t.Errorf("the tail has %d bytes, most of which its follower has read", r.tail.bytes)
 	}
 	for i := range 300 {
-		if got, err := s.Range(RangeRequest{Key: b(fmt.Sprint("k", i))}); err != nil || len(got.KVs[0].Value) != 10<<10 {
+		got, err := s.Range(RangeRequest{Key: b(fmt.Sprint("k", i))})
+		if err != nil || len(got.KVs[0].Value) != 10<<10 {
 			t.Fatalf("key %d: %v", i, err)
 		}
 	}
@@ -280,6 +282,46 @@ func comparePointReads(t *testing.T, r *rand.Rand, s, memory *Store) {
 		if err != nil || events[0].String() != events[1].String() {
 			t.Errorf("revision %d has %s%v, want %s", request.Revision, &events[0], err, &events[1])
 		}
+	}
+}
+
+// TestBacklogIsWrittenDuringABatch: a key that is written and evicted between two commands is found on the disk.
+func TestBacklogIsWrittenDuringABatch(t *testing.T) {
+	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, 0)
+	putKeys(s, "k", 2, 1)
+	err := s.Apply(slices.Values([]logEntry{
+		balsa.NewEntry(0, 0, put("k0", "opens a reader"), func(Response) { s.disk.writeBacklog() }),
+		balsa.NewEntry[Command, Response](0, 0, put("k1", "again"), nil),
+	}))
+	if got, _ := s.Range(RangeRequest{Key: b("k1")}); err != nil || got.KVs[0].Version != 2 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// TestCompactionIsWrittenAtOnce: after a crash, a disk that was trimmed before would lack versions that reads may see.
+func TestCompactionIsWrittenAtOnce(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
+	s := openBulk(t, d, 1<<20)
+	for range 3 {
+		putKeys(s, "k", 1, 1)
+	}
+	if mustApply(s.Store, compact(4)); d.State().Compacted != 4 || d.Trimmed() == 0 {
+		t.Errorf("the disk is compacted at %d, and has trimmed %d bytes", d.State().Compacted, d.Trimmed())
+	}
+}
+
+// TestEventsOfAPartlyDroppedRevision: the tail does not answer for a revision of which it has only the end.
+func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
+	const keys = 2000
+	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 10}, 1<<20)
+	var ops []Op
+	for i := range keys {
+		ops = append(ops, putOp(fmt.Sprint(i), strings.Repeat("v", 5<<10)))
+	}
+	mustApply(s.Store, txn(TxnRequest{Success: ops}))
+	n := 0
+	if err := s.Events(2, 2, nil, func(*Event) bool { n++; return true }); err != nil || n != keys {
+		t.Errorf("%d of %d events: %v", n, keys, err)
 	}
 }
 

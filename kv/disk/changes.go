@@ -64,8 +64,8 @@ func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *k
 	return wrap(events.Error())
 }
 
-// Replaced returns the version before the one that Changes is visiting, as far as its event has it. That saves a watcher
-// that catches up a lookup for each change.
+// Replaced returns the version before the one that Changes is visiting, as far as its event has it. That saves a
+// watcher that catches up a lookup for each change.
 func (r *reader) Replaced() kv.Stored { return r.replaced }
 
 // readEvents reads the next n events, or fewer if their keys are long.

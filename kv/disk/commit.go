@@ -39,7 +39,8 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 const bulkBytesMax = 1 << 20
 
 // Bulk returns how many bytes of changes a kv.Store should gather for one Commit, and whether it may do so in the
-// background. Finding each version's place in a memtable is most of the work, and is much faster for thousands in order.
+// background. Finding each version's place in a memtable is most of the work, and is much faster for thousands in
+// order.
 func (s *store) Bulk() (bytes int, background bool) {
 	return int(min(s.folder.MemtableBytes/16, bulkBytesMax)), !s.folder.Deterministic
 }

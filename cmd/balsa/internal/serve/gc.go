@@ -15,7 +15,7 @@ const (
 	gcPercentMin, gcPercentDefault = 25, 100
 	gcGarbageMax                   = 64 << 20 // beyond the default
 	// How much of one core the collector may take before the percentage rises to the default, and beyond it.
-	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.02
+	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.05
 	gcTuneEvery                     = 250 * time.Millisecond
 )
 

@@ -15,7 +15,7 @@ func TestGCPercent(t *testing.T) {
 	}{
 		{"idle", 0, 10 * mib, 0.005, gcPercentMin},
 		{"busy", 25 * mib, 10 * mib, 0.005, gcPercentDefault},
-		{"busy, with large values", 500 * mib, 16 * mib, 0.005, 400},
+		{"busy, with large values", 1000 * mib, 16 * mib, 0.005, 400},
 		{"busy, with a large cache", 50 * mib, 190 * mib, 0.010, 50},
 		{"busy, with the keys in memory", 50 * mib, 1000 * mib, 1, gcPercentDefault},
 	} {
