@@ -85,11 +85,12 @@ func (r *recent) offer(key string, v *version, revision int64) {
 	defer r.mu.Unlock()
 	e := r.index.find(key)
 	if e == nil && revision >= r.evicted && !v.tombstone() {
-		if r.indexIsFull() {
+		for freed := 0; freed <= len(key) && r.indexIsFull(); freed += r.index.chunkBytes {
 			r.evictOldest()
 		}
 		e = r.index.add(key)
 		e.set(v)
+		r.values.shrink(r.valueBytesMax())
 	}
 	if e != nil && e.moment() == v.moment() {
 		r.keepValue(e, v)
@@ -100,9 +101,11 @@ func (r *recent) offer(key string, v *version, revision int64) {
 func (r *recent) keepValue(e indexEntry, v *version) {
 	if len(v.value) > 0 {
 		r.values.drop(e.slot(), v.moment())
-		e.setSlot(r.values.add(v, r.bytesMax-r.index.bytes()-r.filter.bytes()))
+		e.setSlot(r.values.add(v, r.valueBytesMax()))
 	}
 }
+
+func (r *recent) valueBytesMax() int64 { return r.bytesMax - r.index.bytes() - r.filter.bytes() }
 
 // attach gives a version its value, if the tail has that.
 func (r *recent) attach(v *version) bool {
@@ -138,10 +141,14 @@ func (r *recent) wrote(blocks [][]keyChange, end moment, followed int64) {
 	for n := len(r.index.chunks); n > 0 && r.indexIsFull(); n-- {
 		r.evictOldest()
 	}
-	for n := len(r.index.chunks); n > 0 && r.index.isSparse(); n-- {
+	for n := min(len(r.index.chunks), chunksMovedMax); n > 0 && r.index.isSparse(); n-- {
 		r.index.recycleOldest(func(indexEntry) bool { return true })
 	}
+	r.values.shrink(r.valueBytesMax())
 }
+
+// chunksMovedMax is how many chunks of a sparse index are compacted after one write. Reads and Apply wait meanwhile.
+const chunksMovedMax = 32
 
 // forgetTombstone keeps the index from growing with keys that no longer exist.
 func (r *recent) forgetTombstone(c *keyChange) {

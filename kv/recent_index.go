@@ -92,13 +92,25 @@ func (x *keyIndex) remove(key string) { x.free(x.search(key)) }
 // allocate appends n bytes to the newest chunk. An entry that is larger than a chunk has its own.
 func (x *keyIndex) allocate(hash uint32, n int) (indexSlot, indexEntry) {
 	last := len(x.chunks) - 1
-	if last < 0 || len(x.chunks[last])+n > x.chunkBytes {
-		x.chunks, last = append(x.chunks, make([]byte, 0, max(n, x.chunkBytes))), last+1
+	if last < 0 || len(x.chunks[last])+n > cap(x.chunks[last]) {
+		x.chunks, last = append(x.chunks, make([]byte, 0, max(n, x.nextChunkBytes()))), last+1
 		x.size += int64(cap(x.chunks[last]))
 	}
 	at := len(x.chunks[last])
 	x.chunks[last] = x.chunks[last][:at+n]
 	return indexSlot{hash, x.first + uint16(last), uint16(at)}, x.chunks[last][at:]
+}
+
+// nextChunkBytes keeps two chunks from having one number, with which a lookup would miss a key. Only a command that is
+// not committed in parts can need so many.
+func (x *keyIndex) nextChunkBytes() int {
+	switch {
+	case len(x.chunks) >= 1<<16:
+		panic("kv: one command changes gigabytes of keys: use the disk of package kv/disk without a wrapper")
+	case len(x.chunks) >= 1<<14:
+		return indexChunkBytes
+	}
+	return x.chunkBytes
 }
 
 // recycleOldest frees the oldest chunk. The entries to keep move to the newest, and the others are removed.

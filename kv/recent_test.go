@@ -357,3 +357,74 @@ func TestFailedBacklogStopsTheStore(t *testing.T) {
 		t.Errorf("scan: %v; Apply: %v; Sync: %v", scan, apply, sync)
 	}
 }
+
+// TestValuesMakeRoomForKeys: a cache that is full of values stays within its limit while the index grows.
+func TestValuesMakeRoomForKeys(t *testing.T) {
+	const limit = 1 << 20
+	for _, how := range []string{"written", "read"} {
+		r := newRecent(DiskState{Current: 1 << 20}, limit)
+		for i := range int64(200) {
+			r.offer(fmt.Sprint("value", i), &version{mod: 1 + i, number: 1, value: make([]byte, 10<<10)}, 1<<20)
+		}
+		for i := range int64(5000) {
+			if key := fmt.Sprintf("%050d", i); how == "read" {
+				r.offer(key, &version{mod: 1000 + i, number: 1}, 1<<20)
+			} else {
+				r.add(&keyChange{key: key, now: version{mod: 2<<20 + i, number: 1}})
+				r.wrote(nil, moment{2<<20 + i, 1}, 0)
+			}
+		}
+		if held := r.index.bytes() + r.values.bytes + r.filter.bytes(); held > limit {
+			t.Errorf("after keys were %s the cache has %d bytes of %d", how, held, limit)
+		}
+	}
+}
+
+// TestLongKeysThatAreRead: each takes the place of as many short keys as it needs, also if nothing is written.
+func TestLongKeysThatAreRead(t *testing.T) {
+	const limit, long = 4 << 20, 512 << 10
+	r := newRecent(DiskState{Current: 1 << 20}, limit)
+	for i := range int64(30_000) {
+		r.offer(fmt.Sprintf("%050d", i), &version{mod: 1 + i, number: 1}, 1<<20)
+	}
+	for i := range int64(20) {
+		r.offer(fmt.Sprint(i, strings.Repeat("k", long)), &version{mod: 1<<19 + i, number: 1}, 1<<20)
+		if r.index.bytes() > limit {
+			t.Fatalf("after %d long keys the index has %d bytes of %d", i+1, r.index.bytes(), limit)
+		}
+	}
+}
+
+// TestSparseIndexShrinksInSteps: reads and Apply would wait while one write moves all keys that still exist.
+func TestSparseIndexShrinksInSteps(t *testing.T) {
+	r := newRecent(DiskState{Current: 1}, 1<<30)
+	r.index.chunkBytes = 128
+	for i := range 2000 {
+		r.index.add(fmt.Sprint(i)).set(&version{mod: 1, number: 1})
+	}
+	for i := 400; i < 2000; i++ {
+		r.index.remove(fmt.Sprint(i))
+	}
+	for writes := 0; r.index.isSparse(); writes++ {
+		first := r.index.first
+		if r.wrote(nil, moment{mod: 2}, 0); r.index.first-first > 32 || writes > 100 {
+			t.Fatalf("write %d has moved %d chunks", writes, r.index.first-first)
+		}
+	}
+}
+
+// TestIndexOfALargeCommand: a Disk without Undo gets a command in one batch, so all its keys are in the index, however
+// small the cache is.
+func TestIndexOfALargeCommand(t *testing.T) {
+	const keys = 70_000
+	x := newKeyIndex(0)
+	x.chunkBytes = 64 // one key each, as with keys of 2 KiB
+	for i := range int64(keys) {
+		x.add(fmt.Sprint(i)).set(&version{mod: i})
+	}
+	for i := range int64(keys) {
+		if e := x.find(fmt.Sprint(i)); e == nil || e.moment().mod != i {
+			t.Fatalf("key %d is lost", i)
+		}
+	}
+}

@@ -44,13 +44,7 @@ func (c *valueCache) add(v *version, bytesMax int64) (slot int32) {
 	if len(v.value) > cachedValueMax || bytes > bytesMax {
 		return 0
 	}
-	for ; c.bytes+bytes > bytesMax; c.hand = (c.hand + 1) % len(c.slots) {
-		if s := &c.slots[c.hand]; s.read {
-			s.read = false
-		} else if s.value != nil {
-			c.drop(int32(c.hand), s.of)
-		}
-	}
+	c.shrink(bytesMax - bytes)
 	if n := len(c.free); n > 0 {
 		slot, c.free = c.free[n-1], c.free[:n-1]
 	} else {
@@ -58,6 +52,17 @@ func (c *valueCache) add(v *version, bytesMax int64) (slot int32) {
 	}
 	c.slots[slot], c.bytes = cachedValue{value: v.value, of: v.moment()}, c.bytes+bytes
 	return slot
+}
+
+// shrink evicts values until the rest fit into bytesMax.
+func (c *valueCache) shrink(bytesMax int64) {
+	for ; c.bytes > max(bytesMax, 0); c.hand = (c.hand + 1) % len(c.slots) {
+		if s := &c.slots[c.hand]; s.read {
+			s.read = false
+		} else if s.value != nil {
+			c.drop(int32(c.hand), s.of)
+		}
+	}
 }
 
 // drop evicts the value of a version, and reports whether the cache had it.
