@@ -103,7 +103,11 @@ const memtableDataShare, memtableLeast = 16, 4 << 20
 
 // flushEarly starts a flush if a batch of so many bytes would make the memtable too large for the store's size.
 func (s *store) flushEarly(bytes int64) {
-	most := max((s.State().Bytes-s.Trimmed())/memtableDataShare, memtableLeast)
+	state := s.State()
+	if state.Current == 0 {
+		return // a restore or an import tells the store's size only with its last batch
+	}
+	most := max((state.Bytes-s.Trimmed())/memtableDataShare, memtableLeast)
 	if most >= s.folder.MemtableBytes || s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
 		return
 	}
