@@ -3,8 +3,10 @@ package serve
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 )
 
@@ -18,6 +20,9 @@ const (
 	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.05
 	gcTuneEvery                     = 250 * time.Millisecond
 )
+
+// stopHeapProfile saves the megabytes that its samples take. Without the Once, two servers in a process would race.
+var stopHeapProfile = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
 
 // gcSample is what the runtime has counted since the start, and the size of the live heap.
 type gcSample struct{ cycles, cpuSeconds, allocated, live float64 }

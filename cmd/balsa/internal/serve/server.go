@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"runtime"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
@@ -85,7 +84,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
 	}
 	if !c.Config.Pprof {
-		runtime.MemProfileRate = 0 // the samples take megabytes, and nothing could read them
+		stopHeapProfile()
 	}
 	tuning, stopTuning := context.WithCancel(ctx)
 	defer stopTuning()
