@@ -22,7 +22,8 @@ func NewLoaderOnDisk(disk Disk, cacheBytes, compacted int64) *Loader {
 type ontoDisk struct {
 	diskLoader
 	cacheBytes int64
-	newest     map[string]version // of the keys that were changed since the last commit
+	newest     map[string]version // of the keys that were changed lately, at least since the last commit
+	held       int                // about the bytes of newest
 	reader     keptReader         // of what is committed
 }
 
@@ -47,11 +48,17 @@ func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
 	l.bytes += change.Now.Bytes(len(key))
 	l.keys.present += presence(v) - presence(before)
 	v.elsewhere, v.value = int32(len(v.value)), nil
+	if _, ok := o.newest[key]; !ok {
+		o.held += 150 + len(key)
+	}
 	o.newest[key] = *v
 	if err := o.add(change); err != nil || len(o.batch.Changes) > 0 {
 		return err
 	}
-	clear(o.newest)
+	if int64(o.held) > o.cacheBytes { // otherwise each change of a busy key would be a disk read
+		clear(o.newest)
+		o.held = 0
+	}
 	return o.reader.end()
 }
 
