@@ -30,6 +30,7 @@ type onDisk struct {
 	pending             // only the goroutine that applies uses it
 	reader   keptReader // the same
 	latest   chain      // the same: see latestOf
+	unpaced  int        // the same: bytes that awaitRoom has not passed to the disk
 	trimming sync.Mutex // one at a time trims the disk
 
 	// Only the goroutine that applies uses these: see parts.go.

@@ -11,13 +11,18 @@ type bulkDisk interface {
 	// Bulk returns about how many bytes a batch should have, and whether a goroutine of the store may use the disk. If
 	// not, the same calls of the store make the same calls of the disk.
 	Bulk() (bytes int, background bool)
+	// AwaitRoom and CommitNow are the halves of Commit. Only Apply waits for a disk that lags: a range read that writes
+	// the backlog must not.
+	AwaitRoom(bytes int) error
+	CommitNow(b *DiskBatch) error
 }
 
 // backlog is the commands that readers see and that the disk does not have yet. Their changes are in recent. A crash
 // loses the backlog as it loses what the disk has not synced: whole commands, the newest first.
 type backlog struct {
-	bulkBytes  int  // from so many on it is written
-	background bool // by a goroutine of its own
+	bulk       bulkDisk // nil: each Apply writes it
+	bulkBytes  int      // from so many on it is written
+	background bool     // by a goroutine of its own
 
 	mu      sync.Mutex
 	state   DiskState // after the last command
@@ -43,23 +48,27 @@ const (
 )
 
 func (b *backlog) open(disk Disk) {
-	if bulk, ok := disk.(bulkDisk); ok {
-		b.bulkBytes, b.background = bulk.Bulk()
+	if b.bulk, _ = disk.(bulkDisk); b.bulk != nil {
+		b.bulkBytes, b.background = b.bulk.Bulk()
 	}
 	b.state = disk.State()
 	b.from = moment{mod: b.state.Current + 1}
 	b.written.Store(b.state.Current)
 }
 
-// add adds commands, whose changes end at a moment and take so many bytes. It returns the bytes of the backlog.
+// add adds commands, which take so many bytes and whose changes end at a moment. It returns the bytes of the backlog.
 func (b *backlog) add(state DiskState, end moment, notes []DiskNote, bytes int) int {
-	for _, note := range notes {
-		bytes += 100 + len(note.Name) + len(note.Value)
-	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.state, b.end, b.notes, b.bytes = state, end, append(b.notes, notes...), b.bytes+max(bytes, 1)
 	return b.bytes
+}
+
+func notesBytes(notes []DiskNote) (bytes int) {
+	for _, note := range notes {
+		bytes += 100 + len(note.Name) + len(note.Value)
+	}
+	return bytes
 }
 
 // take empties the backlog. It returns false if that was empty.
@@ -103,7 +112,11 @@ func (d *onDisk) writeBacklog() error {
 			batch.Changes = append(batch.Changes, block[i].onDisk())
 		}
 	}
-	err := d.disk.Commit(&batch)
+	commit := d.disk.Commit
+	if b.bulk != nil {
+		commit = b.bulk.CommitNow
+	}
+	err := commit(&batch)
 	if clear(batch.Changes); len(batch.Changes) <= changesReusedMax {
 		b.changes = batch.Changes[:0]
 	}
@@ -114,6 +127,21 @@ func (d *onDisk) writeBacklog() error {
 	b.writes.Add(1) // before recent forgets anything, or a kept reader would be asked for what it lacks
 	b.written.Store(batch.State.Current)
 	d.recent.wrote(blocks, end, b.followed.Load())
+	return nil
+}
+
+// awaitRoom slows Apply down to the speed of the disk. The caller holds the lock, which may be released meanwhile.
+func (s *Store) awaitRoom(bytes int) error {
+	d := s.disk
+	if d.unpaced += bytes; d.backlog.bulk == nil || d.unpaced < d.backlog.bulkBytes {
+		return nil
+	}
+	bytes, d.unpaced = d.unpaced, 0
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	if err := d.backlog.bulk.AwaitRoom(bytes); err != nil {
+		return d.fail(fmt.Errorf("kv: write to the store: %w", err))
+	}
 	return nil
 }
 

@@ -215,7 +215,11 @@ func (s *Store) commit() error {
 // caller holds the lock, which is released meanwhile.
 func (s *Store) commitPending(notes []DiskNote, now bool) error {
 	d, b := s.disk, &s.disk.backlog
-	bytes := b.add(d.state, d.end, notes, d.bytes)
+	bytes := d.bytes + notesBytes(notes)
+	if err := s.awaitRoom(bytes); err != nil {
+		return err
+	}
+	bytes = b.add(d.state, d.end, notes, bytes)
 	d.debt.wrote(d.changes)
 	d.pending.reset(d.end)
 	switch {

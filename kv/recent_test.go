@@ -21,6 +21,7 @@ type bulkMemDisk struct {
 	background     bool
 	finds, commits atomic.Int64
 	beforeCommit   func() error
+	stall          func()
 }
 
 type bulkReader struct {
@@ -30,12 +31,19 @@ type bulkReader struct {
 
 func (d *bulkMemDisk) Bulk() (int, bool) { return d.bytes, d.background }
 
+func (d *bulkMemDisk) AwaitRoom(int) error {
+	if d.stall != nil {
+		d.stall()
+	}
+	return nil
+}
+
 func (d *bulkMemDisk) Read() (DiskReader, error) {
 	r, err := d.memDisk.Read()
 	return bulkReader{r, d}, err
 }
 
-func (d *bulkMemDisk) Commit(b *DiskBatch) error {
+func (d *bulkMemDisk) CommitNow(b *DiskBatch) error {
 	if d.commits.Add(1); d.beforeCommit != nil {
 		if err := d.beforeCommit(); err != nil {
 			return err
@@ -322,6 +330,26 @@ func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
 	n := 0
 	if err := s.Events(2, 2, nil, func(*Event) bool { n++; return true }); err != nil || n != keys {
 		t.Errorf("%d of %d events: %v", n, keys, err)
+	}
+}
+
+// TestRangesBesideAStalledDisk: Apply waits for the disk, also if reads keep the backlog short, and reads go on.
+func TestRangesBesideAStalledDisk(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 10 << 10}
+	s, stalls := openBulk(t, d, 1<<20), 0
+	count := func() {
+		got, err := s.Range(RangeRequest{Key: b("k"), RangeEnd: b("l"), CountOnly: true})
+		if err != nil || got.Count != got.Revision-1 {
+			t.Errorf("%d keys at revision %d: %v", got.Count, got.Revision, err)
+		}
+	}
+	d.stall = func() { stalls++; count() }
+	for i := range 30 {
+		putKeys(s, fmt.Sprint("k", i, "-"), 2, 1<<10)
+		count()
+	}
+	if stalls < 5 {
+		t.Errorf("Apply has waited %d times for 60 KiB", stalls)
 	}
 }
 

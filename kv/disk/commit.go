@@ -11,6 +11,23 @@ import (
 
 // Commit implements kv.Disk.
 func (s *store) Commit(batch *kv.DiskBatch) error {
+	if err := s.AwaitRoom(int(batchBytes(batch))); err != nil {
+		return err
+	}
+	return s.CommitNow(batch)
+}
+
+// AwaitRoom is the first half of Commit: it waits while Pebble's flushes or compactions lag.
+func (s *store) AwaitRoom(bytes int) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	s.makeRoom(int64(bytes))
+	return s.leave()
+}
+
+// CommitNow is the second half of Commit.
+func (s *store) CommitNow(batch *kv.DiskBatch) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -20,11 +37,10 @@ func (s *store) Commit(batch *kv.DiskBatch) error {
 		now.Length = len(now.Value) // with any other length the version would be read as damaged
 	}
 	bytes := batchBytes(batch)
-	s.makeRoom(bytes)
 	if !s.folder.Deterministic {
 		s.pace.rests.wrote(bytes)
 	}
-	if s.stopped() == nil {
+	if s.startWriting() == nil {
 		s.write(batch, bytes)
 	}
 	s.mu.Lock()
@@ -108,6 +124,7 @@ func (s *store) commitCounted(w *writer, changes []kv.DiskChange) error {
 // commit makes what was written part of the store, at once.
 func (s *store) commit(w *writer) error {
 	if w.err == nil {
+		s.flushEarly(w.bytes())
 		w.err = w.b.Commit(pebble.NoSync)
 	}
 	if w.err != nil {

@@ -72,13 +72,7 @@ func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*en
 // makeRoom waits until there is memory for a batch, or the store has failed.
 func (s *store) makeRoom(bytes int64) {
 	o := &s.folder.Options
-	if s.startWriting() != nil {
-		return
-	}
-	if !o.Deterministic {
-		s.flushEarly(bytes)
-	}
-	if s.pace.written.Add(bytes) < o.MemtableBytes/4 {
+	if s.startWriting() != nil || s.pace.written.Add(bytes) < o.MemtableBytes/4 {
 		return
 	}
 	s.pace.written.Store(0)
@@ -104,8 +98,8 @@ const memtableDataShare, memtableLeast = 16, 4 << 20
 // flushEarly starts a flush if a batch of so many bytes would make the memtable too large for the store's size.
 func (s *store) flushEarly(bytes int64) {
 	state := s.State()
-	if state.Current == 0 {
-		return // a restore or an import tells the store's size only with its last batch
+	if s.folder.Deterministic || state.Current == 0 { // a restore or an import tells the size with its last batch
+		return
 	}
 	most := max((state.Bytes-s.Trimmed())/memtableDataShare, memtableLeast)
 	if most >= s.folder.MemtableBytes || s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
