@@ -135,8 +135,25 @@ func (s diagnosedStore) Diagnosis() string {
 // Checkpoints lets the node send the store's files to other members. It is not a method of kv.DurableStore: an
 // application that embeds that type may add state of its own to snapshots, which the files do not have.
 func (s diagnosedStore) Checkpoints() checkpoint.Store {
-	files, _ := s.disk.(checkpoint.Store)
-	return files
+	if files, ok := s.disk.(checkpoint.Store); ok {
+		return storeFiles{files, s.DurableStore}
+	}
+	return nil
+}
+
+// storeFiles is the files of a store.
+type storeFiles struct {
+	checkpoint.Store
+	of kv.DurableStore
+}
+
+// Checkpoint implements checkpoint.Store. Without the sync, the files would lack the commands that the store has not
+// passed to its disk yet.
+func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
+	if err := f.of.Sync(); err != nil {
+		return nil, err
+	}
+	return f.Store.Checkpoint()
 }
 
 // mergedBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
