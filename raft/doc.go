@@ -156,11 +156,14 @@
 // pipelined (§10.2.2) and messages may be lost and reordered, so a reply must identify its request. An acknowledgement
 // says how far the log is durable and known to match the leader's, which is never just "my last entry".
 //
+// A follower that was sent entries in the last half of a heartbeat interval, and has responded in that time, is sent no
+// heartbeat.
+//
 // Followers learn of a commit from the next entries that they receive. If there are none, the leader sends an empty
-// AppendEntries, because clients may be waiting on a follower. It does so once it has applied the entry itself, or at
-// the next tick. By then the client has often sent its next command, on which the commit index is piggybacked. Two
-// commits are announced at once: a new configuration, because a departing server may not hear of a later commit, and
-// one that a follower needs for a lease read.
+// AppendEntries. It does so once it has applied the entry itself, or at the next tick. By then the client has often
+// sent its next command, on which the commit index is piggybacked. Some commits are announced at once: a new
+// configuration, because a departing server may not hear of a later commit, and to a follower those that its own
+// commands and reads wait for.
 //
 // A follower that has acknowledged everything does not respond to a request that only announces a commit. It responds
 // to the next request, whatever that is, or the leader would consider it dead.
@@ -173,7 +176,8 @@
 //
 // Reads on a leader are batched into rounds. A round is a number piggybacked on AppendEntries. It is confirmed by the
 // responses to requests that were sent after the reads arrived. A follower asks the leader for all its pending reads at
-// once, under a number that is never reused. Leases have their own section.
+// once, under a number that is never reused. If the follower and the leader are a quorum, as in a group of three, the
+// request itself confirms the reads, and there is no round. Leases have their own section.
 //
 // When its connection to the leader breaks, a follower starts a pre-vote early. Most likely the leader's process has
 // exited. If not, the servers that still hear from it reject the pre-vote.

@@ -244,7 +244,9 @@ func (r *Raft) tickLeader() {
 		r.heartbeatElapsed = 0
 		r.beginLeaseRound()
 		for _, p := range r.peers {
-			p.heartbeat()
+			if !p.isBusy(r.ticks, r.config.HeartbeatTicks/2) {
+				p.heartbeat()
+			}
 		}
 	}
 }

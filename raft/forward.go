@@ -243,6 +243,9 @@ func (s *inStream) take(r *Raft, commands [][]byte) {
 		s.refusal = RefusedOverloaded
 	default:
 		s.takenSeq++
+		if p := r.peer(s.from); p != nil {
+			p.awaited = r.log.last
+		}
 	}
 }
 

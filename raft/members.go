@@ -19,6 +19,7 @@ import (
 type members struct {
 	history []ConfigurationAt // the last is in force
 	quorum  quorum            // of the one in force
+	steady  bool              // see isSteady
 	// incarnations has the data folders that the other members have shown by their connections. Leaders record
 	// them in the configuration: see recordIncarnations. Nothing is kept of servers that are no members, because
 	// they may come back with another folder.
@@ -95,7 +96,7 @@ func (r *Raft) resetConfigurations(c ConfigurationAt) {
 // configurationChanged makes everything follow the configuration that is now in force.
 func (r *Raft) configurationChanged() {
 	c := r.members.inForce()
-	r.members.quorum = c.quorum()
+	r.members.quorum, r.members.steady = c.quorum(), r.isSteady()
 	known := map[NodeID]uint64{}
 	for _, m := range c.Members {
 		known[m.ID] = r.members.incarnations[m.ID]
@@ -166,7 +167,7 @@ func (r *Raft) mayVote() bool {
 		m, ok := c.Member(r.config.ID)
 		return ok && r.isMe(m) // as the former log says
 	}
-	return r.takesPart(func(Member) bool { return true })
+	return r.members.steady || r.takesPart(func(Member) bool { return true })
 }
 
 // takesPart reports whether a configuration that may be in force has this server as a member of the wanted kind.
@@ -219,4 +220,13 @@ func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 		return ConfigurationAt{Configuration: first}
 	}
 	return c
+}
+
+// isSteady reports whether the configuration in force is at rest, records all incarnations, and has this server as a
+// voter. That is the usual case, and members.steady saves each step several passes over the members to find it out.
+func (r *Raft) isSteady() bool {
+	c := r.members.inForce()
+	me, _ := c.Member(r.config.ID)
+	return c.AtRest() && c.IsVoter(r.config.ID) && r.isMe(me) &&
+		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 })
 }

@@ -279,6 +279,9 @@ func (r *Raft) appendConfiguration(c Configuration) {
 // tendMembers takes the next step of a change, whichever leader began it.
 func (r *Raft) tendMembers() {
 	r.dropRemovedPeers()
+	if r.members.steady {
+		return
+	}
 	if r.transfer.to != 0 {
 		return // nothing is appended during a transfer
 	}
@@ -415,7 +418,7 @@ func (r *Raft) countRound(p *peer) {
 func (r *Raft) ChangeWaits() string {
 	c := r.members.inForce()
 	switch {
-	case c.AtRest():
+	case r.members.steady || c.AtRest():
 		return ""
 	case r.role != Leader:
 		return "for the leader"

@@ -265,6 +265,7 @@ func (e *encoder) peers(r *Raft) {
 		}
 		e.number(p.inflightBytes)
 		e.index(p.commitSent)
+		e.index(max(p.awaited, p.commitSent)) // once the peer is told, what it has waited for makes no difference
 		e.number(p.readSeqSent)
 		e.number(p.readSeq)
 		e.aged(r, p.heardAt)
@@ -346,8 +347,9 @@ var notInKey = map[string]string{
 	".reads.askedAt":        "no model repeats requests for reads", ".transfer.since": "a model says when it is over",
 	".begun": "only with Config.FirstLeader", ".transfer.targetSince": "a model says when it is over",
 	".sleep": "no model sleeps", ".peers[].watched": "no model sleeps", ".peers[].gone": "no model sleeps",
-	".peers[].asleep": "no model sleeps",
-	".refusals":       "nobody passes a change on", ".preference.last": "without priorities nobody asks",
+	".peers[].asleep": "no model sleeps", ".members.steady": "of the configuration: asserted",
+	".peers[].entriesAt": "with a heartbeat in each tick none is left out",
+	".refusals":          "nobody passes a change on", ".preference.last": "without priorities nobody asks",
 	".machine":                 "no model loses state, takes time to restore or has versions",
 	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",

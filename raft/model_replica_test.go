@@ -440,6 +440,9 @@ func (s *step) checkDurable(e Envelope) {
 // check asserts what keys rest on, see notInKey, and that a server goes by the last configuration in its log.
 func (s *step) check() {
 	r := s.raft
+	if r.members.steady != r.isSteady() {
+		panic("members.steady is not that of the configuration in force")
+	}
 	l := &r.log
 	runs := len(l.runs)
 	for i, e := range s.log {

@@ -23,11 +23,13 @@ type peer struct {
 
 	heartbeatDue bool
 	commitSent   Index  // the last LeaderCommit that the peer was sent
+	awaited      Index  // callers on the peer wait for the commit of the entries up to here
 	readSeqSent  uint64 // the last ReadSeq that it was sent
 	readSeq      uint64 // the last ReadSeq that it returned
 	promised     Nanos  // by our clock: until then the peer votes for no other leader
 	heard        bool   // the peer has answered in this leadership
 	heardAt      uint64 // Raft.ticks of its last answer
+	entriesAt    uint64 // Raft.ticks when it was last sent entries, unless as a probe
 
 	// Leadership transfer.
 	unreachable bool // its connection has broken since its last answer
@@ -79,6 +81,12 @@ func (r *Raft) peer(id NodeID) *peer {
 }
 
 func (p *peer) heardWithin(now uint64, ticks int) bool { return now-p.heardAt < uint64(ticks) }
+
+// isBusy reports whether the peer was sent entries, and has answered, in the last so many ticks. It needs no heartbeat
+// then, and with thousands of busy groups heartbeats would be a seventh of the messages.
+func (p *peer) isBusy(now uint64, ticks int) bool {
+	return !p.probing && now-p.entriesAt <= uint64(ticks) && now-p.heardAt <= uint64(ticks)
+}
 
 // heartbeat makes the next Effects send something to the peer, and repeat a lost probe.
 func (p *peer) heartbeat() {

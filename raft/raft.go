@@ -138,6 +138,7 @@ func New(config Config, s LogState) (*Raft, error) {
 		members:     newMembers(s.configurations(config.Configuration)),
 		former:      s.Former,
 	}
+	r.members.steady = r.isSteady()
 	r.outgrowFormer()
 	r.disk = durability{term: s.HardState, handedState: s.HardState, lastHanded: s.Last, index: s.Last, first: s.First}
 	r.reads.lastSeq = config.Epoch
@@ -313,11 +314,13 @@ func (r *Raft) IsIdle() bool {
 		return false
 	case r.role == Follower:
 		return !r.sleep.woken
-	case r.role != Leader || r.heartbeatElapsed == 0 || r.transfer.to != 0 || !r.members.inForce().AtRest():
+	case r.role != Leader || r.heartbeatElapsed == 0 || r.transfer.to != 0:
+		return false
+	case !r.members.steady && !r.members.inForce().AtRest():
 		return false
 	}
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool {
-		return p.removedBy != 0 || !p.probing && p.commitSent < r.commitDue || p.readSeqSent < r.reads.round
+		return p.removedBy != 0 || r.owesCommit(p) || p.readSeqSent < r.reads.round
 	})
 }
 
@@ -398,6 +401,9 @@ func (r *Raft) handToApply(es []Entry) {
 }
 
 func (r *Raft) send(to NodeID, m Message) {
+	if r.effects.Messages == nil {
+		r.effects.Messages = make([]Envelope, 0, max(1, len(r.peers))) // a leader mostly sends to all
+	}
 	r.effects.Messages = append(r.effects.Messages, Envelope{To: to, Message: m})
 }
 

@@ -77,12 +77,20 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 	r.updateTerm(m.Term)
 	switch {
 	case r.role != Leader || m.Term != r.currentTerm || r.peer(from) == nil:
-	case m.Lease && r.holdsLease():
-		r.commitDue = r.commitIndex // the follower waits until it has applied that
+	case m.Lease && r.holdsLease() || r.isConfirmedBy(from):
+		r.peer(from).awaited = r.commitIndex
 		r.send(from, ReadIndexReply{Term: r.currentTerm, Seq: m.Seq, Index: r.commitIndex})
 	default:
 		r.register(read{from: from, seq: m.Seq})
 	}
+}
+
+// isConfirmedBy reports whether a follower's request in the current term needs no round, because the follower and this
+// server are a quorum. The thesis starts a round in any case. But a round only shows that a quorum was still in this
+// term after the reads began, and so does the request: the follower sent it after they began.
+func (r *Raft) isConfirmedBy(from NodeID) bool {
+	return r.commitIndex >= r.proposals.termFirst &&
+		r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || id == from })
 }
 
 // readsQueuedMax bounds the followers' requests that wait at a leader. Each follower has one at a time, and

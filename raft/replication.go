@@ -29,14 +29,17 @@ func (r *Raft) replicate(p *peer) {
 			sent = true
 		}
 	}
-	// A follower learns of commits from the next entries. If there are none it gets an empty request, because
-	// clients may wait there. That is sent only when this server has applied the commit, or a tick has passed: by
-	// then the client that has waited here often has its next command ready.
-	behind := !p.probing && p.commitSent < r.commitDue
-	if !sent && (p.heartbeatDue || p.readSeqSent < r.reads.round || behind) {
+	if !sent && (p.heartbeatDue || p.readSeqSent < r.reads.round || r.owesCommit(p)) {
 		r.sendAppendEntries(p, nil)
 	}
 	p.heartbeatDue = false
+}
+
+// owesCommit reports whether p is to get an empty request for the sake of the commit index. A follower learns of
+// commits from the next entries. If there are none, one whose callers wait is told at once. The others are told when
+// this server has applied the commit, or a tick has passed: by then a caller here often has its next command ready.
+func (r *Raft) owesCommit(p *peer) bool {
+	return !p.probing && p.commitSent < max(r.commitDue, min(p.awaited, r.commitIndex))
 }
 
 // sendNext sends the entries from nextIndex on. If they are not in memory it asks for them to be loaded, and
@@ -81,6 +84,7 @@ func (r *Raft) sendAppendEntries(p *peer, es []Entry) {
 			bytes += es[i].Size()
 		}
 		p.sent(es[len(es)-1].Index, bytes)
+		p.entriesAt = r.ticks
 	}
 }
 
