@@ -69,6 +69,12 @@
 //   - its failures are counted and logged, but not reported to the handler: the main connection determines which peers
 //     are alive.
 //
+// # Writes
+//
+// Send wakes the connection's goroutine, which writes all that is queued. A caller that knows where its batch ends uses
+// Queue and Flush instead. On a TCP or Unix socket, with or without TLS, Flush writes a small batch itself, without
+// blocking, and can hold back packets that are not urgent for about a millisecond (flush.go).
+//
 // # Goroutines
 //
 // A peer has three per class: one that dials and then writes, one that reads keepalives while there is a connection,

@@ -23,6 +23,8 @@ const (
 	// small packets are decoded where they were read.
 	frameBytesTarget = 128 << 10
 	readBufferBytes  = 256 << 10
+	// readBufferBytesMin is the size with which a read buffer starts. It grows to readBufferBytes when reads fill it.
+	readBufferBytesMin = 16 << 10
 	// growBytesMax bounds what a frame's length alone makes the reader allocate; beyond it, memory follows the bytes.
 	growBytesMax = 1 << 20
 )
@@ -53,7 +55,7 @@ type frameReader struct {
 }
 
 func newFrameReader(r io.Reader, bytesMax int) *frameReader {
-	return &frameReader{r: r, bytesMax: bytesMax, buf: make([]byte, readBufferBytes)}
+	return &frameReader{r: r, bytesMax: bytesMax, buf: make([]byte, readBufferBytesMin)}
 }
 
 // next returns the packets of all frames that have arrived, after waiting for at least one packet. They, and the bytes
@@ -73,6 +75,9 @@ func (f *frameReader) next() ([]wire.Packet, error) {
 // fill reads once into the buffer, which is not full: drain leaves less than one frame there, and takes frames that
 // do not fit elsewhere.
 func (f *frameReader) fill() error {
+	if f.end == len(f.buf) && len(f.buf) < readBufferBytes {
+		f.buf = append(make([]byte, 0, 2*f.end), f.buf...)[:2*f.end]
+	}
 	if f.start == f.end {
 		f.start, f.end = 0, 0
 	} else if f.start > len(f.buf)/2 || f.end == len(f.buf) {
@@ -100,7 +105,7 @@ func (f *frameReader) drain() (packets []wire.Packet, err error) {
 				wire.ErrMalformed, payload, f.bytesMax)
 		}
 		n := frameHeadBytes + int(payload)
-		if n > len(f.buf) {
+		if n > readBufferBytes {
 			if len(packets) > 0 {
 				return packets, nil // those first: the rest of a large frame may take long
 			}

@@ -273,6 +273,7 @@ func (l *lane) greet(ctx context.Context, conn net.Conn, address string, moves i
 
 // write writes what is put into the outbox until the connection breaks, or it was the last.
 func (l *lane) write(conn net.Conn) {
+	l.out.attach(conn)
 	var batch []byte
 	for {
 		var ok bool

@@ -68,7 +68,7 @@ func TestRemovedPeerHearsTheLast(t *testing.T) {
 	l, n := newFakePeer(t), tcp()
 	var ours *halfClosed
 	n.dial = func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := tcp().dial(ctx, address)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err == nil {
 			ours = &halfClosed{TCPConn: conn.(*net.TCPConn)}
 			conn = ours

@@ -53,7 +53,11 @@ func tcp() network {
 		},
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
 			kind, rest := SplitAddress(address)
-			return new(net.Dialer).DialContext(ctx, kind, rest)
+			conn, err := new(net.Dialer).DialContext(ctx, kind, rest)
+			if err != nil {
+				return nil, err
+			}
+			return withNoWait(conn), nil
 		},
 	}
 }

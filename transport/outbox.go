@@ -7,7 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// outbox holds the packets on their way to one peer, encoded as frames, until the lane's writer takes them all at once.
+// outbox holds the packets on their way to one peer, encoded as frames, until flush or the lane's writer takes them
+// all at once.
 type outbox struct {
 	mu   sync.Mutex
 	cond sync.Cond // signalled when the lane's goroutine has something to do
@@ -27,6 +28,13 @@ type outbox struct {
 	// What the writer has taken and is writing.
 	writingBytes   int
 	writingPackets int
+
+	spare       []byte // the batch that the writer has given back
+	smallWrites int    // batches in a row of at most keepIdleBytes
+
+	// See flush.go.
+	direct direct
+	cork   cork
 
 	// Of Config.Track, if that is set.
 	track   func(wire.Packet) func()
@@ -52,8 +60,13 @@ type outboxCounts struct {
 // them: a backlog of entries must not silence a member.
 const smallPacketBytes = 4 << 10
 
-// keepBytes is how large a buffer may be that is kept for the next batch. A burst should not hold memory for ever.
-const keepBytes = 4 << 20
+// A burst must not hold memory for ever. A buffer is kept for the next batch if it has at most keepBytes, and only
+// until idleWrites batches in a row have had at most keepIdleBytes.
+const (
+	keepBytes     = 4 << 20
+	keepIdleBytes = 32 << 10
+	idleWrites    = 64
+)
 
 func (o *outbox) init(bytesMax, frameBytesMax int) {
 	o.bytesMax, o.frameBytesMax = bytesMax, frameBytesMax
@@ -98,8 +111,14 @@ const (
 	nowhere
 )
 
-// put encodes p after what waits, unless it finds no room.
+// put encodes p after what waits, unless it finds no room, and wakes the lane's writer.
 func (o *outbox) put(p wire.Packet) verdict {
+	defer o.cond.Signal()
+	return o.queue(p)
+}
+
+// queue is put for a caller that calls flush afterwards.
+func (o *outbox) queue(p wire.Packet) verdict {
 	size := packetHeadBytes + wire.PacketSizeMax(p)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -138,7 +157,7 @@ func (o *outbox) put(p wire.Packet) verdict {
 			o.waiting = append(o.waiting, sending)
 		}
 	}
-	if before == 0 {
+	if len(o.buf) > directBytesMax {
 		o.cond.Signal()
 	}
 	return queued
@@ -156,22 +175,20 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(written) > 0 {
-		o.count.writes++
-		o.count.sentBytes += uint64(len(written))
-		o.count.sentPackets += uint64(o.writingPackets)
+		o.countWrite(len(written), o.writingPackets)
 	}
-	o.writingBytes, o.writingPackets = 0, 0
+	o.writingBytes, o.writingPackets, o.spare = 0, 0, written
+	o.direct.setIdle(true)
 	for len(o.buf) == 0 && !o.ping && !o.last && o.broken == nil {
 		o.cond.Wait()
 	}
-	if o.last && len(o.buf) == 0 && o.broken == nil {
+	o.direct.setIdle(false)
+	o.cork.release()
+	if o.last && len(o.buf) == 0 && !o.direct.hasBacklog() && o.broken == nil {
 		o.broken = errFlushed
 	}
 	if o.broken != nil {
 		return nil, false
-	}
-	if cap(written) > keepBytes {
-		written = nil
 	}
 	o.closeFrame()
 	batch = o.buf
@@ -184,9 +201,26 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 		batch = append(batch, make([]byte, frameHeadBytes)...)
 	}
 	o.writingBytes, o.writingPackets = len(batch), o.packets
-	o.buf, o.frame, o.packets, o.ping = written[:0], 0, 0, false
+	o.buf, o.spare, o.frame, o.packets, o.ping = o.reusable(o.spare), nil, 0, 0, false
 	o.waiting, o.writing = o.writing[:0], o.waiting
 	return batch, true
+}
+
+func (o *outbox) countWrite(bytes, packets int) {
+	o.count.writes++
+	o.count.sentBytes += uint64(bytes)
+	o.count.sentPackets += uint64(packets)
+	if o.smallWrites++; bytes > keepIdleBytes {
+		o.smallWrites = 0
+	}
+}
+
+// reusable returns a buffer that was written, emptied, or nil if it is too large to keep.
+func (o *outbox) reusable(b []byte) []byte {
+	if cap(b) > keepBytes || cap(b) > 2*keepIdleBytes && o.smallWrites >= idleWrites {
+		return nil
+	}
+	return b[:0]
 }
 
 // wantPing makes the writer write something even if nothing waits.
@@ -244,15 +278,12 @@ func (o *outbox) reset() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	err := o.broken
-	o.ping, o.pings, o.broken = false, 0, nil
+	o.ping, o.pings, o.broken, o.direct, o.spare = false, 0, nil, direct{}, nil
 	if err == errIdle {
 		return err
 	}
 	o.count.droppedBroken += uint64(o.packets + o.writingPackets)
-	if cap(o.buf) > keepBytes {
-		o.buf = nil
-	}
-	o.buf, o.frame, o.packets, o.waiting = o.buf[:0], 0, 0, nil
+	o.buf, o.frame, o.packets, o.waiting = o.reusable(o.buf), 0, 0, nil
 	o.writingBytes, o.writingPackets = 0, 0
 	return err
 }

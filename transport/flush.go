@@ -1,0 +1,142 @@
+package transport
+
+import (
+	"net"
+	"time"
+)
+
+// How queued packets leave an outbox. The lane's writer takes all that waits, and may block. But to wake it costs more
+// than a small write, and it may get a CPU late: a goroutine that calls fsync just then keeps its CPU from the others.
+// So flush writes small batches itself while the writer is idle, without blocking.
+
+// directBytesMax bounds a batch that flush writes itself. A larger one goes to the lane's writer, so that the checksum,
+// the encryption and the copy run in parallel with the caller.
+const directBytesMax = 128 << 10
+
+// noWaiter is a socket that can be written without blocking.
+type noWaiter interface {
+	// setNoWait says whether Write keeps what the socket has no room for as a backlog, instead of blocking.
+	setNoWait(bool)
+	// hasBacklog reports whether bytes wait for the next blocking Write.
+	hasBacklog() bool
+}
+
+// direct is the connection as flush uses it. The outbox's mutex guards it.
+type direct struct {
+	conn   net.Conn
+	socket noWaiter // below conn; nil if there is none
+	idle   bool     // the writer waits in take, and socket does not block
+}
+
+// attach lets flush write to conn while the lane's writer is idle.
+func (o *outbox) attach(conn net.Conn) {
+	below := conn
+	if c, ok := conn.(*secureConn); ok {
+		below = c.NetConn()
+	}
+	socket, _ := below.(noWaiter)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.direct = direct{conn: conn, socket: socket}
+}
+
+func (d *direct) setIdle(idle bool) {
+	if d.socket != nil {
+		d.idle = idle
+		d.socket.setNoWait(idle)
+	}
+}
+
+func (d *direct) hasBacklog() bool { return d.socket != nil && d.socket.hasBacklog() }
+
+// flush sends what waits. If mayWait, it can instead leave that to the next flush, for up to corkTime.
+func (o *outbox) flush(mayWait bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case len(o.buf) == 0:
+	case !o.direct.idle || len(o.buf) > directBytesMax || o.ping || o.broken != nil:
+		o.cond.Signal()
+	case !mayWait || !o.cork.hold(o):
+		o.writeDirect()
+	}
+}
+
+// writeDirect writes what waits. The write does not block, so the mutex stays held.
+func (o *outbox) writeDirect() {
+	o.cork.release()
+	o.closeFrame()
+	seal(o.buf)
+	for _, sending := range o.waiting {
+		sending()
+	}
+	if _, err := o.direct.conn.Write(o.buf); err != nil {
+		o.broken = plain(err)
+		o.cond.Signal()
+		return
+	}
+	o.countWrite(len(o.buf), o.packets)
+	o.buf, o.spare = o.reusable(o.buf), o.reusable(o.spare)
+	o.frame, o.packets, o.pings, o.waiting = 0, 0, 0, o.waiting[:0]
+	if o.direct.hasBacklog() {
+		o.ping = true // gives the writer something to write, and keeps flush from growing the backlog
+		o.cond.Signal()
+	}
+}
+
+// uncork is called by the cork's timer.
+func (o *outbox) uncork() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.cork.expire() {
+		o.cond.Signal()
+	}
+}
+
+// corkTime is how long packets that may wait do so. A client that waits for each write has its next one by then.
+const corkTime = time.Millisecond
+
+// corkSkipsMax bounds the backoff of a cork: after so many flushes it tries again.
+const corkSkipsMax = 255
+
+// cork holds packets back so that they share a write, and their receiver's wake-up, with the next ones. It backs off
+// exponentially while none follow in time. Otherwise the followers of an idle cluster would apply each entry late.
+type cork struct {
+	timer   *time.Timer
+	holding bool
+	backoff int // how many flushes do not wait after a wait in vain
+	skips   int // how many of them are left
+}
+
+// hold reports whether what is queued is to wait. If so, o is uncorked within corkTime unless release is called.
+func (c *cork) hold(o *outbox) bool {
+	switch {
+	case c.holding:
+	case c.skips > 0:
+		c.skips--
+		return false
+	case c.timer == nil:
+		c.timer = time.AfterFunc(corkTime, o.uncork)
+	default:
+		c.timer.Reset(corkTime)
+	}
+	c.holding = true
+	return true
+}
+
+// release records that what is queued is being written.
+func (c *cork) release() {
+	if c.holding {
+		c.timer.Stop()
+		c.holding, c.backoff = false, c.backoff/2
+	}
+}
+
+// expire records that corkTime has passed, and reports whether packets have waited in vain.
+func (c *cork) expire() bool {
+	if !c.holding {
+		return false
+	}
+	c.holding, c.skips, c.backoff = false, c.backoff, min(2*c.backoff+1, corkSkipsMax)
+	return true
+}

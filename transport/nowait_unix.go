@@ -1,0 +1,78 @@
+//go:build unix
+
+package transport
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+)
+
+// noWaitConn is a socket whose Write can be told not to block. It lies below TLS, which cannot resume a partial write:
+// so what the kernel does not take is kept, and goes out before the bytes of the next blocking Write.
+type noWaitConn struct {
+	net.Conn
+	raw    syscall.RawConn
+	noWait atomic.Bool
+	behind atomic.Bool // backlog is not empty
+
+	mu      sync.Mutex
+	backlog []byte
+	unsent  []byte             // argument and result of try
+	try     func(uintptr) bool // held here so that Write allocates nothing
+}
+
+// withNoWait returns conn as a noWaiter if it is a socket.
+func withNoWait(conn net.Conn) net.Conn {
+	s, ok := conn.(syscall.Conn)
+	if !ok {
+		return conn
+	}
+	raw, err := s.SyscallConn()
+	if err != nil {
+		return conn
+	}
+	c := &noWaitConn{Conn: conn, raw: raw}
+	c.try = func(fd uintptr) bool {
+		if n, err := syscall.Write(int(fd), c.unsent); err == nil { // the next blocking Write reports an error
+			c.unsent = c.unsent[n:]
+		}
+		return true
+	}
+	return c
+}
+
+func (c *noWaitConn) setNoWait(on bool) { c.noWait.Store(on) }
+func (c *noWaitConn) hasBacklog() bool  { return c.behind.Load() }
+
+// Write implements net.Conn.
+func (c *noWaitConn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.noWait.Load() {
+		return len(b), c.writeNoWait(b)
+	}
+	if backlog := c.backlog; backlog != nil {
+		c.backlog = nil
+		c.behind.Store(false)
+		if _, err := c.Conn.Write(backlog); err != nil {
+			return 0, err
+		}
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *noWaitConn) writeNoWait(b []byte) (err error) {
+	if c.unsent = b; c.backlog == nil && len(b) > 0 {
+		err = c.raw.Write(c.try)
+	}
+	c.backlog, c.unsent = append(c.backlog, c.unsent...), nil
+	c.behind.Store(c.backlog != nil)
+	return err
+}
+
+// CloseWrite is for halfClose. TCP and Unix sockets both have it.
+func (c *noWaitConn) CloseWrite() error {
+	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
+}
