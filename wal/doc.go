@@ -16,7 +16,8 @@
 // disk has room for it.
 //
 // The first write to a reserved block makes its sync wait for the file system's journal, too. So one frame in many
-// brings a MiB of zeros with it, and the frames that follow only overwrite them.
+// brings a MiB of zeros with it, and the frames that follow only overwrite them. While frames are large
+// that does not pay, and they bring none.
 //
 // A file is divided into blocks of 4096 bytes:
 //

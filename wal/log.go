@@ -104,6 +104,7 @@ type Log struct {
 	offset    int64    // where the next frame goes
 	lsn       uint64   // of the next frame
 	crc       uint32   // of the last frame
+	meanFrame int64    // bytes of the latest frames: a moving average
 	unvouched bool     // nothing on disk says that the last frame with records is durable
 
 	rotation sync.Mutex // guards what follows
@@ -219,7 +220,7 @@ func (l *Log) writeFrame(records uint32) (at int64, err error) {
 // padded.
 func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error) {
 	b = l.seal(s, b, records)
-	if err := s.clearAhead(at + int64(len(b))); err != nil {
+	if err := l.clearAhead(s, at, int64(len(b))); err != nil {
 		return b, err
 	}
 	var times [3]time.Time
@@ -301,6 +302,7 @@ func (l *Log) vouch() error {
 	if !l.unvouched {
 		return nil
 	}
+	l.buf = nil // the log is idle, and a burst should not hold its memory
 	l.resetBuf()
 	if _, err := l.writeFrame(0); err != nil {
 		return l.fail(err)

@@ -54,6 +54,9 @@ const (
 	// zeroesBytes are written at a time. That is a part of a second's writes where these are many, and one sync in
 	// hundreds where they are few.
 	zeroesBytes = 1 << 20
+	// largeFrameBytes is the mean size of frames from which no zeros are written: to write each byte twice then costs
+	// more than the journal does.
+	largeFrameBytes = 128 << 10
 )
 
 func segmentName(seq uint64) string { return fmt.Sprintf("%s%016x", segmentPrefix, seq) }
@@ -176,11 +179,17 @@ func fillZeroes(f vfs.File, size int64) error {
 	return nil
 }
 
-// clearAhead writes zeros after a frame that is about to end at offset end, if it is the first to come so far. A
-// sync after the first write to a reserved block waits for the file system's journal, too. So one sync in many
-// pays for all blocks up to the next zeros, and the others only overwrite.
-func (s *segment) clearAhead(end int64) error {
+// clearAhead writes zeros after a frame that is about to be written to s, if it is the first to come so far. A sync
+// after the first write to a reserved block waits for the file system's journal, too. So one sync in many pays for all
+// blocks up to the next zeros, and the others only overwrite.
+func (l *Log) clearAhead(s *segment, at, frameBytes int64) error {
+	l.meanFrame += (frameBytes - l.meanFrame) / 8
+	end := at + frameBytes
 	if end <= s.zeroed {
+		return nil
+	}
+	if l.meanFrame >= largeFrameBytes {
+		s.zeroed = end
 		return nil
 	}
 	s.zeroed = min(end+int64(len(zeroes)), s.size)
