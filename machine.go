@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"reflect"
 	"sync/atomic"
@@ -21,6 +22,9 @@ type machine[C, R any] struct {
 	results   Codec[R]
 	answers   []answer[R]  // scratch: of the batch that is being applied
 	versioned Versioned[C] // user, if it is one
+
+	call     applyCall
+	iterator iter.Seq[Entry[C, R]] // entries; held here so that apply allocates nothing
 
 	mayWrite func(int64) error // Config.MaySnapshot
 	node     *Node[C, R]       // for AskVersion
@@ -117,44 +121,60 @@ func (m *machine[C, R]) Apply(batch []host.Entry) error {
 // machine that is a shorter batch like any other: it is not empty, and each pass over it yields the same entries.
 // Otherwise a Durable one could store an index that its state does not have.
 func (m *machine[C, R]) apply(batch []host.Entry) error {
-	stopped := m.stopped()
-	if stopped != nil {
+	if stopped := m.stopped(); stopped != nil {
 		return stopped
 	}
-	var bad error
-	given, ended := 0, false // entries that the machine was given, and whether it has asked for more than there are
-	furthest := 0            // the last entry that any pass has reached
-	err := m.user.Apply(func(yield func(Entry[C, R]) bool) {
-		for i := range batch {
-			if i > furthest {
-				if stopped = m.stopped(); stopped != nil {
-					break
-				}
-				furthest = i
-			}
-			given = i
-			e, err := m.decode(&batch[i])
-			if err != nil {
-				bad = err
-				return
-			}
-			if !yield(e) {
-				bad = fmt.Errorf("the state machine left its batch early, before entry %d", batch[i].Index)
-				return
-			}
-		}
-		ended = true
-	})
+	if m.iterator == nil {
+		m.iterator = m.entries
+	}
+	m.call = applyCall{batch: batch}
+	err := m.user.Apply(m.iterator)
+	c := m.call
+	m.call = applyCall{}
 	switch {
-	case err == nil && bad != nil:
-		return fmt.Errorf("apply: %w", bad)
-	case err != nil && ended && len(batch) > 1:
-		return fmt.Errorf("apply entries %d to %d: %w", batch[0].Index, batch[given].Index, err)
+	case err == nil && c.bad != nil:
+		return fmt.Errorf("apply: %w", c.bad)
+	case err != nil && c.ended && len(batch) > 1:
+		return fmt.Errorf("apply entries %d to %d: %w", batch[0].Index, batch[c.given].Index, err)
 	case err != nil:
-		return fmt.Errorf("apply entry %d: %w", batch[given].Index, err)
+		return fmt.Errorf("apply entry %d: %w", batch[c.given].Index, err)
 	}
 	m.keepAnswers()
-	return stopped
+	return c.stopped
+}
+
+// applyCall is the state of one call of the state machine's Apply. In a closure each field would be an allocation.
+type applyCall struct {
+	batch    []host.Entry
+	given    int   // the last entry that the machine was given
+	furthest int   // the last entry that any pass has reached
+	ended    bool  // the machine has asked for more entries than there are
+	stopped  error // why the group has stopped, if that has cut the batch short
+	bad      error // why a pass has ended early otherwise
+}
+
+// entries is one pass over the batch of m.call.
+func (m *machine[C, R]) entries(yield func(Entry[C, R]) bool) {
+	c := &m.call
+	for i := range c.batch {
+		if i > c.furthest {
+			if c.stopped = m.stopped(); c.stopped != nil {
+				break
+			}
+			c.furthest = i
+		}
+		c.given = i
+		e, err := m.decode(&c.batch[i])
+		if err != nil {
+			c.bad = err
+			return
+		}
+		if !yield(e) {
+			c.bad = fmt.Errorf("the state machine left its batch early, before entry %d", e.Index)
+			return
+		}
+	}
+	c.ended = true
 }
 
 // keepAnswers gives the host the answers to commands of sessions, as Apply has left them.
