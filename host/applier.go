@@ -126,7 +126,8 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 		a.letGo(ended)
 	}
 	a.ending.Store(false)
-	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: last.Index}, 0, 0)
+	a.host.shard.inbox.EnqueueNoWake(input{kind: inputApplied, group: g, applied: last.Index})
+	a.host.shard.wake(a.pool.Idle())
 	a.again(g, again)
 	g.compaction.count(es)
 	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
@@ -233,7 +234,7 @@ func (a *Applier) fail(g *Group, err error) {
 // again has the shard propose once more what has certainly had no effect.
 func (a *Applier) again(g *Group, ps []*Proposal) {
 	for _, p := range ps {
-		a.host.shard.inbox.Put(input{kind: inputProposal, group: g, proposal: p}, 0, 0)
+		a.host.shard.inbox.Put(input{kind: inputRetry, group: g, proposal: p}, 0, 0)
 	}
 }
 
@@ -347,13 +348,19 @@ func (g *Group) endApplied(err error) (ended int) {
 		if e.Answer != nil && err == nil {
 			g.sessionAnswered(e)
 		}
-		if e.Proposal != nil {
-			g.finish(e.Proposal, e.Index, cmp.Or(err, e.unanswered(g.kept)))
-			ended++
+		if e.Proposal != nil && !g.decide(e.Proposal, e.Index, cmp.Or(err, e.unanswered(g.kept))) {
+			e.Proposal = nil // its caller has left
 		}
 	}
 	g.endSettled(err)
 	g.mu.Unlock()
+	// Not under the mutex: the first callers would block on it with their next commands until the last is woken.
+	for i := range g.entries {
+		if p := g.entries[i].Proposal; p != nil {
+			p.signal()
+			ended++
+		}
+	}
 	clear(g.entries)
 	return ended
 }

@@ -16,7 +16,7 @@ import (
 // benchTrio is three members over disks in memory, stepped by one goroutine. Packets are handed over as they are.
 // What it costs to turn them into bytes is measured by the benchmarks of wire and transport.
 type benchTrio struct {
-	b       *testing.B
+	b       testing.TB
 	hosts   []*Host // by id, from 1
 	groups  []*Group
 	network []benchLetter
@@ -50,7 +50,7 @@ func (idler) Snapshot() (func(io.Writer) error, error) {
 func (idler) Restore(io.Reader) error { return nil }
 
 // newBenchTrio returns a trio that n1 leads.
-func newBenchTrio(b *testing.B) *benchTrio {
+func newBenchTrio(b testing.TB) *benchTrio {
 	c := &benchTrio{b: b, hosts: []*Host{nil}, groups: []*Group{nil}}
 	for id := raft.NodeID(1); id <= 3; id++ {
 		h, err := Open(Config{

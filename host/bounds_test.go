@@ -94,9 +94,10 @@ func TestMessagesThatWaitAreBounded(t *testing.T) {
 		// What is not from peers comes in all the same.
 		p := m.propose("a")
 		n := len(queued(m.host.shard.inbox))
-		expect(t, test.name+": the proposal", queued(m.host.shard.inbox)[n-1].proposal, p)
+		expect(t, test.name+": the proposal", queued(m.host.shard.inbox)[n-1].kind, inputProposed)
 		m.group.Abandon(p)
 		m.host.shard.inbox.Take(nil)
+		m.group.holdProposed()
 	}
 	m.host.Receive(2, []wire.Packet{{Group: testGroup + 1, Message: raft.ReadIndex{Term: 1}}})
 	expect(t, "messages for a group that is not here", len(queued(m.host.shard.inbox)), 0)

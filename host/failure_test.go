@@ -285,7 +285,7 @@ func TestNobodyWaitsForWhoHasStopped(t *testing.T) {
 				err  func() error
 			}{
 				{"a transfer", before.Done(), before.Err}, {"a change", wish.Done(), wish.Err},
-				{"a read", read.Done(), func() error { return read.err }},
+				{"a read", read.Done(), func() error { return read.shared.err }},
 				{"a later transfer", after.Done(), after.Err}, {"a later change", wishAfter.Done(), wishAfter.Err},
 			} {
 				if !isClosed(of.done) {
@@ -323,9 +323,9 @@ func TestReadsEndWithTheirMember(t *testing.T) {
 			m.step(PartShard)
 			stop(m)
 			for _, r := range reads {
-				if !isClosed(r.Done()) || !errors.Is(r.err, ErrClosed) {
+				if !isClosed(r.Done()) || !errors.Is(r.shared.err, ErrClosed) {
 					t.Errorf("there was a leader: %v; a read %v has ended: %v, with %v",
-						led, r.level, isClosed(r.Done()), r.err)
+						led, r.shared.level, isClosed(r.Done()), r.shared.err)
 				}
 			}
 			expect(t, "reads that wait", m.group.readsWaiting.Load(), 0)

@@ -85,6 +85,8 @@ type shardSide struct {
 
 	report raft.MachineReport // what the core was last told about the state machine
 
+	savedFirst raft.Index // First of the last Save
+
 	applied raft.Index
 	told    raft.Index // the Tracer knows that all entries up to here are committed
 	waits   waits      // what a leader measures for the Meter
@@ -127,6 +129,7 @@ type shared struct {
 
 	copies atomic.Int32 // that callers have: see snapshot_request.go
 
+	openRead       openRead
 	readsWaiting   atomic.Int64
 	readsAbandoned atomic.Int64 // since abandoned reads were last dropped
 
@@ -149,6 +152,7 @@ type shared struct {
 type guarded struct {
 	mu           sync.Mutex
 	waiting      map[uint64]*Proposal // by id
+	proposed     []*Proposal          // those that the shard has not taken yet; its inbox has an inputProposed for them
 	lastID       uint64
 	pendingBytes int // of all proposals that are not finished
 	gathering    gathering
@@ -244,7 +248,7 @@ func (g *Group) stop(err error) {
 	if g.stopped != nil {
 		return
 	}
-	g.stopped = err
+	g.stopped, g.proposed = err, nil
 	g.down.Store(true)
 	close(g.halted)
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {

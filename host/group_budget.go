@@ -19,6 +19,13 @@ func (b *budget) allows(has, more int) bool {
 	return b.max == 0 || int64(has)+int64(more) <= max(b.left(), groupBytesMin)
 }
 
+// add records that a group uses so many bytes more. Without a bound nothing is counted: all CPUs would contend for it.
+func (b *budget) add(bytes int) {
+	if b.max != 0 {
+		b.used.Add(int64(bytes))
+	}
+}
+
 // left is how much a single group can have.
 func (b *budget) left() int64 { return max(0, b.max-b.used.Load()) }
 

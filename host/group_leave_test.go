@@ -46,7 +46,7 @@ func TestLeave(t *testing.T) {
 	}
 	if r, err := s.group.Read(Linearizable); err == nil {
 		s.m.work()
-		expect(t, "a read", r.err, ErrLeft)
+		expect(t, "a read", r.shared.err, ErrLeft)
 	}
 	expect(t, "the group is found", s.m.host.Group(5), nil)
 	expect(t, "a command of the others", do(c, seats[:2], "d"), describeNext(seats[0]))

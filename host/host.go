@@ -255,6 +255,7 @@ func (h *Host) makeParts() {
 // Connect gives the host its way to the other members. It is called once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
 	h.transport = t
+	h.shard.flusher, _ = t.(flusher)
 	for _, g := range h.shard.groups {
 		g.followed = nil
 		h.followMembers(g, g.configuration.Load().Members)

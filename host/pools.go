@@ -6,7 +6,6 @@ import "sync"
 // was made in a bubble of testing/synctest can be used only there.
 type pools struct {
 	signals sync.Pool // channels of proposals that have ended
-	reads   sync.Pool // *Reads that have ended, but for those that were abandoned: the group still has them
 }
 
 func (p *pools) signal() chan struct{} {
@@ -14,11 +13,4 @@ func (p *pools) signal() chan struct{} {
 		return c
 	}
 	return make(chan struct{}, 1)
-}
-
-func (p *pools) read() *Read {
-	if r, ok := p.reads.Get().(*Read); ok {
-		return r
-	}
-	return &Read{done: make(chan struct{}, 1), pooled: true}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -72,60 +73,67 @@ func (g *Group) Propose(p *Proposal) error {
 		return fmt.Errorf("%w: %w: %d bytes, the limit is %d",
 			ErrNotCommitted, ErrTooLarge, n, g.host.config.CommandBytesMax)
 	}
-	alone, err := g.register(p)
+	first, alone, err := g.register(p, p.Data[mark:])
 	if err != nil {
 		g.countRefused()
 		return err
 	}
-	binary.LittleEndian.PutUint64(p.Data[mark:], g.origin)
-	binary.LittleEndian.PutUint64(p.Data[mark+8:], p.id)
-	inbox := g.host.shard.inbox
-	inbox.EnqueueNoWake(input{group: g, kind: inputProposal, proposal: p})
+	if !first {
+		return nil // the shard takes it together with the first
+	}
+	g.host.shard.inbox.EnqueueNoWake(input{group: g, kind: inputProposed})
 	switch {
 	case g.host.writer.busy.Load(): // the command would wait for the disk anyway, and the writer will wake the shard
 	case g.host.applier.ending.Load(): // the applier will wake the shard
-	case alone && inbox.ClaimWake():
-		g.host.shard.stepInline()
-	case !alone: // the shard's own goroutine looks a little later, and finds other commands with this one
-		inbox.WakeIfIdle()
+	default:
+		g.host.shard.wake(alone)
 	}
 	return nil
 }
 
-// register gives a proposal its id, and lets it wait here. It reports whether no other proposal waits here.
-func (g *Group) register(p *Proposal) (alone bool, err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	switch waits := g.pendingBytes; {
-	case g.stopped != nil:
-		return false, fmt.Errorf("%w: %w", ErrNotCommitted, g.stopped)
-	case g.draining:
-		return false, fmt.Errorf("%w: %w", ErrNotCommitted, ErrClosed)
-	case waits > 0 && waits+p.size() > g.host.config.PendingBytesMax:
-		return false, fmt.Errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
-			ErrNotCommitted, ErrOverloaded, waits, g.host.config.PendingBytesMax)
-	case !g.host.pending.allows(waits, p.size()):
-		return false, fmt.Errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
-			"together, the limit is %d",
-			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
-	}
-	if err := p.assignPosition(); err != nil {
-		return false, err
-	}
-	g.lastID++
-	p.id = g.lastID
+// register gives a proposal its id, writes its header, and lets it wait here. It reports whether it is the first that
+// the shard has not taken yet, and whether no other proposal waits here.
+func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err error) {
 	if p.pooled {
 		p.done = g.host.pools.signal()
 	} else {
 		p.done = make(chan struct{})
 	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.admit(p); err != nil {
+		return false, false, err
+	}
+	g.lastID++
+	p.id = g.lastID
+	binary.LittleEndian.PutUint64(header, g.origin)
+	binary.LittleEndian.PutUint64(header[8:], p.id)
 	g.waiting[p.id] = p
+	g.proposed = append(g.proposed, p)
 	g.pendingBytes += p.size()
-	g.host.pending.used.Add(int64(p.size()))
+	g.host.pending.add(p.size())
 	if g.host.config.Meter != nil {
 		g.gatherBegins(p)
 	}
-	return len(g.waiting) == 1, nil
+	return len(g.proposed) == 1, len(g.waiting) == 1, nil
+}
+
+// admit returns why the group cannot take a proposal now, or nil. Called with mu held.
+func (g *Group) admit(p *Proposal) error {
+	switch waits := g.pendingBytes; {
+	case g.stopped != nil:
+		return fmt.Errorf("%w: %w", ErrNotCommitted, g.stopped)
+	case g.draining:
+		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrClosed)
+	case waits > 0 && waits+p.size() > g.host.config.PendingBytesMax:
+		return fmt.Errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
+			ErrNotCommitted, ErrOverloaded, waits, g.host.config.PendingBytesMax)
+	case !g.host.pending.allows(waits, p.size()):
+		return fmt.Errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
+			"together, the limit is %d",
+			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
+	}
+	return p.assignPosition()
 }
 
 // Done is closed when the outcome is known.
@@ -178,25 +186,47 @@ func (g *Group) undecided(p *Proposal) error {
 
 // finish gives a proposal its outcome, once. Called with mu held.
 func (g *Group) finish(p *Proposal, i raft.Index, err error) {
+	if g.decide(p, i, err) {
+		p.signal()
+	}
+}
+
+// decide is finish without the signal, which must follow if it reports true.
+func (g *Group) decide(p *Proposal, i raft.Index, err error) bool {
 	if p.finished {
-		return
+		return false
 	}
 	p.finished, p.index, p.err = true, i, err
 	g.outcomes.count(err)
 	delete(g.waiting, p.id)
 	g.pendingBytes -= p.size()
-	g.host.pending.used.Add(-int64(p.size()))
+	g.host.pending.add(-p.size())
 	if g.host.config.Meter != nil {
 		g.gatherEnds(p)
 	}
 	if err != nil && p.order != nil {
 		g.breakOrder(p.order, p.place, err)
 	}
+	return true
+}
+
+// signal wakes the caller of a proposal that has its outcome.
+func (p *Proposal) signal() {
 	if p.pooled {
 		p.done <- struct{}{}
 		return
 	}
 	close(p.done)
+}
+
+// holdProposed takes the proposals that callers have registered. Called by the shard.
+func (g *Group) holdProposed() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.proposed {
+		g.hold(p)
+	}
+	g.proposed = queue.Emptied(g.proposed)
 }
 
 // hold keeps a proposal until the core can be given it. Called by the shard.
@@ -254,11 +284,12 @@ func (g *Group) proposeHeld() {
 		for _, p := range g.held[:n] {
 			g.heldBytes -= p.size()
 		}
-		clear(g.held[:n])
-		g.held = g.held[n:]
-	}
-	if len(g.held) == 0 {
-		g.held = g.held[:0:0]
+		if n == len(g.held) {
+			g.held = queue.Emptied(g.held)
+		} else {
+			clear(g.held[:n])
+			g.held = g.held[n:]
+		}
 	}
 }
 

@@ -36,8 +36,8 @@ func (q *batcher) put(from raft.NodeID, m raft.ForwardProposals) {
 // isBatching reports whether commands are to wait. Called by the shard.
 func (g *Group) isBatching() bool {
 	q := &g.batcher
-	fewer := len(g.held)+q.commands < g.inFlight()
-	return fewer && g.heldBytes+q.bytes < gatherBytesMax && q.passed == g.host.shard.ticks
+	n := len(g.held) + q.commands
+	return q.passed == g.host.shard.ticks && g.heldBytes+q.bytes < gatherBytesMax && n < g.inFlight()
 }
 
 // inFlight returns how many commands are on their way to the state machine here: on a leader all, on other members
@@ -54,6 +54,10 @@ func (g *Group) inFlight() int {
 // proposeBatch gives the core all commands that wait here, unless they are to wait for more. Called by the shard.
 func (g *Group) proposeBatch() {
 	q := &g.batcher
+	if len(g.held)+len(q.forwards) == 0 {
+		q.passed = g.host.shard.ticks
+		return
+	}
 	if g.isBatching() {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,28 +17,61 @@ import (
 
 // Read is a wait until the state machine here is as fresh as a level demands. Use it once.
 type Read struct {
-	group     *Group
-	level     Level
-	done      chan struct{} // closed at the end; or, if pooled, given a token
-	pooled    bool          // the Read is used again: see DoRead
+	shared    *sharedRead
 	abandoned atomic.Bool
+}
 
-	// Written before done says that the read has ended.
+// sharedRead is the wait of all reads of one level that have begun since the shard last looked. The shard handles them
+// as one, so a read costs it nothing and allocates nothing under load.
+type sharedRead struct {
+	group   *Group
+	level   Level
+	done    chan struct{} // closed at the end
+	callers int64         // set by openRead.replace; owned by the shard from closeRead on
+	left    atomic.Int64  // callers that do not wait any more, and still count in callers
+
+	// Written before done is closed.
 	index raft.Index
 	err   error
 }
 
+// openRead holds the sharedRead that further reads may join. It is in the shard's inbox: a read that joined one which
+// the shard has taken in could be confirmed by messages from before it began.
+type openRead struct {
+	mu      sync.Mutex
+	read    *sharedRead // nil if there is none
+	callers int64       // of read; counted here, so that callers write to one cache line less
+}
+
+// replace closes the open read, and opens r unless it is nil. Called with mu held.
+func (o *openRead) replace(r *sharedRead) {
+	if o.read != nil {
+		o.read.callers = o.callers
+	}
+	o.read, o.callers = r, 0
+}
+
 // Done is closed when the state machine is fresh enough to be read, or when the read has failed.
-func (r *Read) Done() <-chan struct{} { return r.done }
+func (r *Read) Done() <-chan struct{} { return r.shared.done }
 
 // Index returns, after Done, an entry that the state machine has executed, with all entries before it.
-func (r *Read) Index() (raft.Index, error) { return r.index, r.err }
+func (r *Read) Index() (raft.Index, error) { return r.shared.index, r.shared.err }
 
 // Abandon says that the caller does not wait any more. The error says what the read has waited for.
 func (r *Read) Abandon() error {
 	if !r.abandoned.Swap(true) {
-		r.group.readsAbandoned.Add(1)
+		r.shared.leave()
 	}
+	return r.shared.awaited()
+}
+
+func (r *sharedRead) leave() {
+	r.left.Add(1)
+	r.group.readsAbandoned.Add(1)
+}
+
+// awaited returns an error that says what the read waits for.
+func (r *sharedRead) awaited() error {
 	switch behind := r.group.Behind(); {
 	case r.level.kind == monotonic && behind != nil:
 		return behind
@@ -51,15 +85,6 @@ func (r *Read) Abandon() error {
 }
 
 var errNotConfirmed = errors.New("balsa: the leader did not confirm the read, or this member has not caught up with it")
-
-func (r *Read) finish(i raft.Index, err error) {
-	r.index, r.err = i, err
-	if r.pooled {
-		r.done <- struct{}{} // from here on r may be another caller's
-		return
-	}
-	close(r.done)
-}
 
 const (
 	// readsMax bounds the reads that wait in one group.
@@ -79,13 +104,13 @@ var answered = func() chan struct{} {
 // Read begins a read.
 func (g *Group) Read(level Level) (*Read, error) {
 	if i, is := g.isAnswered(level); is {
-		return &Read{group: g, level: level, done: answered, index: i}, g.Err()
+		return &Read{shared: &sharedRead{group: g, level: level, done: answered, index: i}}, g.Err()
 	}
-	r := &Read{group: g, level: level, done: make(chan struct{})}
-	if err := g.beginWaiting(r); err != nil {
+	r, err := g.beginWaiting(level)
+	if err != nil {
 		return nil, err
 	}
-	return r, nil
+	return &Read{shared: r}, nil
 }
 
 // isAnswered reports whether a read of that level need not wait, and returns the last entry that is executed.
@@ -102,24 +127,51 @@ func (g *Group) isAnswered(level Level) (raft.Index, bool) {
 	return i, false
 }
 
-func (g *Group) beginWaiting(r *Read) error {
+func (g *Group) beginWaiting(level Level) (*sharedRead, error) {
 	if g.readsWaiting.Add(1) > readsMax {
 		g.readsWaiting.Add(-1)
-		return fmt.Errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
+		return nil, fmt.Errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
 	}
-	inbox := g.host.shard.inbox
-	ok := inbox.EnqueueNoWake(input{group: g, kind: inputRead, read: r})
-	// A linearizable read needs a round of messages. While enough rounds are under way, the end of one of them
-	// wakes the shard, which then asks for all reads that have come meanwhile. Reads of other levels may need no
-	// round.
-	if r.level.kind != linearizable || g.rounds.Load() < roundsBusy {
-		inbox.WakeIfIdle()
-	}
-	if !ok {
+	r, first := g.joinRead(level)
+	switch {
+	case r == nil:
 		g.readsWaiting.Add(-1)
-		return ErrClosed
+		return nil, ErrClosed
+	case !first:
+	case level.kind == linearizable && g.rounds.Load() >= roundsBusy:
+		// The end of a round wakes the shard, which then asks for all reads that have come meanwhile. Reads of other
+		// levels may need no round.
+	default:
+		g.host.shard.inbox.WakeIfIdle()
 	}
-	return nil
+	return r, nil
+}
+
+// joinRead adds a caller to the open read of that level, or opens one and reports first. It returns nil if the host is
+// closed.
+func (g *Group) joinRead(level Level) (r *sharedRead, first bool) {
+	o := &g.openRead
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if first = o.read == nil || o.read.level != level; first {
+		r := &sharedRead{group: g, level: level, done: make(chan struct{})}
+		if !g.host.shard.inbox.EnqueueNoWake(input{group: g, kind: inputRead, read: r}) {
+			return nil, false
+		}
+		o.replace(r)
+	}
+	o.callers++
+	return o.read, first
+}
+
+// closeRead keeps further reads from joining r. Called by the shard when it takes r from its inbox.
+func (g *Group) closeRead(r *sharedRead) {
+	o := &g.openRead
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.read == r {
+		o.replace(nil)
+	}
 }
 
 // DoRead begins a read, waits for its end, and returns what Index does. If ctx ends first, DoRead abandons the
@@ -128,31 +180,22 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 	if i, is := g.isAnswered(level); is {
 		return i, g.Err()
 	}
-	r := g.host.pools.read()
-	r.group, r.level = g, level
-	if err := g.beginWaiting(r); err != nil {
-		g.host.pools.reads.Put(r)
+	r, err := g.beginWaiting(level)
+	if err != nil {
 		return 0, err
 	}
 	select {
 	case <-r.done:
-		return r.release()
+		return r.index, r.err
 	default: // looked at first, so that an answer that is there is given, whatever has become of ctx
 	}
 	select {
 	case <-r.done:
-		return r.release()
+		return r.index, r.err
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%w: %w", r.Abandon(), ctx.Err())
+		r.leave()
+		return 0, fmt.Errorf("%w: %w", r.awaited(), ctx.Err())
 	}
-}
-
-// release gives back a Read that has ended, and returns its outcome.
-func (r *Read) release() (raft.Index, error) {
-	i, err, pools := r.index, r.err, &r.group.host.pools
-	r.group, r.index, r.err = nil, 0, nil
-	pools.reads.Put(r)
-	return i, err
 }
 
 // Executed returns the last entry that the state machine reflects.
@@ -163,12 +206,12 @@ func (g *Group) Executed() raft.Index { return raft.Index(g.executed.Load()) }
 // A read is held until the core is asked for a read index, on behalf of all reads that are held. It is asked until
 // the core has answered, and ready until the state machine has executed that index.
 type readers struct {
-	held   []*Read // perhaps no leader is known
-	leased []*Read // held, too; a lease may answer these
+	held   []*sharedRead // perhaps no leader is known
+	leased []*sharedRead // held, too; a lease may answer these
 	asked  map[raft.ReadID]asked
 	ready  readyReads
 	lastID raft.ReadID
-	spare  []*Read // room for held or leased
+	spare  []*sharedRead // room for held or leased
 
 	// Invariant: if fresh.known, the state machine reflects all that was committed anywhere before fresh.at.
 	fresh struct {
@@ -180,7 +223,7 @@ type readers struct {
 
 // asked are reads that share one question to the core.
 type asked struct {
-	reads []*Read
+	reads []*sharedRead
 	at    time.Duration // the time before the question
 	// lease: the answer does not prove that the state machine is fresh. It may rest on a lease, and so on clocks
 	// that may be worse than they should be.
@@ -212,14 +255,14 @@ func (q *readyReads) Pop() any {
 const roundsBusy = 2
 
 // beginRead takes a read in, which came before now.
-func (g *Group) beginRead(r *Read, now time.Duration) {
+func (g *Group) beginRead(r *sharedRead, now time.Duration) {
 	s := &g.readers
 	switch {
 	case r.level.kind == atLeast:
-		heap.Push(&s.ready, readsAt{r.level.index, asked{reads: []*Read{r}, lease: true}})
+		heap.Push(&s.ready, readsAt{r.level.index, asked{reads: []*sharedRead{r}, lease: true}})
 		g.endReady()
 	case r.level.kind == atMostOld && s.fresh.known && now-s.fresh.at <= r.level.age:
-		g.endReads([]*Read{r}, g.applied, nil)
+		g.endReads([]*sharedRead{r}, g.applied, nil)
 	case r.level.kind == monotonic:
 		g.awaitCaughtUp(r)
 	case r.level.kind == lease:
@@ -339,18 +382,21 @@ func (g *Group) dropAbandonedReads() {
 	heap.Init(&s.ready)
 }
 
-func (g *Group) withoutAbandoned(reads []*Read) []*Read {
-	n := len(reads)
-	reads = slices.DeleteFunc(reads, func(r *Read) bool { return r.abandoned.Load() })
-	g.readsWaiting.Add(int64(len(reads) - n))
-	return reads
+func (g *Group) withoutAbandoned(reads []*sharedRead) []*sharedRead {
+	return slices.DeleteFunc(reads, func(r *sharedRead) bool {
+		left := r.left.Swap(0)
+		r.callers -= left
+		g.readsWaiting.Add(-left)
+		return r.callers == 0
+	})
 }
 
-func (g *Group) endReads(reads []*Read, i raft.Index, err error) {
+func (g *Group) endReads(reads []*sharedRead, i raft.Index, err error) {
 	for _, r := range reads {
-		r.finish(i, err)
+		g.readsWaiting.Add(-r.callers)
+		r.index, r.err = i, err
+		close(r.done)
 	}
-	g.readsWaiting.Add(-int64(len(reads)))
 }
 
 // failReads ends all reads.

@@ -125,6 +125,39 @@ func TestLevels(t *testing.T) {
 			expect(t, "in the next", answer(r), "waits")
 		}},
 
+		{"under a lease, while the process is paused and another read is in the inbox", func(t *testing.T, c *cluster) {
+			m := c.member(1)
+			before := m.readAt(Lease)
+			var r *Read
+			m.host.shard.Step(func() time.Duration {
+				r = m.readAt(Lease)
+				return m.now
+			})
+			expect(t, "the read from before the step", answer(before), "as of 1")
+			expect(t, "the one that came after the clock was read", answer(r), "waits")
+		}},
+
+		{"together with one of another level", func(t *testing.T, c *cluster) {
+			m := c.member(1)
+			first, strict, last := m.readAt(Lease), m.read(), m.readAt(Lease)
+			m.work()
+			expect(t, "at once", answer(first)+", "+answer(strict)+", "+answer(last), "as of 1, waits, as of 1")
+			c.settle()
+			expect(t, "reads that wait", m.group.readsWaiting.Load(), 0)
+		}},
+
+		{"together with some whose callers leave", func(t *testing.T, c *cluster) {
+			m := c.member(1)
+			left, stays, leftToo := m.read(), m.read(), m.read()
+			left.Abandon()
+			leftToo.Abandon()
+			m.tick()
+			expect(t, "reads that wait", m.group.readsWaiting.Load(), 1)
+			c.settle()
+			expect(t, "in the end", answer(stays), "as of 1")
+			expect(t, "reads that wait in the end", m.group.readsWaiting.Load(), 0)
+		}},
+
 		{"under a lease, when the machine has slept", func(t *testing.T, c *cluster) {
 			m := c.member(1)
 			m.host.Slept()

@@ -16,8 +16,8 @@ type catchUp struct {
 	to   atomic.Uint64 // the entry that such a read waits for; zero while none is known
 
 	// Owned by the shard.
-	waiting []*Read // of level Monotonic
-	asked   bool    // a linearizable read has started on behalf of all of them
+	waiting []*sharedRead // of level Monotonic
+	asked   bool          // a linearizable read has started on behalf of all of them
 }
 
 var errNotLearned = errors.New("balsa: this member has not learned the commit index from the leader since its start, " +
@@ -25,17 +25,17 @@ var errNotLearned = errors.New("balsa: this member has not learned the commit in
 
 // awaitCaughtUp lets a Monotonic read wait for the first read that a majority confirms. All Monotonic reads share
 // one such read. It is the group's own, so it stays when their callers leave.
-func (g *Group) awaitCaughtUp(r *Read) {
+func (g *Group) awaitCaughtUp(r *sharedRead) {
 	c := &g.catchUp
 	if c.done.Load() {
-		g.endReads([]*Read{r}, g.Executed(), nil)
+		g.endReads([]*sharedRead{r}, g.Executed(), nil)
 		return
 	}
 	c.waiting = append(c.waiting, r)
 	if !c.asked {
 		c.asked = true
 		g.readsWaiting.Add(1)
-		g.readers.held = append(g.readers.held, &Read{group: g, done: make(chan struct{})})
+		g.readers.held = append(g.readers.held, &sharedRead{group: g, done: make(chan struct{}), callers: 1})
 	}
 }
 

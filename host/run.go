@@ -98,6 +98,18 @@ func (s *Shard) allowInline(clock func() time.Duration) {
 	s.clock = clock
 }
 
+// wake has the shard stepped, after an EnqueueNoWake. A caller that is alone steps it itself. Otherwise the shard's own
+// goroutine looks a little later, and finds other inputs with this one.
+func (s *Shard) wake(alone bool) {
+	switch {
+	case !s.inbox.ClaimWake():
+	case alone:
+		s.stepInline()
+	default:
+		s.inbox.Wake()
+	}
+}
+
 // stepInline steps the shard in the caller's goroutine, unless another one is stepping it. The caller has put something
 // into the shard's inbox. When there is little to do this is faster than to wake the shard's own goroutine: a
 // command of a single caller takes several such steps, one after the other.

@@ -8,15 +8,15 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // inputKind says what has come in.
 type inputKind uint8
 
 const (
-	inputMessage inputKind = iota + 1
-	inputProposal
+	inputMessage  inputKind = iota + 1
+	inputProposed           // callers have put proposals into Group.proposed
+	inputRetry              // one is to be proposed again
 	inputRead
 	inputPersisted   // the writer has made a save durable
 	inputApplied     // the applier has executed entries, or restored a snapshot
@@ -46,7 +46,7 @@ type input struct {
 	from          raft.NodeID // the peer that the input comes from, or is about
 	message       raft.Message
 	proposal      *Proposal
-	read          *Read
+	read          *sharedRead
 	waiter        waiter
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
@@ -76,6 +76,10 @@ type Shard struct {
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
 
+	flusher     flusher // the host's transport, if it is one
+	unflushed   []unflushed
+	onlyApplied bool // the current step has no tick, and no input but inputApplied
+
 	tick   time.Duration // how long a tick is
 	ticked time.Duration // when the last tick was
 	ticks  uint64        // how many there were
@@ -89,7 +93,7 @@ type Shard struct {
 // Step gives the cores all that has come in, and the time, and carries out their effects. It reports whether there
 // is more to do. clock returns the time since some fixed moment, and never goes back.
 func (s *Shard) Step(clock func() time.Duration) (more bool) {
-	s.batch = s.inbox.Take(s.batch)
+	s.take()
 	if s.host.config.Tracer != nil && len(s.batch) > 0 {
 		s.host.hop(0, trace.Taken, 0, 0)
 	}
@@ -115,9 +119,23 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 			s.park(g)
 		}
 	}
+	s.flush()
 	clear(s.active)
 	s.active = s.active[:0]
 	return !s.inbox.Empty()
+}
+
+// take makes what has come in the batch. No read joins the batch afterwards: it would count as if it had begun before
+// the clock was read.
+func (s *Shard) take() {
+	s.batch, s.onlyApplied = s.inbox.Take(s.batch), true
+	for i := range s.batch {
+		in := &s.batch[i]
+		if in.kind == inputRead {
+			in.group.closeRead(in.read)
+		}
+		s.onlyApplied = s.onlyApplied && in.kind == inputApplied
+	}
 }
 
 // passTime gives the cores a tick, if it is time for one. Step gives them messages first. So after a pause of the
@@ -134,6 +152,7 @@ func (s *Shard) passTime(now time.Duration) {
 		s.ticked = now
 	}
 	s.ticks++
+	s.onlyApplied = false
 	s.host.dropPeers()
 	s.watch()
 	for _, g := range s.awakeGroups() {
@@ -232,7 +251,9 @@ func (s *Shard) accept(in *input) {
 		s.joined(g)
 	case inputMessage:
 		s.receive(g, in)
-	case inputProposal:
+	case inputProposed:
+		g.holdProposed()
+	case inputRetry:
 		g.hold(in.proposal)
 	case inputRead:
 		g.beginRead(in.read, s.now)
@@ -301,7 +322,7 @@ func (in *input) refuse(err error) {
 	case inputWaiter:
 		in.waiter.end(err)
 	case inputRead:
-		in.group.endReads([]*Read{in.read}, 0, err)
+		in.group.endReads([]*sharedRead{in.read}, 0, err)
 	}
 }
 
@@ -374,10 +395,7 @@ func (s *Shard) carryOut(g *Group) {
 	}
 	g.noteQuiescence(e.Messages)
 	for _, m := range e.Messages {
-		s.host.transport.Send(m.To, wire.Packet{Group: g.id, Message: m.Message})
-	}
-	if e.Save != nil {
-		s.host.writer.put(g, e.Save)
+		s.send(g, m)
 	}
 	if e.Restore != nil {
 		s.host.applier.put(applyWork{group: g, restore: e.Restore})
@@ -387,6 +405,9 @@ func (s *Shard) carryOut(g *Group) {
 	}
 	if len(e.Apply) > 0 {
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
+	}
+	if e.Save != nil { // after the applier: Go runs the goroutine first that was woken last
+		s.host.writer.put(g, e.Save)
 	}
 	for _, l := range e.Load {
 		if l.For == 0 {
@@ -417,7 +438,7 @@ func (s *Shard) close(err error) {
 	for _, g := range s.groups {
 		g.endCalls(err)
 	}
-	s.batch = s.inbox.Take(s.batch)
+	s.take()
 	for i := range s.batch {
 		s.batch[i].refuse(err)
 	}

@@ -14,8 +14,7 @@ import (
 // Two kinds of calls are no waiters:
 //
 //   - A Proposal is ended by the applier, or by its caller, and not by the shard. It waits in Group.waiting.
-//   - A Read is one of thousands. It waits together with others, in a list that says what for, and its place may
-//     be used for another Read as soon as it has ended. See readers.
+//   - A Read is one of thousands. It waits together with others, in a list that says what for. See readers.
 type waiter interface {
 	// begin is called when the shard takes the call in. The call may end at once.
 	begin(g *Group)

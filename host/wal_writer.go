@@ -20,6 +20,8 @@ type Writer struct {
 	batch []saveWork // being made durable, or durable and to be reported
 	saves []wal.Save // scratch
 	saved bool       // batch is durable
+
+	unpoked int64 // about how many bytes of the WAL were written since the preparer was last woken
 }
 
 type saveWork struct {
@@ -28,7 +30,8 @@ type saveWork struct {
 	save  wal.Save
 	bytes int
 
-	barrier bool // see group_leave.go; there is nothing to save
+	onlyAppends bool // it frees nothing at the front of the log
+	barrier     bool // see group_leave.go; there is nothing to save
 }
 
 // writeBytesMax bounds a batch. While the disk is stuck more than that may pile up, and a batch that does not fit
@@ -37,6 +40,8 @@ const writeBytesMax = 8 << 20
 
 func (w *Writer) put(g *Group, s *raft.Save) {
 	work := saveWork{group: g, seq: s.Seq, save: walSave(g.id, s)}
+	work.onlyAppends = s.First == g.savedFirst && !s.Reset
+	g.savedFirst = s.First
 	for i := range s.Entries {
 		work.bytes += int(s.Entries[i].Size())
 	}
@@ -123,5 +128,25 @@ func (w *Writer) report() {
 	default: // the next batch comes first: the disk would be idle while this goroutine steps the shard
 		w.host.shard.inbox.Wake()
 	}
-	w.host.preparer.poke()
+	w.pokePreparer()
+}
+
+// pokeBytes is how much of the WAL is written between two steps of the preparer, unless its segments are tiny. To wake
+// it for each batch would cost a lone caller a twentieth of its CPU time.
+const pokeBytes = 32 << 10
+
+// pokePreparer wakes the preparer if the batch may have left it something to do.
+func (w *Writer) pokePreparer() {
+	const blockBytes = 4 << 10 // what a batch takes at least
+	w.unpoked += blockBytes
+	urgent := false
+	for i := range w.batch {
+		w.unpoked += int64(w.batch[i].bytes)
+		urgent = urgent || !w.batch[i].onlyAppends
+	}
+	segment := w.host.config.Log.SegmentBytes
+	if urgent || w.unpoked >= pokeBytes || segment > 0 && 8*w.unpoked >= segment {
+		w.unpoked = 0
+		w.host.preparer.poke()
+	}
 }

@@ -89,15 +89,21 @@ func (q *Inbox[T]) Wake() {
 // SpareMax is the largest capacity of a slice that is reused. Without it a burst would hold its memory forever.
 const SpareMax = 1 << 12
 
+// Emptied returns s without its elements, for reuse, or nil if it is larger than SpareMax.
+func Emptied[T any](s []T) []T {
+	if cap(s) > SpareMax {
+		return nil
+	}
+	clear(s) // or what the elements point to would live until the slots are used again
+	return s[:0]
+}
+
 // Take returns all items, and reuses spare for the next ones.
 func (q *Inbox[T]) Take(spare []T) []T {
-	if cap(spare) > SpareMax {
-		spare = nil
-	}
-	clear(spare) // or what the items point to would live until the slots are used again
+	spare = Emptied(spare)
 	q.mu.Lock()
 	items := q.items
-	q.items, q.bytes, q.notified = spare[:0], 0, false
+	q.items, q.bytes, q.notified = spare, 0, false
 	q.mu.Unlock()
 	return items
 }
