@@ -155,23 +155,23 @@ var ofBalsa = []mutant{
 		`!bytes.Equal(data[:room], noHeader[:room]) {`, `!bytes.Equal(data[:0], noHeader[:0]) {`,
 		"a codec with a fault writes where the host's header is: the command is taken for another one"},
 	{"unreadable-command-is-skipped", "machine.go",
-		`			if err != nil {
-				bad = err
-				return
-			}`, `			if err != nil {
-				continue
-			}`,
+		`		if err != nil {
+			c.bad = err
+			return
+		}`, `		if err != nil {
+			continue
+		}`,
 		"members of an old and a new version have different states"},
 	{"batch-that-is-left-early", "machine.go",
-		`				bad = fmt.Errorf("the state machine left its batch early, before entry %d", batch[i].Index)
+		`			c.bad = fmt.Errorf("the state machine left its batch early, before entry %d", e.Index)
 `, ``,
 		"a state machine with a fault lacks commands, and goes on"},
 	{"passes-over-a-batch-differ", "machine.go",
-		`if i > furthest {`, `if i > furthest || i > 0 {`,
+		`if i > c.furthest {`, `if i > c.furthest || i > 0 {`,
 		"a state machine that is interrupted stores an index that its state does not have"},
 	{"interrupted-batch-is-applied", "machine.go",
 		`	m.keepAnswers()
-	return stopped`, `	m.keepAnswers()
+	return c.stopped`, `	m.keepAnswers()
 	return nil`,
 		"commands that Close has kept from the state machine are acknowledged with an empty result"},
 	{"answers-without-a-session", "machine.go",

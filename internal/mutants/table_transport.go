@@ -2,6 +2,18 @@ package main
 
 // ofTransport are what can go wrong between members.
 var ofTransport = []mutant{
+	// writes that do not block
+
+	{"write-overtakes-the-backlog", "transport/nowait_unix.go",
+		`backlog := c.backlog; backlog != nil {`, `backlog := c.backlog; backlog != nil && len(b) == 0 {`,
+		"a peer that reads slowly gets half a frame, and the connection breaks"},
+	{"backlog-is-not-written", "transport/flush.go",
+		`	if o.direct.hasBacklog() {`, `	if o.direct.hasBacklog() && o.last {`,
+		"the memory of a member grows for as long as a peer does not read"},
+	{"cork-stays-in", "transport/flush.go",
+		`	if o.cork.expire() {`, `	if o.cork.expire() && o.last {`,
+		"followers learn of the last commit only with the next heartbeat"},
+
 	// connections from peers
 
 	{"closed-before-it-is-accepted", "transport/inbound.go",
@@ -152,14 +164,10 @@ var ofTransport = []mutant{
 		o.count.droppedLarge++`, `		o.count.droppedLarge++`,
 		"one command that is too large breaks the connection again and again"},
 	{"written-and-still-counted", "transport/outbox.go",
-		`	o.writingBytes, o.writingPackets = 0, 0
-	for len`, `	for len`,
+		`o.writingBytes, o.writingPackets, o.spare = 0, 0, written`, `o.spare = written`,
 		"after some time nothing is sent to a peer any more"},
 	{"buffers-of-a-burst-are-kept", "transport/outbox.go",
-		`	if cap(written) > keepBytes {
-		written = nil
-	}
-`, ``,
+		`if cap(b) > keepBytes || cap(b) >`, `if cap(b) >`,
 		"one burst, and its memory is gone for ever"},
 	{"sent-to-who-gave-no-address", "transport/outbox.go",
 		`	if o.shut {
