@@ -117,6 +117,10 @@ func (g *Group) staysQuiescent(in *input) bool {
 func (s *Shard) watched(id raft.NodeID) uint64 {
 	n := s.detector.peerHost(id)
 	n.asked = s.ticks
+	if n.echo < n.skipped {
+		// This host has been silent since. A follower that quiesced now could find it gone, and start an election.
+		return raft.NeverHeard
+	}
 	return s.since(n.echo)
 }
 

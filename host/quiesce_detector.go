@@ -37,6 +37,7 @@ type peerHost struct {
 	at      uint64 // raft.Beat.At of its last beat
 	heard   uint64 // when that beat came
 	echo    uint64 // when the last beat was sent that it has heard from this host
+	skipped uint64 // when a beat to it was last left out
 
 	silent, deaf bool // whether heard and echo had timed out at the last check
 }
@@ -137,6 +138,8 @@ func (s *Shard) beat(timeout uint64) {
 		if needed || s.since(n.wants) < timeout {
 			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
 			s.host.transport.Send(n.id, wire.Packet{Message: b})
+		} else {
+			n.skipped = s.ticks
 		}
 	}
 }

@@ -454,3 +454,16 @@ func TestSleepOfRunningHosts(t *testing.T) {
 		}
 	})
 }
+
+// TestEchoBeforeAPauseOfTheBeats: a host does not count as watching because of a beat after which it was sent no more.
+func TestEchoBeforeAPauseOfTheBeats(t *testing.T) {
+	s := newCluster(t, 3).startAll().elect(1).host.shard
+	n := s.detector.peerHost(2)
+	n.echo = s.ticks
+	s.ticks++
+	s.beat(20) // nobody needs one
+	expect(t, "after a beat was left out", s.watched(2), raft.NeverHeard)
+	s.ticks++
+	n.echo = s.ticks
+	expect(t, "after the echo of a later one", s.watched(2), 0)
+}
