@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+
+	"github.com/balsa-raft/balsa/internal/rawsock"
 )
 
 // Network is how members reach each other. A net.ListenConfig and a net.Dialer together are one:
@@ -57,7 +59,7 @@ func tcp() network {
 			if err != nil {
 				return nil, err
 			}
-			return withNoWait(conn), nil
+			return withNoWait(rawsock.Wrap(conn)), nil
 		},
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/balsa-raft/balsa/internal/rawsock"
 )
 
 // noWaitConn is a socket whose Write can be told not to block. It lies below TLS, which cannot resume a partial write:
@@ -35,9 +37,7 @@ func withNoWait(conn net.Conn) net.Conn {
 	}
 	c := &noWaitConn{Conn: conn, raw: raw}
 	c.try = func(fd uintptr) bool {
-		if n, err := syscall.Write(int(fd), c.unsent); err == nil { // the next blocking Write reports an error
-			c.unsent = c.unsent[n:]
-		}
+		c.unsent = c.unsent[rawsock.Write(fd, c.unsent):] // the next blocking Write reports an error
 		return true
 	}
 	return c

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/rawsock"
 )
 
 // The goroutines. Each is counted in Transport.running, or its starter waits for it.
@@ -16,7 +18,7 @@ func (t *Transport) accept(l net.Listener) {
 		conn, err := l.Accept()
 		if err == nil {
 			pause.reset()
-			if s := t.meet(conn); s != nil {
+			if s := t.meet(rawsock.Wrap(conn)); s != nil {
 				t.running.Go(func() { t.serve(s) })
 			} else {
 				conn.Close()

@@ -46,15 +46,28 @@ type call struct {
 
 // syscall reads or writes the rest of b once, and returns how many bytes that were.
 func (c *call) syscall(trap, fd uintptr) int {
-	var n uintptr
-	for c.errno = syscall.EINTR; c.errno == syscall.EINTR; {
-		rest := c.b[c.n:min(len(c.b), c.n+callBytesMax)]
-		n, _, c.errno = syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(len(rest)))
+	n, errno := transfer(trap, fd, c.b[c.n:])
+	c.errno = errno
+	return n
+}
+
+// Write writes the start of b, which is not empty, to a non-blocking socket. It returns how many bytes that were: none
+// after an error.
+func Write(fd uintptr, b []byte) int {
+	n, _ := transfer(syscall.SYS_WRITE, fd, b)
+	return n
+}
+
+func transfer(trap, fd uintptr, b []byte) (int, syscall.Errno) {
+	for {
+		n, _, errno := syscall.RawSyscall(trap, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(min(len(b), callBytesMax)))
+		if errno == 0 {
+			return int(n), 0
+		}
+		if errno != syscall.EINTR {
+			return 0, errno
+		}
 	}
-	if c.errno != 0 {
-		return 0
-	}
-	return int(n)
 }
 
 func (c *call) read(fd uintptr) bool {

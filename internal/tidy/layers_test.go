@@ -73,8 +73,8 @@ var layers = []layer{
 	{path: "internal/long"},                            // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
 	// transport satisfies host's interface without importing it.
-	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "raft", "wire"},
-		tests: []string{"certs"}},
+	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "internal/rawsock",
+		"raft", "wire"}, tests: []string{"certs"}},
 	{path: "internal/arena", only: []string{}},
 	{path: "internal/codec", only: []string{}},
 	{path: root},
