@@ -5,7 +5,7 @@ T ?= 20s
 # N is how many seeds: make sim N=10000; one again: go test ./sim -run Seeds -seed=S -v
 N ?= 1000
 
-.PHONY: quick check test race sim fuzz update bench compare pgo dev
+.PHONY: quick check test race sim fuzz update bench compare dev
 
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
@@ -34,9 +34,6 @@ bench:
 
 compare: # the working tree's speed relative to REV: make compare REV=9590258 ARGS='-loads put -rounds 7'
 	cd bench && go run . compare -rev '$(REV)' $(ARGS)
-
-pgo: # refresh cmd/balsa/default.pgo, the profile for profile-guided optimization
-	cd bench && go run . pgo $(ARGS)
 
 dev: # a cluster of three on this machine
 	go run ./cmd/balsa dev

@@ -6,7 +6,6 @@ replace github.com/balsa-raft/balsa => ../
 
 require (
 	github.com/balsa-raft/balsa v0.0.0
-	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.8.0
 	github.com/hashicorp/raft-wal v0.4.0

@@ -32,7 +32,7 @@ type serverBench struct {
 	results  ratioTable
 }
 
-// parse adds the flags that server, compare and pgo share to fs, and parses args. defaults are the flags in which a
+// parse adds the flags that server and compare share to fs, and parses args. defaults are the flags in which a
 // command differs from server.
 func (b *serverBench) parse(fs *flag.FlagSet, about string, defaults map[string]string, args []string) error {
 	fs.SetOutput(b.progress)

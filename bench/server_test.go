@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/pprof/profile"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
@@ -164,40 +163,6 @@ func TestRatioTable(t *testing.T) {
 	}
 }
 
-// TestMergeProfiles: samples with the same two innermost frames add up, and a bound drops the lightest ones.
-func TestMergeProfiles(t *testing.T) {
-	p := &profile.Profile{SampleType: []*profile.ValueType{{Type: "samples", Unit: "count"}},
-		PeriodType: &profile.ValueType{}}
-	for id := uint64(1); id <= 300; id++ {
-		f := &profile.Function{ID: id, Name: string(appendStoreKey(nil, id)), Filename: "/home/f.go", StartLine: 3}
-		l := &profile.Location{ID: id, Address: id, Line: []profile.Line{{Function: f, Line: 7}}}
-		p.Function, p.Location = append(p.Function, f), append(p.Location, l)
-		p.Sample = append(p.Sample, &profile.Sample{Location: []*profile.Location{l, p.Location[0], p.Location[0]},
-			Value: []int64{int64(id)}, Label: map[string][]string{"a": {"b"}}})
-	}
-	dir := t.TempDir()
-	var data bytes.Buffer
-	p.Write(&data)
-	for _, name := range []string{"a", "b"} {
-		if err := os.WriteFile(filepath.Join(dir, name), data.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const bytesMax = 2000
-	merged, err := mergeProfiles(dir, bytesMax)
-	if err != nil || len(merged) > bytesMax {
-		t.Fatalf("%d bytes, %v", len(merged), err)
-	}
-	if p, err = profile.ParseData(merged); err != nil {
-		t.Fatal(err)
-	}
-	s := p.Sample[0]
-	if f := s.Location[0].Line[0].Function; s.Value[0] != 600 || len(s.Location) != 2 || len(s.Label) > 0 ||
-		f.Filename != "" || f.StartLine != 3 {
-		t.Errorf("got %v", p)
-	}
-}
-
 func TestResolveCommit(t *testing.T) {
 	dir := t.TempDir()
 	git := func(args ...string) string {
@@ -242,7 +207,6 @@ func TestServerFlags(t *testing.T) {
 		{"compare -rev no-such-commit", "not a commit"},
 		{"compare -ops fly", `"fly"`},
 		{"compare -ops , -loads ,", "both be empty"},
-		{"pgo -profile here", "-profile"},
 	} {
 		err := run(context.Background(), strings.Fields(test.args), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
