@@ -29,6 +29,15 @@ func TestFlush(t *testing.T) {
 	}{
 		{"a command of the leader", func(c *cluster) { c.member(1).propose("a") }, "n2, n3, n2 may wait, n3 may wait"},
 		{"a command of a follower", func(c *cluster) { c.member(2).propose("a") }, "n2, n3, n2, n3 may wait"},
+		{"a command and a read of a follower", func(c *cluster) {
+			c.member(2).propose("a")
+			c.member(2).work()
+			c.deliver(take[raft.ForwardProposals](c, 1)[0])
+			c.member(1).work()
+			c.member(2).read()
+			c.member(2).work()
+			c.deliver(take[raft.ReadIndex](c, 1)[0])
+		}, "n2, n3, n2, n2, n3 may wait"},
 		{"a read of the leader", func(c *cluster) { c.member(1).read() }, "n2, n3"},
 		{"a read of a follower", func(c *cluster) { c.member(2).read() }, "n2"},
 	} {

@@ -78,7 +78,8 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 	switch {
 	case r.role != Leader || m.Term != r.currentTerm || r.peer(from) == nil:
 	case m.Lease && r.holdsLease() || r.isConfirmedBy(from):
-		r.peer(from).awaited = r.commitIndex
+		p := r.peer(from)
+		p.awaited = max(p.awaited, r.commitIndex) // its commands may wait for a later entry
 		r.send(from, ReadIndexReply{Term: r.currentTerm, Seq: m.Seq, Index: r.commitIndex})
 	default:
 		r.register(read{from: from, seq: m.Seq})
