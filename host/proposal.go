@@ -165,9 +165,12 @@ func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
 // Abandon ends the wait for a proposal, and returns the outcome as far as it is known by now.
 func (g *Group) Abandon(p *Proposal) (raft.Index, error) {
 	g.mu.Lock()
-	defer g.mu.Unlock()
 	if !p.finished {
 		g.finish(p, 0, g.undecided(p))
+	}
+	g.mu.Unlock()
+	if !p.pooled {
+		<-p.done // endApplied may have decided it, and not signalled yet: the caller would have an outcome before Done
 	}
 	return p.index, p.err
 }

@@ -496,3 +496,16 @@ func TestWhatASnapshotSaysNothingOf(t *testing.T) {
 		expect(t, fmt.Sprintf("given in term %d", term), m.outcome(ps[term]), want)
 	}
 }
+
+// TestDoneAfterAbandon: the applier decides outcomes first, and signals them afterwards. A caller that gets its outcome
+// from Abandon in between must find the proposal Done.
+func TestDoneAfterAbandon(t *testing.T) {
+	m := newCluster(t, 1).startAll().elect(1)
+	p := m.propose("a")
+	m.group.mu.Lock()
+	m.group.decide(p, 2, nil)
+	m.group.mu.Unlock()
+	go p.signal()
+	i, err := m.group.Abandon(p)
+	expect(t, "Done", m.outcome(p), describe(i, err))
+}
