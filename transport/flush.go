@@ -15,8 +15,9 @@ const directBytesMax = 128 << 10
 
 // noWaiter is a socket that can be written without blocking.
 type noWaiter interface {
-	// setNoWait says whether Write keeps what the socket has no room for as a backlog, instead of blocking.
-	setNoWait(bool)
+	// setNoWait says whether Write keeps what the socket has no room for as a backlog, instead of blocking. It reports
+	// whether Write cannot block from now on.
+	setNoWait(bool) bool
 	// hasBacklog reports whether bytes wait for the next blocking Write.
 	hasBacklog() bool
 }
@@ -41,10 +42,7 @@ func (o *outbox) attach(conn net.Conn) {
 }
 
 func (d *direct) setIdle(idle bool) {
-	if d.socket != nil {
-		d.idle = idle
-		d.socket.setNoWait(idle)
-	}
+	d.idle = d.socket != nil && d.socket.setNoWait(idle)
 }
 
 func (d *direct) hasBacklog() bool { return d.socket != nil && d.socket.hasBacklog() }

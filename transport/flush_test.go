@@ -75,11 +75,40 @@ func TestBacklog(t *testing.T) {
 	}
 }
 
+// TestFlushWhileTLSWrites: crypto/tls also writes from Read, to send an alert or a key update. If that write blocks,
+// flush must not wait for it.
+func TestFlushWhileTLSWrites(t *testing.T) {
+	near, far := net.Pipe()
+	defer far.Close()
+	conn, o := &noWaitConn{Conn: near}, &outbox{}
+	go conn.Write([]byte("alert"))
+	if _, err := far.Read(make([]byte, 1)); err != nil { // the rest of the write blocks
+		t.Fatal(err)
+	}
+	o.init(1<<20, 1<<20)
+	o.attach(conn)
+	o.direct.setIdle(true)
+	o.queue(numbered(1))
+	flushed := make(chan struct{})
+	go func() {
+		o.flush(false)
+		close(flushed)
+	}()
+	eventually(t, "flush returns", func() bool {
+		select {
+		case <-flushed:
+			return true
+		default:
+			return false
+		}
+	})
+}
+
 // roomy is a socket that takes everything.
 type roomy struct{ net.Conn }
 
 func (roomy) Write(b []byte) (int, error) { return len(b), nil }
-func (roomy) setNoWait(bool)              {}
+func (roomy) setNoWait(on bool) bool      { return on }
 func (roomy) hasBacklog() bool            { return false }
 
 // flushing returns an outbox whose writer is idle, and a function that counts its writes. It needs a synctest bubble.

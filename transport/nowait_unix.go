@@ -43,8 +43,17 @@ func withNoWait(conn net.Conn) net.Conn {
 	return c
 }
 
-func (c *noWaitConn) setNoWait(on bool) { c.noWait.Store(on) }
-func (c *noWaitConn) hasBacklog() bool  { return c.behind.Load() }
+func (c *noWaitConn) setNoWait(on bool) bool {
+	c.noWait.Store(on)
+	// TLS also writes from Read: alerts and key updates. If such a write is blocked, the next one would wait for it.
+	if !on || !c.mu.TryLock() {
+		return false
+	}
+	c.mu.Unlock()
+	return true
+}
+
+func (c *noWaitConn) hasBacklog() bool { return c.behind.Load() }
 
 // Write implements net.Conn.
 func (c *noWaitConn) Write(b []byte) (int, error) {
