@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -255,7 +256,7 @@ func (h *Host) makeParts() {
 // Connect gives the host its way to the other members. It is called once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
 	h.transport = t
-	h.shard.flusher, _ = t.(flusher)
+	h.shard.flusher = batchsend.Of(t)
 	for _, g := range h.shard.groups {
 		g.followed = nil
 		h.followMembers(g, g.configuration.Load().Members)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 )
@@ -76,7 +77,7 @@ type Shard struct {
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
 
-	flusher     flusher // the host's transport, if it is one
+	flusher     batchsend.Sender // of the host's transport; nil if it has none
 	unflushed   []unflushed
 	onlyApplied bool // the current step has no tick, and no input but inputApplied
 

@@ -7,12 +7,6 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// flusher is a Transport that is faster if it is told where a batch of packets ends.
-type flusher interface {
-	Queue(to raft.NodeID, p wire.Packet)
-	Flush(to raft.NodeID, mayWait bool)
-}
-
 // unflushed is a peer for which the current step has queued messages.
 type unflushed struct {
 	peer    raft.NodeID

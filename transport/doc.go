@@ -71,9 +71,9 @@
 //
 // # Writes
 //
-// Send wakes the connection's goroutine, which writes all that is queued. A caller that knows where its batch ends uses
-// Queue and Flush instead. On a TCP or Unix socket, with or without TLS, Flush writes a small batch itself, without
-// blocking, and can hold back packets that are not urgent for about a millisecond (flush.go).
+// Send wakes the connection's goroutine, which writes all that is queued. A host knows where its batch ends, so it
+// queues packets and then flushes them. On a TCP or Unix socket, with or without TLS, a flush writes a small batch
+// itself, without blocking, and can hold back packets that are not urgent for about a millisecond (flush.go).
 //
 // # Goroutines
 //

@@ -3,11 +3,35 @@ package transport
 import (
 	"net"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/batchsend"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // How queued packets leave an outbox. The lane's writer takes all that waits, and may block. But to wake it costs more
 // than a small write, and it may get a CPU late: a goroutine that calls fsync just then keeps its CPU from the others.
 // So flush writes small batches itself while the writer is idle, without blocking.
+
+func init() {
+	batchsend.Of = func(transport any) batchsend.Sender {
+		if t, ok := transport.(*Transport); ok {
+			return batchSender{t}
+		}
+		return nil
+	}
+}
+
+// batchSender implements batchsend.Sender.
+type batchSender struct{ t *Transport }
+
+func (s batchSender) Queue(to raft.NodeID, p wire.Packet) { s.t.send(to, p, (*outbox).queue) }
+
+func (s batchSender) Flush(to raft.NodeID, mayWait bool) {
+	if peer := (*s.t.peers.Load())[to]; peer != nil {
+		peer.lanes[wire.Main].out.flush(mayWait)
+	}
+}
 
 // directBytesMax bounds a batch that flush writes itself. A larger one goes to the lane's writer, so that the checksum,
 // the encryption and the copy run in parallel with the caller.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/batchsend"
 	"github.com/balsa-raft/balsa/internal/papers"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -21,7 +22,7 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := secure2(t, secure, secure)
 			a.waitConnected(t, 2)
-			out := &(*a.peers.Load())[2].lanes[0].out
+			sender, out := batchsend.Of(a.Transport), &(*a.peers.Load())[2].lanes[0].out
 			packet, sent := entries(1, directBytesMax/3), 0
 			// The handler of b blocks after a few packets. Once the socket is full, packets stay in the outbox.
 			for held := 0; held < 4*directBytesMax; _, held = out.counts() {
@@ -29,8 +30,8 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 					t.Fatal("the socket takes everything, or the backlog has no bound")
 				}
 				packet.Group = raft.GroupID(sent)
-				a.Queue(2, packet)
-				a.Flush(2, false)
+				sender.Queue(2, packet)
+				sender.Flush(2, false)
 			}
 			for n := range sent {
 				if got := b.next(t).packet.Group; got != raft.GroupID(n+1) {
@@ -38,6 +39,14 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestEmbeddedTransport: a type that embeds the transport may have its own Send, which a host must not bypass.
+func TestEmbeddedTransport(t *testing.T) {
+	var embedding any = struct{ *Transport }{}
+	if _, inherits := embedding.(batchsend.Sender); inherits || batchsend.Of(embedding) != nil {
+		t.Error("a host would not call its Send")
 	}
 }
 

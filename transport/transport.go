@@ -338,18 +338,6 @@ func (t *Transport) Addr() string { return t.listeners[0].Addr().String() }
 // in Stats; a packet that is queued can be lost all the same.
 func (t *Transport) Send(to raft.NodeID, p wire.Packet) { t.send(to, p, (*outbox).put) }
 
-// Queue is Send for a caller that calls Flush afterwards: until then p may stay in the queue. That is faster for small
-// packets.
-func (t *Transport) Queue(to raft.NodeID, p wire.Packet) { t.send(to, p, (*outbox).queue) }
-
-// Flush sends what is queued for the peer. It never blocks. If mayWait is set, the packets may wait about a millisecond
-// for the next ones.
-func (t *Transport) Flush(to raft.NodeID, mayWait bool) {
-	if peer := (*t.peers.Load())[to]; peer != nil {
-		peer.lanes[wire.Main].out.flush(mayWait)
-	}
-}
-
 func (t *Transport) send(to raft.NodeID, p wire.Packet, put func(*outbox, wire.Packet) verdict) {
 	peer := (*t.peers.Load())[to]
 	if peer == nil {

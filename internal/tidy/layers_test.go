@@ -57,6 +57,7 @@ var layers = []layer{
 	{path: "internal/stagefs", only: []string{"vfs"}},
 	{path: "raft", only: []string{"internal/must"}},
 	{path: "wire", only: []string{"internal/must", "raft"}},
+	{path: "internal/batchsend", only: []string{"raft", "wire"}},
 	{path: "trace"},
 	{path: "recording", only: []string{"internal/must", "raft"}},
 	{path: "vfs/memfs", only: []string{"internal/must", "vfs"}},
@@ -74,7 +75,7 @@ var layers = []layer{
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
 	// transport satisfies host's interface without importing it.
 	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "internal/rawsock",
-		"raft", "wire"}, tests: []string{"certs"}},
+		"raft", "wire", "internal/batchsend"}, tests: []string{"certs"}},
 	{path: "internal/arena", only: []string{}},
 	{path: "internal/codec", only: []string{}},
 	{path: root},

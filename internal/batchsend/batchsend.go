@@ -1,0 +1,19 @@
+// Package batchsend lets the host tell the transport where a batch of packets ends, without exported methods on either.
+// With such methods, a user's type that embeds the transport would inherit them, and its own Send would be bypassed.
+package batchsend
+
+import (
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Sender sends packets in batches. Its methods never block.
+type Sender interface {
+	// Queue is the transport's Send, but p may stay in the queue until Flush.
+	Queue(to raft.NodeID, p wire.Packet)
+	// Flush sends what is queued for the peer. With mayWait, that may wait about a millisecond for the next packets.
+	Flush(to raft.NodeID, mayWait bool)
+}
+
+// Of returns the Sender of a *transport.Transport, and nil for any other value. Package transport sets it in its init.
+var Of = func(transport any) Sender { return nil }
