@@ -23,4 +23,7 @@ var ofCheckpoints = []mutant{
 	{"checkpoint-file-is-not-verified", "internal/checkpoint/receiver.go",
 		`if err := verify(); err != nil {`, `if err := verify(); false {`,
 		"corruption spreads to the receiver"},
+	{"checkpoint-lacks-the-backlog", "server/open.go",
+		`if err := f.of.Sync(); err != nil {`, `if err := error(nil); err != nil {`,
+		"the receiver gets files that lack the latest commands, and cannot start"},
 }
