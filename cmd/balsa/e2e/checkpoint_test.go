@@ -3,14 +3,28 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
+
+// putLarge writes so many incompressible values of 1 MiB.
+func (n *testCluster) putLarge(keys int, lease int64) {
+	n.t.Helper()
+	value, random := make([]byte, 1<<20), rand.NewChaCha8([32]byte{})
+	for i := range keys {
+		random.Read(value)
+		put := &pb.PutRequest{Key: fmt.Append(nil, "large/", i), Value: value, Lease: lease}
+		_, err := pb.NewKVClient(n.c.conn(0)).Put(n.t.Context(), put)
+		noError(n.t, err)
+	}
+}
 
 // TestJoinFromCheckpoint: members join a cluster whose log is compacted, under load. One with a disk store gets the
 // leader's files, also if it is killed meanwhile. One with a memory store, and one of 0.2.0, get a full snapshot. All
@@ -24,14 +38,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	value, random := make([]byte, 1<<20), rand.NewChaCha8([32]byte{})
-	for i := range 64 {
-		random.Read(value)
-		put := &pb.PutRequest{Key: fmt.Append(nil, "large/", i), Value: value, Lease: lease.ID}
-		if _, err := pb.NewKVClient(n.c.conn(0)).Put(t.Context(), put); err != nil {
-			t.Fatal(err)
-		}
-	}
+	n.putLarge(64, lease.ID)
 	l := startLoad(n.c, 2)
 	defer l.wait.Wait()
 	defer l.stop()
@@ -72,5 +79,44 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(n.dataDir(disk), "snapshots", "ckpt-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
+	}
+}
+
+// TestRecoverFromReceivedCheckpoint: the only survivor has received the leader's files, and has stopped before it
+// restored them. Both "snapshot restore" and --force-new-cluster recover all keys from its data directory.
+func TestRecoverFromReceivedCheckpoint(t *testing.T) {
+	long.Test(t)
+	const keys = 64
+	n := newTestCluster(t, 3)
+	first := n.bootstrap()
+	n.putLarge(keys, 0)
+
+	survivor := n.make()
+	own := survivor.args
+	successor := filepath.Join(n.dataDir(survivor), "store", "store-2")
+	noError(t, os.MkdirAll(filepath.Dir(successor), 0o700))
+	noError(t, os.Symlink("missing", successor)) // the restore cannot create its directory
+	survivor.args = append(own, "--join", first.client)
+	code := survivor.end(t)
+	if files, _ := filepath.Glob(filepath.Join(n.dataDir(survivor), "snapshots", "ckpt-*")); len(files) == 0 {
+		t.Fatalf("it exited with %d, and has no checkpoint:\n%s", code, survivor.log)
+	}
+	first.kill()
+	noError(t, os.Remove(successor))
+
+	restored := n.make()
+	got := try(t, "", "snapshot", "restore", n.dataDir(survivor), "--data-dir", n.dataDir(restored),
+		"--name", restored.name, "--initial-advertise-peer-urls", restored.peer,
+		"--initial-cluster", restored.name+"="+restored.peer)
+	if got.code != cli.ExitOK {
+		t.Fatalf("snapshot restore: %d %s", got.code, got.err)
+	}
+	survivor.args = append(own, "--force-new-cluster")
+	for _, p := range []*process{restored, survivor} {
+		n.start(p)
+		p.awaitReady(t)
+		if got := strings.Count(p.at(t, "get", "large/", "--prefix", "--keys-only"), "large/"); got != keys {
+			t.Errorf("%s has %d keys, want %d", p.name, got, keys)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/cancelfs"
+	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
@@ -119,9 +120,13 @@ func dryRunListeners(ctx context.Context, c *settings.Server) error {
 }
 
 // nopStateMachine is the state machine of a host that is never started. It reads a snapshot only for its checksums.
+// Those of a checkpoint were verified by the host.
 type nopStateMachine struct{ host.Machine }
 
 func (nopStateMachine) Restore(r io.Reader) error {
+	if _, ok := r.(*checkpoint.Received); ok {
+		return nil
+	}
 	_, err := io.Copy(io.Discard, r)
 	return err
 }
@@ -138,6 +143,13 @@ func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
 }
 
 func (nopDurableStateMachine) Sync() error { return nil }
+
+// Checkpoints lets the host find the files that the member has received and not restored yet. Without them it would
+// report that the state is lost.
+func (s nopDurableStateMachine) Checkpoints() checkpoint.Store {
+	files, _ := s.disk.(checkpoint.Store)
+	return files
+}
 
 func (s nopDurableStateMachine) Diagnosis() string {
 	return s.disk.(interface{ Diagnosis() string }).Diagnosis()
