@@ -849,7 +849,7 @@ func (c Configuration) ids`,
 		`pinnedSession{id: s.id, wanted: s.wanted, responses`, `pinnedSession{id: s.id, responses`,
 		"who was restored executes what others refuse"},
 	{"restored-to-before-what-it-kept", "host/applier.go",
-		`err == nil && m.Index > g.kept && !r.Meta().Small {`, `err == nil && !r.Meta().Small {`,
+		`case err != nil || m.Index <= g.kept:`, `case err != nil || m.Index <= g.kept && r.Meta().Small:`,
 		"a machine that is ahead goes back, and what it had executed is not executed again"},
 	{"kept-behind-the-log", "host/statemachine_durable.go",
 		`		return false, nil
@@ -888,7 +888,7 @@ func (c Configuration) ids`,
 		"the disk fills up with snapshots that nobody needs"},
 	{"snapshots-that-were-sent-are-kept", "host/snapshot_writer.go",
 		`		s.host.pruneSnapshots(g, s.pruneBefore(m))
-		return`, `		return`,
+		if hasState {`, `		if hasState {`,
 		"the disk of a member that lags again and again fills up"},
 	{"new-cluster-under-the-old-id", "host/bootstrap_force.go",
 		`	if err := o.Write(fsys, dir); err != nil {
