@@ -85,7 +85,8 @@ type Config struct {
 	// the cluster. Either all members use TLS or none does; see TLS.OrClear for the migration.
 	TLS *TLS
 
-	// HeartbeatInterval is the time between a leader's heartbeats. The default is 100 ms, the minimum 1 ms.
+	// HeartbeatInterval is the time between a leader's heartbeats. The default is 100 ms, the minimum 1 ms. Entries
+	// count as a heartbeat, so the first one after them can come up to half an interval later.
 	HeartbeatInterval time.Duration
 	// ElectionTimeout is how long a member waits for a leader before it starts an election: a random time between one
 	// and two times this value. The default is 1 s, or ten heartbeats if that is longer. The minimum is three

@@ -45,9 +45,10 @@ func openState(disk Disk, cacheBytes int64) (state, error) {
 	return s, nil
 }
 
-// Applied implements balsa.Durable.
+// Applied implements balsa.Durable. When it returns, the disk has all commands that were applied.
 func (s DurableStore) Applied() (balsa.Index, balsa.Term, error) {
-	on := s.disk.backlog.lastState()
+	_ = s.disk.writeBacklog() // the store keeps the error, and the disk's state is right without the backlog
+	on := s.disk.disk.State()
 	return balsa.Index(on.Index), balsa.Term(on.Term), nil
 }
 

@@ -88,13 +88,6 @@ func (b *backlog) start() (first bool) {
 	return first
 }
 
-// lastState returns the state after the last command.
-func (b *backlog) lastState() DiskState {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.state
-}
-
 // writeBacklog returns once the disk has all commands that were added before. The caller holds the disk open, and does
 // not hold the store's lock.
 func (d *onDisk) writeBacklog() error {

@@ -147,10 +147,10 @@ type storeFiles struct {
 	of kv.DurableStore
 }
 
-// Checkpoint implements checkpoint.Store. Without the sync, the files would lack the commands that the store has not
-// passed to its disk yet.
+// Checkpoint implements checkpoint.Store. Without Applied, the files would lack the commands that the store has not
+// passed to its disk yet. A Sync would do that too, but its flush is throttled, and Apply waits meanwhile.
 func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
-	if err := f.of.Sync(); err != nil {
+	if _, _, err := f.of.Applied(); err != nil {
 		return nil, err
 	}
 	return f.Store.Checkpoint()

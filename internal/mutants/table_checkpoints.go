@@ -24,6 +24,6 @@ var ofCheckpoints = []mutant{
 		`if err := verify(); err != nil {`, `if err := verify(); false {`,
 		"corruption spreads to the receiver"},
 	{"checkpoint-lacks-the-backlog", "server/open.go",
-		`if err := f.of.Sync(); err != nil {`, `if err := error(nil); err != nil {`,
+		`if _, _, err := f.of.Applied(); err != nil {`, `if err := error(nil); err != nil {`,
 		"the receiver gets files that lack the latest commands, and cannot start"},
 }

@@ -23,16 +23,14 @@ var ofWatch = []mutant{
 		`	n, bytes := w.revisionEnd(0)`, `	n, bytes := 1, w.events[0].fieldBytes(w.previous)`,
 		"a change of many keys at once is told in two parts"},
 	{"mark-is-taken-too-late", "watch/read.go",
-		`	s.current.at = max(s.current.at, s.marked)
-	s.marked = 0`, `	s.current.at = max(s.current.at, s.marked+1)
-	s.marked = 0`,
+		`	s.current.at = max(s.current.at, s.marked)`, `	s.current.at = max(s.current.at, s.marked+1)`,
 		"a watcher misses the first change after a pause"},
 	{"progress-of-what-is-to-come", "watch/stream.go",
 		`	if len(s.asked) > 0 && s.asked[0] >= s.current.at {`,
 		`	if len(s.asked) > 0 && s.asked[0] > s.current.at+9 {`,
 		"a client that asks how far it is hears of less than has happened, and waits"},
 	{"trimmed-tail-is-used", "watch/tail.go",
-		`		t.from = t.events[i].Revision + 1
+		`		t.from = max(t.from, t.events[i].Revision+1)
 `, ``,
 		"a client that lags misses changes"},
 	{"restored-store-is-not-noticed", "watch/hub.go",
