@@ -13,7 +13,7 @@ import (
 // TestShrinkAdded: of the faults that are added those stay that are needed.
 func TestShrinkAdded(t *testing.T) {
 	long.Test(t)
-	o := Options{Seed: 13, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
+	o := Options{Seed: 18, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
 	var err error
 	if o.Add, err = ParseAdded("power.n1@1s,kill.n2@2s,disk-error.n3@3s,pause.n1@4s"); err != nil {
 		t.Fatal(err)
