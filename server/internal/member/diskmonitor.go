@@ -32,6 +32,7 @@ const (
 // diskMonitor is what a quotaMonitor remembers of the disk.
 type diskMonitor struct {
 	warned       bool
+	free         int64       // at the last check
 	first        balsa.Index // of the log, which the last snapshot has changed
 	written      int64       // to the log, up to then
 	asked        int64       // the same, up to the last early snapshot, which may have cut nothing
@@ -51,9 +52,12 @@ func (k *quotaMonitor) checkDisk() {
 		k.Config.Logger.Warn("disk space is low. When the disk is full, the cluster rejects writes that add data. "+
 			"Free disk space, or delete keys and compact", r.LogAttrs()...)
 	}
-	if r.Known {
+	// If another process fills the disk this fast, the flush of a compaction would fail. The member would stop with its
+	// alarm raised, and the cluster would reject writes for silentFor.
+	if r.Known && k.disk.free < 2*r.Free {
 		k.compactLog(r)
 	}
+	k.disk.free = r.Free
 }
 
 // compactLog requests a log compaction if the store has shrunk to less than half or disk space is low, and the gain is

@@ -142,6 +142,24 @@ func TestCompactWhenShort(t *testing.T) {
 	}
 }
 
+// TestNoCompactionWhileDiskFills: its flush would fail, and stop the member before it has disarmed its alarm.
+func TestNoCompactionWhileDiskFills(t *testing.T) {
+	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+		q.n.log(1000, 0)
+		time.Sleep(2*quotaEvery + quotaEvery/2)
+		q.n.log(1000+fakeReserve, 0)
+		for _, free := range []int64{2 * fakeReserve, fakeReserve / 2} {
+			f.free.Store(free)
+			if time.Sleep(quotaEvery); q.n.compacted.Load() > 0 {
+				q.Fatalf("the log is compacted when the free space has just fallen to %d bytes", free)
+			}
+		}
+		if time.Sleep(quotaEvery); q.n.compacted.Load() != 1 {
+			q.Error("the log is not compacted once the free space is steady")
+		}
+	})
+}
+
 // TestSmallStoreKeepsLittleLog: a store on disk that still needs whole snapshots gets one long before 64 MiB of log.
 // It gets no other before as much is written again, also if that one has cut nothing.
 func TestSmallStoreKeepsLittleLog(t *testing.T) {
