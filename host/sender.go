@@ -60,7 +60,7 @@ type stream struct {
 	sent    uint64
 	served  uint64 // Sender.served at its last chunk
 	there   uint64 // bytes that the member has, as it says
-	repeats int    // answers in a row that have brought nothing new
+	repeats int    // consecutive responses without progress
 	began   time.Duration
 	moved   time.Duration
 	retried time.Duration // when chunks were last sent again

@@ -21,7 +21,7 @@ func (s *Shard) send(g *Group, m raft.Envelope) {
 		return
 	}
 	s.flusher.Queue(m.To, p)
-	// A peer that waits for a commit is told at once. What follows from Applied alone is for the others.
+	// A peer that waits for a commit gets it at once. What follows from Applied alone is for the others.
 	request, ok := m.Message.(raft.AppendEntries)
 	mayWait := s.onlyApplied && ok && len(request.Entries) == 0
 	if i := slices.IndexFunc(s.unflushed, func(u unflushed) bool { return u.peer == m.To }); i >= 0 {

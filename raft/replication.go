@@ -36,7 +36,7 @@ func (r *Raft) replicate(p *peer) {
 }
 
 // owesCommit reports whether p is to get an empty request for the sake of the commit index. A follower learns of
-// commits from the next entries. If there are none, one whose callers wait is told at once. The others are told when
+// commits from the next entries. If there are none, one whose callers wait is notified at once, and the others when
 // this server has applied the commit, or a tick has passed: by then a caller here often has its next command ready.
 func (r *Raft) owesCommit(p *peer) bool {
 	return !p.probing && p.commitSent < max(r.commitDue, min(p.awaited, r.commitIndex))

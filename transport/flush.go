@@ -39,7 +39,7 @@ const directBytesMax = 128 << 10
 
 // noWaiter is a socket that can be written without blocking.
 type noWaiter interface {
-	// setNoWait says whether Write keeps what the socket has no room for as a backlog, instead of blocking. It reports
+	// setNoWait says whether Write keeps what the socket cannot take as a backlog, instead of blocking. It reports
 	// whether Write cannot block from now on.
 	setNoWait(bool) bool
 	// hasBacklog reports whether bytes wait for the next blocking Write.

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/rawsock"
 )
 
-// noWaitConn is a socket whose Write can be told not to block. It lies below TLS, which cannot resume a partial write:
+// noWaitConn is a socket whose Write can be set not to block. It lies below TLS, which cannot resume a partial write:
 // so what the kernel does not take is kept, and goes out before the bytes of the next blocking Write.
 type noWaitConn struct {
 	net.Conn
