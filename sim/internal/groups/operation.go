@@ -197,10 +197,11 @@ func (g *group) hasCopy(among func(*replica) bool) bool {
 func (p *replica) mayWipe() bool { return p.kind < soleKeeper || p.hasCopy(p.isNot) }
 
 // mayRemove reports whether the group survives the removal of a member's data: the other voters are a quorum, and
-// have all that they have acknowledged.
+// have all that they have acknowledged. One that has never applied an entry may join without the members, and not vote.
 func (p *replica) mayRemove() bool {
 	voters := p.where(func(o *replica) bool { return o != p && o.votes() })
-	return p.target == nil && len(voters) >= 2 && !slices.ContainsFunc(voters, (*replica).lacksLog) && p.mayWipe()
+	unable := func(o *replica) bool { return o.lacksLog() || o.reached == 0 }
+	return p.target == nil && len(voters) >= 2 && !slices.ContainsFunc(voters, unable) && p.mayWipe()
 }
 
 func (p *replica) isNot(o *replica) bool { return o != p }
