@@ -58,7 +58,16 @@ func (s *Sender) acceptsCheckpoint(st *stream, least raft.Index, now time.Durati
 func (s *Sender) probed(g *Group, peer raft.NodeID, format uint64, now time.Duration) {
 	if p := s.probeOf(g, peer); p != nil && !p.answered {
 		p.answered, p.accepts = true, format == g.files.CheckpointFormat()
-		s.begin(g, peer, p.least, now)
+		s.resume(p, now)
+	}
+}
+
+// resume goes on with the transfer that a probe has waited for, unless the member has caught up meanwhile: a delayed
+// rejection would cost a copy of the whole store. A member that has the log and lacks the state asks again.
+func (s *Sender) resume(p *probe, now time.Duration) {
+	caughtUp := func(o raft.PeerStatus) bool { return o.ID == p.peer && o.MatchIndex >= p.least }
+	if !slices.ContainsFunc(p.group.Status().Peers, caughtUp) {
+		s.begin(p.group, p.peer, p.least, now)
 	}
 }
 
@@ -85,7 +94,7 @@ func (s *Sender) checkpointed(g *Group, w *checkpointWork, now time.Duration) {
 	for _, p := range slices.Clone(s.probes) {
 		if p.group == g && p.accepts {
 			p.accepts = w.err == nil
-			s.begin(g, p.peer, p.least, now)
+			s.resume(p, now)
 		}
 	}
 }
