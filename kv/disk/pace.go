@@ -91,9 +91,9 @@ func (s *store) makeRoom(bytes int64) {
 	s.pace.poke() // Commit and Trim may both have waited
 }
 
-// The memtable of a small store is flushed before it is full, at one part in memtableDataShare of the store's size, but
-// not below memtableLeast. Larger memtables save compactions only in proportion to the data that these rewrite.
-const memtableDataShare, memtableLeast = 16, 4 << 20
+// A store below smallStoreBytes flushes its memtable early, at one part in memtableDataShare of its size, but not below
+// memtableLeast. In a larger store, the additional compactions would cost a tenth of the throughput.
+const smallStoreBytes, memtableDataShare, memtableLeast = 128 << 20, 16, 4 << 20
 
 // flushEarly starts a flush if a batch of so many bytes would make the memtable too large for the store's size.
 func (s *store) flushEarly(bytes int64) {
@@ -101,8 +101,12 @@ func (s *store) flushEarly(bytes int64) {
 	if s.folder.Deterministic || state.Current == 0 { // a restore or an import tells the size with its last batch
 		return
 	}
-	most := max((state.Bytes-s.Trimmed())/memtableDataShare, memtableLeast)
-	if most >= s.folder.MemtableBytes || s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
+	size := state.Bytes - s.Trimmed()
+	most := max(size/memtableDataShare, memtableLeast)
+	if size >= smallStoreBytes || most >= s.folder.MemtableBytes {
+		return
+	}
+	if s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
 		return
 	}
 	if _, err := s.db.AsyncFlush(); err != nil {
