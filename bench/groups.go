@@ -107,7 +107,7 @@ const fewCallers = 16
 // group. In the first case hardly any two writes share a round of messages. All are measured in turn, so that whatever
 // else happens on the machine meets all of them.
 func (g *groups) measureActive(ctx context.Context) ([]groupRow, error) {
-	runs := map[string][]float64{}
+	runs, cpu := map[string][]float64{}, map[string][]float64{}
 	all := []struct {
 		name, series    string
 		groups, callers int
@@ -125,7 +125,7 @@ func (g *groups) measureActive(ctx context.Context) ([]groupRow, error) {
 					fmt.Fprintf(g.scale.progress, "  %-10s %12s %14s %8s writes/s  p50 %s  p99 %s  CPU %s us a write\n",
 						run.series, plural(run.groups, "group"), plural(run.callers, "caller"),
 						count(v[valOps]), micros(v[valP50]), micros(v[valP99]), short(v[valCPU]))
-					runs[run.name] = append(runs[run.name], v[valOps])
+					runs[run.name], cpu[run.name] = append(runs[run.name], v[valOps]), append(cpu[run.name], v[valCPU])
 				})
 			if err != nil {
 				return nil, fmt.Errorf("%s with %d groups: %w", run.series, run.groups, err)
@@ -141,8 +141,8 @@ func (g *groups) measureActive(ctx context.Context) ([]groupRow, error) {
 	return []groupRow{
 		written("writes a second to one group, %s callers", g.callers, "one"),
 		written("  to %s groups, as many callers together", g.active, "many"),
-		share("  that is, of the writes to one", "many", "one", 0.8),
-		share("  and of dragonboat's, with as many groups", "many", "dragonboat", 2),
+		{"  CPU per write of all three hosts, us", median(cpu["many"]), short, 50, false},
+		share("  throughput relative to dragonboat's, with as many groups", "many", "dragonboat", 2),
 		written("writes a second to one group, %s callers", fewCallers, "one, few callers"),
 		written("  to %s groups, as many callers each", g.active, "many, few callers"),
 		share("  that is, of the writes to one", "many, few callers", "one, few callers", 0.8),
