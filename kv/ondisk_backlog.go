@@ -51,9 +51,9 @@ func (b *backlog) open(disk Disk) {
 	if b.bulk, _ = disk.(bulkDisk); b.bulk != nil {
 		b.bulkBytes, b.background = b.bulk.Bulk()
 	}
-	b.state = disk.State()
-	b.from = moment{mod: b.state.Current + 1}
-	b.written.Store(b.state.Current)
+	current := disk.State().Current
+	b.from = moment{mod: current + 1}
+	b.written.Store(current)
 }
 
 // add adds commands, which take so many bytes and whose changes end at a moment. It returns the bytes of the backlog.

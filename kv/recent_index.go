@@ -87,7 +87,10 @@ func (x *keyIndex) add(key string) indexEntry {
 }
 
 // remove removes the entry of a key that has one.
-func (x *keyIndex) remove(key string) { x.free(x.search(key)) }
+func (x *keyIndex) remove(key string) {
+	i := x.search(key)
+	x.vacate(i, x.entry(x.slots[i]))
+}
 
 // allocate appends n bytes to the newest chunk. An entry that is larger than a chunk has its own.
 func (x *keyIndex) allocate(hash uint32, n int) (indexSlot, indexEntry) {
@@ -137,8 +140,6 @@ func (x *keyIndex) recycleOldest(keep func(indexEntry) bool) {
 		x.resize(len(x.slots) / 2)
 	}
 }
-
-func (x *keyIndex) free(i int) { x.vacate(i, x.entry(x.slots[i])) }
 
 // vacate frees the slot of an entry. Later slots move up, if a search for them would otherwise end there.
 func (x *keyIndex) vacate(i int, e indexEntry) {
