@@ -211,7 +211,7 @@ type readers struct {
 	asked  map[raft.ReadID]asked
 	ready  readyReads
 	lastID raft.ReadID
-	spare  []*sharedRead // room for held or leased
+	spare  []*sharedRead // spare capacity for held or leased
 
 	// Invariant: if fresh.known, the state machine reflects all that was committed anywhere before fresh.at.
 	fresh struct {

@@ -111,7 +111,7 @@ const (
 	nowhere
 )
 
-// put encodes p after what waits, unless it finds no room, and wakes the lane's writer.
+// put encodes p after what waits, unless the outbox is full, and wakes the lane's writer.
 func (o *outbox) put(p wire.Packet) verdict {
 	defer o.cond.Signal()
 	return o.queue(p)

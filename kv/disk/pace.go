@@ -10,7 +10,7 @@ import (
 // pace keeps writes from outrunning the disk. Pebble would do that itself, but its writers wait for ever if the disk
 // fails.
 type pace struct {
-	written   atomic.Int64  // bytes, since somebody has looked how much is in memory
+	written   atomic.Int64  // bytes, since the memtables' size was last checked
 	unflushed atomic.Int64  // bytes, since the last flush began
 	ended     chan struct{} // has a token after the end of a flush or a compaction
 	flushes   atomic.Int64  // in a deterministic store
