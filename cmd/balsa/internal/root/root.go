@@ -112,5 +112,5 @@ func Main(version string) int {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() { stop(cli.StopSignal{Signal: <-signals}) }()
-	return Run(ctx, cli.New(version), os.Args[1:])
+	return Run(ctx, cli.New(version), arguments(os.Args))
 }

@@ -1,0 +1,18 @@
+package root
+
+import (
+	"path/filepath"
+	"regexp"
+)
+
+// etcdName matches the file names of etcd's server: etcd, etcd.exe, etcd3, etcd-3.7, etcd-v3.5.21-linux-amd64. It must
+// not match etcdctl or etcdutl, or a script that calls a client would start a server.
+var etcdName = regexp.MustCompile(`(?i)^etcd([-_.]?v?[0-9].*|\.exe)?$`)
+
+// arguments returns the arguments for Run, given those of the process. Called as etcd, the program is "balsa server".
+func arguments(argv []string) []string {
+	if etcdName.MatchString(filepath.Base(argv[0])) {
+		return append([]string{"server"}, argv[1:]...)
+	}
+	return argv[1:]
+}
