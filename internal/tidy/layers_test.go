@@ -158,6 +158,7 @@ var layers = []layer{
 	{path: program + "keys", thirdParty: commandImports},
 	{path: program + "users", thirdParty: commandImports},
 	{path: program + "cluster", thirdParty: append([]string{"golang.org/x/term"}, commandImports...)},
+	{path: program + "migrate", thirdParty: commandImports},
 	{path: program + "snapshot", thirdParty: commandImports},
 	{path: program + "bench", thirdParty: commandImports},
 	{path: program + "simulate", thirdParty: []string{cobra, pflag}},

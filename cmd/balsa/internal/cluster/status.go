@@ -13,7 +13,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -71,26 +70,9 @@ exit code is 1 if a member does not respond.`,
 }
 
 func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
-	all, err := discover(ctx, c)
+	all, err := fetchAll(ctx, c)
 	if err != nil {
 		return err
-	}
-	var wait sync.WaitGroup
-	for _, m := range all {
-		if m.unstarted {
-			continue
-		}
-		wait.Add(1)
-		go func() {
-			defer wait.Done()
-			fetchStatus(ctx, c, m)
-		}()
-	}
-	wait.Wait()
-	for _, m := range all {
-		if m.unstarted {
-			m.Error = "not started, or catching up"
-		}
 	}
 	if c.Format == "text" {
 		findLagging(ctx, c, all)

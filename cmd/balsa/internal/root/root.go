@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/keys"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/migrate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/recorder"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
@@ -85,7 +86,7 @@ To try it, run "balsa dev".`,
 		}
 		root.AddCommand(commands...)
 	}
-	group("Run servers", dev.Command(a), serve.Command(a), settings.Command(a))
+	group("Run servers", dev.Command(a), serve.Command(a), settings.Command(a), migrate.Command(a))
 	group("Read and write keys", keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a),
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),

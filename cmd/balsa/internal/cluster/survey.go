@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Member is the state of one member, as "balsa status" sees it.
+type Member struct {
+	Name, Endpoint string
+	Learner        bool
+	Unstarted      bool               // it was added, and has never connected
+	Balsa          bool               // it runs Balsa, not etcd
+	Status         *pb.StatusResponse // nil if it has not responded
+	Error          string             // why it has not responded
+	Lag            uint64             // entries that were committed some time ago, and that it has not applied yet
+}
+
+// Survey discovers the members through the client's endpoints, and queries each one. It needs no quorum.
+func Survey(ctx context.Context, c *client.Client) (members []Member, err error) {
+	all, err := fetchAll(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	findLagging(ctx, c, all)
+	for _, m := range all {
+		members = append(members, Member{
+			Name: m.title(), Endpoint: m.Endpoint, Learner: m.member.GetIsLearner() || m.Status.GetIsLearner(),
+			Unstarted: m.unstarted, Balsa: m.Level > 0, Status: m.Status, Error: m.Error, Lag: m.lag,
+		})
+	}
+	return members, nil
+}
+
+// fetchAll returns all members, each with its status or an error.
+func fetchAll(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
+	all, err := discover(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	var wait sync.WaitGroup
+	for _, m := range all {
+		if m.unstarted {
+			m.Error = "not started, or catching up"
+			continue
+		}
+		wait.Go(func() { fetchStatus(ctx, c, m) })
+	}
+	wait.Wait()
+	return all, nil
+}

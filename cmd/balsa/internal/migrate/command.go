@@ -1,0 +1,143 @@
+// Package migrate implements "balsa migrate check", which inspects a running etcd cluster before its members are
+// restarted as Balsa.
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+)
+
+// Command returns "balsa migrate".
+func Command(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "migrate", Short: "Prepare a migration from etcd", Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	client.AddParentFlags(a, cmd)
+	cmd.AddCommand(checkCommand(a))
+	return cmd
+}
+
+func checkCommand(a *cli.App) *cobra.Command {
+	c := &client.Client{Hint: "pass a client URL of the running etcd in --endpoints"}
+	var configFile string
+	cmd := &cobra.Command{
+		Use:   "check [flags] [-- ETCD-FLAGS]",
+		Short: "Check whether a running etcd cluster can be migrated",
+		Long: `Report what blocks the migration of a running etcd cluster, what will differ or
+be left behind, the order in which to restart the members as Balsa, and an
+estimate of the write pause. The command changes nothing and reads no v3 keys.
+If authentication is enabled, log in as a user with the root role.
+
+To check a member's settings too, pass its flags after "--", or --config-file.
+The ETCD_ variables of the environment are then included.
+
+Exit codes: 0 nothing blocks the migration, 1 something does, 2 etcd is
+unreachable.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return cli.InputError("usage: balsa migrate check [flags] [-- ETCD-FLAGS]")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if c.Format != "simple" && c.Format != "json" {
+				return cli.InputError("--write-out %q: choose simple or json", c.Format)
+			}
+			state, err := inspect(cmd.Context(), c)
+			if err != nil {
+				return err
+			}
+			r := assess(state)
+			if configFile != "" || cmd.ArgsLenAtDash() == 0 {
+				r.checkSettings(a, configFile, args)
+			} else {
+				r.note("settings", `etcd's settings were not checked: pass its flags after "--", or --config-file`)
+			}
+			return r.print(client.NewPrinter(a, c))
+		},
+	}
+	cmd.Flags().StringVar(&configFile, "config-file", "", "etcd's configuration file, to check its settings")
+	client.AddFlags(a, cmd, c)
+	cmd.Flag("write-out").Usage = "output format: simple or json"
+	return cmd
+}
+
+// checkSettings loads etcd's settings as "balsa server" would.
+func (r *report) checkSettings(a *cli.App, configFile string, args []string) {
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		args = args[1:] // a pasted command line starts with the program
+	}
+	if configFile != "" {
+		args = append([]string{"--config-file=" + configFile}, args...)
+	}
+	server := settings.NewServerCommand()
+	err := server.ParseFlags(cli.NormalizeDashes(args))
+	if err == nil {
+		err = server.ValidateArgs(server.Flags().Args())
+	}
+	var warnings []string
+	if err == nil {
+		_, warnings, err = settings.Load(a, server)
+	}
+	if err != nil {
+		r.block("settings", `Balsa would not start: %v ("balsa config check" lists all errors)`, err)
+	}
+	for _, text := range warnings {
+		r.note("settings", "%s", text)
+	}
+}
+
+// print writes the report, and returns an error if something blocks the migration.
+func (r *report) print(p *client.Printer) error {
+	if p.Format != "json" {
+		r.printText(p.W)
+	} else if err := p.JSON(r); err != nil {
+		return err
+	}
+	if len(r.Blockers) > 0 {
+		return errors.New("the cluster is not ready to migrate: resolve the blockers, and check again")
+	}
+	return nil
+}
+
+func (r *report) printText(w io.Writer) {
+	section := func(title string, all []finding) {
+		if len(all) == 0 {
+			return
+		}
+		fmt.Fprintf(w, "%s:\n", title)
+		for _, f := range all {
+			fmt.Fprintf(w, "  - %s\n", f.Message)
+		}
+		fmt.Fprintln(w)
+	}
+	section("Blockers", r.Blockers)
+	section("Notes", r.Notes)
+	if len(r.Blockers) > 0 {
+		return
+	}
+	fmt.Fprintln(w, "Restart the members as Balsa in this order:")
+	for i, s := range r.Order {
+		fmt.Fprintf(w, "  %d. %s (%s, etcd %s)", i+1, s.Name, s.Role, s.Version)
+		if s.Deciding {
+			fmt.Fprint(w, ": writes pause when this member stops")
+		}
+		fmt.Fprintln(w)
+	}
+	fmt.Fprintf(w, "\nFree disk space needed on each member: about %s\n", humanize.IBytes(r.DiskBytes))
+	if r.PrepareSeconds > 0 {
+		fmt.Fprintf(w, "Time for the first voter to convert its data, before you stop the next: about %d s\n",
+			r.PrepareSeconds)
+	}
+	fmt.Fprintf(w, "Estimated write pause: about %d s, plus the time to restart the process\n", r.PauseSeconds)
+	fmt.Fprintln(w, "\nNothing blocks the migration.")
+}

@@ -1,0 +1,88 @@
+package migrate
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// clusterState is what the running cluster has reported.
+type clusterState struct {
+	members []cluster.Member
+	auth    bool
+	leases  int
+	v2Keys  bool
+	err     error // why auth and leases are unknown
+}
+
+// inspect queries the cluster. It reads no v3 keys: etcd walks its whole index for each page of a scan, which would
+// slow down a large cluster.
+func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) {
+	if s.members, err = cluster.Survey(ctx, c); err != nil {
+		return s, err
+	}
+	i := slices.IndexFunc(s.members, leads)
+	if i < 0 {
+		return s, nil
+	}
+	leader := *c
+	leader.Endpoints = []string{s.members[i].Endpoint}
+	s.err = leader.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		if s.auth, err = authEnabled(ctx, conn); err != nil {
+			return err
+		}
+		r, err := pb.NewLeaseClient(conn).LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+		s.leases = len(r.GetLeases())
+		return err
+	})
+	s.v2Keys = hasV2Keys(ctx, c, s.members[i].Endpoint)
+	return s, nil
+}
+
+func leads(m cluster.Member) bool {
+	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
+}
+
+func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {
+	auth := pb.NewAuthClient(conn)
+	r, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
+	if status.Code(err) == codes.Unimplemented { // etcd 3.4
+		_, err = auth.Authenticate(ctx, &pb.AuthenticateRequest{})
+		return !client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled), nil
+	}
+	return r.GetEnabled(), err
+}
+
+// hasV2Keys reports whether the member serves the v2 API, and has keys in it.
+func hasV2Keys(ctx context.Context, c *client.Client, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/v2/keys/", nil)
+	if err != nil {
+		return false
+	}
+	web := &http.Transport{TLSClientConfig: c.TLS.Config(r.URL.Hostname()), DisableKeepAlives: true}
+	resp, err := web.RoundTrip(r)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	var root struct{ Node struct{ Nodes []struct{} } }
+	body := &io.LimitedReader{R: resp.Body, N: 1 << 20}
+	_ = json.NewDecoder(body).Decode(&root) // a listing that exceeds the limit has keys too
+	return resp.StatusCode == http.StatusOK && (len(root.Node.Nodes) > 0 || body.N == 0)
+}

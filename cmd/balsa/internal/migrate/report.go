@@ -1,0 +1,169 @@
+package migrate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+)
+
+// The inputs of the estimates.
+const (
+	convertBytesPerSecond = 20 << 20
+	electionSeconds       = 3         // the members agree on a log and elect a leader, and clients reconnect
+	diskReserveBytes      = 256 << 20 // below this, Balsa raises NOSPACE
+	diskFactor            = 2         // the converted store, and a snapshot of it
+)
+
+// lagMax is the backlog at which etcd itself rejects requests.
+const lagMax = 5000
+
+// report is the output of "balsa migrate check".
+type report struct {
+	Blockers       []finding `json:"blockers"`
+	Notes          []finding `json:"notes"`
+	Order          []step    `json:"order"`
+	DiskBytes      uint64    `json:"disk_bytes"`
+	PrepareSeconds int64     `json:"prepare_seconds"`
+	PauseSeconds   int64     `json:"pause_seconds"`
+}
+
+type finding struct {
+	Check   string `json:"check"`
+	Message string `json:"message"`
+}
+
+// step is the restart of one member.
+type step struct {
+	Name     string `json:"name"`
+	Role     string `json:"role"`
+	Version  string `json:"version"`
+	Deciding bool   `json:"deciding"` // etcd loses its quorum when this member stops
+}
+
+func (r *report) block(check, format string, args ...any) {
+	r.Blockers = append(r.Blockers, finding{check, fmt.Sprintf(format, args...)})
+}
+
+func (r *report) note(check, format string, args ...any) {
+	r.Notes = append(r.Notes, finding{check, fmt.Sprintf(format, args...)})
+}
+
+func assess(s clusterState) *report {
+	r := &report{Blockers: []finding{}, Notes: []finding{}, Order: []step{}}
+	if i := slices.IndexFunc(s.members, func(m cluster.Member) bool { return m.Balsa }); i >= 0 {
+		r.block("balsa", `%s already serves as Balsa: restart any remaining etcd members as Balsa, and check `+
+			`"balsa status"`, s.members[i].Name)
+		return r
+	}
+	for _, m := range s.members {
+		r.checkMember(m)
+	}
+	r.checkCluster(s.members)
+	r.checkData(s)
+	r.plan(s.members)
+	return r
+}
+
+func (r *report) checkMember(m cluster.Member) {
+	switch {
+	case m.Unstarted:
+		r.block("unstarted", "member %s was added, but has never started: start it, or remove it", m.Name)
+	case m.Status == nil:
+		r.block("unreachable", "%s did not report its status at %s: %s. Start it or remove it; if it is waiting as "+
+			"Balsa, continue with the next member", m.Name, m.Endpoint, m.Error)
+	case !slices.Contains([]string{"3.4", "3.5", "3.6", "3.7"}, minorVersion(m)):
+		r.block("version", "%s runs etcd %s: migrate from etcd 3.4 to 3.7", m.Name, m.Status.Version)
+	case m.Lag > lagMax:
+		r.block("lag", "%s is %d entries behind: wait until it has caught up", m.Name, m.Lag)
+	case m.Learner:
+		r.note("learner", "%s is a learner: it does not count towards the majority", m.Name)
+	}
+}
+
+func minorVersion(m cluster.Member) string {
+	parts := strings.Split(m.Status.GetVersion(), ".")
+	return strings.Join(parts[:min(2, len(parts))], ".")
+}
+
+func (r *report) checkCluster(members []cluster.Member) {
+	var versions []string
+	var alarms string
+	downgrade := false
+	for _, m := range members {
+		if m.Status != nil {
+			versions = append(versions, minorVersion(m))
+			alarms += strings.Join(m.Status.Errors, " ")
+			downgrade = downgrade || m.Status.GetDowngradeInfo().GetEnabled()
+		}
+	}
+	slices.Sort(versions)
+	versions = slices.Compact(versions)
+	if len(versions) > 0 && !slices.ContainsFunc(members, leads) {
+		r.block("leader", "no reachable member is the leader: restore etcd's quorum first")
+	}
+	if downgrade {
+		r.block("downgrade", `a downgrade is in progress: finish it, or run "etcdctl downgrade cancel"`)
+	}
+	if strings.Contains(alarms, "CORRUPT") {
+		r.block("corrupt", `the CORRUPT alarm is active: replace the member that "etcdctl alarm list" names, and `+
+			"disarm the alarm")
+	}
+	if strings.Contains(alarms, "NOSPACE") {
+		r.note("nospace", "the NOSPACE alarm is not migrated: Balsa raises it again if its own quota is exceeded")
+	}
+	if len(versions) > 0 && versions[0] != "3.7" {
+		r.note("version", "Balsa behaves like etcd 3.7: the changes since etcd %s apply to your clients", versions[0])
+	}
+}
+
+func (r *report) checkData(s clusterState) {
+	if s.err != nil {
+		r.block("access", "cannot read the authentication status and the leases: %v", s.err)
+	}
+	if s.auth {
+		r.note("auth", "users, passwords and roles are kept, but simple tokens are not: clients log in again")
+	}
+	if s.leases > 0 {
+		r.note("leases", "leases are kept (%d now), and restart with their full TTL", s.leases)
+	}
+	if s.v2Keys {
+		r.note("v2", "the v2 API has keys, which are left behind: move its clients to the v3 API first")
+	}
+}
+
+// plan sets the order and the estimates. The leader comes last, so that etcd holds no election while it has a quorum.
+func (r *report) plan(members []cluster.Member) {
+	var size int64
+	byRole := map[string][]step{}
+	for _, m := range members {
+		role := "follower"
+		if m.Learner {
+			role = "learner"
+		} else if leads(m) {
+			role = "leader"
+		}
+		byRole[role] = append(byRole[role], step{Name: m.Name, Role: role, Version: m.Status.GetVersion()})
+		size = max(size, m.Status.GetDbSizeInUse())
+	}
+	voters := slices.Concat(byRole["follower"], byRole["leader"])
+	if len(voters) == 0 {
+		return
+	}
+	deciding := (len(voters) - 1) / 2
+	voters[deciding].Deciding = true
+	r.Order = slices.Concat(voters, byRole["learner"])
+	r.DiskBytes = uint64(diskFactor*size + diskReserveBytes)
+	convert := 1 + size/convertBytesPerSecond
+	r.PauseSeconds = electionSeconds
+	if deciding == 0 { // no member can convert its data while etcd still serves
+		r.PauseSeconds += convert
+	} else {
+		r.PrepareSeconds = convert
+	}
+	if len(voters)%2 == 0 {
+		r.note("even", "with %d voters, etcd loses its quorum one member before Balsa gains it: restart %s and %s "+
+			"together", len(voters), voters[deciding].Name, voters[deciding+1].Name)
+	}
+}

@@ -1,0 +1,83 @@
+package conformance
+
+import (
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// etcdVersions are the versions from which the migration is tested.
+var etcdVersions = []string{"3.5", "3.6", "3.7"}
+
+// etcdOf returns the server of a version, and builds it if necessary.
+func etcdOf(t testing.TB, version string) string {
+	t.Helper()
+	if out, err := exec.Command("bash", "build.sh", "etcd-"+version).CombinedOutput(); err != nil {
+		t.Fatalf("build.sh: %v\n%s", err, out)
+	}
+	return filepath.Join(programs, "etcd-"+version)
+}
+
+func TestMigrateCheck(t *testing.T) {
+	for _, version := range etcdVersions {
+		t.Run(version, func(t *testing.T) {
+			port := freePorts(t, 1, 2)
+			name := fmt.Sprint("checked", port)
+			flags := memberFlags(name, port, name+"="+loopback(port+1))
+			args := append([]string{"--unsafe-no-fsync"}, flags...)
+			if version == "3.5" {
+				args = append(args, "--enable-v2")
+			}
+			p := start(t, name, etcdOf(t, version), args...)
+			defer p.kill()
+			connect(t, name, []string{address(port)}, p)
+			ctl := func(args ...string) {
+				t.Helper()
+				if r := etcdctl(t, "3.6", address(port), "", args...); r.code != 0 {
+					t.Fatalf("etcdctl %v: %v", args, r)
+				}
+			}
+			check := func(code int, want string, args ...string) {
+				t.Helper()
+				cmd := exec.Command(balsaProgram, append([]string{"migrate", "check", "--endpoints", address(port),
+					"--dial-timeout=10s", "--command-timeout=30s"}, args...)...)
+				out, _ := cmd.CombinedOutput()
+				t.Logf("%v\n%s", args, out)
+				if got := cmd.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), want) {
+					t.Errorf("got exit code %d, want %d and %q", got, code, want)
+				}
+			}
+			check(0, name+" (leader, etcd "+version)
+			check(0, `"blockers":[]`, append([]string{"-w", "json", "--", "etcd"}, flags...)...)
+			check(1, "Balsa would not start", "--", "--max-request-bytes=1000000000")
+			if version == "3.5" {
+				putV2Key(t, loopback(port))
+				check(0, "the v2 API has keys")
+			}
+			ctl("lease", "grant", "600")
+			check(0, "leases are kept (1 now)")
+			ctl("user", "add", "root:secret")
+			ctl("auth", "enable")
+			check(1, "--user")
+			check(0, "clients log in again", "--user=root:secret")
+			ctl("--user=root:secret", "member", "add", "late", "--learner", "--peer-urls="+loopback(port+2))
+			check(1, "has never started", "--user=root:secret")
+		})
+	}
+}
+
+func putV2Key(t *testing.T, url string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url+"/v2/keys/old?value=1", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+}
