@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the real etcd, etcdctl and etcdutl that Balsa is compared with, and prints the folder they are in.
 #
-# usage: build.sh [NAME...]    etcd-3.7 etcdctl-3.7 etcdutl-3.7 etcd-3.6 etcdctl-3.6 etcd-3.5 etcdutl-3.5; all by default
+# usage: build.sh [NAME...]  etcd-3.7 etcdctl-3.7 etcdutl-3.7 etcd-3.6 etcdctl-3.6 etcd-3.5 etcdutl-3.5; all by default
 #
 # The folder is balsa-conformance in the user's cache folder, or $BALSA_CONFORMANCE_CACHE. What is there already is not
 # built again. The sources come from the Go module proxy; tools/*.mod and *.sum fix every version. "go install" refuses
