@@ -34,6 +34,8 @@ type lane struct {
 
 	pinged atomic.Int64 // the transport's uptime when a ping was written that is not answered yet; zero: none
 
+	redialed redialed // owned by run
+
 	// Guarded by the peer's mutex.
 	conn        net.Conn // to the peer, from dial to end
 	at          string   // the address that conn was dialled at
@@ -202,7 +204,7 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, p.t.config.HandshakeTimeout)
 	defer cancel()
-	conn, err := p.t.net.dial(ctx, address)
+	conn, err := l.dial(ctx, address)
 	if err != nil {
 		return nil, plain(err)
 	}

@@ -41,9 +41,11 @@ func (t *Transport) accept(l net.Listener) {
 // has left.
 func (l *lane) run() {
 	defer close(l.ended)
+	defer l.redialed.discard()
 	p, pause := l.peer, newPause()
 	for l.out.await() {
 		lived, err := l.session()
+		l.redialed.discard()
 		l.failed(lived, err)
 		if p.ctx.Err() != nil {
 			return
@@ -55,7 +57,7 @@ func (l *lane) run() {
 			pause.reset()
 			continue
 		}
-		if !pause.wait(p.ctx.Done(), l.wake) {
+		if !pause.poll(p.ctx.Done(), l.wake, l.redialer(err)) {
 			return
 		}
 	}
@@ -109,16 +111,30 @@ func newPause() *pause { return &pause{backoffMin} }
 func (w *pause) reset() { w.next = backoffMin }
 
 // wait waits, and reports false if stop ended it. Something on early ends it too.
-func (w *pause) wait(stop, early <-chan struct{}) bool {
+func (w *pause) wait(stop, early <-chan struct{}) bool { return w.poll(stop, early, nil) }
+
+// poll is wait. It also ends early when ready, which is called every redialInterval unless it is nil, returns true.
+func (w *pause) poll(stop, early <-chan struct{}, ready func() bool) bool {
 	timer := time.NewTimer(w.next)
 	defer timer.Stop()
 	w.next = min(2*w.next, backoffMax)
-	select {
-	case <-timer.C:
-	case <-early:
-		w.reset()
-	case <-stop:
-		return false
+	var tick <-chan time.Time
+	if ready != nil {
+		tick = time.Tick(redialInterval)
 	}
-	return true
+	for {
+		select {
+		case <-timer.C:
+			return true
+		case <-tick:
+			if !ready() {
+				continue
+			}
+		case <-early:
+		case <-stop:
+			return false
+		}
+		w.reset()
+		return true
+	}
 }

@@ -165,6 +165,9 @@ const (
 
 	backoffMin = 20 * time.Millisecond
 	backoffMax = time.Second
+	// redialInterval is how often a local address without a listener is dialed during the backoff. A server that has
+	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 20).
+	redialInterval = 40 * time.Millisecond
 
 	// flushTimeout is how long what waits for a peer may take to be written after the peer was removed.
 	flushTimeout = time.Second

@@ -51,6 +51,12 @@ func (e Endpoint) Authority() string {
 // IsSocket reports whether address is unix://PATH.
 func IsSocket(address string) bool { return strings.HasPrefix(address, socketPrefix) }
 
+// IsLocal reports whether only this host can reach address: it is a Unix socket, localhost or a loopback IP address.
+func IsLocal(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return IsSocket(address) || strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
+
 // Split returns the network and the address that package net takes.
 func Split(address string) (network, rest string) {
 	if file, ok := strings.CutPrefix(address, socketPrefix); ok {
