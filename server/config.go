@@ -60,6 +60,12 @@ type Config struct {
 	Name string
 	// Dir is the data directory.
 	Dir string
+	// InMemory keeps the WAL and the snapshots in memory too, for tests: all data is lost when the server stops. Dir
+	// and OpenStore must not be set. Package etcdtest starts such a server.
+	InMemory bool
+	// UnsafeNoFsync skips every fsync of the WAL and the snapshots, for tests. A crash of the host can then lose
+	// acknowledged writes and corrupt the data directory. A store on disk has its own option.
+	UnsafeNoFsync bool
 	// ID is the member ID: one of the IDs in Members or, with Join, the ID under which the member was added. MemberID
 	// and NewMemberID derive IDs as etcd does.
 	ID uint64
@@ -239,7 +245,12 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.disk = resources.NewDisk(c.Dir)
-	if c.Dir == "" {
+	switch {
+	case c.InMemory && (c.Dir != "" || c.OpenStore != nil):
+		return c, errors.New("server: Config.InMemory excludes Config.Dir and Config.OpenStore: leave them unset")
+	case c.InMemory:
+		c.disk = resources.NoDisk()
+	case c.Dir == "":
 		return c, errors.New("server: Config.Dir is empty: set a data directory")
 	}
 	if len(c.ListenClients) == 0 {

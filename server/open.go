@@ -8,12 +8,15 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/nosyncfs"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // openAudit opens the audit log, if there is to be one.
@@ -72,8 +75,9 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 			moved[m.ID] = m.Address
 		}
 	}
+	files, dir := config.files()
 	n, err := balsa.Open[kv.Command, kv.Response](ctx, balsa.Config{
-		Dir: config.Dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
+		FS: files, Dir: dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
 		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(st),
 		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
 		TLS:               config.PeerTLS,
@@ -89,6 +93,17 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		return nil, nil, errors.Join(err, closeStore(machine))
 	}
 	return storedNode{n, machine}, st, nil
+}
+
+// files returns the file system and the directory of the WAL and the snapshots.
+func (c Config) files() (vfs.FS, string) {
+	switch {
+	case c.InMemory:
+		return memfs.New(), "data"
+	case c.UnsafeNoFsync:
+		return nosyncfs.OS(), c.Dir
+	}
+	return nil, c.Dir
 }
 
 // openStore returns the store, and as what the node is to have it.

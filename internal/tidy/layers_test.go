@@ -54,6 +54,7 @@ var layers = []layer{
 	{path: "vfs", only: []string{"internal/must"}},
 	{path: "vfs/vfstest", only: []string{"vfs"}}, // what every file system must pass
 	{path: "internal/cancelfs", only: []string{"vfs"}},
+	{path: "internal/nosyncfs", only: []string{"vfs"}},
 	{path: "internal/stagefs", only: []string{"vfs"}},
 	{path: "raft", only: []string{"internal/must"}},
 	{path: "wire", only: []string{"internal/must", "raft"}},
@@ -140,10 +141,11 @@ var layers = []layer{
 	{path: "server", thirdParty: []string{grpc, etcdAPI, protobuf, "github.com/grpc-ecosystem/grpc-gateway",
 		"github.com/prometheus", "github.com/gorilla/websocket", "github.com/KimMachineGun/automemlimit",
 		"golang.org/x/crypto/bcrypt", "github.com/golang-jwt/jwt/v5"}},
+	{path: "etcdtest", only: []string{"server"}, thirdParty: []string{grpc, etcdAPI}}, // for the tests of etcd clients
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
-	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs"},
-		thirdParty: []string{pebble}},
+	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
+		"internal/nosyncfs"}, thirdParty: []string{pebble}},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},

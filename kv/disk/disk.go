@@ -32,6 +32,9 @@ type Options struct {
 	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
 	Deterministic bool
 
+	// UnsafeNoFsync skips every fsync, so a crash of the host can corrupt the store. It has no effect if FS is set.
+	UnsafeNoFsync bool
+
 	// For tests with few keys. Zero: the constants of the same names, and half a memtable.
 	blockKeys, recentBytesMax, bulkBytes int64
 }

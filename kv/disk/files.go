@@ -24,20 +24,23 @@ func (f *folder) pebbleFS() pebblevfs.FS {
 		return diskfs.NewSteady(f.stage)
 	case f.FS != nil:
 		return diskfs.New(f.stage)
+	case f.UnsafeNoFsync:
+		return nativeTables{diskfs.New(f.stage), unsyncedFS{pebblevfs.Default}, f.Dir}
 	}
-	return nativeTables{diskfs.New(f.stage), f.Dir}
+	return nativeTables{diskfs.New(f.stage), pebblevfs.Default, f.Dir}
 }
 
 // nativeTables opens tables through Pebble's own file system, which has readahead and range syncs. Tables are never
 // staged: see guard.Create.
 type nativeTables struct {
 	pebblevfs.FS
-	dir string
+	tables pebblevfs.FS
+	dir    string
 }
 
 func (n nativeTables) of(name string) pebblevfs.FS {
 	if isTable(name) {
-		return pebblevfs.Default
+		return n.tables
 	}
 	return n.FS
 }
@@ -56,6 +59,23 @@ func (n nativeTables) Stat(name string) (pebblevfs.FileInfo, error) { return n.o
 func (n nativeTables) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 	return pebblevfs.Default.GetDiskUsage(n.dir)
 }
+
+// unsyncedFS creates files that are never fsynced, for Options.UnsafeNoFsync.
+type unsyncedFS struct{ pebblevfs.FS }
+
+func (u unsyncedFS) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+	f, err := u.FS.Create(name, category)
+	if err != nil {
+		return nil, err
+	}
+	return unsyncedFile{f}, nil
+}
+
+type unsyncedFile struct{ pebblevfs.File }
+
+func (unsyncedFile) Sync() error                       { return nil }
+func (unsyncedFile) SyncData() error                   { return nil }
+func (unsyncedFile) SyncTo(int64) (full bool, _ error) { return false, nil }
 
 // A store's share of the process's file descriptors is an eighth, within these bounds. The server's listeners leave
 // twice that free, because a restore has two stores open.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -51,7 +52,11 @@ type folder struct {
 
 func openFolder(o Options) (*folder, error) {
 	files := o.FS
-	if files == nil {
+	switch {
+	case files != nil:
+	case o.UnsafeNoFsync:
+		files = nosyncfs.OS()
+	default:
 		files = vfs.OS()
 	}
 	f := &folder{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}

@@ -85,6 +85,11 @@ type Disk struct {
 
 func NewDisk(dir string) *Disk { return &Disk{Dir: dir, Measure: measureDisk} }
 
+// NoDisk is the Disk of a member without a data directory. It rejects nothing.
+func NoDisk() *Disk {
+	return &Disk{Measure: func(string) (DiskSpace, error) { return DiskSpace{}, errors.ErrUnsupported }}
+}
+
 // Refresh measures all disks, and caches the result for Status.
 func (d *Disk) Refresh() DiskStatus {
 	if d.Measure == nil {

@@ -96,8 +96,17 @@ func (s *snapshotter) awaitNewest(ctx context.Context) error {
 // writeSnapshot writes the file and opens it. Then it removes the file's name, so that the file goes with this
 // process.
 func (s *snapshotter) writeSnapshot(ctx context.Context) (*os.File, error) {
-	path := filepath.Join(s.Config.Dir, SnapshotFile)
-	if err := RemoveTempSnapshot(s.Config.Dir); err != nil {
+	dir := s.Config.Dir
+	if dir == "" { // the member is in memory, but bbolt writes only to files
+		temp, err := os.MkdirTemp("", "balsa-snapshot-")
+		if err != nil {
+			return nil, status.Error(codes.Internal, err.Error())
+		}
+		defer os.RemoveAll(temp)
+		dir = temp
+	}
+	path := filepath.Join(dir, SnapshotFile)
+	if err := RemoveTempSnapshot(dir); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	r := s.Store.Revisions()
@@ -126,6 +135,9 @@ func (s *snapshotter) writeSnapshot(ctx context.Context) (*os.File, error) {
 
 // RemoveTempSnapshot removes the file that a crash during a snapshot leaves behind.
 func RemoveTempSnapshot(dir string) error {
+	if dir == "" { // the member is in memory
+		return nil
+	}
 	if err := os.Remove(filepath.Join(dir, SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

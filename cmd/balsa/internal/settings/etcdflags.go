@@ -45,7 +45,7 @@ var etcdFlags = func() map[string]etcdFlag {
 		snapshot-count max-snapshots max-wals initial-election-tick-advance backend-bbolt-freelist-type
 		backend-batch-interval
 		backend-batch-limit raft-read-timeout raft-write-timeout strict-reconfig-check pre-vote
-		bootstrap-defrag-threshold-megabytes snapshot-catchup-entries unsafe-no-fsync compaction-batch-limit
+		bootstrap-defrag-threshold-megabytes snapshot-catchup-entries compaction-batch-limit
 		compaction-sleep-interval v2-deprecation log-package-levels downgrade-check-time
 		discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout
 		discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport
@@ -81,7 +81,7 @@ var etcdFlags = func() map[string]etcdFlag {
 var etcdSwitches = strings.Fields(`
 	initial-election-tick-advance socket-reuse-port socket-reuse-address strict-reconfig-check pre-vote
 	discovery-insecure-transport discovery-insecure-skip-tls-verify
-	peer-skip-client-san-verification enable-log-rotation enable-distributed-tracing memory-mlock unsafe-no-fsync
+	peer-skip-client-san-verification enable-log-rotation enable-distributed-tracing memory-mlock
 	enable-v2 debug
 	experimental-initial-corrupt-check experimental-compact-hash-check-enabled experimental-enable-lease-checkpoint
 	experimental-enable-lease-checkpoint-persist experimental-peer-skip-client-san-verification

@@ -150,6 +150,11 @@ func (c *Server) defaultDataDir() {
 
 // warnings returns warnings about settings that are allowed, but seldom meant.
 func (c *Server) warnings() (warnings []string) {
+	if c.Config.UnsafeNoFsync {
+		warnings = append(warnings, "UNSAFE: --unsafe-no-fsync disables fsync. A power failure or a crash of the host "+
+			"can lose acknowledged writes and corrupt the data directory: remove this setting unless the data is "+
+			"disposable")
+	}
 	warnings = append(warnings, c.notes...)
 	for _, address := range c.wildcardAddresses(c.advertise) {
 		warnings = append(warnings, fmt.Sprintf("the advertised client address %s is a wildcard address, which "+

@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -67,7 +68,7 @@ var overrideRisks = func() map[string]func(override) risk {
 	stricter(override.listensWithin, "listen-client-urls listen-client-http-urls listen-metrics-urls listen-peer-urls")
 	stricter(func(o override) bool { return o.value == "true" }, "client-cert-auth peer-client-cert-auth")
 	stricter(func(o override) bool { return o.value == "false" || o.value == "off" },
-		"enable-grpc-gateway enable-pprof force-new-cluster page")
+		"enable-grpc-gateway enable-pprof force-new-cluster page unsafe-no-fsync")
 	stricter(func(o override) bool { return o.base == "" },
 		"trusted-ca-file client-crl-file peer-trusted-ca-file peer-crl-file")
 	stricter(func(o override) bool { // with --page, * allows more origins than the default
@@ -235,8 +236,4 @@ func reachesNoFurther(u, base string, anyPort bool) bool {
 }
 
 // isLocal reports whether a URL is a Unix socket or a loopback address.
-func isLocal(u string) bool {
-	address := transport.AddressOf(u)
-	host, _, _ := net.SplitHostPort(address)
-	return transport.IsSocket(address) || host == "localhost" || net.ParseIP(host).IsLoopback()
-}
+func isLocal(u string) bool { return endpoint.IsLocal(endpoint.AddressOf(u)) }

@@ -31,7 +31,7 @@ func UseDiskStore(c *server.Config, cache, memtable int64) {
 	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
 		Dir: filepath.Join(c.Dir, StoreDir), Logger: c.Logger,
-		CacheBytes: max(cache/2, 1), MemtableBytes: memtable,
+		CacheBytes: max(cache/2, 1), MemtableBytes: memtable, UnsafeNoFsync: c.UnsafeNoFsync,
 	}
 	c.OutsideBytes = options.OutsideBytes()
 	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }

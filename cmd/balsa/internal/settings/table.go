@@ -44,6 +44,8 @@ var groups = []group{
 			func(c *Server) *string { return &c.Config.Dir }),
 		wordSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
 			func(c *Server) *string { return &c.store }),
+		boolSetting("unsafe-no-fsync", "disable fsync, for tests only: a crash of the host loses acknowledged writes",
+			func(c *Server) *bool { return &c.Config.UnsafeNoFsync }),
 	}},
 	{"Listeners", []Setting{
 		urlsSetting("listen-client-urls", "http://localhost:2379", "URLs to listen on for client traffic",
