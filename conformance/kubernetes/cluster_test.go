@@ -29,6 +29,9 @@ var endpointsFlag = flag.String("endpoints", "",
 // endpoints are the members that the tests use.
 var endpoints []string
 
+// program is the binary of Balsa. It is empty with -endpoints.
+var program string
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	os.Exit(run(m))
@@ -65,7 +68,7 @@ func startBalsa(dir string) (stop func(), err error) {
 			_ = p.Wait()
 		}
 	}
-	program := filepath.Join(dir, "balsa")
+	program = filepath.Join(dir, "balsa")
 	build := exec.Command("go", "build", "-o", program, "./cmd/balsa")
 	build.Dir = filepath.Join("..", "..")
 	if out, err := build.CombinedOutput(); err != nil {
