@@ -70,7 +70,9 @@ func (s *starter) overhear(ctx context.Context) error {
 		case h, open := <-heard:
 			if !open {
 				heard = nil
-			} else if h.ClusterID == s.Server.Cluster() && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
+				continue
+			}
+			if h.ClusterID == s.Server.Cluster() && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
 				return s.lostFolder(s.Server.ID)
 			}
 		case <-step.C:
