@@ -67,8 +67,8 @@ func TestConversation(t *testing.T) {
 		expectEnd(t, "closed by the other side", there)
 		expectAlive(t, back, from)
 		s := one.Stats()
-		if s.Refused != 0 || one.logs.count("rejected peer connection") != 0 ||
-			two.logs.count("rejected peer connection") != 0 {
+		if s.Refused != 0 || one.logs.count("rejected connection") != 0 ||
+			two.logs.count("rejected connection") != 0 {
 			t.Errorf("%+v\n%s%s", s, one.logs, two.logs)
 		}
 		two.Close()
@@ -111,7 +111,7 @@ func TestNoListener(t *testing.T) {
 		}
 		refused("after it was closed")
 		converse(t, one, two)
-		if two.logs.count("rejected peer connection") != 0 {
+		if two.logs.count("rejected connection") != 0 {
 			t.Errorf("it is no fault:\n%s", two.logs)
 		}
 	})
@@ -279,7 +279,7 @@ func TestConversationsAreBounded(t *testing.T) {
 			break
 		}
 		mustDial(two)
-		if n := one.logs.count("rejected peer connection"); n != 2 {
+		if n := one.logs.count("rejected connection"); n != 2 {
 			t.Errorf("%d refusals are logged, and two have causes that differ", n)
 		}
 	})

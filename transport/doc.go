@@ -52,6 +52,10 @@
 //	                               <----  response: accepted, or rejected and why
 //	what the programs like         <--->
 //
+// # HTTP
+//
+// A connection that starts with an HTTP request is from an etcd member, or from a script written for one: see http.go.
+//
 // # TLS
 //
 // With Config.TLS all of the above runs inside TLS, and only between members that accept each other's certificates. The

@@ -259,3 +259,10 @@ func (l *failingListener) Accept() (net.Conn, error) {
 	}
 	return l.Listener.Accept()
 }
+
+// TestClusterMismatchLog: entrypoint scripts written for etcd wait for this attribute.
+func TestClusterMismatchLog(t *testing.T) {
+	other := start1(t, 1, func(c *Config) { c.ClusterID++ })
+	m := start1(t, 2, func(c *Config) { c.Peers = map[raft.NodeID]string{1: other.Addr()} })
+	eventually(t, "the mismatch is logged", func() bool { return m.logs.count(`error="cluster ID mismatch"`) > 0 })
+}

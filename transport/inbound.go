@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -150,7 +151,9 @@ func (t *Transport) turnedAway(conn net.Conn, why error) {
 		return // closed here, because it gave way or all is closed, and that is told already; or it wanted no more
 	}
 	t.refused.Add(1)
-	t.refusals.Warn("rejected peer connection", "from", hostOf(conn), "cause", why)
+	if why != errEtcd {
+		t.refusals.Warn("rejected connection on peer endpoint", "from", hostOf(conn), "cause", why)
+	}
 }
 
 // greet returns the connection to speak on, and the dialler's hello, if that is let in.
@@ -171,13 +174,15 @@ func (t *Transport) greet(accepted *stranger) (conn net.Conn, h wire.Hello, err 
 
 // welcome reads the dialler's hello. If it is to be refused it says so to the dialler and returns an error.
 func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, error) {
-	first := &firstByte{r: conn}
-	h, err := wire.ReadHello(first)
-	accepted.spoke.Store(first.any)
+	var head bytes.Buffer
+	h, err := wire.ReadHello(io.TeeReader(conn, &head))
+	accepted.spoke.Store(head.Len() > 0)
 	switch {
-	case err != nil && first.read == tlsHandshakeByte:
+	case err != nil && bytes.HasPrefix(head.Bytes(), []byte{tlsHandshakeByte}):
 		return h, errTLS
-	case !first.any && isGone(err) && !isSecure(conn):
+	case err != nil && isHTTP(head.Bytes()):
+		return h, t.serveHTTP(conn, head.Bytes())
+	case head.Len() == 0 && isGone(err) && !isSecure(conn):
 		return h, errSaidNothing
 	}
 	if err == nil && h.Question() && h.Address == wire.AboutConversations {

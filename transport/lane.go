@@ -372,6 +372,10 @@ func (l *lane) failed(lived time.Duration, err error) {
 		p.t.config.Logger.Warn("lost the connection to peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 	case p.t.uptime() < startingTime && errors.Is(err, syscall.ECONNREFUSED):
 		// Most likely it is only just being started, as this member is.
+	case isWrongCluster(err):
+		// Bitnami's entrypoint for etcd reads the log until it sees this attribute.
+		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "error", "cluster ID mismatch",
+			"cause", err)
 	default:
 		p.t.log.Warn("cannot reach peer", "member-id", p.id.Hex(), "address", address, "cause", err)
 	}
@@ -379,4 +383,9 @@ func (l *lane) failed(lived time.Duration, err error) {
 		p.t.handler.Refused(p.id, r.verdict, r.reason)
 	}
 	p.t.handler.Unreachable(p.id)
+}
+
+func isWrongCluster(err error) bool {
+	r := (*refusal)(nil)
+	return errors.As(err, &r) && r.verdict == wire.WrongCluster
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
@@ -32,8 +31,8 @@ type TLS struct {
 
 const (
 	certified = 0x06
-	// tlsProtocol is what both sides say that they speak. So a connection that was meant for another port, with other
-	// certificates of the same CA, ends in the handshake.
+	// tlsProtocol is what both sides say that they speak. So a gRPC connection that was meant for another port, with
+	// other certificates of the same CA, ends in the handshake.
 	tlsProtocol = "balsa-peer"
 	// tlsHandshakeByte begins each connection with TLS. A hello begins with a letter.
 	tlsHandshakeByte = 0x16
@@ -64,6 +63,7 @@ func (c *TLS) Check() error {
 func accepting(c *tls.Config) (*tls.Config, error) {
 	c = common(c)
 	c.GetConfigForClient = nil
+	c.NextProtos = append(c.NextProtos, "http/1.1") // see serveHTTP
 	verifies := c.VerifyConnection != nil || c.VerifyPeerCertificate != nil
 	if c.ClientAuth == tls.RequireAnyClientCert && verifies {
 		return c, nil
@@ -216,6 +216,9 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	if err := secure.Handshake(); err != nil {
 		return secure, fmt.Errorf("%w: %w", errNoTLS, plainTLS(err))
 	}
+	if secure.ConnectionState().NegotiatedProtocol != tlsProtocol {
+		return secure, nil // an HTTP client would take the byte for the start of a response
+	}
 	_, err := secure.Write([]byte{certified})
 	return secure, err
 }
@@ -232,7 +235,7 @@ var (
 // plainTLS gives the same cause the same text, whenever it is found, and says which side has found it.
 func plainTLS(err error) error {
 	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "remote error" {
-		return fmt.Errorf("it rejected this member: %w", op.Err)
+		return fmt.Errorf("it rejected this member: remote error: %w", op.Err)
 	}
 	if r := (tls.RecordHeaderError{}); errors.As(err, &r) {
 		return errors.New("it does not use TLS")
@@ -281,19 +284,4 @@ func (t *Transport) verify(conn net.Conn, member raft.NodeID) error {
 		return fmt.Errorf("its certificate is not valid for member %x: %w", uint64(member), err)
 	}
 	return nil
-}
-
-// firstByte keeps the first byte that is read of r.
-type firstByte struct {
-	r    io.Reader
-	any  bool
-	read byte
-}
-
-func (f *firstByte) Read(b []byte) (int, error) {
-	n, err := f.r.Read(b)
-	if n > 0 && !f.any {
-		f.any, f.read = true, b[0]
-	}
-	return n, err
 }

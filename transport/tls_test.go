@@ -111,9 +111,9 @@ func TestTLSRefuses(t *testing.T) {
 	}{
 		{"another cluster's certificate", good(), trusting(secured(t, papers.NewCA(t)), good()),
 			"TLS handshake failed: tls: failed to verify certificate: x509: certificate signed by unknown authority",
-			"it rejected this member: tls: "},
+			"it rejected this member: remote error: tls: "},
 		{"no certificate", good(), without(good()), "TLS handshake failed: tls: client didn't provide a certificate",
-			"it rejected this member: tls: certificate required"},
+			"it rejected this member: remote error: tls: certificate required"},
 		{"no TLS", good(), nil, "it does not use TLS, but this member requires it",
 			"rejected, wrong version: it uses TLS, but this member does not"},
 		{"no TLS here", nil, good(), "it uses TLS, but this member does not",

@@ -137,7 +137,8 @@ type Transport struct {
 	peers          atomic.Pointer[map[raft.NodeID]*peer]
 	droppedUnknown atomic.Uint64
 	refused        atomic.Uint64
-	queues         acceptQueues // for conversations
+	queues         acceptQueues                             // for conversations
+	get            atomic.Pointer[func(path string) []byte] // see HandleGet
 
 	mu        sync.Mutex
 	closed    bool
