@@ -390,6 +390,37 @@ func TestSelfSigned(t *testing.T) {
 	}
 }
 
+// TestSelfSignedDir: the certificate outlasts a restart, and is replaced if it is corrupt or about to expire.
+func TestSelfSignedDir(t *testing.T) {
+	d := newFolder(t)
+	load := func(dir string, valid time.Duration) *Files {
+		f, err := Load(Config{SelfSigned: &Request{CommonName: "auto", Valid: valid}, SelfSignedDir: dir,
+			Logger: slog.New(slog.NewTextHandler(&d.log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	first := load(d.dir, time.Hour).Certificate()
+	if !load(d.dir, 1000*time.Hour).Certificate().Equal(first) {
+		t.Error("a restart changes the certificate")
+	}
+	if info, err := os.Stat(d.path("key.pem")); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("key.pem: %v, %v", info, err)
+	}
+	d.write("key.pem", nil)
+	f := load(d.dir, time.Hour)
+	second := f.Certificate()
+	f.now = func() time.Time { return time.Now().Add(55 * time.Minute) }
+	third := f.Certificate()
+	if second.Equal(first) || third.Equal(second) || !load(d.dir, time.Hour).Certificate().Equal(third) {
+		t.Error("a corrupt or expiring certificate is not replaced on disk")
+	}
+	if load(d.path("none"), time.Hour).Certificate() == nil || !strings.Contains(d.log.String(), "failed to save") {
+		t.Errorf("without a directory to write to: %s", &d.log)
+	}
+}
+
 func TestLoadRefuses(t *testing.T) {
 	d, ca := newFolder(t), newTestCA(t)
 	d.write("ca.crt", ca.Cert)

@@ -12,9 +12,12 @@ type Config struct {
 	// Cert and Key are the local certificate, followed by its intermediates, and its private key. Without them no
 	// connection can be accepted, and no client certificate is presented when dialing.
 	Cert, Key string
-	// SelfSigned describes a self-signed certificate to use if Cert is empty. It is kept only in memory, and is
-	// regenerated at each start and before it expires. Peers cannot verify it.
+	// SelfSigned describes a self-signed certificate to use if Cert is empty. It is regenerated before it expires.
+	// Only a peer that has a copy of it can verify it.
 	SelfSigned *Request
+	// SelfSignedDir is an existing directory in which that certificate is kept, as cert.pem and key.pem. A pair that is
+	// there is used, whatever its names. Without SelfSignedDir, each Load generates a new certificate.
+	SelfSignedDir string
 	// DialCert and DialKey are the client certificate and its key. The default is Cert and Key.
 	DialCert, DialKey string
 	// CA holds the certificates of the trusted CAs. The default is the system's trust store. If CA is set, clients must

@@ -168,24 +168,6 @@ func (f *Files) look(now time.Time) {
 	}
 }
 
-// renew makes the certificate of Config.SelfSigned if it is needed and there is none, or only a tenth of its time is
-// left.
-func (f *Files) renew(now time.Time) (isNew bool, err error) {
-	r := f.config.SelfSigned
-	if r == nil || f.pair != nil || f.made != nil && f.made.Leaf.NotAfter.Sub(now) > r.Valid/10 {
-		return false, nil
-	}
-	files, err := selfSigned(*r, now)
-	if err != nil {
-		return false, err
-	}
-	pair, err := parsePair([][]byte{files.Cert, files.Key})
-	if err == nil {
-		f.made = pair
-	}
-	return err == nil, err
-}
-
 // use puts in use what was read.
 func (f *Files) use() {
 	c := &contents{
@@ -194,7 +176,10 @@ func (f *Files) use() {
 	c.accept = &tls.Config{
 		MinVersion: f.config.minVersion(), MaxVersion: f.config.MaxVersion, CipherSuites: f.config.CipherSuites,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			return cmp.Or(f.config.verifyMember(state), f.config.verify(c.revoked, state))
+			if err := cmp.Or(f.config.verifyMember(state), f.config.verify(c.revoked, state)); err != nil {
+				return fmt.Errorf("client certificate authentication failed: %w", err)
+			}
+			return nil
 		},
 	}
 	if c.pair != nil {
