@@ -118,6 +118,9 @@ type Config struct {
 	AdvertisePeer string
 	// PeerTLS secures all traffic between members: see balsa.Config.TLS.
 	PeerTLS *balsa.TLS
+	// PlainPeerURLs declares that this member listens only on http:// peer URLs, and has PeerTLS, with OrClear, only
+	// for peers that have changed to https://. Like a member without PeerTLS, it then does not report itself as unsafe.
+	PlainPeerURLs bool
 	// Seek, if set, returns addresses at which to rediscover other members: see balsa.Config.Seek.
 	Seek func(ctx context.Context) []string
 
@@ -394,6 +397,7 @@ func (c Config) memberConfig() member.Config {
 		AdvertisePeer:            c.AdvertisePeer,
 		ListenPeer:               c.ListenPeer,
 		PeerTLS:                  c.PeerTLS,
+		PlainPeerURLs:            c.PlainPeerURLs,
 		Certificates:             c.Certificates,
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,

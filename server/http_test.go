@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -15,9 +17,14 @@ import (
 
 func httpGet(t *testing.T, s *testServer, path string) (code int, body string) {
 	t.Helper()
+	return httpGetAt(t, s.address(), path)
+}
+
+func httpGetAt(t *testing.T, address, path string) (code int, body string) {
+	t.Helper()
 	client := http.Client{Timeout: patience}
 	defer client.CloseIdleConnections()
-	r, err := client.Get("http://" + s.address() + path)
+	r, err := client.Get("http://" + address + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,4 +213,47 @@ func TestPprof(t *testing.T) {
 func handled(code, method string) string {
 	return fmt.Sprintf("grpc_server_handled_total{grpc_code=%q,grpc_method=%q,"+
 		`grpc_service="etcdserverpb.KV",grpc_type="unary"}`, code, method)
+}
+
+// TestHalfClosedHealthCheck: netcat half-closes the connection after its request, and still reads the response.
+func TestHalfClosedHealthCheck(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	slow := func(ctx context.Context) error {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(100 * time.Millisecond): // for the server to see the end of the request
+			return nil
+		}
+	}
+	s.node.read.Store(&slow)
+	for _, path := range []string{"/health", "/readyz"} {
+		conn, err := net.Dial("tcp", s.address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conn.SetDeadline(time.Now().Add(patience))
+		fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", path)
+		conn.(*net.TCPConn).CloseWrite()
+		if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.0 200 ") {
+			t.Errorf("%s: %v, %s", path, err, got)
+		}
+	}
+}
+
+// TestPeerPortHTTP: the peer port serves what scripts read at etcd's.
+func TestPeerPortHTTP(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	for path, want := range map[string]string{
+		"/version": `{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0","balsa":"1.2.3"}`,
+		"/members": `[{"id":10276657743932975437,"peerURLs":["http://localhost:2380"],"name":"default",` +
+			`"clientURLs":["http://localhost:2379"]}]`,
+	} {
+		if code, body := httpGetAt(t, s.node.Listener().Addr().String(), path); code != 200 || body != want {
+			t.Errorf("%s: %d %s", path, code, body)
+		}
+	}
 }

@@ -109,6 +109,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
+	httpapi.ServePeerPort(s.member)
 	s.start(s.peerTransport.Serve)
 	return s
 }

@@ -39,6 +39,8 @@ func PeerURL(s string) (string, error) {
 	return u.Scheme + "://" + address, nil
 }
 
+const enableTLS = ", or first restart each member with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file"
+
 // CheckMemberURL checks a peer URL that a client wants to record for a member. tls says whether the peers use TLS.
 // Every error but ErrMalformed explains why a URL that etcd accepts cannot work here.
 func CheckMemberURL(s string, tls bool) error {
@@ -47,9 +49,9 @@ func CheckMemberURL(s string, tls bool) error {
 	case err != nil || !isHTTP(u.Scheme) && !isUnix(u.Scheme):
 		return ErrMalformed
 	case u.Scheme == "https" && !tls:
-		return errors.New("peer TLS is not enabled, use http://HOST:PORT")
+		return errors.New("peer TLS is not enabled, use http://HOST:PORT" + enableTLS)
 	case u.Scheme == "unixs" && !tls:
-		return errors.New("peer TLS is not enabled, use unix://PATH")
+		return errors.New("peer TLS is not enabled, use unix://PATH" + enableTLS)
 	case isUnix(u.Scheme):
 		_, err := socketURL(s)
 		return err

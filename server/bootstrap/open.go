@@ -154,8 +154,9 @@ func (s *starter) begin(ctx context.Context) error {
 	case known.place.Cluster != s.Server.Cluster():
 		return invalid("the member at %s already belongs to cluster %x, but these settings bootstrap a different "+
 			"one: to add this server to that cluster, use --join, or add it with \"balsa members add\" and set "+
-			"--initial-cluster-state existing; to bootstrap a new one, give all its members the same "+
-			"--initial-cluster and --initial-cluster-token, and empty data directories",
+			"--initial-cluster-state existing; to bootstrap a new one, first stop all members of the old one, then "+
+			"start the new ones with the same --initial-cluster and --initial-cluster-token, and empty data "+
+			"directories",
 			known.peer, known.place.Cluster)
 	case known.place.Incarnation != 0:
 		return s.lostFolder(uint64(known.place.Member))

@@ -80,10 +80,17 @@ func get(h http.HandlerFunc) http.HandlerFunc {
 }
 
 func (s *endpoints) serveVersion(w http.ResponseWriter, _ *http.Request) {
-	listener.WriteJSON(w, http.StatusOK, struct {
-		Server  string `json:"etcdserver"`
-		Cluster string `json:"etcdcluster"`
-		Storage string `json:"storage"`
-		Balsa   string `json:"balsa,omitempty"`
-	}{etcdapi.EtcdVersion, etcdapi.ClusterVersion, etcdapi.ClusterVersion, s.Config.Version})
+	listener.WriteJSON(w, http.StatusOK, versionOf(s.Member))
+}
+
+// version is the document at /version.
+type version struct {
+	Server  string `json:"etcdserver"`
+	Cluster string `json:"etcdcluster"`
+	Storage string `json:"storage"`
+	Balsa   string `json:"balsa,omitempty"`
+}
+
+func versionOf(m *member.Member) version {
+	return version{etcdapi.EtcdVersion, etcdapi.ClusterVersion, etcdapi.ClusterVersion, m.Config.Version}
 }

@@ -71,6 +71,10 @@ func (s *endpoints) checkVoter(context.Context) error {
 	return nil
 }
 
+// probeContext is the context of a health check. net/http cancels the request's own when the client half-closes the
+// connection, as netcat does, and a healthy member would fail the check. Each check has its own timeout.
+func probeContext(r *http.Request) context.Context { return context.WithoutCancel(r.Context()) }
+
 // serveAll runs the checks that ?exclude= does not name.
 func (checks healthChecks) serveAll(w http.ResponseWriter, r *http.Request) {
 	excluded := r.URL.Query()["exclude"]
@@ -83,7 +87,7 @@ func (checks healthChecks) serve(w http.ResponseWriter, r *http.Request) {
 	var report strings.Builder
 	failed := false
 	for _, c := range checks {
-		if err := c.run(r.Context()); err != nil {
+		if err := c.run(probeContext(r)); err != nil {
 			failed = true
 			fmt.Fprintf(&report, "[-]%s failed: %v\n", c.name, err)
 		} else {
@@ -108,7 +112,7 @@ func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	reason := s.alarmed(query["exclude"])
 	if reason == "" {
-		reason = s.unhealthy(r.Context(), query.Get("serializable") == "true")
+		reason = s.unhealthy(probeContext(r), query.Get("serializable") == "true")
 	}
 	health, code, count := "true", http.StatusOK, s.Metrics.Healthy
 	if reason != "" {

@@ -31,7 +31,8 @@ func (s *Rejections) record(from string, err error) {
 		return // a load balancer's TCP health check
 	}
 	s.Total.Inc()
-	s.limiter.Log(s.Logger.Warn, "rejected client connection", "remote-addr", from, "error", handshakeError(err))
+	s.limiter.Log(s.Logger.Warn, "rejected connection on client endpoint", "remote-addr", from,
+		"error", handshakeError(err))
 }
 
 // handshakeError explains handshake errors whose text is unclear.

@@ -283,7 +283,7 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return float64(s.node.Refused) }),
 	gauge("balsa_peer_unsafe",
 		"1 if peer TLS is configured but peers can connect without TLS or with any certificate, 0 otherwise.",
-		func(s *state) float64 { return metrics.BoolValue(s.node.Unsafe != "") }),
+		func(s *state) float64 { return metrics.BoolValue(s.Unsafe(s.node) != "") }),
 	readPeers("balsa_peer_entries_behind",
 		"Number of entries in this leader's log that a follower has not yet persisted.",
 		func(s *state, p balsa.PeerStatus) float64 {

@@ -24,6 +24,7 @@ type Config struct {
 	InitialPeerURLs               map[uint64][]string // of the initial members, by ID
 	AdvertisePeer, ListenPeer     string
 	PeerTLS                       *balsa.TLS
+	PlainPeerURLs                 bool
 	Certificates                  map[string]func() []*x509.Certificate
 
 	HeartbeatInterval, ElectionTimeout time.Duration

@@ -100,6 +100,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan struct{}) {
 	start(func() {
 		if s.publish(ctx) {
+			s.logPeers()
 			s.Config.Logger.Info("ready to serve client requests")
 			close(ready)
 			s.followPeerURLs(ctx)

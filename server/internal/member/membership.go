@@ -68,7 +68,7 @@ func (s *Member) peerURLsOf(m balsa.Member, recorded []string) []string {
 			return s.withTLSScheme(urls)
 		}
 	}
-	return []string{transport.URLOf(m.Address, s.Config.PeerTLS != nil)}
+	return []string{transport.URLOf(m.Address, s.Config.PeerTLS != nil && !s.Config.PlainPeerURLs)}
 }
 
 // withTLSScheme returns peer URLs with https or unixs if peer TLS is required. The URLs may predate that setting.

@@ -51,7 +51,7 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 		err = s.awaitRemoved(ctx, old)
 	}
 	if err == nil {
-		err = s.recordPeerURLs(ctx, id, urls)
+		err = s.recordPeerURLs(ctx, id, urls, s.Config.PlainPeerURLs)
 	}
 	return &pb.Member{ID: id, PeerURLs: urls, IsLearner: r.IsLearner}, err
 }
@@ -141,5 +141,5 @@ func (s *Member) UpdateMember(ctx context.Context, r *pb.MemberUpdateRequest) er
 	if err != nil {
 		return err
 	}
-	return s.recordPeerURLs(ctx, r.ID, urls)
+	return s.recordPeerURLs(ctx, r.ID, urls, s.Config.PeerTLS != nil)
 }

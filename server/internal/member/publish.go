@@ -41,6 +41,17 @@ func (s *Member) publish(ctx context.Context) bool {
 	}
 }
 
+// logPeers logs the connected peers with etcd's message, which Bitnami's entrypoint takes as proof of membership. So it
+// must follow publish: a removed member can connect, too.
+func (s *Member) logPeers() {
+	for _, c := range s.Node.Connections() {
+		if c.Connected {
+			s.Config.Logger.Info("established TCP streaming connection with remote peer",
+				"local-member-id", etcdapi.HexID(s.Config.ID), "remote-peer-id", c.ID.Hex())
+		}
+	}
+}
+
 // attributes are what this member publishes.
 func (s *Member) attributes() *kv.MemberAttributes {
 	return &kv.MemberAttributes{ID: s.Config.ID, Name: s.Config.Name, ClientURLs: s.Config.AdvertiseClientURLs}
@@ -84,11 +95,12 @@ func (s *Member) publishPeerURLs(ctx context.Context) error {
 	return errors.Join(err, result.Value.Err)
 }
 
-// recordPeerURLs records all of a member's peer URLs, if there are several now or were before.
-func (s *Member) recordPeerURLs(ctx context.Context, id uint64, urls []string) error {
+// recordPeerURLs records all of a member's peer URLs, if there are several now or were before, or if the scheme has to
+// be kept: Raft knows only the address.
+func (s *Member) recordPeerURLs(ctx context.Context, id uint64, urls []string, keepScheme bool) error {
 	hasRecord := func(a kv.MemberAttributes) bool { return a.ID == id && len(a.PeerURLs) > 0 }
-	if len(urls) == 1 && !slices.ContainsFunc(s.Store.Members(), hasRecord) {
-		return nil // Raft knows the address
+	if len(urls) == 1 && !keepScheme && !slices.ContainsFunc(s.Store.Members(), hasRecord) {
+		return nil
 	}
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()

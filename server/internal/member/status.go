@@ -44,14 +44,17 @@ func (s *Member) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// UnsafeOf returns Status.Unsafe in terms of the server's flags instead of the library's fields.
-func UnsafeOf(n balsa.Status) string {
+// Unsafe returns Status.Unsafe in terms of the server's flags instead of the library's fields.
+func (s *Member) Unsafe(n balsa.Status) string {
+	if s.Config.PlainPeerURLs {
+		return ""
+	}
 	return strings.Replace(n.Unsafe, "TLS.OrClear is set", "--listen-peer-urls has http://", 1)
 }
 
 // problems lists what is wrong with this member.
 func (s *Member) problems(n balsa.Status) (all []string) {
-	for _, text := range []string{n.Stopped, n.Disk, n.Lag, UnsafeOf(n)} {
+	for _, text := range []string{n.Stopped, n.Disk, n.Lag, s.Unsafe(n)} {
 		if text != "" {
 			all = append(all, text)
 		}

@@ -3,8 +3,10 @@ package rpc
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -31,11 +33,50 @@ func (s *MaintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*
 		return nil, etcdapi.ContextError(ctx)
 	}
 	defer s.Hashes.Release()
+	current, compacted := s.Store.Revision()
+	if got, ok := s.hashes.beforeCompaction(r.Revision, compacted); ok {
+		got.Revision = current
+		return s.HashKVResponse(got), nil
+	}
 	got, err := s.Store.HashKV(r.Revision)
 	if err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
+	// Not the latest revision, which monitoring hashes at one member and not at another: after a compaction at it, the
+	// members would seem to differ.
+	if r.Revision > 0 && r.Revision > got.CompactRevision {
+		s.hashes.add(got)
+	}
 	return s.HashKVResponse(got), nil
+}
+
+// recentHashesMax is how many hashes are remembered, as in etcd. The oldest is dropped.
+const recentHashesMax = 10
+
+// recentHashes makes a hash that a client has asked for outlast the compaction at its revision. etcd hashes the store
+// at every compaction for this, which would cost a scan of all keys each time.
+type recentHashes []recentHash
+
+type recentHash struct {
+	kv.HashKVResponse
+	compacted bool // a compaction at exactly HashRevision was seen
+}
+
+func (h *recentHashes) add(got kv.HashKVResponse) {
+	all := slices.DeleteFunc(*h, func(old recentHash) bool { return old.HashRevision == got.HashRevision })
+	*h = append(all[max(0, len(all)+1-recentHashesMax):], recentHash{HashKVResponse: got})
+}
+
+// beforeCompaction returns the hash that a revision had before the store was compacted at it, if that is known.
+// compacted is the revision of the last compaction.
+func (h recentHashes) beforeCompaction(revision, compacted int64) (got kv.HashKVResponse, ok bool) {
+	for i := range h {
+		h[i].compacted = h[i].compacted || h[i].HashRevision == compacted
+		if h[i].compacted && h[i].HashRevision == revision {
+			got, ok = h[i].HashKVResponse, true
+		}
+	}
+	return got, ok
 }
 
 // peerHashService serves HashKV to other members, also on a learner.

@@ -48,6 +48,7 @@ type MaintenanceService struct {
 	pb.UnimplementedMaintenanceServer
 	*member.Member
 	snapshots *snapshotter
+	hashes    recentHashes // guarded by Member.Hashes
 }
 
 // Status responds from local state, with or without a leader.
@@ -79,8 +80,8 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
 		response.Errors = append(response.Errors, "balsa: "+r.String())
 	}
-	if st.Unsafe != "" {
-		response.Errors = append(response.Errors, "balsa: unsafe: "+member.UnsafeOf(st))
+	if unsafe := s.Unsafe(st); unsafe != "" {
+		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
 	}
 	if err := s.Node.Behind(); err != nil { // then the revision may be lower than one that this member has served
 		response.Errors = append(response.Errors, err.Error())
