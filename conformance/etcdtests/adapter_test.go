@@ -1,17 +1,13 @@
 package etcdtests
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 )
@@ -28,8 +24,7 @@ func TestMain(m *testing.M) {
 func runBalsa(folder string, args []string) int {
 	runtime.LockOSThread() // Balsa ends with the thread that has started it
 	balsa := exec.Command(filepath.Join(folder, "balsa"), append([]string{"server"}, withCA(args)...)...)
-	said := &inEtcdsWords{to: os.Stdout}
-	balsa.Stdout, balsa.Stderr = said, said
+	balsa.Stdout, balsa.Stderr = os.Stdout, os.Stdout
 	balsa.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -47,47 +42,11 @@ func runBalsa(folder string, args []string) int {
 }
 
 // withCA names the CA that is beside the members' certificate, unless another one is named. One test names none, and
-// Balsa does not start without: see docs/security.md.
+// Balsa does not start without: see docs/operate/tls.md.
 func withCA(args []string) []string {
 	i := slices.Index(args, "--peer-cert-file")
 	if i < 0 || slices.Contains(args, "--peer-trusted-ca-file") {
 		return args
 	}
 	return append(args, "--peer-trusted-ca-file", filepath.Join(filepath.Dir(args[i+1]), "ca.crt"))
-}
-
-// inEtcdsWords adds etcd's words to lines that say the same in others, where etcd's tests look for them.
-type inEtcdsWords struct {
-	to   io.Writer
-	rest []byte // of a line without an end
-}
-
-var etcdsWords = []struct {
-	said *regexp.Regexp
-	word string
-}{
-	{regexp.MustCompile("it rejected this member: tls: "), "remote error: tls: bad certificate"},
-	{regexp.MustCompile("rejected peer connection.*, not for one of "), "client certificate authentication failed"},
-	{regexp.MustCompile("https://.* needs a certificate: set --cert-file"),
-		"client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"},
-}
-
-func (w *inEtcdsWords) Write(b []byte) (int, error) {
-	w.rest = append(w.rest, b...)
-	for {
-		line, rest, ok := bytes.Cut(w.rest, []byte("\n"))
-		if !ok {
-			return len(b), nil
-		}
-		out := []string{string(line)}
-		for _, e := range etcdsWords {
-			if e.said.Match(line) {
-				out = append(out, "("+e.word+")")
-			}
-		}
-		w.rest = rest
-		if _, err := fmt.Fprintln(w.to, strings.Join(out, " ")); err != nil {
-			return 0, err
-		}
-	}
 }

@@ -45,7 +45,9 @@ func InputError(format string, args ...any) error {
 type App struct {
 	Version string
 	// Program is the program's name in command lines that are printed for the user to copy.
-	Program        string
+	Program string
+	// AsEtcd is set if the program was called by etcd's name.
+	AsEtcd         bool
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string

@@ -54,7 +54,7 @@ func isJournal(a *cli.App, w io.Writer) bool {
 var lineLevel = regexp.MustCompile(`^.{0,60}?\blevel"?[:=]"?([a-z]+)`)
 
 // priorities are the numbers that syslog has for the levels.
-var priorities = map[string]int{"debug": 7, "info": 6, "warn": 4, "error": 3}
+var priorities = map[string]int{"debug": 7, "info": 6, "warn": 4, "error": 3, "fatal": 2}
 
 // Write sends one line. It waits for one second at most: a journal that does not listen must not hold up the
 // member.

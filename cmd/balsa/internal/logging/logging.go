@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
-// Levels are the levels by etcd's names. Balsa has no level above error.
+// Levels are the levels by etcd's names. The levels above error log errors, too.
 var Levels = map[string]slog.Level{
 	"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
 	"panic": slog.LevelError, "fatal": slog.LevelError,
@@ -40,6 +40,9 @@ func etcdKeys(groups []string, a slog.Attr) slog.Attr {
 	case slog.TimeKey:
 		return slog.String("ts", a.Value.Time().Format("2006-01-02T15:04:05.000000Z0700"))
 	case slog.LevelKey:
+		if a.Value.Any() == levelFatal {
+			return slog.String("level", "fatal")
+		}
 		return slog.String("level", strings.ToLower(a.Value.String()))
 	case slog.SourceKey:
 		if s, ok := a.Value.Any().(*slog.Source); ok && s.File != "" {

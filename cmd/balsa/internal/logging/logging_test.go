@@ -1,9 +1,12 @@
 package logging
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
 // TestLogKeys: programs that read etcd's log find the time, the level and the caller where etcd has them.
@@ -16,5 +19,18 @@ func TestLogKeys(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %s in %s", want, &out)
 		}
+	}
+}
+
+// TestFatal: the last error is logged once, and keeps its exit code.
+func TestFatal(t *testing.T) {
+	var out strings.Builder
+	log := New(&out, Levels["fatal"], "json")
+	cause := cli.InputError("no such flag")
+	if err := Fatal(log, Fatal(log, cause)); !errors.Is(err, cause) || Fatal(log, nil) != nil {
+		t.Errorf("got %v", err)
+	}
+	if strings.Count(out.String(), `"level":"fatal"`) != 1 || !strings.Contains(out.String(), "no such flag") {
+		t.Errorf("log: %s", &out)
 	}
 }

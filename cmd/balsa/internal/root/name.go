@@ -9,9 +9,11 @@ import (
 // not match etcdctl or etcdutl, or a script that calls a client would start a server.
 var etcdName = regexp.MustCompile(`(?i)^etcd([-_.]?v?[0-9].*|\.exe)?$`)
 
+func isEtcd(program string) bool { return etcdName.MatchString(filepath.Base(program)) }
+
 // arguments returns the arguments for Run, given those of the process. Called as etcd, the program is "balsa server".
 func arguments(argv []string) []string {
-	if etcdName.MatchString(filepath.Base(argv[0])) {
+	if isEtcd(argv[0]) {
 		return append([]string{"server"}, argv[1:]...)
 	}
 	return argv[1:]

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/keys"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/migrate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/recorder"
@@ -43,6 +45,9 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 	var ended *cli.CommandExitError
 	if errors.As(err, &ended) {
 		return ended.Code
+	}
+	if a.AsEtcd { // also an invalid setting, which comes before the server has a logger
+		err = logging.Fatal(logging.New(a.Stderr, slog.LevelInfo, "json"), err)
 	}
 	fmt.Fprintf(a.Stderr, "Error: %v\n", cli.WithHint(err))
 	var withCode *cli.ExitError
@@ -113,5 +118,7 @@ func Main(version string) int {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() { stop(cli.StopSignal{Signal: <-signals}) }()
-	return Run(ctx, cli.New(version), arguments(os.Args))
+	a := cli.New(version)
+	a.AsEtcd = isEtcd(os.Args[0])
+	return Run(ctx, a, arguments(os.Args))
 }

@@ -52,7 +52,7 @@ fails in the same way until you follow the advice in the error.`
 }
 
 // runServer runs the member until ctx is done or the member fails.
-func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []string) error {
+func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []string) (err error) {
 	unused, err := c.CheckEtcdData()
 	if err != nil {
 		return err
@@ -66,6 +66,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		defer f.Close()
 	}
 	c.Config.Logger = logging.New(out, c.LogLevel, c.LogFormat)
+	defer func() { err = logging.Fatal(c.Config.Logger, err) }()
 	c.ConfigureStore()
 	c.LogStartup()
 	for _, w := range append(warnings, unused...) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,12 +18,15 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // tlsSettings is the TLS configuration of one side: clients or peers.
 type tlsSettings struct {
 	files certs.Config
 	auto  bool // make a certificate for this member, unless one is named
+	// optional is set for peers that have valid certificate settings, but no TLS listen URL.
+	optional bool
 }
 
 var clientTLS = group{"Client TLS, for https:// and unixs:// URLs", []Setting{
@@ -44,7 +48,7 @@ var clientTLS = group{"Client TLS, for https:// and unixs:// URLs", []Setting{
 	fileSetting("client-key-file", "private key of that certificate", func(c *Server) *string {
 		return &c.client.files.DialKey
 	}),
-	boolSetting("auto-tls", "generate a self-signed certificate if none is set; clients cannot verify it",
+	boolSetting("auto-tls", "generate a self-signed certificate if none is set, in DATA-DIR/fixtures/client",
 		func(c *Server) *bool { return &c.client.auto }),
 }}
 
@@ -69,7 +73,7 @@ var peerTLS = group{"Peer TLS, for https:// and unixs:// URLs", []Setting{
 	fileSetting("peer-client-key-file", "private key of that certificate", func(c *Server) *string {
 		return &c.peer.files.DialKey
 	}),
-	boolSetting("peer-auto-tls", "generate a self-signed certificate if none is set; peers cannot verify it",
+	boolSetting("peer-auto-tls", "generate a self-signed certificate if none is set; peers do not verify it",
 		func(c *Server) *bool { return &c.peer.auto }),
 }}
 
@@ -167,7 +171,29 @@ func (c *Server) checkTLS() error {
 		return err
 	}
 	c.warnPlaintextClients()
+	if !slices.ContainsFunc(c.listenPeer, client.IsSecure) && c.tryOptionalPeerTLS() {
+		return nil
+	}
 	return c.checkSecurity(&c.peer, "--peer-", c.listenPeer)
+}
+
+// tryOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that have one, too.
+// etcd's way to peer TLS depends on that: all members get certificates, and then one after the other changes to
+// https://. It reports false if the settings would not do for https://, which must not prevent this start.
+func (c *Server) tryOptionalPeerTLS() bool {
+	var secure []string
+	for _, address := range uniqueAddresses(c.listenPeer) {
+		secure = append(secure, transport.URLOf(address, true))
+	}
+	trial := *c
+	trial.notes = nil
+	if trial.checkSecurity(&trial.peer, "--peer-", secure) != nil {
+		return false
+	}
+	c.peer, c.peer.optional = trial.peer, true
+	c.notes = append(c.notes, strings.Join(c.listenPeer, ",")+" accepts peers without TLS or a certificate, despite "+
+		"the peer certificate flags: use https:// to require them")
+	return true
 }
 
 // warnPlaintextClients warns of what is easily left behind when clients change to TLS.
@@ -201,6 +227,9 @@ func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) err
 	case isNamed && s.auto:
 		c.notes = append(c.notes, prefix+"auto-tls has no effect, because a certificate is set")
 		s.auto = false
+	case !isNamed && !s.auto && s == &c.client && first >= len(c.listenClient)+len(c.clientHTTP):
+		return cli.InputError("%s needs a certificate: client TLS key/cert (--cert-file, --key-file) must be "+
+			"provided for metrics secure url", urls[first])
 	case !isNamed && !s.auto:
 		return cli.InputError(`%s needs a certificate: set %scert-file and %[2]skey-file; "balsa certs init" creates `+
 			`them`, urls[first], prefix)
@@ -267,6 +296,7 @@ func (s *tlsSettings) load(log *slog.Logger) (*certs.Files, error) {
 func (c *Server) ConfigureTLS() error {
 	c.Config.Certificates = map[string]func() []*x509.Certificate{}
 	if slices.ContainsFunc(c.clientURLs(), client.IsSecure) {
+		c.keepSelfSigned(&c.client, "client")
 		files, err := c.client.load(c.Config.Logger)
 		if err != nil {
 			return err
@@ -279,7 +309,8 @@ func (c *Server) ConfigureTLS() error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(c.listenPeer, client.IsSecure) {
+	if slices.ContainsFunc(c.listenPeer, client.IsSecure) || c.peer.optional {
+		c.keepSelfSigned(&c.peer, "peer")
 		files, err := c.peer.load(c.Config.Logger)
 		if err != nil {
 			return err
@@ -288,9 +319,21 @@ func (c *Server) ConfigureTLS() error {
 			Accept: files.Accept(), Dial: files.Dial(""), OrClear: slices.ContainsFunc(c.listenPeer, isPlaintext),
 			Unverified: c.peer.files.TrustAnybody,
 		}
+		c.Config.PlainPeerURLs = c.peer.optional
 		c.Config.Certificates["peer"] = files.Certificates
 	}
 	return nil
+}
+
+// keepSelfSigned keeps a generated certificate where etcd does, because clients and scripts name these files.
+func (c *Server) keepSelfSigned(s *tlsSettings, side string) {
+	if s.files.SelfSigned == nil {
+		return
+	}
+	s.files.SelfSignedDir = filepath.Join(c.Config.Dir, "fixtures", side)
+	// This may create the data directory, so its entry must be durable. After a failure, certs logs that it cannot
+	// save.
+	_ = vfs.OS().MkdirAll(s.files.SelfSignedDir)
 }
 
 // configureJoinTLS enables TLS for the requests to --join.

@@ -14,6 +14,7 @@ import (
 
 // TestTLSSettings: all of etcd's spellings are equivalent, and invalid combinations are rejected before the start.
 func TestTLSSettings(t *testing.T) {
+	t.Chdir(t.TempDir()) // --auto-tls writes to the data directory
 	p := clitest.NewPKI(t, "a", "b")
 	files := strings.NewReplacer("DIR", p.Dir)
 	const on = "--listen-client-urls https://localhost:1 --cert-file DIR/a.crt --key-file DIR/a.key"
@@ -52,7 +53,7 @@ func TestTLSSettings(t *testing.T) {
 			fail: "set both or neither"},
 		{name: "no file", args: on + " --trusted-ca-file DIR/none", fail: "DIR/none: no such file"},
 		{name: "probes", args: "--listen-metrics-urls https://localhost:1",
-			fail: "https://localhost:1 needs a certificate: set --cert-file"},
+			fail: "https://localhost:1 needs a certificate: client TLS key/cert (--cert-file, --key-file) must be"},
 		{name: "peers", args: "--listen-peer-urls https://localhost:1",
 			fail: "https://localhost:1 needs a certificate: set --peer-cert-file"},
 		{name: "peers without a CA", args: peers,
@@ -72,6 +73,14 @@ func TestTLSSettings(t *testing.T) {
 			args:  peers + ",http://localhost:1 --peer-trusted-ca-file DIR/ca.crt",
 			warn:  "members may speak without TLS",
 			check: func(c *Server) bool { return c.Config.PeerTLS.OrClear && !c.Config.PeerTLS.Unverified }},
+		{name: "a peer certificate, and http://",
+			args:  "--peer-cert-file DIR/a.crt --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
+			warn:  "accepts peers without TLS",
+			check: func(c *Server) bool { return c.Config.PeerTLS.OrClear && c.Config.PlainPeerURLs }},
+		{name: "a missing peer certificate, and http://",
+			args:  "--peer-cert-file DIR/none --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
+			warn:  "is served without TLS",
+			check: func(c *Server) bool { return c.Config.PeerTLS == nil }},
 		{name: "one address without TLS",
 			args: peers + ",http://localhost:2 --peer-trusted-ca-file DIR/ca.crt",
 			fail: "http://localhost:1,https://localhost:1"},
@@ -108,6 +117,7 @@ func TestTLSSettings(t *testing.T) {
 
 // TestAutoTLSWithCA: a server that makes its own certificate still wants those of the CA that is named.
 func TestAutoTLSWithCA(t *testing.T) {
+	t.Chdir(t.TempDir())
 	p := clitest.NewPKI(t, "alice")
 	for _, args := range []string{
 		"--trusted-ca-file " + p.Path("ca.crt"), "--client-cert-auth --trusted-ca-file " + p.Path("ca.crt"),

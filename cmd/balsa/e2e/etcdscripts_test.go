@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// TestEntrypointLogLines: Bitnami's entrypoint starts a member, and reads its log until a line says whether it is still
+// a member.
+func TestEntrypointLogLines(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const member = "established TCP streaming connection with remote peer"
+	n := &testCluster{t: t, c: startCluster(t)}
+	p := n.c.processes[2]
+	if !strings.Contains(p.log.String(), member) {
+		t.Errorf("a member's log:\n%s", p.log)
+	}
+	p.kill()
+	await(t, "the removal", func() bool {
+		got := try(t, "", "members", "remove", p.name, "--endpoints", n.c.processes[0].client)
+		return got.code == cli.ExitOK ||
+			strings.Count(try(t, "", "members", "-w", "simple", "--endpoints", n.endpoints()).out, "\n") == 2
+	})
+	code, log := p.end(t), p.log.String()
+	if code != cli.ExitRemoved || strings.Contains(log, member) || strings.Count(log, `"level":"fatal"`) != 1 ||
+		!strings.Contains(log, "the member has been permanently removed from the cluster") {
+		t.Errorf("a removed member exits with %d:\n%s", code, log)
+	}
+}
+
+// TestPeerTLSByMemberUpdate: as in etcd, members that have certificates change to https:// one after the other, and
+// none is cut off in between.
+func TestPeerTLSByMemberUpdate(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	pki := clitest.NewPKI(t, "peer")
+	c := startCluster(t, "--peer-cert-file", pki.Path("peer.crt"), "--peer-key-file", pki.Path("peer.key"),
+		"--peer-trusted-ca-file", pki.Path("ca.crt"))
+	for i, p := range c.processes {
+		status, err := pb.NewMaintenanceClient(c.conn(i)).Status(t.Context(), &pb.StatusRequest{})
+		if err != nil || strings.Contains(fmt.Sprint(status.Errors), "unsafe") {
+			t.Fatalf("%s: %v, %v", p.name, status, err)
+		}
+		secure := "https" + strings.TrimPrefix(p.peer, "http")
+		await(t, "the member update", func() bool {
+			return try(t, "", "members", "update", p.name, secure, "--endpoints", p.client).code == cli.ExitOK
+		})
+		if got := try(t, "", "members", "-w", "simple", "--endpoints", p.client); !strings.Contains(got.out, secure) {
+			t.Errorf("after the update of %s: %+v", p.name, got)
+		}
+		p.kill()
+		p.args = append(p.args, "--listen-peer-urls", secure, "--initial-advertise-peer-urls", secure)
+		p.start(t)
+		p.awaitReady(t)
+		for _, at := range c.processes {
+			await(t, "a write at "+at.name, func() bool {
+				return try(t, "", "put", "k", "v", "--endpoints", at.client).code == cli.ExitOK
+			})
+		}
+		if r, err := http.Get(p.peer + "/members"); err == nil {
+			body, _ := io.ReadAll(r.Body)
+			r.Body.Close()
+			t.Errorf("%s still serves plaintext: %s", p.name, body)
+		}
+	}
+}
+
+// TestAutoTLSIsKept: clients name the generated certificate in the data directory, as with etcd.
+func TestAutoTLSIsKept(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	n := newTestCluster(t, 1)
+	p := n.make("--auto-tls", "--peer-auto-tls")
+	client, peer := "https://"+p.client, "https"+strings.TrimPrefix(p.peer, "http")
+	p.args = append(p.args, "--listen-client-urls", client, "--listen-peer-urls", peer,
+		"--initial-advertise-peer-urls", peer)
+	n.start(p)
+	p.awaitReady(t)
+	copied := filepath.Join(t.TempDir(), "fixtures")
+	if err := os.CopyFS(copied, os.DirFS(filepath.Join(n.dataDir(p), "fixtures"))); err != nil {
+		t.Fatal(err)
+	}
+	p.kill()
+	p.start(t)
+	p.awaitReady(t)
+	got := try(t, "", "put", "k", "v", "--endpoints", client, "--cacert", filepath.Join(copied, "client", "cert.pem"))
+	if _, err := os.Stat(filepath.Join(copied, "peer", "key.pem")); err != nil || got.code != cli.ExitOK {
+		t.Errorf("%v, %+v", err, got)
+	}
+}
