@@ -61,6 +61,9 @@ func checkSum(path string) (size int64, verified bool, err error) {
 		return 0, false, err
 	}
 	defer f.Close()
+	if err := checkUnpacked(f, size); err != nil {
+		return 0, false, err
+	}
 	switch size % sectorBytes {
 	case 0:
 		return size, false, nil

@@ -6,7 +6,8 @@
 //	ParseListen     a listen address in server.Config
 //	CheckURL        a URL in a server flag, such as --listen-client-urls
 //	Normalize       an endpoint that a client dials
-//	PeerURL         a peer URL in a flag or an argument
+//	PeerURL         a peer URL in an argument
+//	InitialPeerURL  a peer URL in a server flag
 //	CheckMemberURL  a peer URL in a MemberAdd or MemberUpdate request
 package endpoint
 

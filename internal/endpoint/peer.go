@@ -21,6 +21,44 @@ var ErrMalformed = errors.New("malformed URL")
 // unixs://PATH. Member IDs are derived from it, so all members must spell an address the same way. It rejects URLs
 // that no peer could dial.
 func PeerURL(s string) (string, error) {
+	u, err := InitialPeerURL(s)
+	if err == nil && !IsDialable(u) {
+		return "", fmt.Errorf("%q, %s", s, Undialable)
+	}
+	return u, err
+}
+
+// Undialable is the explanation for a URL that fails IsDialable.
+const Undialable = "which is a wildcard address or has port 0, so peers cannot dial it: use the address at which the " +
+	"other members reach this one"
+
+// IsDialable reports whether a URL is a socket, or names a host and a port.
+func IsDialable(peerURL string) bool {
+	address := AddressOf(peerURL)
+	return dialed(address) == address
+}
+
+// dialed replaces a wildcard address with the loopback address, as the kernel does, and port 0 with the default port.
+// Raft rejects a member with either.
+func dialed(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || IsSocket(address) {
+		return address
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	} else if port != "0" {
+		return address
+	}
+	if port == "0" {
+		port = "2380"
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// InitialPeerURL is PeerURL for the bootstrap settings. It also accepts URLs that are not dialable: as in etcd, a sole
+// member may have one.
+func InitialPeerURL(s string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(s))
 	switch {
 	case err != nil:
@@ -71,13 +109,13 @@ func CheckMemberURL(s string, tls bool) error {
 	return nil
 }
 
-// PeerAddress returns the host:port or unix://PATH of a peer URL, or "" if it has none.
+// PeerAddress returns the host:port or unix://PATH to dial for a peer URL, or "" if it has none.
 func PeerAddress(peerURL string) string {
 	address := AddressOf(peerURL)
 	if _, _, err := net.SplitHostPort(address); err != nil && !IsSocket(address) {
 		return ""
 	}
-	return address
+	return dialed(address)
 }
 
 // SamePeer reports whether two peer URLs have the same address, regardless of spelling and TLS.
@@ -114,16 +152,12 @@ func canonical(address string) (string, error) {
 		return "", errors.New("has no port: use http://HOST:PORT")
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || number == 0 {
+	if err != nil {
 		return "", fmt.Errorf("has port %s: use a port between 1 and 65535", port)
 	}
 	host = strings.ToLower(host)
 	if ip, err := netip.ParseAddr(host); err == nil {
 		host = ip.Unmap().String()
-	}
-	if host == "" || host == "0.0.0.0" || host == "::" {
-		return "", errors.New("is a wildcard address, which peers cannot dial: " +
-			"use the address at which the other members reach this one")
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
 	"google.golang.org/grpc"
@@ -59,12 +60,29 @@ func (c Config) normal() (Config, error) {
 	if len(c.InitialCluster) == 0 && len(c.PeerURLs) > 0 && !c.Existing && len(c.Join) == 0 {
 		c.InitialCluster = []server.Member{{Name: c.Server.Name, PeerURLs: c.PeerURLs}}
 	}
+	if u := c.undialable(); u != "" && (len(c.InitialCluster) > 1 || c.Existing || len(c.Join) > 0) {
+		return c, invalid("a cluster of several members has the peer URL %q, %s", u, endpoint.Undialable)
+	}
 	return c, nil
+}
+
+// undialable returns a peer URL that no other member could dial, or "".
+func (c Config) undialable() string {
+	urls := slices.Clone(c.PeerURLs)
+	for _, m := range c.InitialCluster {
+		urls = append(urls, m.PeerURLs...)
+	}
+	for _, u := range urls {
+		if !endpoint.IsDialable(u) {
+			return u
+		}
+	}
+	return ""
 }
 
 func peerURLs(in []string) (out []string, err error) {
 	for _, s := range in {
-		u, err := server.PeerURL(s)
+		u, err := endpoint.InitialPeerURL(s)
 		if err != nil {
 			return nil, err
 		}
@@ -79,6 +97,9 @@ func peerURLs(in []string) (out []string, err error) {
 // begins with the setting's name. Only a first start needs InitialCluster: see the package's rules.
 func (c Config) Check() error {
 	c, err := c.normal()
+	if u := c.undialable(); err != nil && u != "" {
+		return fmt.Errorf("needs a URL for each member, but one has %q, %s", u, endpoint.Undialable)
+	}
 	if err != nil {
 		return err
 	}
@@ -145,7 +166,7 @@ func (c Config) Members() (members []server.Member, self uint64) {
 func (c Config) Founder() (balsa.Config, error) {
 	if len(c.Join) > 0 || c.Existing {
 		return balsa.Config{}, invalid("a joining server gets its data from the cluster, so it cannot also restore " +
-			"a backup")
+			"a backup: unset Config.Join and Config.Existing")
 	}
 	if err := c.Check(); err != nil {
 		return balsa.Config{}, invalid("the initial cluster %v", err)

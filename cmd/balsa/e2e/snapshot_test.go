@@ -152,6 +152,8 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 	if err := os.WriteFile(junk, make([]byte, 1024), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	noError(t, os.WriteFile(junk+".empty", nil, 0o600))
+	noError(t, os.WriteFile(junk+".gz", []byte("\x1f\x8b\x08"), 0o600))
 	d := startDev(t, filepath.Join(dir, "dev"), 1, nil, "--nodes", "1")
 	file := filepath.Join(dir, "saved.db")
 	if got := try(t, "", "snapshot", "save", file, "--endpoints", d.endpoints()); got.code != cli.ExitOK {
@@ -176,6 +178,8 @@ func TestSnapshotRestoreRefuses(t *testing.T) {
 		{file + " --join http://127.0.0.1:2379 --initial-advertise-peer-urls http://127.0.0.1:2380", cli.ExitInput,
 			"gets its data from the cluster"},
 		{junk, cli.ExitFailure, "not an etcd database"},
+		{junk + ".empty --skip-hash-check", cli.ExitFailure, "the file is empty"},
+		{junk + ".gz", cli.ExitFailure, "gzip format: unpack it"},
 		{filepath.Join(dir, "none"), cli.ExitFailure, "no such file"},
 		{dir, cli.ExitFailure, "not a Balsa or etcd data directory"},
 		{filepath.Join(dir, "dev", "n1"), cli.ExitFailure, "its server is running"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/endpoint"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -39,6 +40,15 @@ func ParsePeerURLs(in []string, tls bool) ([]string, error) {
 func badPeerURL(format string, args ...any) error {
 	text := rpctypes.ErrorDesc(rpctypes.ErrGRPCMemberBadURLs) + ": " + fmt.Sprintf(format, args...)
 	return status.Error(codes.InvalidArgument, text)
+}
+
+// IsDialable reports whether a peer URL has neither a wildcard address nor port 0, as a sole member's may.
+func IsDialable(peerURL string) bool { return endpoint.IsDialable(peerURL) }
+
+// ErrUndialable is the error for adding a member to a cluster in which it could not dial m.
+func ErrUndialable(m *pb.Member) error {
+	return badPeerURL("a new member cannot dial member %x at %s: first restart that member with an address that "+
+		"peers can reach in --initial-advertise-peer-urls", m.ID, m.PeerURLs[0])
 }
 
 // PeerAddress returns the host:port or unix://PATH of a peer URL, or "" if it has none.

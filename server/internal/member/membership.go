@@ -101,6 +101,16 @@ func (r Roster) anyAt(urls []string, id uint64) bool {
 	})
 }
 
+// undialable returns a member other than id that a new member could not dial, or nil.
+func (r Roster) undialable(id uint64) *pb.Member {
+	for _, m := range r.Members {
+		if m.ID != id && len(m.PeerURLs) > 0 && !slices.ContainsFunc(m.PeerURLs, etcdapi.IsDialable) {
+			return m
+		}
+	}
+	return nil
+}
+
 func (r Roster) Learners() (n int) {
 	for _, m := range r.Members {
 		if m.IsLearner {

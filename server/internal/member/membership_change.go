@@ -35,6 +35,8 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 			return balsa.Change{}, rpctypes.ErrGRPCMemberExist
 		case old != 0 && now.Find(old) == nil:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case now.undialable(old) != nil:
+			return balsa.Change{}, etcdapi.ErrUndialable(now.undialable(old))
 		case now.anyAt(urls, old):
 			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
 		case old != 0 && !now.Find(old).IsLearner && !now.mayRemove(old), old == 0 && voter && !now.mayAdd():

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -73,21 +72,18 @@ func programName(arg0 string) string {
 	case strings.Contains(arg0, "/go-build"): // built by go run, which deletes the binary on exit
 		return "go run ./cmd/balsa"
 	}
-	if strings.ContainsAny(arg0, " '\"$`\\()&;*?") {
-		return "'" + strings.ReplaceAll(arg0, "'", `'\''`) + "'"
-	}
-	return arg0
+	return Quote(arg0)
 }
 
-// NormalizeDashes turns -name into --name: etcd takes both.
-func NormalizeDashes(args []string) []string {
-	out := slices.Clone(args)
-	for i, arg := range out {
-		if len(arg) > 2 && arg[0] == '-' && arg[1] != '-' {
-			out[i] = "-" + arg
-		}
+// Quote returns a word in the form in which a shell reads it.
+func Quote(s string) string {
+	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
+			strings.ContainsRune("_-./:,=@%+", r))
+	}) {
+		return s
 	}
-	return out
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // UnknownCommand is a cobra.PositionalArgs for commands that have only subcommands. It suggests what was meant.

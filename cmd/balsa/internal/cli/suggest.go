@@ -44,16 +44,21 @@ func FlagError(cmd *cobra.Command, err error) error {
 // DidYouMean returns a question with the known name that is nearest to the given one, with prefix before it. If no
 // name is near, it returns nothing.
 func DidYouMean(given string, known []string, prefix string) string {
-	best, nearest := "", len(given)/3+2
-	for _, name := range known {
-		if d := editDistance(given, name); d < nearest {
-			best, nearest = name, d
-		}
-	}
+	best := Nearest(given, known, len(given)/3+1)
 	if best == "" {
 		return ""
 	}
 	return fmt.Sprintf(" (did you mean %s%s?)", prefix, best)
+}
+
+// Nearest returns the known name with the least edit distance from the given one, or "" if that exceeds distanceMax.
+func Nearest(given string, known []string, distanceMax int) (best string) {
+	for _, name := range known {
+		if d := editDistance(given, name); d <= distanceMax {
+			best, distanceMax = name, d-1
+		}
+	}
+	return best
 }
 
 // editDistance returns how many letters must be inserted, deleted, replaced or swapped with the next one to turn a

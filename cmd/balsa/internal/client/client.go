@@ -133,6 +133,7 @@ func (c *Client) check() error {
 		return err
 	}
 	var checked []string
+	c.Endpoints = slices.DeleteFunc(c.Endpoints, func(e string) bool { return strings.TrimSpace(e) == "" })
 	for _, e := range c.Endpoints {
 		address, err := endpoint.Normalize(strings.TrimSpace(e), c.TLS.enabled())
 		if err != nil {

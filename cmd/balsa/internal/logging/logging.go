@@ -18,7 +18,7 @@ import (
 // Levels are the levels by etcd's names. The levels above error log errors, too.
 var Levels = map[string]slog.Level{
 	"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
-	"panic": slog.LevelError, "fatal": slog.LevelError,
+	"warning": slog.LevelWarn, "dpanic": slog.LevelError, "panic": slog.LevelError, "fatal": slog.LevelError,
 }
 
 // New returns a logger that writes JSON lines with etcd's keys, or text for the format "console".
@@ -70,7 +70,7 @@ func Open(a *cli.App, outputs []string) (io.Writer, error) {
 			}
 			ws = append(ws, w)
 		default:
-			f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+			f, err := os.OpenFile(strings.TrimPrefix(name, "file://"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 			if err != nil {
 				return nil, cli.InputError("--log-outputs: %w", err)
 			}

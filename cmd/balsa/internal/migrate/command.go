@@ -79,15 +79,7 @@ func (r *report) checkSettings(a *cli.App, configFile string, args []string) {
 	if configFile != "" {
 		args = append([]string{"--config-file=" + configFile}, args...)
 	}
-	server := settings.NewServerCommand()
-	err := server.ParseFlags(cli.NormalizeDashes(args))
-	if err == nil {
-		err = server.ValidateArgs(server.Flags().Args())
-	}
-	var warnings []string
-	if err == nil {
-		_, warnings, err = settings.Load(a, server)
-	}
+	_, warnings, err := settings.LoadArgs(a, args)
 	if err != nil {
 		r.block("settings", `Balsa would not start: %v ("balsa config check" lists all errors)`, err)
 	}

@@ -209,12 +209,13 @@ func printUsage(a *cli.App, c *Generator, requests []certs.Request) error {
 		}
 		fmt.Fprintf(w, "  %-12s  %s\n", r.CommonName+".crt", what)
 	}
-	path := func(name string) string { return filepath.Join(c.Dir, name) }
+	path := func(name string) string { return cli.Quote(filepath.Join(c.Dir, name)) }
 	if first := requests[0]; len(first.Hosts) > 0 {
 		fmt.Fprintf(w, "\nServe clients with mutual TLS:\n\n"+
-			"  %s server --listen-client-urls https://%s:2379 \\\n"+
+			"  %s server --listen-client-urls %s \\\n"+
 			"    --cert-file %s --key-file %s --trusted-ca-file %s\n",
-			a.Program, first.Hosts[0], path(first.CommonName+".crt"), path(first.CommonName+".key"), path("ca.crt"))
+			a.Program, cli.Quote("https://"+net.JoinHostPort(first.Hosts[0], "2379")),
+			path(first.CommonName+".crt"), path(first.CommonName+".key"), path("ca.crt"))
 	}
 	if last := requests[len(requests)-1]; len(last.Hosts) == 0 {
 		fmt.Fprintf(w, "\nConnect as a client (etcdctl takes the same TLS flags):\n\n"+

@@ -3,6 +3,10 @@ package root
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/spf13/cobra"
 )
 
 // etcdName matches the file names of etcd's server: etcd, etcd.exe, etcd3, etcd-3.7, etcd-v3.5.21-linux-amd64. It must
@@ -17,4 +21,16 @@ func arguments(argv []string) []string {
 		return append([]string{"server"}, argv[1:]...)
 	}
 	return argv[1:]
+}
+
+// commandLine returns the arguments as cobra takes them. Flags of the server without a command mean "balsa server":
+// tools such as envtest take the path of an etcd, and pass it only flags.
+func commandLine(root *cobra.Command, args []string) []string {
+	server, _, _ := root.Find([]string{"server"})
+	serversOwn := func(name string) bool { return root.Flags().Lookup(name) == nil }
+	if slices.ContainsFunc(settings.OnlyFlags(server, args), serversOwn) {
+		args = append([]string{"server"}, args...)
+	}
+	cmd, _, _ := root.Find(args) // cobra reports an error when it runs the command
+	return settings.Normalize(cmd, args)
 }

@@ -34,10 +34,7 @@ import (
 // Run runs one command and returns the exit code.
 func Run(ctx context.Context, a *cli.App, args []string) int {
 	root := Command(a)
-	if len(args) > 0 && args[0] == "server" {
-		args = cli.NormalizeDashes(args)
-	}
-	root.SetArgs(args)
+	root.SetArgs(commandLine(root, args))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return cli.ExitOK

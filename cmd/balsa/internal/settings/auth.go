@@ -2,6 +2,10 @@ package settings
 
 import (
 	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/server"
@@ -22,6 +26,9 @@ var kindSeconds = kind{"seconds", "duration (seconds without a unit)",
 		if v == "" {
 			return "", nil
 		}
+		if n, err := strconv.ParseUint(v, 10, 64); err == nil { // a number meant as "forever" would overflow
+			v = strconv.FormatUint(min(n, math.MaxUint32), 10)
+		}
 		return parseTime(v, time.Second)
 	}}
 
@@ -33,7 +40,16 @@ func applyTokenTTL(c *Server, v string) (err error) {
 }
 
 func applyAuthToken(c *Server, v string) error {
-	c.Config.AuthToken = unquoted(v)
+	options := slices.DeleteFunc(strings.Split(unquoted(v), ","), func(option string) bool {
+		name, _, ok := strings.Cut(strings.TrimSpace(option), "=")
+		unknown := ok && !slices.Contains([]string{"sign-method", "pub-key", "priv-key", "ttl"}, name)
+		unknown = unknown && !strings.HasPrefix(unquoted(v), option) // the first item is the token type
+		if unknown {
+			c.notes = append(c.notes, fmt.Sprintf("--auth-token has the unknown option %s: ignored, as in etcd", name))
+		}
+		return unknown
+	})
+	c.Config.AuthToken = strings.Join(options, ",")
 	return server.CheckAuthToken(c.Config.AuthToken)
 }
 
@@ -41,11 +57,11 @@ func applyBcryptCost(c *Server, v string) error {
 	if v == "" {
 		return nil
 	}
-	n, err := count(v, 1<<10)
+	n, err := count(v, math.MaxUint64)
 	if err != nil {
 		return err
 	}
-	if c.Config.BcryptCost = int(n); int(n) < server.BcryptCostMin || int(n) > server.BcryptCostMax {
+	if c.Config.BcryptCost = int(n); n < uint64(server.BcryptCostMin) || n > uint64(server.BcryptCostMax) {
 		c.Config.BcryptCost = 0
 		c.notes = append(c.notes, fmt.Sprintf("--bcrypt-cost %d is not between %d and %d: using 10, as etcd does", n,
 			server.BcryptCostMin, server.BcryptCostMax))

@@ -51,9 +51,7 @@ Exit codes: 0 the settings are valid, 3 the server would not start.`,
 		},
 	}
 	cmd.Flags().StringVarP(&write, "write-out", "w", write, "output format: simple or json")
-	AddFlags(cmd.Flags())
-	AddTextFlag(cmd.Flags(), "config-file", "", "file", "")
-	AddCompletions(cmd)
+	AddFlags(cmd)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Hidden = f.Name != "write-out" })
 	return cmd
 }

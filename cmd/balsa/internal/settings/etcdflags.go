@@ -28,7 +28,7 @@ type etcdFlag struct {
 }
 
 const (
-	discoveryRejected = "list the members in --initial-cluster"
+	discoveryRejected = "list the members in --initial-cluster, or add this one to a running cluster with --join"
 	proxyRejected     = "the server would run as a member, not as a proxy; remove the setting"
 )
 
@@ -69,6 +69,7 @@ var etcdFlags = func() map[string]etcdFlag {
 		experimental-enable-distributed-tracing
 		experimental-distributed-tracing-address experimental-distributed-tracing-service-name
 		experimental-distributed-tracing-instance-id experimental-distributed-tracing-sampling-rate`)
+	add(etcdFlag{reaction: noEffect}, obsoleteFlags)
 	add(etcdFlag{reaction: noEffect, harmless: []string{"zap"}}, "logger")
 	add(etcdFlag{reaction: renamedFlag}, strings.Join(slices.Collect(maps.Keys(renamed)), " "))
 	add(etcdFlag{reaction: rejection, why: proxyRejected}, "proxy")
@@ -76,6 +77,11 @@ var etcdFlags = func() map[string]etcdFlag {
 		"discovery discovery-endpoints discovery-token discovery-srv")
 	return all
 }()
+
+// obsoleteFlags are the flags that etcd itself accepts and ignores.
+const obsoleteFlags = `
+	cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer max-retry-attempts
+	peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv test.coverprofile test.outputdir`
 
 // etcdSwitches are the flags that need no value.
 var etcdSwitches = strings.Fields(`
@@ -87,7 +93,7 @@ var etcdSwitches = strings.Fields(`
 	experimental-enable-lease-checkpoint-persist experimental-peer-skip-client-san-verification
 	experimental-memory-mlock
 	experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag
-	experimental-enable-distributed-tracing`)
+	experimental-enable-distributed-tracing` + obsoleteFlags)
 
 // reactionTo returns how a value is handled. An empty value, or one that disables something, is accepted silently.
 func (f etcdFlag) reactionTo(value string) reaction {
@@ -119,11 +125,10 @@ func sectionFlag(section, key string) string {
 		return strings.Replace("client-cert-"+strings.TrimSuffix(name, "s"), "cert-crl", "crl", 1)
 	case strings.HasPrefix(name, "allowed-"): // in etcd's sections these names lack "cert-"
 		name = strings.TrimSuffix("cert-"+name, "s")
+	case name == "username":
+		name = "user"
 	case name == "skip-client-san-verification":
 		return "peer-" + name
-	}
-	if _, ok := etcdFlags[sections[section]+name]; !ok && section == "discovery-config" {
-		return "discovery" // any key here implies discovery
 	}
 	return sections[section] + name
 }

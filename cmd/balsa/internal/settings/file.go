@@ -3,6 +3,7 @@ package settings
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,39 +20,50 @@ import (
 
 // configFile is a configuration file that is being read.
 type configFile struct {
-	path   string
-	known  []string
-	values map[string]sourcedValue
+	path     string
+	values   map[string]sourcedValue
+	keys     map[string]string // by setting: the section and key that set it
+	warnings []string
+	visits   int // of mappings
 }
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
-// several items can be a list, or text with commas. An unknown key is an error: if a setting is misspelt, it would
-// silently have no effect.
-func readConfigFile(path string, known []string) (map[string]sourcedValue, error) {
+// several items can be a list, or text with commas. What etcd silently ignores is a warning.
+func readConfigFile(path string) (values map[string]sourcedValue, warnings []string, err error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, cli.InputError("--config-file: %w", err)
+		return nil, nil, cli.InputError("--config-file: %w", err)
 	}
-	f := &configFile{path: path, known: known, values: map[string]sourcedValue{}}
-	document, err := onlyDocument(afterKey.ReplaceAll(b, []byte("$1 ")))
+	f := &configFile{path: path, values: map[string]sourcedValue{}, keys: map[string]string{}}
+	if err := f.parse(b); err != nil {
+		return nil, nil, err
+	}
+	return f.values, f.warnings, nil
+}
+
+func (f *configFile) warn(format string, args ...any) {
+	f.warnings = append(f.warnings, fmt.Sprintf(format, args...))
+}
+
+func (f *configFile) parse(b []byte) error {
+	if json.Valid(bytes.TrimPrefix(b, []byte("\ufeff"))) { // the YAML parser lacks JSON's escape for a slash
+		b = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(b)))
+	}
+	document, err := f.firstDocument(afterKey.ReplaceAll(b, []byte("$1 ")))
 	if cause := diagnoseSyntax(b); cause != nil && (err != nil || document != nil &&
 		document.Kind != yaml.MappingNode) {
 		err = cause
 	}
-	if err != nil {
-		return nil, cli.InputError("--config-file %s: %w", path, err)
-	}
-	if document == nil {
-		return nil, nil
-	}
-	if document.Kind != yaml.MappingNode {
-		return nil, cli.InputError(`--config-file %s: line %d: expected settings, one "name: value" per line`, path,
+	switch {
+	case err != nil:
+		return cli.InputError("--config-file %s: %w", f.path, err)
+	case document == nil:
+		return nil
+	case document.Kind != yaml.MappingNode:
+		return cli.InputError(`--config-file %s: line %d: expected settings, one "name: value" per line`, f.path,
 			document.Line)
 	}
-	if err := f.read(document, "", 0); err != nil {
-		return nil, err
-	}
-	return f.values, nil
+	return f.read(document, "", 0)
 }
 
 var (
@@ -59,6 +71,7 @@ var (
 	// that as white space.
 	afterKey  = regexp.MustCompile(`(?m)^([ "'\w-]+:)[ \t]*\x{a0}[ \t\x{a0}]*`)
 	tabIndent = regexp.MustCompile(`(?m)^ *\t[ \t]*[^ \t\r\n#]`)
+	codeFence = regexp.MustCompile("(?m)^[ \t]*```")
 	variable  = regexp.MustCompile(`(?m)^ *(export +)?(ETCD|BALSA)_[A-Z0-9_]+=`)
 )
 
@@ -75,6 +88,9 @@ func diagnoseSyntax(b []byte) error {
 			`EnvironmentFile=, docker: --env-file), or use "name: value"`,
 			lineOf(b, at[0]))
 	}
+	if at := codeFence.FindIndex(b); at != nil {
+		return fmt.Errorf("line %d is a Markdown code fence: remove it", lineOf(b, at[0]))
+	}
 	if at := tabIndent.FindIndex(b); at != nil {
 		return fmt.Errorf("line %d begins with a tab, which YAML does not allow: use spaces", lineOf(b, at[0]))
 	}
@@ -83,9 +99,8 @@ func diagnoseSyntax(b []byte) error {
 
 func lineOf(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte("\n")) }
 
-// onlyDocument returns the file's document, or nil if it is empty. A second document is an error, because it would be
-// ignored.
-func onlyDocument(b []byte) (*yaml.Node, error) {
+// firstDocument returns the document that etcd reads, or nil if it is empty.
+func (f *configFile) firstDocument(b []byte) (*yaml.Node, error) {
 	var first, second yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(b))
 	if err := d.Decode(&first); err != nil {
@@ -95,7 +110,7 @@ func onlyDocument(b []byte) (*yaml.Node, error) {
 		return nil, err
 	}
 	if err := d.Decode(&second); err == nil && !isEmpty(&second) {
-		return nil, fmt.Errorf("line %d: a second YAML document starts here: keep all settings in one", second.Line)
+		f.warn("%s line %d: a second YAML document starts here: ignored, as in etcd", f.path, second.Line)
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -115,58 +130,108 @@ func isEmpty(n *yaml.Node) bool {
 	return n.Kind == 0
 }
 
-// depthMax is how deeply sections are nested in etcd's files.
-const depthMax = 4
+const (
+	// depthMax is how deeply sections are nested in etcd's files, with room for merge keys. An alias can make a section
+	// contain itself.
+	depthMax = 8
+	// visitsMax bounds the mappings that are read, which aliases can multiply. Beyond either bound a file is rejected.
+	visitsMax = 1000
+)
 
 // read collects the settings of the file, or of one section.
 func (f *configFile) read(settings *yaml.Node, section string, depth int) error {
-	if depth > depthMax { // an alias can make a section contain itself
+	if f.visits++; depth > depthMax || f.visits > visitsMax {
 		return cli.InputError("--config-file %s: line %d: sections are nested too deeply", f.path, settings.Line)
 	}
 	for i := 0; i+1 < len(settings.Content); i += 2 {
-		key, node := settings.Content[i], resolveAlias(settings.Content[i+1])
-		name := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(key.Value)), "_", "-")
-		where := fmt.Sprintf("%s line %d: %s", f.path, key.Line, key.Value)
-		if _, ok := sections[name]; node.Kind == yaml.MappingNode && (ok || section != "") {
-			if err := f.read(node, cmp.Or(section, name), depth+1); err != nil {
+		if settings.Content[i].Tag == "!!merge" {
+			if err := f.merge(resolveAlias(settings.Content[i+1]), section, depth); err != nil {
 				return err
 			}
-			continue
 		}
-		value, err := fileValue(node)
-		if err != nil {
-			return cli.InputError("%s %w", where, err)
-		}
-		if section != "" {
-			where = fmt.Sprintf("%s line %d: %s %s", f.path, key.Line, section, key.Value)
-			name = sectionFlag(section, name)
-		}
-		_, isEtcds := etcdFlags[name]
+	}
+	for i := 0; i+1 < len(settings.Content); i += 2 {
+		key, node := resolveAlias(settings.Content[i]), resolveAlias(settings.Content[i+1])
+		name := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(key.Value)), "_", "-")
 		_, isSection := sections[name]
+		var err error
 		switch {
-		case value == "" && isSection:
-			continue
+		case key.Tag == "!!merge":
+		case node.Kind == yaml.MappingNode && (isSection || section != ""):
+			err = f.read(node, cmp.Or(section, name), depth+1)
+		case isSection && !isEmpty(node) && (node.Value != "" || len(node.Content) > 0):
+			err = cli.InputError("%s line %d: %s must be a section with nested settings", f.path, key.Line, key.Value)
 		case isSection:
-			return cli.InputError("%s must be a section with nested settings", where)
-		case !isEtcds && !slices.Contains(f.known, name):
-			return cli.InputError("%s is not a known setting%s", where, cli.DidYouMean(name, f.candidates(section), ""))
-		case value == "":
-			continue
+		case section != "":
+			err = f.set(sectionFlag(section, name), section+" "+key.Value, key.Line, node)
+		default:
+			err = f.set(name, key.Value, key.Line, node)
 		}
-		if other, ok := f.values[name]; ok && other.value != value {
-			return cli.InputError("%s conflicts with %s: remove one of them", where, other.where)
+		if err != nil {
+			return err
 		}
-		f.values[name] = sourcedValue{value, fromFile, where}
 	}
 	return nil
 }
 
-// candidates returns the keys that may have been meant by a misspelt one.
-func (f *configFile) candidates(section string) []string {
-	if section == "" {
-		return f.known
+// merge reads the value of YAML's merge key, <<. Of several mappings the first wins, so it is read last.
+func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
+	mappings := []*yaml.Node{node}
+	if node.Kind == yaml.SequenceNode {
+		mappings = node.Content
 	}
-	return slices.Concat(f.known, slices.Sorted(maps.Keys(etcdFlags)))
+	for _, m := range slices.Backward(mappings) {
+		if m = resolveAlias(m); m.Kind != yaml.MappingNode {
+			return cli.InputError("%s line %d: << must refer to a mapping", f.path, node.Line)
+		}
+		if err := f.read(m, section, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// set records the value of a key. As in etcd, the last of a repeated key wins. Two different keys for one setting must
+// agree, because etcd reads only one of them.
+func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
+	where := fmt.Sprintf("%s line %d: %s", f.path, line, key)
+	value, err := fileValue(node)
+	_, isEtcds := etcdFlags[name]
+	switch other, isSet := f.values[name]; {
+	case err == nil && value == "":
+		return nil
+	case !isEtcds && (!isSetting(name) || name == "config-file"):
+		return f.unknown(name, where)
+	case err != nil:
+		return cli.InputError("%s %w", where, err)
+	case !isSet || other.value == value:
+	case f.keys[name] != key:
+		return cli.InputError("%s conflicts with %s: remove one of them", where, other.where)
+	default:
+		f.warn("%s overrides %s", where, other.where)
+	}
+	f.values[name], f.keys[name] = sourcedValue{value, fromFile, where}, key
+	return nil
+}
+
+// protective matches the settings without which a member would start empty, or admit more clients than the file says.
+var protective = regexp.MustCompile(`^data-dir$|cert|key-file|ca-file|crl-file|tls|cipher|auth-token|whitelist|audit`)
+
+// unknown handles a key that is not a setting. etcd ignores it, so it is an error only if it is a typo of a protective
+// setting, or one of the Go field names through which etcd reads a CRL or a list of hosts.
+func (f *configFile) unknown(name, where string) error {
+	typo := cli.Nearest(name, slices.Concat(settingNames(), slices.Sorted(maps.Keys(sections))), 2)
+	switch meant := meantSetting(name); {
+	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
+		return cli.InputError("%s is not supported: use the names of the flags as keys, such as client-crl-file", where)
+	case protective.MatchString(typo) || strings.HasSuffix(typo, "-security"):
+		return cli.InputError("%s is not a known setting (did you mean %s?): correct it, or remove it", where, typo)
+	case meant != "":
+		f.warn("%s is not a known setting (did you mean %s?): ignored", where, meant)
+	default:
+		f.warn("%s is not a known setting: ignored", where)
+	}
+	return nil
 }
 
 func resolveAlias(n *yaml.Node) *yaml.Node {

@@ -36,8 +36,8 @@ func showGroups(cmd *cobra.Command) {
 	})
 }
 
-// AddCompletions lets a shell complete the values of settings.
-func AddCompletions(cmd *cobra.Command) {
+// addCompletions lets a shell complete the values of settings.
+func addCompletions(cmd *cobra.Command) {
 	for _, s := range All {
 		values, directive := s.words, cobra.ShellCompDirectiveNoFileComp
 		switch s.Name {

@@ -38,7 +38,16 @@ var (
 
 func parseWord(v string) (string, error)         { return strings.ToLower(unquoted(v)), nil }
 func parseMilliseconds(v string) (string, error) { return parseTime(v, time.Millisecond) }
-func parseDuration(v string) (string, error)     { return parseTime(v, time.Nanosecond) }
+
+// parseDuration takes a negative duration as 0, which disables a feature or selects its default, as in etcd.
+func parseDuration(v string) (string, error) {
+	v, _ = ParseNumber(v)
+	_, err := time.ParseDuration(v)
+	if n, _ := strconv.ParseInt(v, 10, 64); n < 0 || err == nil && strings.HasPrefix(v, "-") {
+		return "0s", nil
+	}
+	return parseTime(v, time.Nanosecond)
+}
 
 // unquoted strips spaces and quotes around a value. Tools that read an environment file without a shell leave them in.
 func unquoted(v string) string {
@@ -70,10 +79,16 @@ func ParseBool(v string) (string, error) {
 	return "", errors.New("must be true or false")
 }
 
-// ParseNumber also accepts 1.6e+07 and 16000000.0, because Helm and other templates write large numbers in this
-// way.
+// ParseNumber also accepts 1.6e+07 and 16000000.0, as Helm and other templates write large numbers, and Go's 1_000,
+// +1, 0x10, 0o20 and 0b1, as etcd does. A leading zero alone does not mean octal.
 func ParseNumber(v string) (string, error) {
 	v = strings.TrimSuffix(unquoted(v), ".0")
+	if n, ok := new(big.Int).SetString(v, 10); ok {
+		return n.String(), nil
+	}
+	if n, ok := new(big.Int).SetString(v, 0); ok {
+		return n.String(), nil
+	}
 	if !strings.ContainsAny(v, "eE") || len(v) > 24 {
 		return v, nil // apply rejects a number that is too large
 	}
@@ -112,6 +127,9 @@ func parseSizeOrPercent(v string) (string, error) {
 	return n, nil
 }
 
+// errNoUnit is the error for a number that is too small to be meant as nanoseconds.
+var errNoUnit = errors.New("has no unit")
+
 // parseTime parses a time. A number without a unit counts in the given unit, which is the one of etcd's files. If
 // the result is next to nothing, that is an error: it is seldom what was meant.
 func parseTime(v string, unit time.Duration) (string, error) {
@@ -129,8 +147,8 @@ func parseTime(v string, unit time.Duration) (string, error) {
 	case err != nil || d < 0:
 		return "", errors.New("is not a duration: use a unit, such as 5s or 2h")
 	case d > 0 && d < time.Millisecond && strconv.FormatInt(n, 10) == v:
-		return "", fmt.Errorf("has no unit and would mean %v: use %ds or %dms", d, n, n)
-	case d > 0 && d < time.Millisecond:
+		return "", fmt.Errorf("%w and would mean %v: use %ds or %dms", errNoUnit, d, n, n)
+	case d > 0 && d < time.Millisecond && unit != time.Nanosecond:
 		return "", fmt.Errorf("is less than a millisecond: use a longer duration, such as 100ms or 5s")
 	}
 	return d.String(), nil

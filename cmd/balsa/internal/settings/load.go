@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -17,17 +19,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
-
-// NewServerCommand returns "balsa server" with a flag for each setting. The caller adds the help text and RunE.
-func NewServerCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "server", Args: cli.ArgCount(0, 0, "server [flags]")}
-	AddFlags(cmd.Flags())
-	AddTextFlag(cmd.Flags(), "config-file", "", "file", "configuration file in etcd's format (YAML or JSON)")
-	cmd.Flags().SortFlags = false
-	showGroups(cmd)
-	AddCompletions(cmd)
-	return cmd
-}
 
 // loadResult is the result of reading all settings, from flags, environment and file.
 type loadResult struct {
@@ -59,12 +50,8 @@ func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 	path = cmp.Or(path, a.Getenv("BALSA_CONFIG_FILE"), a.Getenv("ETCD_CONFIG_FILE"))
 	var file map[string]sourcedValue
 	if path != "" {
-		var known []string
-		for _, s := range All {
-			known = append(known, s.Name)
-		}
 		var err error
-		file, err = readConfigFile(path, known)
+		file, r.warnings, err = readConfigFile(path)
 		r.fail(err)
 	}
 	r.resolve(fs, a.Environ(), file, path != "")
@@ -72,10 +59,10 @@ func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // an export that has failed leaves such a file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
-	warnings, errs := checkEtcdFlags(r.values)
-	r.warnings, r.errs = append(r.warnings, warnings...), append(r.errs, errs...)
 	r.fail(checkDataDirConflict(fs, a.Environ(), file))
 	r.apply()
+	warnings, errs := checkEtcdFlags(r.values, r.settings.isBootstrapped())
+	r.warnings, r.errs = append(r.warnings, warnings...), append(errs, r.errs...)
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
 		r.checkTogether()
 	}
@@ -86,21 +73,34 @@ func load(a *cli.App, fs *pflag.FlagSet, path string) *loadResult {
 func (r *loadResult) apply() {
 	for _, s := range All {
 		g := r.values[s.Name]
-		value, err := s.kind.parse(g.value)
-		if err == nil {
-			err = s.apply(r.settings, value)
-		}
-		if err == nil {
-			r.values[s.Name] = sourcedValue{value, g.origin, g.where}
+		cause := r.set(s, g)
+		if cause == nil {
 			continue
 		}
-		err = cli.InputError("%s %q %w", g.where, g.value, err)
-		if r.settings.mayIgnore(s.Name) {
+		err := cli.InputError("%s %q %w", g.where, g.value, cause)
+		other := &substitute{}
+		switch {
+		case errors.As(cause, &other), errors.Is(cause, errNoUnit) && g.origin == fromFile:
+			g.value = cmp.Or(other.value, s.value)
+			r.warnings = append(r.warnings, fmt.Sprintf("%v; using %s", err, cmp.Or(g.value, "the default")))
+			r.fail(r.set(s, g))
+		case r.settings.mayIgnore(s.Name):
 			r.warnings = append(r.warnings, ignoredAtRestart(err))
-		} else {
+		default:
 			r.fail(err)
 		}
 	}
+}
+
+func (r *loadResult) set(s Setting, g sourcedValue) error {
+	value, err := s.kind.parse(g.value)
+	if err == nil {
+		err = s.apply(r.settings, value)
+	}
+	if err == nil {
+		r.values[s.Name] = sourcedValue{value, g.origin, g.where}
+	}
+	return err
 }
 
 // checkTogether checks whether the settings agree with each other.
@@ -112,6 +112,8 @@ func (r *loadResult) checkTogether() {
 	}
 	again := c.HasDataDir()
 	err := c.readCluster(r.values)
+	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
+	c.checkUndialable(again)
 	if err == nil && !again {
 		err = c.checkFirstStart(r.values)
 	}
@@ -128,6 +130,21 @@ func (r *loadResult) checkTogether() {
 func (c *Server) HasDataDir() bool {
 	_, _, err := balsa.FolderOwner(c.Config.Dir)
 	return err == nil
+}
+
+// isBootstrapped reports whether the data directory has a member's data, Balsa's or etcd's.
+func (c *Server) isBootstrapped() bool {
+	c.defaultDataDir()
+	_, err := os.Stat(filepath.Join(c.Config.Dir, "member", "snap", "db"))
+	return err == nil || c.HasDataDir()
+}
+
+// MissingListenPeerURLs returns the advertised peer URLs if they are set and the listen URLs are not, or else "".
+func (c *Server) MissingListenPeerURLs() string {
+	if !c.onlyAdvertised {
+		return ""
+	}
+	return strings.Join(c.PeerURLs, ",")
 }
 
 // mayIgnore reports whether an invalid value of a setting is harmless. It needs name and data-dir, which are applied
@@ -176,9 +193,6 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 		return cli.InputError("--election-timeout (%v) must be at least five times --heartbeat-interval (%v)",
 			c.Config.ElectionTimeout, c.Config.HeartbeatInterval)
 	}
-	if c.Config.MaxTxnOps == 0 || c.Config.MaxRequestBytes == 0 {
-		return cli.InputError("--max-txn-ops and --max-request-bytes must not be 0")
-	}
 	if c.advertise == nil {
 		c.advertise = c.listenClient
 	}
@@ -193,6 +207,7 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 	c.Config.ListenPeer, c.Config.ListenPeerAlso = listen[0], listen[1:]
 	switch {
 	case values["initial-advertise-peer-urls"].origin != fromDefault:
+		c.onlyAdvertised = values["listen-peer-urls"].origin == fromDefault
 	case c.HasDataDir():
 		c.PeerURLs = nil // the cluster knows where this member is, or finds it
 	case c.join != nil && (len(c.wildcardAddresses(c.listenPeer)) > 0 ||

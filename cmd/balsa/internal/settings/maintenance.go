@@ -40,16 +40,20 @@ func (c *Server) setRetention(v string) error {
 	n, err := strconv.ParseInt(v, 10, 64)
 	isNumber := err == nil && n >= 0
 	if c.compactionMode == "revision" {
+		const advice = "is not a number of revisions: use one such as 1000, or set --auto-compaction-mode periodic " +
+			"for a duration"
+		if _, err := time.ParseDuration(v); !isNumber && err == nil {
+			return &substitute{reason: advice} // etcd keeps one revision per nanosecond, so it never compacts
+		}
 		if !isNumber {
-			return errors.New("is not a number of revisions: use one such as 1000, or set --auto-compaction-mode " +
-				"periodic for a duration")
+			return errors.New(advice)
 		}
 		c.Config.CompactionRevisions = n
 		return nil
 	}
 	if isNumber {
 		if n > int64(math.MaxInt64/time.Hour) {
-			return errors.New("is too many hours: use fewer, or a duration with a unit, such as 30m")
+			return &substitute{reason: "is too many hours: use fewer, or a duration with a unit, such as 30m"}
 		}
 		if n >= 1000 {
 			c.notes = append(c.notes, fmt.Sprintf("--auto-compaction-retention %d keeps old revisions for %d hours: "+
@@ -58,8 +62,8 @@ func (c *Server) setRetention(v string) error {
 		c.Config.CompactionPeriod = time.Duration(n) * time.Hour
 		return nil
 	}
-	text, err := parseTime(v, time.Nanosecond)
-	if err != nil {
+	text, err := parseDuration(v)
+	if err != nil || n < 0 {
 		return errors.New("is not a duration: use a number of hours, or a unit such as 30m")
 	}
 	c.Config.CompactionPeriod, err = time.ParseDuration(text)
@@ -75,7 +79,7 @@ var ignoredGates = map[string]string{
 }
 
 func applyGates(c *Server, v string) error {
-	compactions := false
+	gates := map[string]bool{}
 	for gate := range strings.SplitSeq(v, ",") {
 		name, value, _ := strings.Cut(gate, "=")
 		if name = strings.TrimSpace(name); name == "" {
@@ -86,10 +90,8 @@ func applyGates(c *Server, v string) error {
 			return fmt.Errorf("has no valid value for %s: use %s=true or %s=false", name, name, name)
 		}
 		switch idle, known := ignoredGates[name]; {
-		case name == "InitialCorruptCheck":
-			c.Config.InitialCorruptCheck = on == "true"
-		case name == "CompactHashCheck":
-			compactions = on == "true"
+		case slices.Contains([]string{"InitialCorruptCheck", "CompactHashCheck", "AllAlpha", "AllBeta"}, name):
+			gates[name] = on == "true"
 		case !known:
 			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: unknown gate %s%s: ignored",
 				name, cli.DidYouMean(name, []string{"InitialCorruptCheck", "CompactHashCheck"}, "")))
@@ -97,7 +99,12 @@ func applyGates(c *Server, v string) error {
 			c.notes = append(c.notes, fmt.Sprintf("--feature-gates: %s %s: ignored", name, idle))
 		}
 	}
-	if compactions {
+	enabled := func(name string) bool { // both checks are alpha features in etcd
+		on, isSet := gates[name]
+		return on || !isSet && gates["AllAlpha"]
+	}
+	c.Config.InitialCorruptCheck = enabled("InitialCorruptCheck")
+	if enabled("CompactHashCheck") {
 		c.Config.CompactHashCheckInterval = c.compactHashCheck
 	}
 	return nil

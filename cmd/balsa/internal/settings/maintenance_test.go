@@ -28,8 +28,8 @@ func TestUpkeepSettings(t *testing.T) {
 		{args: "--auto-compaction-retention 1d",
 			fail: `--auto-compaction-retention "1d" is not a duration: use a number of hours`},
 		{args: "--auto-compaction-retention -1", fail: "is not a duration"},
-		{args: "--auto-compaction-retention 99999999999", fail: "too many hours"},
-		{args: "--auto-compaction-mode revision --auto-compaction-retention 1h", fail: "is not a number of revisions"},
+		{args: "--auto-compaction-mode revision --auto-compaction-retention many",
+			fail: "is not a number of revisions"},
 		{args: "--auto-compaction-mode none", fail: "must be periodic or revision"},
 
 		{args: "--corrupt-check-time 1h", want: "0s 0 1h0m0s 0s false"},

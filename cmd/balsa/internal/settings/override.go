@@ -112,6 +112,16 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 	maps.Copy(base, file)
 	rename(base)
 	all := maps.Clone(values)
+	ignore := func(name string) {
+		warnings = append(warnings, fmt.Sprintf("%s is ignored because a configuration file is used, as in etcd: "+
+			"to apply it, set %s in the file", values[name].where, name))
+		values[name] = base[name]
+	}
+	for _, name := range slices.Sorted(maps.Keys(etcdFlags)) {
+		if g := values[name]; g.origin > fromFile && etcdFlags[name].reactionTo(g.value) == rejection {
+			ignore(name)
+		}
+	}
 	for _, s := range All {
 		g := values[s.Name]
 		if g.origin <= fromFile || strings.HasPrefix(g.where, "BALSA_") { // cannot be left over from etcd
@@ -120,19 +130,17 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 		value, invalid := s.kind.parse(g.value)
 		o := override{name: s.Name, value: value, file: base, all: all}
 		o.base, _ = s.kind.parse(base[s.Name].value)
-		if invalid != nil || o.value == o.base { // apply reports the first
+		if invalid != nil && g.origin == fromFlag || invalid == nil && o.value == o.base { // apply reports the first
 			continue
 		}
 		r := weakens
-		if judge := overrideRisks[s.Name]; judge != nil {
+		if judge := overrideRisks[s.Name]; judge != nil && invalid == nil {
 			r = judge(o)
 		}
 		switch undone := o.undoes(s); {
 		case r == noRisk, r == redirects && g.origin == fromFlag:
 		case g.origin == fromEnvironment:
-			values[s.Name] = base[s.Name]
-			warnings = append(warnings, fmt.Sprintf("%s is ignored because a configuration file is used, as in etcd: "+
-				"to apply it, set %s in the file", g.where, s.Name))
+			ignore(s.Name)
 		case undone != "":
 			values[s.Name] = base[s.Name]
 			errs = append(errs, cli.InputError("%s would weaken %s, and etcd ignores flags when it reads a "+

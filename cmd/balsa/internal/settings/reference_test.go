@@ -79,6 +79,10 @@ func etcdTable() string {
 		}[f.reaction]
 		names[text] = append(names[text], code(name))
 	}
+	for _, gate := range slices.Sorted(maps.Keys(ignoredGates)) {
+		text := "warning: " + strings.TrimPrefix(strings.TrimPrefix(ignoredGates[gate], "has "), "is ")
+		names[text] = append(names[text], "the feature gate "+code(gate))
+	}
 	var b strings.Builder
 	b.WriteString("\n| result | settings |\n|---|---|\n")
 	for _, text := range slices.Sorted(maps.Keys(names)) {

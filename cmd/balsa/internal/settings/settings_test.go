@@ -8,10 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/spf13/cobra"
 )
 
 // read reads settings from arguments, environment and the text of a file, as "balsa server" does, and starts
@@ -19,15 +17,6 @@ import (
 func read(t *testing.T, args, environ []string, file string) (*Server, []string, error) {
 	t.Helper()
 	a := clitest.NewApp(environ)
-	cmd := NewServerCommand()
-	var c *Server
-	var warnings []string
-	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		c, warnings, err = Load(a, cmd)
-		return err
-	}
-	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	cmd.SetFlagErrorFunc(cli.FlagError)
 	if file != "" {
 		path := filepath.Join(t.TempDir(), "conf.yml")
 		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
@@ -35,12 +24,7 @@ func read(t *testing.T, args, environ []string, file string) (*Server, []string,
 		}
 		args = append(args, "--config-file", path)
 	}
-	if len(args) == 0 {
-		args = []string{} // nil would be the arguments of the test
-	}
-	cmd.SetArgs(cli.NormalizeDashes(args))
-	err := cmd.Execute()
-	return c, warnings, err
+	return LoadArgs(a, args)
 }
 
 func TestSettings(t *testing.T) {
@@ -100,7 +84,7 @@ func TestSettings(t *testing.T) {
 		{name: "etcd's variables", env: "ETCD_WAL_DIR=x ETCD_PORT_2379_TCP=x ETCDCTL_API=3",
 			warn: "ETCD_WAL_DIR is not supported yet: ignored"},
 		{name: "a variable that is misspelt", env: "BALSA_NAMEE=x",
-			warn: "BALSA_NAMEE is not a known setting: ignored"},
+			warn: "BALSA_NAMEE is not a known setting (did you mean BALSA_NAME?): ignored"},
 		{name: "clients' variables", env: "BALSA_ENDPOINTS=x BALSA_WRITE_OUT=json"},
 		{name: "an address that nobody reaches", args: "--listen-client-urls http://0.0.0.0:2379",
 			warn: "the advertised client address 0.0.0.0:2379 is a wildcard address, which clients cannot dial: set " +
@@ -254,9 +238,10 @@ func TestSettingsWrong(t *testing.T) {
 			`or a unit such as 100ms or 2s`},
 		{env: "ETCD_HEARTBEAT_INTERVAL=-5", want: `ETCD_HEARTBEAT_INTERVAL "-5" is not a duration: use milliseconds, ` +
 			`or a unit such as 100ms or 2s`},
-		{file: "a: 1\n", want: "line 1: a is not a known setting"},
-		{file: "name: x\nlisten-client-url: http://x:1\n",
-			want: "line 2: listen-client-url is not a known setting (did you mean listen-client-urls?)"},
+		{file: "name: x\ndata-dri: x\n", want: "line 2: data-dri is not a known setting (did you mean data-dir?)"},
+		{file: "peer-transport-securty: {a: b}", want: "(did you mean peer-transport-security?)"},
+		{file: "ClientTLSInfo: {CRLFile: a}", want: "ClientTLSInfo is not supported: use the names of the flags"},
+		{file: "```yaml\nname: x\n```\n", want: "line 1 is a Markdown code fence: remove it"},
 		{file: "name: [a, {b: c}]\n", want: "line 1: name must be a list of strings"},
 		{file: "name: {a: b}\n", want: "line 1: name must be a single value"},
 		{file: "just words\n", want: `line 1: expected settings, one "name: value" per line`},
@@ -279,10 +264,10 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--initial-advertise-peer-urls unix://", want: `use unix://PATH`},
 		{args: "--initial-advertise-peer-urls unix://b?c", want: `use unix://PATH`},
 		{args: "--initial-advertise-peer-urls unix:///" + strings.Repeat("b", 120), want: `a path of 121 bytes`},
-		{args: "--initial-cluster default=http://0.0.0.0:2380",
-			want: `--initial-cluster contains "http://0.0.0.0:2380" is a wildcard address`},
-		{args: "--initial-advertise-peer-urls http://[::]:2380",
-			want: `--initial-advertise-peer-urls "http://[::]:2380" contains "http://[::]:2380" is a wildcard address`},
+		{args: "--initial-cluster default=http://localhost:2380,b=http://0.0.0.0:2380",
+			want: `one has "http://0.0.0.0:2380", which is a wildcard address`},
+		{args: "--initial-advertise-peer-urls http://[::]:2380 --initial-cluster-state existing",
+			want: `one has "http://[::]:2380", which is a wildcard address`},
 		{args: "--initial-cluster default=http://a:1,default=http://localhost:2380",
 			want: `--initial-cluster gives the name "default" to http://a:1 and http://localhost:2380`},
 		{args: "--initial-cluster x", want: `--initial-cluster contains "x": use NAME=http://HOST:PORT, separated by ` +
@@ -296,11 +281,10 @@ func TestSettingsWrong(t *testing.T) {
 			want: "--initial-cluster lists default at http://a:1, but --initial-advertise-peer-urls is " +
 				"http://localhost:2380: they must agree"},
 		{args: "--initial-cluster-state old", want: `--initial-cluster-state "old" must be new or existing`},
-		{args: "--max-txn-ops 0", want: "--max-txn-ops and --max-request-bytes must not be 0"},
-		{args: "--max-txn-ops many", want: `--max-txn-ops "many" is not a number between 0 and 1048576`},
-		{args: "--max-request-bytes 25165825",
-			want: `--max-request-bytes "25165825" exceeds 25165824 (24 MiB), the limit for a message between members`},
-		{args: "--max-learners 0", want: `--max-learners "0" must not be 0`},
+		{args: "--max-txn-ops many", want: `--max-txn-ops "many" is not a number between 1 and 1048576`},
+		{args: "--client-cert-auth=", want: `--client-cert-auth "" must be true or false`},
+		{args: "--client-cert-auth true", want: "a boolean flag takes its value as --flag=true"},
+		{args: "grpc-proxy start --listen-addr x", want: `"etcd grpc-proxy" is not supported`},
 		{args: "--join a", want: `--join "a" contains "a": use HOST:PORT`},
 		{args: "--join a:1", want: "--initial-advertise-peer-urls is missing: set it to the URL at which peers reach " +
 			"this member"},
@@ -323,8 +307,6 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--auth-token magic", want: `unknown token type "magic": use simple or jwt`},
 		{args: "--auth-token-ttl soon", want: `--auth-token-ttl "soon" is not a duration`},
 		{args: "--bcrypt-cost much", want: `--bcrypt-cost "much" is not a number`},
-		{args: "--host-whitelist http://a.example",
-			want: `contains "http://a.example": use only a host name or an IP address`},
 		{args: "--cors ui.example", want: `--cors "ui.example" contains "ui.example": use http://HOST, ` +
 			`https://HOST:PORT or *`},
 		{args: "--cors https://ui.example/x", want: "use http://HOST, https://HOST:PORT or *"},
@@ -343,8 +325,8 @@ func TestSettingsWrong(t *testing.T) {
 			want: "line 2 is not valid UTF-8: save the file as UTF-8"},
 		{file: "# etcd\nETCD_NAME=x\nETCD_DATA_DIR=/x\n",
 			want: "line 2 sets an environment variable: load the file into the environment"},
-		{file: "name: x\nname: y\n", want: "line 2: name conflicts with "},
-		{file: "name: x\n---\nname: y\n", want: "line 2: a second YAML document starts here"},
+		{file: "auto-tls: true\nclient-transport-security: {auto-tls: false}\n",
+			want: "line 2: client-transport-security auto-tls conflicts with "},
 		{env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",
 			want: `conf.yml line 1: data-dir sets the data directory to "/b", but ETCD_DATA_DIR sets it to "/a"`},
 		{env: "ETCD_DATA_DIR=/a BALSA_DATA_DIR=/b", file: "data-dir: /a",

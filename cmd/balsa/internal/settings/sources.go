@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,39 +30,6 @@ type sourcedValue struct {
 	where  string
 }
 
-// textValue is the value of a flag as text. It is parsed later, together with the values from the environment and
-// the file.
-type textValue struct {
-	text, kind string
-}
-
-func (v *textValue) String() string     { return v.text }
-func (v *textValue) Set(s string) error { v.text = s; return nil }
-func (v *textValue) Type() string       { return v.kind }
-
-// AddFlags adds a flag for each setting of the table. It also adds, hidden, etcd's flags that Balsa does not
-// have.
-func AddFlags(fs *pflag.FlagSet) {
-	for _, s := range All {
-		AddTextFlag(fs, s.Name, s.value, s.kind.name, s.usage)
-	}
-	for name, f := range etcdFlags {
-		kind := "string"
-		if f.isBool {
-			kind = "bool"
-		}
-		AddTextFlag(fs, name, "", kind, "")
-		fs.Lookup(name).Hidden = true
-	}
-}
-
-func AddTextFlag(fs *pflag.FlagSet, name, value, kind, usage string) {
-	f := fs.VarPF(&textValue{value, kind}, name, "", usage)
-	if kind == "bool" {
-		f.NoOptDefVal = "true"
-	}
-}
-
 // defaults returns the default of each setting.
 func defaults() map[string]sourcedValue {
 	values := map[string]sourcedValue{}
@@ -71,18 +39,25 @@ func defaults() map[string]sourcedValue {
 	return values
 }
 
+// unsetIfEmpty are the settings with a default for which etcd accepts an empty flag, as templates leave them. Other
+// empty flags stay errors: --client-cert-auth= must not mean false.
+var unsetIfEmpty = strings.Fields(`listen-client-urls listen-peer-urls initial-advertise-peer-urls auto-compaction-mode
+	log-level log-format metrics`)
+
 // resolve finds the value of each setting: a flag wins over the environment, the environment over the file, and
 // the file over the default, as far as guardFile allows. file has its values by name. The warnings name values that
 // are not used.
 func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[string]sourcedValue, hasFile bool) {
 	values := defaults()
-	known := func(name string) bool { return values[name].where != "" || name == "config-file" }
 	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
 	maps.Copy(values, file)
-	env, unknown := environment(environ, known)
+	env, unknown := environment(environ, isSetting)
 	maps.Copy(values, env)
 	fs.Visit(func(f *pflag.Flag) {
-		if _, isEtcds := etcdFlags[f.Name]; isEtcds || known(f.Name) { // other flags belong to the command itself
+		if f.Value.String() == "" && slices.Contains(unsetIfEmpty, f.Name) {
+			return
+		}
+		if _, isEtcds := etcdFlags[f.Name]; isEtcds || isSetting(f.Name) { // other flags belong to the command itself
 			values[f.Name] = sourcedValue{f.Value.String(), fromFlag, "--" + f.Name}
 		}
 	})
@@ -99,14 +74,47 @@ func (r *loadResult) resolve(fs *pflag.FlagSet, environ []string, file map[strin
 			warn("--%s on the command line overrides %s", name, env[name].where)
 		}
 	}
-	for _, name := range unknown {
-		warn("%s is not a known setting: ignored", name)
+	for _, variable := range unknown {
+		warn("%s is not a known setting%s: ignored", variable, suggestVariable(variable))
 	}
 	r.values = values
 }
 
-// environment returns the settings that ETCD_* and BALSA_* variables set; BALSA_* wins. unknown are the BALSA_*
-// variables that name no setting. Other ETCD_* variables are ignored: Kubernetes alone sets dozens of them.
+// foreignVariable matches the ETCD_ variables that are not meant as settings. Kubernetes sets dozens of them for a
+// Service whose name starts with etcd.
+var foreignVariable = regexp.MustCompile(
+	`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?)$|^ETCD_(VERSION|UNSUPPORTED_ARCH)$`)
+
+// suggestVariable returns a question with the variable that may have been meant, or "".
+func suggestVariable(variable string) string {
+	prefix, rest, _ := strings.Cut(variable, "_")
+	meant := meantSetting(strings.ToLower(strings.ReplaceAll(rest, "_", "-")))
+	if meant == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (did you mean %s_%s?)", prefix, strings.ToUpper(strings.ReplaceAll(meant, "-", "_")))
+}
+
+// meantSetting returns the setting that an unknown name abbreviates, misspells or was called before etcd 3.4, or "".
+func meantSetting(name string) string {
+	if side, ok := strings.CutSuffix(name, "ca-file"); ok && (side == "" || side == "peer-") {
+		return side + "trusted-ca-file"
+	}
+	if isSetting(name + "-file") {
+		return name + "-file"
+	}
+	return cli.Nearest(name, settingNames(), len(name)/5+1)
+}
+
+func settingNames() (names []string) {
+	for _, s := range All {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// environment returns the settings that ETCD_* and BALSA_* variables set; BALSA_* wins. unknown are the variables that
+// name no setting.
 func environment(environ []string, known func(string) bool) (env map[string]sourcedValue, unknown []string) {
 	env = map[string]sourcedValue{}
 	for _, prefix := range []string{"ETCD_", "BALSA_"} {
@@ -120,7 +128,8 @@ func environment(environ []string, known func(string) bool) (env map[string]sour
 			switch {
 			case known(name) || isEtcds:
 				env[name] = sourcedValue{value, fromEnvironment, variable}
-			case prefix == "BALSA_" && !slices.Contains(client.EnvFlags, name):
+			case foreignVariable.MatchString(variable):
+			case prefix == "ETCD_" || !slices.Contains(client.EnvFlags, name):
 				unknown = append(unknown, variable)
 			}
 		}
@@ -131,7 +140,7 @@ func environment(environ []string, known func(string) bool) (env map[string]sour
 
 // checkEtcdFlags returns a warning for each of etcd's settings that does nothing here. For those that must not be
 // ignored it returns errors, one for each reason.
-func checkEtcdFlags(values map[string]sourcedValue) (warnings []string, errs []error) {
+func checkEtcdFlags(values map[string]sourcedValue, bootstrapped bool) (warnings []string, errs []error) {
 	rejected := map[string][]string{} // by reason: where the rejected settings are set
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		f, ok := etcdFlags[name]
@@ -145,6 +154,10 @@ func checkEtcdFlags(values map[string]sourcedValue) (warnings []string, errs []e
 		case unsupported:
 			warnings = append(warnings, fmt.Sprintf("%s is not supported yet: ignored", g.where))
 		case rejection:
+			if bootstrapped && f.why == discoveryRejected { // etcd too uses discovery only at the first start
+				warnings = append(warnings, ignoredAtRestart(fmt.Errorf("%s is not supported", g.where)))
+				continue
+			}
 			rejected[f.why] = append(rejected[f.why], g.where)
 		}
 	}

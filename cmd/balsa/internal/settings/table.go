@@ -60,7 +60,7 @@ var groups = []group{
 		{"initial-advertise-peer-urls", "http://localhost:2380", "peer URLs to advertise to the other members",
 			kindURLs, nil,
 			func(c *Server, v string) (err error) {
-				c.PeerURLs, err = client.ParsePeerURLs(v)
+				c.PeerURLs, err = parsePeerURLs(v)
 				return err
 			}},
 		urlsSetting("listen-metrics-urls", "", "additional URLs that serve /metrics and the health checks",
@@ -114,11 +114,12 @@ var groups = []group{
 			"2/3 of the memory limit; negative: no limit", kindBytes, nil, applyQuota},
 		{"max-txn-ops", "128", "maximum number of operations in a transaction", kindNumber, nil,
 			func(c *Server, v string) error {
-				n, err := count(v, 1<<20)
+				n, err := limit(v, 1<<20)
 				c.Config.MaxTxnOps = int(n)
 				return err
 			}},
-		{"max-request-bytes", "1572864", "maximum size of a write request", kindBytes, nil, applyMaxRequestBytes},
+		{"max-request-bytes", "1572864", "maximum size of a write request, up to 24 MiB", kindBytes, nil,
+			applyMaxRequestBytes},
 		{"max-learners", "1", "maximum number of learners, checked by the member that receives the request", kindNumber,
 			nil,
 			applyMaxLearners},
@@ -159,7 +160,7 @@ var groups = []group{
 			func(c *Server) *string { return &c.LogFormat }),
 		{"log-outputs", "default", "comma-separated list of stderr, stdout, systemd/journal or files", kindList,
 			nil, func(c *Server, v string) error {
-				c.LogOutputs = strings.Split(v, ",")
+				c.LogOutputs = slices.Compact(slices.Sorted(strings.SplitSeq(v, ",")))
 				return nil
 			}},
 		timeSetting("warning-unary-request-duration", "300ms", "requests that take longer are logged as slow",
@@ -168,7 +169,7 @@ var groups = []group{
 		{"metrics", "extensive", "extensive, or basic, which omits the latency histograms by method", kindWord,
 			[]string{"basic", "extensive"}, func(c *Server, v string) error {
 				if v != "basic" && v != "extensive" {
-					return errors.New("must be basic or extensive")
+					return &substitute{"is neither basic nor extensive", "basic"}
 				}
 				c.Config.BasicMetrics = v == "basic"
 				return nil
@@ -286,11 +287,7 @@ func applyStoreCache(c *Server, v string) error {
 }
 
 func applyMaxRequestBytes(c *Server, v string) error {
-	n, err := count(v, math.MaxInt64)
-	if n > server.MaxRequestBytesLimit {
-		return fmt.Errorf("exceeds %d (%d MiB), the limit for a message between members",
-			server.MaxRequestBytesLimit, server.MaxRequestBytesLimit>>20)
-	}
+	n, err := limit(v, server.MaxRequestBytesLimit)
 	c.Config.MaxRequestBytes = int(n)
 	return err
 }
@@ -310,10 +307,7 @@ func applyClockDrift(c *Server, v string) error {
 }
 
 func applyMaxLearners(c *Server, v string) error {
-	n, err := count(v, 1<<10)
-	if n == 0 && err == nil {
-		return errors.New("must not be 0")
-	}
+	n, err := limit(v, 1<<10)
 	c.Config.MaxLearners = int(n)
 	return err
 }
@@ -334,7 +328,9 @@ func applyCORS(c *Server, v string) error {
 func applyHosts(c *Server, v string) error {
 	for _, host := range items(v) {
 		if strings.Contains(host, "/") {
-			return fmt.Errorf("contains %q: use only a host name or an IP address", host)
+			// It stays in the list, because an empty list allows all hosts.
+			c.notes = append(c.notes, fmt.Sprintf("--host-whitelist contains %q, which matches no request: use only "+
+				"a host name or an IP address", host))
 		}
 		c.Config.HostWhitelist = append(c.Config.HostWhitelist, host)
 	}
@@ -357,6 +353,29 @@ func count(value string, most uint64) (uint64, error) {
 	return n, nil
 }
 
+// limit parses a limit that etcd accepts with any value.
+func limit(value string, most uint64) (uint64, error) {
+	n, err := strconv.ParseUint(value, 10, 64)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("is not a number between 1 and %d", most)
+	case n == 0:
+		return 0, &substitute{reason: "is below the minimum of 1"}
+	case n > most:
+		return 0, &substitute{"exceeds Balsa's maximum", strconv.FormatUint(most, 10)}
+	}
+	return n, nil
+}
+
+// substitute is the error for a value that etcd accepts and Balsa cannot use, if another value is as safe. The server
+// starts with that one, and logs a warning.
+type substitute struct {
+	reason string
+	value  string // empty: the default
+}
+
+func (s *substitute) Error() string { return s.reason }
+
 // Server is the parsed settings of "balsa server".
 type Server struct {
 	Config         server.Config
@@ -368,6 +387,7 @@ type Server struct {
 	clientHTTP     []string
 	listenMetrics  []string
 	PeerURLs       []string
+	onlyAdvertised bool            // see MissingListenPeerURLs
 	page           string          // off, read or edit
 	clusterText    string          // --initial-cluster
 	Cluster        []server.Member // the members that clusterText names

@@ -95,10 +95,7 @@ var commonTLS = group{"Client and peer TLS", []Setting{
 		}},
 	{"self-signed-cert-validity", "", "validity of self-signed certificates, in years (default: 1)",
 		kindNumber, nil, func(c *Server, v string) error {
-			n, err := count(cmp.Or(v, "1"), 100)
-			if n == 0 && err == nil {
-				err = errors.New("must not be 0")
-			}
+			n, err := limit(cmp.Or(v, "1"), 100)
 			c.selfSigned = time.Duration(n) * 365 * 24 * time.Hour
 			return err
 		}},

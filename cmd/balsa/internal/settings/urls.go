@@ -25,6 +25,20 @@ func parseURLs(value string) ([]string, error) {
 	return out, nil
 }
 
+// parsePeerURLs parses this member's peer URLs, with commas between them.
+func parsePeerURLs(value string) (urls []string, err error) {
+	for s := range strings.SplitSeq(value, ",") {
+		u, err := endpoint.InitialPeerURL(s)
+		if err != nil {
+			return nil, fmt.Errorf("contains %w", err)
+		}
+		if !slices.Contains(urls, u) {
+			urls = append(urls, u)
+		}
+	}
+	return urls, nil
+}
+
 // addresses returns the host:port of each http:// URL, and other URLs unchanged.
 func addresses(urls []string) []string {
 	var out []string
@@ -59,7 +73,7 @@ func parseCluster(value string) (members []server.Member, err error) {
 		if !ok || name == "" {
 			return nil, fmt.Errorf("contains %q: use NAME=http://HOST:PORT, separated by commas", pair)
 		}
-		peerURL, err := endpoint.PeerURL(text)
+		peerURL, err := endpoint.InitialPeerURL(text)
 		if err != nil {
 			return nil, fmt.Errorf("contains %w", err)
 		}

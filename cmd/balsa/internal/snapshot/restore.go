@@ -17,7 +17,7 @@ import (
 
 // restoreSettings are the server settings that identify the member and the new cluster.
 var restoreSettings = []string{"name", "data-dir", "initial-cluster", "initial-cluster-token",
-	"initial-advertise-peer-urls"}
+	"initial-advertise-peer-urls", "config-file"}
 
 // restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {
@@ -46,9 +46,9 @@ revisions and the history.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return restoreSnapshot(a, cmd, args[0], r) },
 	}
 	fs := cmd.Flags()
-	settings.AddFlags(fs)
+	settings.AddFlags(cmd)
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(restoreSettings, f.Name) })
-	settings.AddTextFlag(fs, "config-file", "", "file", "configuration file of the server")
+	fs.Lookup("config-file").Usage = "configuration file of the server"
 	settings.AddTextFlag(fs, "bump-revision", strconv.Itoa(backup.RaiseDefault), "n",
 		"amount to add to the revision; 0 keeps the history")
 	settings.AddTextFlag(fs, "mark-compacted", "", "bool", "")
@@ -61,7 +61,6 @@ revisions and the history.`,
 	for _, name := range []string{"mark-compacted", "initial-memory-map-size"} {
 		fs.Lookup(name).Hidden = true
 	}
-	settings.AddCompletions(cmd)
 	return cmd
 }
 
@@ -100,7 +99,17 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if c.HasDataDir() { // an existing data directory changes what some settings mean
 		return dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
 	}
-	config, err := c.Bootstrap().Founder()
+	start := c.Bootstrap()
+	if start.Existing { // kubeadm and kubespray leave it in the settings of a running member
+		start.Existing = false
+		fmt.Fprintln(a.Stderr, "Warning: --initial-cluster-state existing is ignored: a restore bootstraps a new "+
+			"cluster, so --initial-cluster must list all of its members, and be the same for each")
+	}
+	if len(start.Join) > 0 {
+		return cli.InputError("a server with --join gets its data from the cluster, not from a backup: to bootstrap " +
+			"a new cluster from this backup, remove --join")
+	}
+	config, err := start.Founder()
 	if err != nil {
 		return settings.BootstrapError(err)
 	}
@@ -150,21 +159,20 @@ func dirInUse(err error) error {
 
 // printNextSteps prints how to start the cluster.
 func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config balsa.Config) error {
-	line := a.Program + " server"
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		isSetting := slices.ContainsFunc(settings.All, func(s settings.Setting) bool { return s.Name == f.Name })
-		if isSetting || f.Name == "config-file" {
-			line += " --" + f.Name + " " + shellQuote(f.Value.String())
-		}
-	})
-	if f := cmd.Flags(); f.Changed("initial-advertise-peer-urls") && !f.Changed("listen-peer-urls") {
-		line += " --listen-peer-urls " + shellQuote(strings.Join(c.PeerURLs, ","))
+	words := append([]string{a.Program, "server"}, settings.ServerFlags(cmd)...)
+	if urls := c.MissingListenPeerURLs(); urls != "" {
+		words = append(words, "--listen-peer-urls", cli.Quote(urls))
 	}
 	fmt.Fprintf(a.Stdout, "Start it with\n  %s\nand add client URLs if clients connect from other hosts.\n",
-		line)
+		strings.Join(words, " "))
 	cluster, _, err := balsa.FolderOwner(config.Dir)
-	if err != nil || len(config.Members) == 1 {
+	if err != nil {
 		return err
+	}
+	if len(config.Members) == 1 {
+		fmt.Fprintf(a.Stdout, "%s is the only member of the new cluster: other members must join it, not restore.\n",
+			c.Config.Name)
+		return nil
 	}
 	var others []string
 	for _, m := range c.Cluster {
@@ -175,15 +183,4 @@ func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config b
 	fmt.Fprintf(a.Stdout, "Restore %s from the same backup first. Each must report cluster %x, as %s does, or the "+
 		"others reject it.\n", strings.Join(others, " and "), cluster, c.Config.Name)
 	return nil
-}
-
-// shellQuote returns a word in the form in which a shell reads it.
-func shellQuote(s string) string {
-	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("_-./:,=@%+", r))
-	}) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
