@@ -114,6 +114,7 @@ func (r *loadResult) checkTogether() {
 	err := c.readCluster(r.values)
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
 	c.checkUndialable(again)
+	r.fail(c.checkPeerScheme())
 	if err == nil && !again {
 		err = c.checkFirstStart(r.values)
 	}

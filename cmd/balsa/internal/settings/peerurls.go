@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -61,18 +64,38 @@ func resolveAlike(ctx context.Context, lookup lookupHost, a, b string) bool {
 	return slices.ContainsFunc(resolve(b), func(ip string) bool { return slices.Contains(ips, ip) })
 }
 
-// checkUndialable handles a wildcard address or port 0 in the peer URLs, which only a sole member may have. At a
-// restart they are dropped: the cluster may have grown, and the member would announce an address that nobody can dial.
+// checkUndialable handles a wildcard address or port 0 in the peer URLs, which only a sole member may have. Any
+// other member drops them at a restart, or it would announce an address that its peers cannot dial.
 func (c *Server) checkUndialable(restart bool) {
 	undialable := func(u string) bool { return !endpoint.IsDialable(u) }
-	if i := slices.IndexFunc(c.PeerURLs, undialable); i >= 0 {
+	i := slices.IndexFunc(c.PeerURLs, undialable)
+	if i >= 0 {
 		c.notes = append(c.notes, fmt.Sprintf("peers cannot dial the advertised peer URL %s: before you add a member, "+
 			"set --initial-advertise-peer-urls to an address that it can reach, and restart", c.PeerURLs[i]))
 	}
-	if restart {
+	if restart && (i < 0 || !c.isSoleMember()) {
 		c.PeerURLs = slices.DeleteFunc(slices.Clone(c.PeerURLs), undialable)
 		c.Cluster = slices.DeleteFunc(c.Cluster, func(m server.Member) bool {
 			return slices.ContainsFunc(m.PeerURLs, undialable)
 		})
 	}
+}
+
+// isSoleMember reports whether both the settings and the data directory have no other member.
+func (c *Server) isSoleMember() bool {
+	if len(c.Cluster) > 1 || c.state == "existing" || c.join != nil {
+		return false
+	}
+	dir, err := balsa.ReadFolder(balsa.Config{Dir: c.Config.Dir})
+	return err == nil && len(dir.Members) == 1
+}
+
+// checkPeerScheme rejects a TLS peer URL of a member without peer TLS, which etcd allows behind a TLS proxy.
+func (c *Server) checkPeerScheme() error {
+	i := slices.IndexFunc(c.PeerURLs, client.IsSecure)
+	if i < 0 || c.peer.optional || slices.ContainsFunc(c.listenPeer, client.IsSecure) {
+		return nil
+	}
+	return cli.InputError("the peer URL %s has TLS, but this member has no peer TLS: use https:// in "+
+		"--listen-peer-urls with peer certificates, or http:// in --initial-advertise-peer-urls", c.PeerURLs[i])
 }
