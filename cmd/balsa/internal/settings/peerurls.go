@@ -32,7 +32,9 @@ func (c *Server) adoptListedURLs(isAdvertised bool, lookup lookupHost) {
 	defer cancel()
 	for _, listed := range c.Cluster[i].PeerURLs {
 		advertises := func(u string) bool { return resolveAlike(ctx, lookup, u, listed) }
-		listens := func(u string) bool { return !isAdvertised && !endpoint.IsDialable(u) && sameSchemeAndPort(u, listed) }
+		listens := func(u string) bool {
+			return !isAdvertised && !endpoint.IsDialable(u) && sameSchemeAndPort(u, listed)
+		}
 		if !slices.ContainsFunc(c.PeerURLs, advertises) && !slices.ContainsFunc(c.listenPeer, listens) {
 			return
 		}
