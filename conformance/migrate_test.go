@@ -1,0 +1,272 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// swapping is a cluster of etcd whose members are restarted as Balsa. Its first member is etcd's leader.
+type swapping struct {
+	*cluster
+	flags   map[*member][]string
+	running map[*member]*process
+}
+
+func newSwapping(t testing.TB, version string, size int, walDir bool) *swapping {
+	s := &swapping{flags: map[*member][]string{}, running: map[*member]*process{}}
+	var ports []int
+	var initial, endpoints []string
+	for range size {
+		port := freePorts(t, 1)
+		ports, endpoints = append(ports, port), append(endpoints, address(port))
+		initial = append(initial, fmt.Sprintf("swap%d=%s", port, loopback(port+1)))
+	}
+	program := etcdOf(t, version)
+	var all []*process
+	for _, port := range ports {
+		name := fmt.Sprint("swap", port)
+		flags := append(memberFlags(name, port, strings.Join(initial, ",")), "--snapshot-count=100")
+		if walDir {
+			flags = append(flags, "--wal-dir="+filepath.Join(workDir, name+".wal"))
+		}
+		all = append(all, start(t, name, program, flags...))
+		t.Cleanup(all[len(all)-1].kill)
+	}
+	s.cluster = connect(t, t.Name(), endpoints, all...)
+	for _, m := range s.members {
+		s.running[m] = all[slices.Index(endpoints, m.endpoint)]
+		s.flags[m] = s.running[m].cmd.Args[1:]
+	}
+	return s
+}
+
+// restart stops a member, and starts a command with the member's flags.
+func (s *swapping) restart(t testing.TB, m *member, kill bool, command ...string) {
+	old := s.running[m]
+	if !kill {
+		if err := old.stop(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old.kill()
+	p := start(t, old.name+"+", command[0], slices.Concat(command[1:], s.flags[m])...)
+	t.Cleanup(p.kill)
+	s.running[m], s.processes[slices.Index(s.processes, old)] = p, p
+}
+
+func (s *swapping) until(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * patience); !done(); time.Sleep(20 * time.Millisecond) {
+		for _, p := range s.processes {
+			p.check(t)
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for %s\n%s", what, s.processes[0].tail())
+		}
+	}
+}
+
+// identity returns what the migration must keep, as one member reports it.
+func (s *swapping) identity(t *testing.T, m *member, revision int64) (kept string, term uint64) {
+	status := m.await(t, s.cluster)
+	hash, err := m.maintenance.HashKV(t.Context(), &pb.HashKVRequest{Revision: revision})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lease, err := m.lease.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: 7, Keys: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := pb.NewClusterClient(m.conn).MemberList(t.Context(), &pb.MemberListRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var members []string
+	for _, o := range list.Members {
+		members = append(members, fmt.Sprint(o.ID, " ", o.Name, o.PeerURLs))
+	}
+	slices.Sort(members)
+	return fmt.Sprintf("cluster %x member %x hash %x lease %d %q members %v", status.Header.ClusterId,
+		status.Header.MemberId, hash.Hash, lease.GrantedTTL, lease.Keys, members), status.RaftTerm
+}
+
+// registerHistory records puts of unique values, and reads, of one key.
+type registerHistory struct {
+	clock, acknowledged atomic.Int64
+	mu                  sync.Mutex
+	ops                 []porcupine.Operation // Input is the value of a put, Output that of a read
+	revisions           map[string]int64      // of the acknowledged puts
+}
+
+var registerKey = []byte("register")
+
+func (h *registerHistory) call(m *member, put bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	op := porcupine.Operation{Call: h.clock.Add(1)}
+	value := fmt.Sprint(op.Call)
+	var written *pb.PutResponse
+	if put {
+		op.Input = value
+		written, _ = m.kv.Put(ctx, &pb.PutRequest{Key: registerKey, Value: []byte(value)})
+	} else if r, err := m.kv.Range(ctx, &pb.RangeRequest{Key: registerKey}); err != nil {
+		return
+	} else if op.Output = ""; len(r.Kvs) > 0 {
+		op.Output = string(r.Kvs[0].Value)
+	}
+	op.Return = h.clock.Add(1)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if written != nil {
+		h.revisions[value] = written.Header.Revision
+		h.acknowledged.Add(1)
+	} else if put {
+		op.Return = math.MaxInt64 // it may be applied at any later time
+	}
+	h.ops = append(h.ops, op)
+}
+
+// check compares the history with the events that a watch delivers from a revision on.
+func (h *registerHistory) check(t *testing.T, m *member, from int64) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	last, err := m.kv.Put(ctx, &pb.PutRequest{Key: registerKey, Value: []byte("last")}, grpc.WaitForReady(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stream, err := m.watch.Watch(ctx)
+	if err == nil {
+		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+			CreateRequest: &pb.WatchCreateRequest{Key: registerKey, StartRevision: from}}})
+	}
+	stored := map[any]int64{}
+	for next := from; err == nil && next <= last.Header.Revision; {
+		var r *pb.WatchResponse
+		r, err = stream.Recv()
+		for _, e := range r.GetEvents() {
+			if e.Kv.ModRevision != next || stored[string(e.Kv.Value)] != 0 {
+				t.Fatalf("the watch delivered %v, want a new value at revision %d", e, next)
+			}
+			stored[string(e.Kv.Value)] = next
+			next++
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for value, revision := range h.revisions {
+		if stored[value] != revision {
+			t.Fatalf("put %s was acknowledged at revision %d, and is stored at %d", value, revision, stored[value])
+		}
+	}
+	// Each open put doubles the search, so drop those that were never applied.
+	ops := slices.DeleteFunc(h.ops, func(op porcupine.Operation) bool {
+		return op.Input != nil && stored[op.Input] == 0
+	})
+	model := porcupine.Model{Init: func() any { return "" }, Step: func(state, in, out any) (bool, any) {
+		if in != nil {
+			return true, in
+		}
+		return out == state, state
+	}}
+	if result := porcupine.CheckOperationsTimeout(model, ops, patience); result != porcupine.Ok {
+		t.Fatalf("the linearizability check of %d operations returned %s", len(ops), result)
+	}
+}
+
+func TestMigrateUnderLoad(t *testing.T) {
+	for _, c := range []struct {
+		version             string
+		order               []int // 0 is the leader
+		kill, walDir, again bool  // again: etcd is started again on the first member while that waits
+	}{
+		{version: "3.5", order: []int{1, 2, 0}},
+		{version: "3.6", order: []int{0, 1, 2}, kill: true, walDir: true},
+		{version: "3.7", order: []int{1, 0, 2}, again: true},
+		{version: "3.5", order: []int{0}, kill: true},
+		{version: "3.7", order: []int{0}, walDir: true},
+		{version: "3.6", order: []int{4, 0, 2, 1, 3}, kill: true},
+	} {
+		t.Run(fmt.Sprint(c.version, c.order), func(t *testing.T) {
+			s := newSwapping(t, c.version, len(c.order), c.walDir)
+			first := s.members[0]
+			if _, err := first.lease.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: 3600}); err != nil {
+				t.Fatal(err)
+			}
+			leased, err := first.kv.Put(t.Context(), &pb.PutRequest{Key: []byte("leased"), Lease: 7})
+			if err != nil {
+				t.Fatal(err)
+			}
+			h := &registerHistory{revisions: map[string]int64{}}
+			ctx, cancel := context.WithCancel(t.Context())
+			var clients sync.WaitGroup
+			stop := func() { cancel(); clients.Wait() }
+			defer stop()
+			for _, m := range slices.Concat(s.members, s.members) {
+				clients.Go(func() {
+					for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+						h.call(m, rand.IntN(2) == 0)
+					}
+				})
+			}
+			progress := func() {
+				want := h.acknowledged.Load() + 120
+				s.until(t, "acknowledged writes", func() bool { return h.acknowledged.Load() >= want })
+			}
+			progress()
+			revision := leased.Header.Revision + 100
+			kept, terms := map[*member]string{}, map[*member]uint64{}
+			for _, m := range s.members {
+				kept[m], terms[m] = s.identity(t, m, revision)
+			}
+			for n, i := range c.order {
+				m := s.members[i]
+				s.restart(t, m, c.kill, balsaServer()...)
+				if n < len(c.order)/2 && !*etcdTwice {
+					s.until(t, "the member to wait", func() bool {
+						log, _ := os.ReadFile(s.running[m].log)
+						return strings.Contains(string(log), "waiting for a majority of the etcd cluster")
+					})
+				}
+				progress()
+				if c.again && n == 0 {
+					s.restart(t, m, true, etcdOf(t, c.version))
+					m.await(t, s.cluster)
+					s.restart(t, m, false, balsaServer()...)
+				}
+			}
+			stop()
+			for _, m := range s.members {
+				if got, term := s.identity(t, m, revision); got != kept[m] || term < terms[m] {
+					t.Errorf("got %s in term %d\nwant %s in term %d or later", got, term, kept[m], terms[m])
+				}
+			}
+			h.check(t, first, leased.Header.Revision+1)
+			if *etcdTwice {
+				return
+			}
+			for _, m := range s.members {
+				s.restart(t, m, true, etcdOf(t, c.version))
+				select {
+				case <-s.running[m].done:
+				case <-time.After(patience):
+					t.Fatalf("etcd runs on a converted directory\n%s", s.running[m].tail())
+				}
+			}
+		})
+	}
+}
