@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -52,7 +53,7 @@ func read(path string, o Options) (*kv.Store, Info, error) {
 		return nil, Info{}, err
 	case !at.IsDir():
 		return readEtcdFile(path, o)
-	case isEtcdFolder(path):
+	case etcddata.IsDir(path):
 		return readEtcdFolder(path, o)
 	}
 	return readBalsaFolder(path, o)

@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/vfs"
-	"go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
@@ -120,21 +120,12 @@ func scan(path string) (Info, error) {
 	if info.Bytes, info.Verified, err = checkSum(path); err != nil {
 		return Info{}, err
 	}
-	return info, openEtcd(path, func(tx *bbolt.Tx) error {
-		source, err := readEtcdSource(tx)
-		if err != nil {
-			return err
-		}
-		source.tell(&info)
-		info.Compacted, info.Revision = source.compacted, max(source.compacted, 1)
-		if b := tx.Bucket([]byte(bucketLease)); b != nil {
-			info.Leases = b.Stats().KeyN
-		}
-		return tx.Bucket([]byte(bucketKey)).ForEach(func(k, _ []byte) error {
-			revision, _, _, err := parseRevision(k)
-			info.Revision = max(info.Revision, revision)
-			info.Versions++
-			return err
-		})
-	})
+	db, err := etcddata.OpenDB(path)
+	if err != nil {
+		return Info{}, err
+	}
+	defer db.Close()
+	info.Version, info.Corrupt, info.Compacted, info.Revision = db.Version, db.Corrupt(), db.Compacted, db.Revision
+	info.Leases, info.Versions, err = db.Count()
+	return info, err
 }

@@ -45,6 +45,8 @@ type Beginning struct {
 	// Check, if set, verifies the state as it is read back. An error fails the bootstrap.
 	Check func(io.Reader) error
 	Rand  Rand
+
+	small bool // State writes only the applied index: see Adopt
 }
 
 // ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
@@ -149,7 +151,7 @@ func (b *Beginning) writeState(fsys vfs.FS, dir string) (sum []byte, err error) 
 func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
 	m := snapshot.Meta{
 		Group: b.Group, Index: b.index(), Term: max(b.Term, 1),
-		Configuration: raft.AppendConfiguration(nil, b.Members),
+		Configuration: raft.AppendConfiguration(nil, b.Members), Small: b.small,
 	}
 	w, err := store.Create(m)
 	if err != nil {

@@ -117,7 +117,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 	}
 	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
-		h.logger.Info("rejoining a removed group; this member cannot lead until it has caught up with its former log",
+		h.logger.Info("this member cannot lead until it has caught up with its former log",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}
 	return r, err

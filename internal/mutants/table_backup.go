@@ -3,9 +3,9 @@ package main
 // ofBackup are what can go wrong where data comes in from others, and goes out.
 var ofBackup = []mutant{
 	{"log-of-a-killed-etcd-left-out", "backup/etcdfolder.go",
-		`err = r.apply(log.entries)`, `err = r.apply(nil)`,
+		`r.Apply([]etcddata.Entry{e})`, `r.Apply(nil)`,
 		"who comes from an etcd that was killed loses its last writes"},
-	{"entries-of-a-leader-of-before", "backup/etcdlog.go",
+	{"entries-of-a-leader-of-before", "internal/etcddata/wal.go",
 		`append(l.entries[:at], e)`, `append(l.entries, e)`,
 		"who comes from etcd has writes that its cluster had given up"},
 	{"sum-of-a-snapshot-not-checked", "backup/etcdfile.go",
@@ -14,11 +14,11 @@ var ofBackup = []mutant{
 	{"half-a-snapshot-has-the-name", "backup/save.go",
 		`return sum.check()`, `return nil`,
 		"the last good backup is replaced by a part of one"},
-	{"leases-out-of-order", "backup/writeetcd.go",
+	{"leases-out-of-order", "internal/etcddata/write.go",
 		`cmp.Compare(uint64(a.ID), uint64(b.ID))`, `cmp.Compare(a.Grant, b.Grant)`,
 		"the time of a backup grows with the square of the leases"},
-	{"compaction-that-was-not-finished", "backup/etcdsource.go",
-		`s.compacted = max(s.compacted, revision)`, `s.compacted = revision`,
+	{"compaction-that-was-not-finished", "internal/etcddata/db.go",
+		`db.Compacted = max(db.Compacted, revision)`, `db.Compacted = revision`,
 		"who comes from etcd can read what was compacted, or the data is refused"},
 }
 

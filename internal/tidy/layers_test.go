@@ -107,8 +107,11 @@ var layers = []layer{
 	{path: "kv", only: []string{root, "auth", "internal/memory", "internal/checkpoint"}, // an embedder
 		thirdParty: []string{"github.com/tidwall/btree"}, tests: []string{"vfs"}},
 	{path: "internal/requests", only: []string{"kv"}, thirdParty: []string{etcdAPI}}, // etcd's, as kv has them
-	{path: "backup", only: []string{"vfs", root, "auth", "kv", "internal/requests"}, // data in and out
+	{path: "internal/etcddata", only: []string{root, "auth", "kv", "internal/requests"},
+		thirdParty: []string{etcdAPI, protobuf, "go.etcd.io/bbolt"}},
+	{path: "backup", only: []string{"vfs", root, "auth", "kv", "internal/etcddata"}, // data in and out
 		thirdParty: []string{grpc, etcdAPI, protobuf, "go.etcd.io/bbolt"}},
+	{path: "internal/migration"},
 	{path: "watch", only: []string{root, "kv", "internal/memory"},
 		thirdParty: []string{etcdAPI, protobuf}}, // its tests decode
 	{path: "lease", only: []string{root, "kv"}},

@@ -40,7 +40,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.again && running.Status().LastIndex == 0 {
+	if st := running.Status(); s.again && st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
 			"bootstrap. If the initial members were given other addresses, that will never happen: stop this server, "+
 			"delete the directory, and start it again", "data-dir", s.Server.Dir)

@@ -75,12 +75,6 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	if err := c.ConfigureTLS(); err != nil {
 		return err
 	}
-	if err := forceNewCluster(ctx, c, c.Config.Logger); err != nil {
-		if ctx.Err() != nil {
-			return nil // stopped before it was open
-		}
-		return err
-	}
 	if err := c.Config.LimitMemory(); err != nil {
 		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
 	}
@@ -92,6 +86,15 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	go tuneGC(tuning)
 	notifier := systemd.New(a, c.Config.Logger)
 	c.Config.Progress = notifier.Progress
+	if err = migrate(ctx, c, notifier); err == nil {
+		err = forceNewCluster(ctx, c, c.Config.Logger)
+	}
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil // stopped before it was open
+		}
+		return err
+	}
 	full := diskFullWaiter{settings: c, notifier: notifier}
 	for {
 		err := runMember(ctx, c, notifier)

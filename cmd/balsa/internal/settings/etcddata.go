@@ -3,7 +3,6 @@ package settings
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,14 +11,15 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/internal/migration"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // etcdDirs are the directories in which the data of a member may be, other than the one that Balsa opens.
 type etcdDirs struct {
 	data []string
 	wal  string
-	// named is NAME.etcd if no setting names the data directory. Restore scripts written for etcd put the data there.
-	named string
 }
 
 // findEtcdDirs returns the directories that etcd would open with these settings. Beside a file it reads nothing else,
@@ -38,16 +38,38 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 	d.data = []string{cmp.Or(setting("data-dir", "ETCD_DATA_DIR"), name+".etcd")}
 	d.wal = setting("wal-dir", "ETCD_WAL_DIR")
 	if values["data-dir"].value == "" {
-		d.named = values["name"].value + ".etcd"
-		d.data = slices.Insert(d.data, 0, d.named)
+		d.data = slices.Insert(d.data, 0, values["name"].value+".etcd")
 	}
 	return d
+}
+
+// hasData reports whether a directory is the data directory of Balsa or of etcd.
+func hasData(dir, walDir string) bool {
+	_, _, err := balsa.FolderOwner(dir)
+	return err == nil || migration.Pending(dir, walDir)
+}
+
+// Migration returns how to convert the data directory, and whether it is etcd's. Call ConfigureStore and ConfigureTLS
+// first.
+func (c *Server) Migration() (m migration.Config, pending bool) {
+	s := &c.Config
+	return migration.Config{
+		Dir: s.Dir, WALDir: c.etcdDirs.wal, Alone: c.ForceNew,
+		ListenPeer: append([]string{s.ListenPeer}, s.ListenPeerAlso...), TLS: (*transport.TLS)(s.PeerTLS),
+		ListenHTTP: s.ListenHTTP, ClientTLS: s.ClientTLS,
+		OpenStore: c.openStoreAt, StoreName: StoreDir, CacheBytes: s.StoreCacheBytes,
+		Check: s.CanListen, Logger: s.Logger,
+	}, migration.Pending(s.Dir, c.etcdDirs.wal)
 }
 
 // CheckEtcdData returns an error if the server would start empty where etcd would start with data. A member that joins
 // gets its data from the cluster, and only a warning.
 func (c *Server) CheckEtcdData() (warnings []string, err error) {
-	if err := checkDataDir(c.Config.Dir); err != nil || c.HasDataDir() {
+	if c.store == "memory" && migration.Pending(c.Config.Dir, c.etcdDirs.wal) {
+		return nil, cli.InputError("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
+			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", c.Config.Dir)
+	}
+	if err := checkDataDir(c.Config.Dir, c.etcdDirs.wal); err != nil || c.HasDataDir() {
 		return nil, err
 	}
 	found, remedy := c.etcdDirs.find()
@@ -66,34 +88,34 @@ var etcdSegment = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
 
 // find describes the first directory that has data, and what to do with it.
 func (d etcdDirs) find() (found, remedy string) {
-	const restore = "import it with balsa snapshot restore %s and the flags of this server"
 	for _, dir := range d.data {
 		_, err := os.Stat(filepath.Join(dir, "member"))
-		if err == nil {
-			return dir + " is etcd's data directory", fmt.Sprintf(restore, dir)
+		if etcddata.IsDir(dir) {
+			return dir + " is etcd's data directory", "convert it with --data-dir " + dir
 		}
 		// etcd makes its directory unreadable to other users.
 		if _, exists := os.Stat(dir); exists == nil && errors.Is(err, fs.ErrPermission) {
-			return dir + " may be etcd's data directory (permission denied)", fmt.Sprintf(restore, dir)
-		}
-	}
-	if d.named != "" {
-		if _, _, err := balsa.FolderOwner(d.named); err == nil {
-			return d.named + " is a Balsa data directory", "add --data-dir " + d.named
+			return dir + " may be etcd's data directory (permission denied)", "run as its owner"
 		}
 	}
 	files, _ := os.ReadDir(d.wal) // none if there is no such setting
 	if slices.ContainsFunc(files, func(f fs.DirEntry) bool { return etcdSegment.MatchString(f.Name()) }) {
-		return d.wal + " contains etcd's WAL", fmt.Sprintf(restore, "ETCD-DATA-DIR --etcd-wal-dir "+d.wal)
+		return d.wal + " contains etcd's WAL", "set --data-dir to the data directory that belongs to it"
 	}
 	return "", ""
 }
 
-// checkDataDir rejects etcd's data directory, which would otherwise be treated as empty.
-func checkDataDir(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, "member")); err == nil {
-		return cli.InputError("%s is etcd's data directory: migrate it with balsa snapshot restore %[1]s --data-dir "+
-			"NEW-DIR and the flags of this server", dir)
+// checkDataDir rejects a directory that has etcd's data beside Balsa's, or only a part of etcd's.
+func checkDataDir(dir, walDir string) error {
+	_, member := os.Stat(filepath.Join(dir, "member", "wal"))
+	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil && !hasData(dir, walDir) {
+		return cli.InputError("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
+			"the directory", dir, snap)
+	}
+	if _, _, err := balsa.FolderOwner(dir); err == nil && etcddata.IsDir(dir) {
+		return cli.InputError("%s has both Balsa's data and etcd's, which is in member/: to convert etcd's, as after "+
+			"\"etcdutl snapshot restore\", move everything else out of the directory; to keep Balsa's, move member/ "+
+			"away", dir)
 	}
 	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/server"
@@ -126,11 +125,10 @@ func (r *loadResult) checkTogether() {
 	r.warnings = append(r.warnings, c.warnings()...)
 }
 
-// HasDataDir reports whether the data directory is initialized. If so, the bootstrap settings cannot keep the server
-// from starting.
+// HasDataDir reports whether the data directory is initialized, by Balsa or by etcd. If so, the bootstrap settings
+// cannot keep the server from starting.
 func (c *Server) HasDataDir() bool {
-	_, _, err := balsa.FolderOwner(c.Config.Dir)
-	return err == nil
+	return hasData(c.Config.Dir, c.etcdDirs.wal)
 }
 
 // isBootstrapped reports whether the data directory has a member's data, Balsa's or etcd's.
@@ -163,6 +161,9 @@ func ignoredAtRestart(err error) string {
 func (c *Server) defaultDataDir() {
 	if c.Config.Dir == "" {
 		c.Config.Dir = c.Config.Name + ".balsa"
+		if etcds := c.Config.Name + ".etcd"; !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {
+			c.Config.Dir = etcds
+		}
 	}
 }
 

@@ -380,7 +380,7 @@ func TestCheckDataDir(t *testing.T) {
 	for _, test := range []struct{ dir, want string }{
 		{empty, ""}, {used, ""}, {empty + "/none", ""}, {etcd, "is etcd's data directory"},
 	} {
-		err := checkDataDir(test.dir)
+		err := checkDataDir(test.dir, "")
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v", test.dir, err)
 		}

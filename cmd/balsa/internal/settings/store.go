@@ -22,7 +22,18 @@ func (c *Server) ConfigureStore() {
 	if c.storeCache == 0 {
 		c.storeCache = min(memory/8, storeCacheMax)
 	}
-	UseDiskStore(&c.Config, c.storeCache, max(min(memory/64, memtableMax), memtableMin))
+	UseDiskStore(&c.Config, c.storeCache, c.memtableBytes())
+}
+
+func (c *Server) memtableBytes() int64 {
+	return max(min(c.Config.MemoryBytes/64, memtableMax), memtableMin)
+}
+
+// openStoreAt opens a store with the server's settings in another directory.
+func (c *Server) openStoreAt(dir string) (kv.Disk, error) {
+	return disk.Open(disk.Options{
+		Dir: dir, Logger: c.Config.Logger, CacheBytes: c.Config.StoreCacheBytes, MemtableBytes: c.memtableBytes(),
+	})
 }
 
 // UseDiskStore has a server keep its keys on disk, with so much memory for a cache, and for each of a few memtables.

@@ -160,7 +160,9 @@ func (s *Notifier) report(ctx context.Context, m member) {
 
 // statusText returns the member's line in "systemctl status".
 func statusText(m member) string {
-	switch m.(type) {
+	switch m := m.(type) {
+	case migrating:
+		return m.status()
 	case waitingForSpace:
 		return "disk full, waiting for free space"
 	case reopening:

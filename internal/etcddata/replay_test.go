@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"testing"
@@ -20,16 +20,16 @@ func alarmOf(kind pb.AlarmType, action pb.AlarmRequest_AlarmAction) *pb.Internal
 // replayed applies requests to an empty store, and returns its revision.
 func replayed(t *testing.T, all ...*pb.InternalRaftRequest) (int64, error) {
 	t.Helper()
-	var entries []etcdEntry
+	var entries []Entry
 	for i, q := range all {
 		b, err := proto.Marshal(q)
 		if err != nil {
 			t.Fatal(err)
 		}
-		entries = append(entries, etcdEntry{index: uint64(i + 1), data: b})
+		entries = append(entries, Entry{Index: uint64(i + 1), Data: b})
 	}
-	r := replay{store: kv.New(), source: &etcdSource{alarms: map[alarm]struct{}{}}}
-	err := r.apply(entries)
+	r := Replay{store: kv.New(), alarms: alarms{}}
+	err := r.Apply(entries)
 	revision, _ := r.store.Revision()
 	return revision, err
 }
@@ -69,13 +69,13 @@ func TestReplayOfOtherVersions(t *testing.T) {
 	for _, field := range []protowire.Number{3, 4, 6} { // which are a range, a put and a transaction today
 		old = protowire.AppendBytes(protowire.AppendTag(old, field, protowire.BytesType), nil)
 	}
-	r := replay{store: kv.New(), source: &etcdSource{}}
-	if err := r.apply([]etcdEntry{{index: 1, data: old}, {index: 2},
-		{index: 3, kind: 1, data: []byte("members")}}); err != nil {
+	r := Replay{store: kv.New()}
+	if err := r.Apply([]Entry{{Index: 1, Data: old}, {Index: 2},
+		{Index: 3, Kind: 1, Data: []byte("members")}}); err != nil {
 		t.Error(err)
 	}
 	future := protowire.AppendBytes(protowire.AppendTag(nil, 77, protowire.BytesType), nil)
-	if err := r.apply([]etcdEntry{{index: 1, data: future}}); err == nil {
+	if err := r.Apply([]Entry{{Index: 1, Data: future}}); err == nil {
 		t.Error("a request of an unknown kind is passed over")
 	}
 }

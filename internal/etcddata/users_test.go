@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"encoding/base64"

@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"encoding/binary"
@@ -16,6 +16,8 @@ const (
 	bucketLease   = "lease"
 	bucketAlarm   = "alarm"
 	bucketCluster = "cluster"
+	bucketMembers = "members"
+	bucketRemoved = "members_removed"
 	bucketAuth    = "auth"
 	bucketUsers   = "authUsers"
 	bucketRoles   = "authRoles"
@@ -103,4 +105,23 @@ func fields(message []byte, visit func(n protowire.Number, v uint64, b []byte)) 
 		visit(n, v, b)
 	}
 	return nil
+}
+
+// numbers reads the given numeric fields of a message.
+func numbers(message []byte, into map[protowire.Number]*uint64) error {
+	return fields(message, func(n protowire.Number, v uint64, _ []byte) {
+		if p := into[n]; p != nil {
+			*p = v
+		}
+	})
+}
+
+// field returns a field of a message that holds bytes, or nil if the message has none.
+func field(message []byte, number protowire.Number) (found []byte, err error) {
+	err = fields(message, func(n protowire.Number, _ uint64, b []byte) {
+		if n == number {
+			found = b
+		}
+	})
+	return found, err
 }

@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"encoding/binary"
@@ -22,7 +22,7 @@ const (
 )
 
 func checkBuckets(path string, pageBytes int64, root uint64) error {
-	f, size, err := openSized(path)
+	f, size, err := OpenSized(path)
 	if err != nil {
 		return err
 	}

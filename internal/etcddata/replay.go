@@ -1,8 +1,10 @@
-package backup
+package etcddata
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/requests"
@@ -21,23 +23,48 @@ type alarm struct {
 	kind   pb.AlarmType
 }
 
-// replay applies the entries that are only in an etcd's log.
-type replay struct {
-	store  *kv.Store
-	source *etcdSource
+type alarms map[alarm]struct{}
+
+func (a alarms) set(r *pb.AlarmRequest) {
+	switch r.Action {
+	case pb.AlarmRequest_ACTIVATE:
+		a[alarm{r.MemberID, r.Alarm}] = struct{}{}
+	case pb.AlarmRequest_DEACTIVATE:
+		delete(a, alarm{r.MemberID, r.Alarm})
+	}
 }
 
-func (r *replay) apply(entries []etcdEntry) error {
+// Corrupt reports whether etcd has found that its members differ.
+func (a alarms) Corrupt() bool {
+	for one := range a {
+		if one.kind == pb.AlarmType_CORRUPT {
+			return true
+		}
+	}
+	return false
+}
+
+// Replay applies entries of etcd's WAL to a store that was loaded from its db.
+type Replay struct {
+	store *kv.Store
+	alarms
+}
+
+// Replay returns a Replay for the store that Load has returned.
+func (db *DB) Replay(store *kv.Store) *Replay { return &Replay{store, maps.Clone(db.alarms)} }
+
+// Apply applies the next entries.
+func (r *Replay) Apply(entries []Entry) error {
 	for _, e := range entries {
-		if e.kind != 0 || len(e.data) == 0 || isOldRequest(e.data) {
+		if e.Kind != 0 || len(e.Data) == 0 || isOldRequest(e.Data) {
 			continue
 		}
 		var request pb.InternalRaftRequest
-		if err := proto.Unmarshal(e.data, &request); err != nil {
-			return fmt.Errorf("entry %d of its WAL: %w", e.index, err)
+		if err := proto.Unmarshal(e.Data, &request); err != nil {
+			return fmt.Errorf("entry %d of its WAL: %w", e.Index, err)
 		}
 		if err := r.request(&request); err != nil {
-			return fmt.Errorf("entry %d of its WAL: %w", e.index, err)
+			return fmt.Errorf("entry %d of its WAL: %w", e.Index, err)
 		}
 	}
 	return nil
@@ -50,8 +77,18 @@ func isOldRequest(data []byte) (old bool) {
 	return old && err == nil
 }
 
+// writesV2Key reports whether an entry is a request for a client's key in the v2 store.
+func writesV2Key(data []byte) bool {
+	if !isOldRequest(data) {
+		return false
+	}
+	request, _ := field(data, 2) // isOldRequest has parsed it
+	path, _ := field(request, 3)
+	return bytes.HasPrefix(path, []byte("/1/"))
+}
+
 // request applies a request if the etcd would have applied it.
-func (r *replay) request(q *pb.InternalRaftRequest) error {
+func (r *Replay) request(q *pb.InternalRaftRequest) error {
 	c, ok, err := r.command(q)
 	if err != nil || !ok {
 		return err
@@ -66,7 +103,7 @@ func (r *replay) request(q *pb.InternalRaftRequest) error {
 }
 
 // command returns the request for the store, if it is one.
-func (r *replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err error) {
+func (r *Replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err error) {
 	switch {
 	case q.Put != nil:
 		c.Put = requests.Put(q.Put)
@@ -81,7 +118,7 @@ func (r *replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err 
 	case q.LeaseRevoke != nil:
 		c.LeaseRevoke = &kv.LeaseRevokeRequest{ID: q.LeaseRevoke.ID}
 	case q.Alarm != nil:
-		r.source.setAlarm(q.Alarm)
+		r.alarms.set(q.Alarm)
 		return c, false, nil
 	default:
 		if c.Auth, err = authChange(q); c.Auth == nil && err == nil {
@@ -101,9 +138,9 @@ func checkKnown(q *pb.InternalRaftRequest) error {
 }
 
 // refused reports whether the etcd has refused the command because of an alarm.
-func (r *replay) refused(c *kv.Command) bool {
+func (r *Replay) refused(c *kv.Command) bool {
 	full := false
-	for a := range r.source.alarms {
+	for a := range r.alarms {
 		switch a.kind {
 		case pb.AlarmType_CORRUPT:
 			return true

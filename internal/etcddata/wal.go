@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"bufio"
@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -29,40 +30,53 @@ import (
 
 // The types of records.
 const (
+	recordMetadata = 1
 	recordEntry    = 2
 	recordState    = 3
 	recordSum      = 4
 	recordSnapshot = 5
 )
 
-// etcdEntry is an entry of an etcd's log.
-type etcdEntry struct {
-	index uint64
-	kind  uint64 // 0: a request; others change the members
-	data  []byte
+// sectorBytes is the unit in which a write can be torn.
+const sectorBytes = 512
+
+// Entry is an entry of etcd's log.
+type Entry struct {
+	Index, Term uint64
+	Kind        uint64 // 0: a request; others change the members
+	Data        []byte
 }
 
 // etcdLog is what an etcd's log has after an index.
 type etcdLog struct {
-	after    uint64
-	entries  []etcdEntry
-	commit   uint64
-	snapshot uint64 // the last snapshot from which the log goes on
+	after uint64
+	// headersOnly drops the data of requests, so that memory does not grow with their size.
+	headersOnly bool
+	// visit, if set, gets every entry as it is read, also those that later ones replace.
+	visit func(Entry) error
+
+	entries         []Entry
+	member, cluster uint64
+	term, commit    uint64
+	snapshot        uint64 // the last snapshot from which the log goes on
+	v2Keys          bool   // an entry writes a key of the v2 API
 }
 
-// readEtcdLog reads the entries after an index.
-func readEtcdLog(folder string, after uint64) (*etcdLog, error) {
-	files, err := etcdLogFiles(folder, after)
+// ErrPurged is wrapped by the error for entries that the WAL no longer has.
+var ErrPurged = errors.New("no WAL file continues from entry")
+
+// readDir reads the entries after l.after.
+func (l *etcdLog) readDir(dir string) error {
+	files, err := etcdLogFiles(dir, l.after)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	log := &etcdLog{after: after}
 	for i, name := range files {
-		if err := log.readFile(name, i == len(files)-1); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+		if err := l.readFile(name, i == len(files)-1); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return log, nil
+	return nil
 }
 
 // etcdLogFiles returns the files that have the entries after an index.
@@ -73,7 +87,7 @@ func etcdLogFiles(folder string, after uint64) ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".wal") {
+		if strings.HasSuffix(e.Name(), ".wal") && e.Name() != FenceName {
 			names = append(names, filepath.Join(folder, e.Name()))
 		}
 	}
@@ -91,14 +105,14 @@ func etcdLogFiles(folder string, after uint64) ([]string, error) {
 		}
 	}
 	if first < 0 {
-		return nil, fmt.Errorf("%s has no WAL that continues from entry %d: if the WAL is elsewhere (etcd's "+
-			"--wal-dir), specify that directory", folder, after)
+		return nil, fmt.Errorf("%s: %w %d: if the WAL is elsewhere (etcd's --wal-dir), specify that directory",
+			folder, ErrPurged, after)
 	}
 	return names[first:], nil
 }
 
 func (l *etcdLog) readFile(name string, last bool) error {
-	f, size, err := openSized(name)
+	f, size, err := OpenSized(name)
 	if err != nil {
 		return err
 	}
@@ -130,51 +144,67 @@ func (l *etcdLog) read(r io.Reader, size int64, last bool) error {
 // add takes in a record.
 func (l *etcdLog) add(kind uint64, data []byte) error {
 	switch kind {
+	case recordMetadata:
+		return numbers(data, map[protowire.Number]*uint64{1: &l.member, 2: &l.cluster})
 	case recordEntry:
 		return l.addEntry(data)
 	case recordState:
-		return fields(data, func(n protowire.Number, v uint64, _ []byte) {
-			if n == 3 {
-				l.commit = v
-			}
-		})
+		return numbers(data, map[protowire.Number]*uint64{1: &l.term, 3: &l.commit})
 	case recordSnapshot:
-		return fields(data, func(n protowire.Number, v uint64, _ []byte) {
-			if n == 1 {
-				l.snapshot = max(l.snapshot, v)
-			}
-		})
+		return l.addSnapshot(data)
 	}
 	return nil
 }
 
+// addSnapshot drops the entries if they conflict with a snapshot, which then is the leader's and has replaced them.
+func (l *etcdLog) addSnapshot(data []byte) error {
+	var index, term uint64
+	err := numbers(data, map[protowire.Number]*uint64{1: &index, 2: &term})
+	l.snapshot = max(l.snapshot, index)
+	if slices.ContainsFunc(l.entries, func(e Entry) bool {
+		return e.Index == index && e.Term != term || e.Index == index+1 && e.Term < term
+	}) {
+		l.entries = l.entries[:0]
+	}
+	return err
+}
+
 func (l *etcdLog) addEntry(data []byte) error {
-	var e etcdEntry
+	var e Entry
 	err := fields(data, func(n protowire.Number, v uint64, b []byte) {
 		switch n {
 		case 1:
-			e.kind = v
+			e.Kind = v
+		case 2:
+			e.Term = v
 		case 3:
-			e.index = v
+			e.Index = v
 		case 4:
-			e.data = b
+			e.Data = b
 		}
 	})
 	if err != nil {
 		return err
 	}
+	if l.visit != nil {
+		return l.visit(e)
+	}
+	if l.headersOnly && e.Kind == 0 {
+		l.v2Keys = l.v2Keys || writesV2Key(e.Data)
+		e.Data = nil
+	}
 	// A later entry with the same index replaces the earlier one and all after it: they are from another leader's
 	// log.
-	if e.index <= l.after {
+	if e.Index <= l.after {
 		l.entries = l.entries[:0]
 		return nil
 	}
-	at := e.index - l.after - 1
+	at := e.Index - l.after - 1
 	if at > uint64(len(l.entries)) {
-		if l.snapshot < e.index-1 {
-			return fmt.Errorf("entry %d comes after entry %d", e.index, l.after+uint64(len(l.entries)))
+		if l.snapshot <= l.after+uint64(len(l.entries)) {
+			return fmt.Errorf("entry %d comes after entry %d", e.Index, l.after+uint64(len(l.entries)))
 		}
-		return nil // the log goes on from a snapshot, see readEtcdFolder
+		return nil // the log goes on from a snapshot, see OpenDir
 	}
 	l.entries = append(l.entries[:at], e)
 	return nil

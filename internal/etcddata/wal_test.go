@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"bytes"
@@ -53,7 +53,7 @@ func readLog(b []byte, after uint64, last bool) (string, error) {
 	err := log.read(bytes.NewReader(b), int64(len(b)), last)
 	var all []string
 	for _, e := range log.entries {
-		all = append(all, string(e.data))
+		all = append(all, string(e.Data))
 	}
 	return strings.Join(all, " "), err
 }

@@ -1,4 +1,4 @@
-package backup
+package etcddata
 
 import (
 	"cmp"
@@ -167,7 +167,7 @@ func loggedHash(password, hashed string) ([]byte, error) {
 
 // asked adds the user who has made a request. It returns false if the etcd has refused the request because users or
 // roles had changed since the user had authenticated. The store does not mind changes of others, so it cannot tell.
-func (r *replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
+func (r *Replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
 	a := r.store.Auth()
 	if !a.Enabled() || c.Compact != nil || c.LeaseGrant != nil {
 		return true

@@ -1,0 +1,61 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// Adopt prepares an empty directory for a member of a cluster that another system has run so far, and that keeps its
+// ClusterID. With an Index, the member's state machine is a SoleKeeper that already has the state after that entry;
+// State is not called. Without one, the member has no state. It votes, but does not campaign until a leader has sent it
+// the state.
+//
+// Unlike with Begin, nothing detects members that start from different states. The caller must give an Index to at most
+// one member of the cluster, and use the directory only after Adopt has succeeded.
+func Adopt(fsys vfs.FS, dir string, b Beginning) error {
+	if err := b.adopt(fsys, dir); err != nil {
+		return fmt.Errorf("balsa: create the data directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
+	if err := errors.Join(fsys.MkdirAll(dir), checkEmpty(fsys, dir)); err != nil {
+		return err
+	}
+	id := datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64() | 1}
+	if _, err := datadir.Open(fsys, dir, id); err != nil {
+		return err
+	}
+	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
+		return err
+	}
+	if b.Index == 0 {
+		// Without a former log, two such members would elect each other, and start a cluster without the state.
+		former := tombstone{raft.HardState{CurrentTerm: 1}, raft.Former{LastIndex: 1, LastTerm: 1}}
+		removed := path.Join(dir, removedDir)
+		return errors.Join(fsys.MkdirAll(removed), former.write(fsys, removed, rejoinedName(b.Group)))
+	}
+	at := place{b.index(), max(b.Term, 1)}
+	b.State, b.small = at.write, true
+	if _, err := b.writeState(fsys, path.Join(dir, "snapshots")); err != nil {
+		return err
+	}
+	// Recovery rejects a metadata-only snapshot that the log does not continue from.
+	config := Config{ClusterID: b.ClusterID, ID: b.ID}
+	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(id.Incarnation))
+	if err != nil {
+		return err
+	}
+	err = log.Append([]wal.Save{{
+		Group: b.Group, HardState: raft.HardState{CurrentTerm: at.term}, First: at.index + 1, BaseTerm: at.term,
+		Reset: true,
+	}})
+	return errors.Join(err, log.Close())
+}

@@ -1,0 +1,228 @@
+package etcddata
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/balsa-raft/balsa/kv"
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// DB is etcd's db file, open for reading. etcd cannot start on it until it is closed.
+type DB struct {
+	Summary
+	Version string
+	Bytes   int64
+	alarms
+	bolt *bbolt.DB
+}
+
+// Summary is equal on all members that have applied the same entries.
+type Summary struct {
+	Index                             uint64 // the last entry of the log that is in the db
+	Revision, Compacted, AuthRevision int64
+}
+
+// lockTimeout is how long to wait for an etcd that is using the file.
+const lockTimeout = time.Second
+
+// ErrInUse is the error for a db file that etcd has open.
+var ErrInUse = errors.New("it is in use by etcd: stop etcd, or save a snapshot with etcdctl or balsa")
+
+// OpenDB opens a db file.
+func OpenDB(path string) (*DB, error) {
+	db := &DB{Summary: Summary{Revision: 1, Compacted: -1}, alarms: alarms{}}
+	err := guarded(func() (err error) {
+		db.bolt, err = bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
+		switch {
+		case errors.Is(err, bolterrors.ErrTimeout):
+			return ErrInUse
+		case errors.Is(err, os.ErrPermission), errors.Is(err, os.ErrNotExist):
+			return err
+		case err != nil:
+			return fmt.Errorf("it is not an etcd database: %w", err)
+		}
+		return db.bolt.View(func(tx *bbolt.Tx) error {
+			root := uint64(tx.Cursor().Bucket().Root())
+			if err := checkBuckets(path, int64(db.bolt.Info().PageSize), root); err != nil {
+				return fmt.Errorf("it is corrupt; use another copy: %w", err)
+			}
+			return db.readMeta(tx)
+		})
+	})
+	if err != nil {
+		db.Close()
+		return nil, err
+	}
+	return db, nil
+}
+
+// Close releases the file.
+func (db *DB) Close() {
+	if db.bolt != nil {
+		db.bolt.Close() // nothing was written
+	}
+}
+
+// guarded calls read, and returns an error if bbolt panics on a corrupt file.
+func guarded(read func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("it is corrupt or is not an etcd database; use another copy (%v)", r)
+		}
+	}()
+	return read()
+}
+
+func (db *DB) view(read func(*bbolt.Tx) error) error {
+	return guarded(func() error { return db.bolt.View(read) })
+}
+
+// OpenSized opens a file for reading, and returns its length.
+func OpenSized(path string) (*os.File, int64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	at, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, 0, err
+	}
+	return f, at.Size(), nil
+}
+
+// versionUnknown is the version of an etcd whose db does not say it.
+const versionUnknown = "3.4"
+
+func (db *DB) readMeta(tx *bbolt.Tx) error {
+	db.Bytes = tx.Size()
+	meta := tx.Bucket([]byte(bucketMeta))
+	if meta == nil || tx.Bucket([]byte(bucketKey)) == nil {
+		return errors.New("it is a database, but not etcd's")
+	}
+	if b := meta.Get([]byte(metaIndex)); len(b) == 8 {
+		db.Index = binary.BigEndian.Uint64(b)
+	}
+	// A compaction that was scheduled is in force, whether it was finished or not.
+	for _, name := range []string{metaScheduled, metaFinished} {
+		if b := meta.Get([]byte(name)); b != nil {
+			revision, _, _, err := parseRevision(b)
+			if err != nil {
+				return fmt.Errorf("its %s: %w", name, err)
+			}
+			db.Compacted = max(db.Compacted, revision)
+		}
+	}
+	if last, _ := tx.Bucket([]byte(bucketKey)).Cursor().Last(); len(last) >= revisionBytes {
+		db.Revision = int64(binary.BigEndian.Uint64(last))
+	}
+	db.Revision = max(db.Revision, db.Compacted)
+	if b := tx.Bucket([]byte(bucketAuth)); b != nil && len(b.Get([]byte(authRevision))) == 8 {
+		db.AuthRevision = int64(binary.BigEndian.Uint64(b.Get([]byte(authRevision))))
+	}
+	db.readVersion(tx, meta)
+	return db.readAlarms(tx)
+}
+
+func (db *DB) readVersion(tx *bbolt.Tx, meta *bbolt.Bucket) {
+	db.Version = string(meta.Get([]byte(metaStorageVersion)))
+	if b := tx.Bucket([]byte(bucketCluster)); b != nil && db.Version == "" {
+		db.Version = string(b.Get([]byte(clusterVersion)))
+	}
+	if db.Version == "" {
+		db.Version = versionUnknown
+	}
+}
+
+func (db *DB) readAlarms(tx *bbolt.Tx) error {
+	b := tx.Bucket([]byte(bucketAlarm))
+	if b == nil {
+		return nil
+	}
+	return b.ForEach(func(k, _ []byte) error {
+		var m pb.AlarmMember
+		if err := proto.Unmarshal(k, &m); err != nil {
+			return fmt.Errorf("an alarm: %w", err)
+		}
+		db.alarms[alarm{m.MemberID, m.Alarm}] = struct{}{}
+		return nil
+	})
+}
+
+// progressBytes is how much is read between two reports of progress.
+const progressBytes = 1 << 20
+
+// Load reads the leases, the users and the keys. After an error the caller aborts the loader.
+func (db *DB) Load(ctx context.Context, l *kv.Loader, progress func(done, total int64)) (*kv.Store, error) {
+	var store *kv.Store
+	err := db.view(func(tx *bbolt.Tx) (err error) {
+		store, err = db.load(ctx, l, tx, progress)
+		return err
+	})
+	return store, err
+}
+
+func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress func(_, _ int64)) (*kv.Store, error) {
+	users, err := readUsers(tx)
+	if err != nil {
+		return nil, err
+	}
+	l.Auth(users)
+	if leases := tx.Bucket([]byte(bucketLease)); leases != nil {
+		err := leases.ForEach(func(_, b []byte) error {
+			lease, err := parseLease(b)
+			if err != nil {
+				return err
+			}
+			return l.Lease(lease.ID, lease.TTL)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	done, told, total := int64(0), int64(0), tx.Size()
+	err = tx.Bucket([]byte(bucketKey)).ForEach(func(k, b []byte) error {
+		if done += int64(len(k) + len(b)); done-told >= progressBytes {
+			told = done
+			progress(done, total)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+		}
+		revision, sub, tombstone, err := parseRevision(k)
+		if err != nil {
+			return err
+		}
+		if len(b) == 0 && revision <= db.Compacted {
+			return nil // etcdutl's --bump-revision leaves such a record, to mark how far it has raised the revision
+		}
+		var pair mvccpb.KeyValue
+		if err := proto.Unmarshal(b, &pair); err != nil {
+			return fmt.Errorf("revision %d: %w", revision, err)
+		}
+		c := kv.Change{Key: string(pair.Key), Sub: sub, Now: kv.Version{ModRevision: revision}}
+		if !tombstone {
+			c.Now = kv.Version{
+				Value: pair.Value, CreateRevision: pair.CreateRevision, ModRevision: pair.ModRevision,
+				Version: pair.Version, Lease: pair.Lease,
+			}
+		}
+		return l.Add(&c)
+	})
+	if err != nil {
+		return nil, err
+	}
+	progress(total, total)
+	return l.Store()
+}

@@ -1,0 +1,66 @@
+package migration
+
+import (
+	"cmp"
+	"slices"
+)
+
+// The founder is elected with single-decree Paxos. Raft cannot do it: its members must start from the same state.
+
+// ballot orders the attempts to elect a founder.
+type ballot struct{ Round, Member uint64 }
+
+func (b ballot) compare(o ballot) int {
+	return cmp.Or(cmp.Compare(b.Round, o.Round), cmp.Compare(b.Member, o.Member))
+}
+
+// vote is the durable state of an acceptor. A member proposes only itself, so a ballot also names its value.
+type vote struct{ Promised, Accepted ballot }
+
+// promise returns the vote after a request to reject all ballots before b.
+func (v vote) promise(b ballot) vote {
+	if b.compare(v.Promised) > 0 {
+		v.Promised = b
+	}
+	return v
+}
+
+// accept returns the vote after a request to accept b.Member as the founder.
+func (v vote) accept(b ballot) vote {
+	if b.compare(v.Promised) >= 0 {
+		v.Promised, v.Accepted = b, b
+	}
+	return v
+}
+
+// hasQuorum reports whether the members include a majority of each set of voters.
+func hasQuorum(voters [][]uint64, has func(id uint64) bool) bool {
+	return len(voters) > 0 && !slices.ContainsFunc(voters, func(ids []uint64) bool {
+		return len(slices.DeleteFunc(slices.Clone(ids), has)) >= (len(ids)+1)/2
+	})
+}
+
+// favorite returns the member that may have been elected, or zero if these votes have accepted none.
+func favorite(votes map[uint64]vote) uint64 {
+	var newest ballot
+	for _, v := range votes {
+		if v.Accepted.compare(newest) > 0 {
+			newest = v.Accepted
+		}
+	}
+	return newest.Member
+}
+
+// campaign tries to elect b.Member, and reports whether it is the founder. ask sends a request to all members, and
+// returns the votes of those that have stored theirs.
+func campaign(b ballot, voters [][]uint64, ask func(op operation, b ballot) map[uint64]vote) bool {
+	votes := ask(opPromise, b)
+	if !hasQuorum(voters, func(id uint64) bool { return votes[id].Promised == b }) {
+		return false
+	}
+	if f := favorite(votes); f != 0 && f != b.Member {
+		return false // that member learns the result from a ballot of its own
+	}
+	votes = ask(opAccept, b)
+	return hasQuorum(voters, func(id uint64) bool { return votes[id].Accepted == b })
+}
