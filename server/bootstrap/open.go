@@ -147,6 +147,8 @@ func (s *starter) begin(ctx context.Context) error {
 	switch {
 	case !ok: // most likely they have not started yet
 		return nil
+	case known.place.Cluster == s.Server.ClusterID && known.place.Incarnation != 0: // see isOwnCluster
+		return s.lostFolder(uint64(known.place.Member))
 	case known.place.Cluster != s.Server.Cluster() && known.place.Version == 0:
 		return invalid("the member at %s was started with a different member list or token, and its cluster has not "+
 			"bootstrapped: give all initial members exactly the same --initial-cluster and --initial-cluster-token",
@@ -165,6 +167,9 @@ func (s *starter) begin(ctx context.Context) error {
 	}
 	return nil
 }
+
+// isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
+func (s *starter) isOwnCluster(id uint64) bool { return id == s.Server.Cluster() || id == s.Server.ClusterID }
 
 func idsOf(members []server.Member) (ids []uint64) {
 	for _, m := range members {

@@ -72,7 +72,7 @@ func (s *starter) overhear(ctx context.Context) error {
 				heard = nil
 				continue
 			}
-			if h.ClusterID == s.Server.Cluster() && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
+			if s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
 				return s.lostFolder(s.Server.ID)
 			}
 		case <-step.C:
