@@ -161,7 +161,7 @@ var layers = []layer{
 	{path: program + "serve", thirdParty: commandImports},
 	{path: program + "dev", thirdParty: commandImports},
 	{path: program + "keys", thirdParty: commandImports},
-	{path: program + "users", thirdParty: commandImports},
+	{path: program + "users", thirdParty: append([]string{yaml}, commandImports...)},
 	{path: program + "cluster", thirdParty: append([]string{"golang.org/x/term"}, commandImports...)},
 	{path: program + "migrate", thirdParty: commandImports},
 	{path: program + "snapshot", thirdParty: commandImports},

@@ -35,7 +35,13 @@ in etcdctl's format. For a readable summary, use "balsa status".`,
 			return runEndpointHashKV(ctx, a, c, all, revision)
 		})
 	hashKV.Flags().Int64Var(&revision, "rev", 0, "revision to read at (default: the latest)")
-	cmd.AddCommand(eachEndpointCommand(a, "health", "Check the health of each endpoint", &cluster, runEndpointHealth),
+	var wait time.Duration
+	health := eachEndpointCommand(a, "health", "Check the health of each endpoint", &cluster,
+		func(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+			return runEndpointHealth(ctx, a, c, all, wait)
+		})
+	health.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all endpoints to become healthy")
+	cmd.AddCommand(health,
 		eachEndpointCommand(a, "status", "Show the status of each endpoint", &cluster, runEndpointStatus), hashKV)
 	return cmd
 }
@@ -145,7 +151,22 @@ type endpointHealth struct {
 	Error    string `json:"error,omitempty"`
 }
 
-func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+// retryInterval is the pause between the attempts of a command that waits for the cluster.
+const retryInterval = 250 * time.Millisecond
+
+func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target, wait time.Duration) error {
+	deadline := time.Now().Add(wait)
+	health, unhealthy := checkHealth(ctx, c, all)
+	for unhealthy && time.Now().Before(deadline) && cli.Sleep(ctx, retryInterval) {
+		health, unhealthy = checkHealth(ctx, c, all)
+	}
+	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {
+		return err
+	}
+	return errors.New("unhealthy cluster")
+}
+
+func checkHealth(ctx context.Context, c *client.Client, all []target) (_ []endpointHealth, unhealthy bool) {
 	health := make([]endpointHealth, len(all))
 	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		start := time.Now()
@@ -163,7 +184,6 @@ func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []
 		}
 		return err
 	})
-	unhealthy := false
 	for i, err := range errs {
 		health[i].Endpoint = all[i].name
 		if err != nil {
@@ -172,10 +192,7 @@ func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []
 		health[i].Health = health[i].Error == ""
 		unhealthy = unhealthy || !health[i].Health
 	}
-	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {
-		return err
-	}
-	return errors.New("unhealthy cluster")
+	return health, unhealthy
 }
 
 func printHealth(a *cli.App, p *client.Printer, all []endpointHealth) error {

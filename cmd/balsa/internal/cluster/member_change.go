@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,6 +86,8 @@ func findMember(ctx context.Context, c *client.Client, nameOrID string) (*pb.Mem
 	return r.find(nameOrID)
 }
 
+var errNoMember = errors.New("not found")
+
 // find returns the member with that name, ID or peer URL.
 func (r roster) find(nameOrID string) (*pb.Member, error) {
 	var found []*pb.Member
@@ -106,7 +109,7 @@ func (r roster) find(nameOrID string) (*pb.Member, error) {
 		return nil, cli.InputError("%d members are named %q: use the ID of one of %s", len(found), nameOrID,
 			strings.Join(known, ", "))
 	}
-	return nil, cli.InputError("member %q not found; the members are %s", nameOrID, strings.Join(known, ", "))
+	return nil, cli.InputError("member %q %w; the members are %s", nameOrID, errNoMember, strings.Join(known, ", "))
 }
 
 func memberText(m *pb.Member) string {
@@ -203,22 +206,47 @@ func printStart(a *cli.App, peerURLs, endpoints []string) {
 }
 
 func memberRemoveCommand(a *cli.App) *cobra.Command {
-	return changeCommand(a, "remove ID|NAME", "Remove a member",
+	var ifExists bool
+	cmd := changeCommand(a, "remove ID|NAME", "Remove a member",
 		`Remove a member. Its server exits, and its data directory cannot be used again:
-the host can rejoin only as a new member.`,
+the host can rejoin only as a new member.
+
+With --if-exists the command takes any number of IDs, names or peer URLs, and
+removes those that are members, one after another. It is safe to repeat.`,
 		1, func(ctx context.Context, c *memberChange, args []string) error {
-			m, err := findMember(ctx, &c.Client, args[0])
-			if err != nil {
-				return err
+			for _, name := range args {
+				m, err := findMember(ctx, &c.Client, name)
+				if ifExists && errors.Is(err, errNoMember) {
+					continue
+				}
+				if err != nil {
+					return err
+				}
+				if err := removeMember(ctx, a, c, m); err != nil {
+					return err
+				}
 			}
-			done := fmt.Sprintf("Member %s removed.", memberText(m))
-			if m.Name != "" {
-				done += " Its server exits on its own; delete its data directory."
-			}
-			return applyChange(ctx, a, c, done,
-				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
-					return cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID}, reason)
-				})
+			return nil
+		})
+	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "accept several members, and skip those that do not exist")
+	one := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if ifExists && len(args) > 0 {
+			return nil
+		}
+		return one(cmd, args)
+	}
+	return cmd
+}
+
+func removeMember(ctx context.Context, a *cli.App, c *memberChange, m *pb.Member) error {
+	done := fmt.Sprintf("Member %s removed.", memberText(m))
+	if m.Name != "" {
+		done += " Its server exits on its own; delete its data directory."
+	}
+	return applyChange(ctx, a, c, done,
+		func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
+			return cluster.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID}, reason)
 		})
 }
 

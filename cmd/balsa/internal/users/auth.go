@@ -29,7 +29,7 @@ permissions of that user's roles (RBAC).
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	client.AddParentFlags(a, cmd)
-	cmd.AddCommand(authEnableCommand(a), authDisableCommand(a), authStatusCommand(a))
+	cmd.AddCommand(authEnableCommand(a), authDisableCommand(a), authStatusCommand(a), authApplyCommand(a))
 	return cmd
 }
 

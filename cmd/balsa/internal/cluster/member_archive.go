@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func memberArchiveCommand(a *cli.App) *cobra.Command {
+	c := &client.Client{}
+	cmd := &cobra.Command{
+		Use: "archive DIR", Short: "Move away the data directory of a removed member",
+		Long: `Rename the data directory DIR to DIR.removed if its member was removed from the
+cluster, so that "balsa server --join" can add the server again as a new member.
+An earlier DIR.removed is deleted.
+
+The directory is renamed only if a quorum of its own cluster confirms the
+removal within --command-timeout. Otherwise the command changes nothing and
+succeeds, so it can run before each start of a server.`,
+		Args: cli.ArgCount(1, 1, "members archive DIR [flags]"),
+		RunE: func(cmd *cobra.Command, args []string) error { return archiveIfRemoved(cmd.Context(), a, c, args[0]) },
+	}
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir string) error {
+	cluster, id, err := balsa.FolderOwner(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		fmt.Fprintf(a.Stdout, "Nothing to archive: %s is not a data directory.\n", dir)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r, err := awaitRoster(ctx, c)
+	switch {
+	case ctx.Err() != nil:
+		return cli.ErrInterrupted
+	case err != nil: // a failure here would keep a cluster that was stopped as a whole from starting
+		fmt.Fprintf(a.Stdout, "Kept %s: failed to list the members: %v\n", dir, err)
+	case r.Cluster != cluster:
+		fmt.Fprintf(a.Stdout, "Kept %s: it belongs to cluster %x, and the endpoints to %x.\n", dir, cluster, r.Cluster)
+	case slices.ContainsFunc(r.Members, func(m *pb.Member) bool { return m.ID == uint64(id) }):
+		fmt.Fprintf(a.Stdout, "Kept %s: %s is a member.\n", dir, id.Hex())
+	default:
+		archive, err := archiveDir(dir)
+		if err != nil {
+			return fmt.Errorf("member %s was removed, but %w: move %s away yourself", id.Hex(), err, dir)
+		}
+		fmt.Fprintf(a.Stdout, "Renamed %s to %s: member %s was removed.\n", dir, archive, id.Hex())
+	}
+	return nil
+}
+
+// awaitRoster retries fetchRoster for the client's timeout. A new container may have no network for a moment.
+func awaitRoster(ctx context.Context, c *client.Client) (roster, error) {
+	deadline := time.Now().Add(c.Timeout)
+	for {
+		r, err := fetchRoster(ctx, c)
+		if err == nil || time.Now().After(deadline) || !cli.Sleep(ctx, retryInterval) {
+			return r, err
+		}
+	}
+}
+
+func archiveDir(dir string) (archive string, err error) {
+	if dir, err = filepath.Abs(dir); err != nil { // with "data/" or ".", the archive would be inside the directory
+		return "", err
+	}
+	archive = dir + ".removed"
+	if err := os.RemoveAll(archive); err != nil {
+		return "", err
+	}
+	return archive, os.Rename(dir, archive)
+}

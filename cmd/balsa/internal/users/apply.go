@@ -1,0 +1,187 @@
+package users
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+func authApplyCommand(a *cli.App) *cobra.Command {
+	var prune bool
+	cmd := newCommand(a, "auth", "apply FILE", "Create or update users and roles from a file", func(
+		ctx context.Context, c *client.Client, args []string,
+	) error {
+		text, err := os.ReadFile(args[0])
+		if err != nil {
+			return cli.InputError("%w", err)
+		}
+		p, err := parsePolicy(text)
+		if err != nil {
+			return cli.InputError("%s: %w", args[0], err)
+		}
+		passwords, err := p.readPasswords()
+		if err != nil {
+			return cli.InputError("%w", err)
+		}
+		return applier{a, c}.apply(ctx, p, passwords, prune)
+	})
+	cmd.Long = `Give the users and roles in a YAML file exactly the passwords, roles and
+permissions that it lists. The command prints each change, and is safe to
+repeat. It does not enable authentication.
+
+  roles:
+    app:
+      - {access: readwrite, prefix: /app/}
+      - {access: read, key: a, range-end: m}
+  users:
+    root: {password-file: /run/secrets/root, roles: [root]}
+    app: {password-file: /run/secrets/app, roles: [app]}
+
+A new user without a password-file can authenticate only with a certificate.`
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete the users and roles that are not in the file, except root")
+	return cmd
+}
+
+// applier sends the changes that bring a cluster's users and roles in line with a policy.
+type applier struct {
+	app    *cli.App
+	client *client.Client
+}
+
+func (x applier) apply(ctx context.Context, p policy, passwords map[string]string, prune bool) error {
+	roles, err := query(ctx, x.client, pb.AuthClient.RoleList, &pb.AuthRoleListRequest{})
+	if err != nil {
+		return err
+	}
+	users, err := query(ctx, x.client, pb.AuthClient.UserList, &pb.AuthUserListRequest{})
+	if err != nil {
+		return err
+	}
+	roleNames, userNames := slices.Sorted(maps.Keys(p.Roles)), slices.Sorted(maps.Keys(p.Users))
+	for _, name := range missing(append(roleNames, root), roles.Roles) {
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name},
+			fmt.Sprintf("Role %s created", name)); err != nil {
+			return err
+		}
+	}
+	for _, name := range roleNames {
+		if err := x.setPermissions(ctx, name, p.Roles[name]); err != nil {
+			return err
+		}
+	}
+	for _, name := range userNames {
+		if err := x.setPassword(ctx, name, passwords[name], slices.Contains(users.Users, name)); err != nil {
+			return err
+		}
+		if err := x.setRoles(ctx, name, p.Users[name].Roles); err != nil {
+			return err
+		}
+	}
+	if !prune {
+		return nil
+	}
+	return x.delete(ctx, missing(users.Users, append(userNames, root)), missing(roles.Roles, append(roleNames, root)))
+}
+
+// missing returns the names that are not in from.
+func missing(names, from []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(from, name) })
+}
+
+// setPermissions grants before it revokes, so that access that both the old and the new list allow never lapses.
+func (x applier) setPermissions(ctx context.Context, role string, permissions []permission) error {
+	want, _ := encodePermissions(permissions) // validated by parsePolicy
+	have, err := query(ctx, x.client, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: role})
+	if err != nil {
+		return err
+	}
+	for _, p := range want {
+		if i := slices.IndexFunc(have.Perm, sameRange(p)); i >= 0 && have.Perm[i].PermType == p.PermType {
+			continue
+		}
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleGrantPermission,
+			&pb.AuthRoleGrantPermissionRequest{Name: role, Perm: p},
+			fmt.Sprintf("Permission of %q is granted to role %s", p.Key, role)); err != nil {
+			return err
+		}
+	}
+	for _, p := range have.Perm {
+		if slices.ContainsFunc(want, sameRange(p)) {
+			continue
+		}
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleRevokePermission,
+			&pb.AuthRoleRevokePermissionRequest{Role: role, Key: p.Key, RangeEnd: p.RangeEnd},
+			fmt.Sprintf("Permission of %q is revoked from role %s", p.Key, role)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setPassword creates the user if it does not exist.
+func (x applier) setPassword(ctx context.Context, name, password string, exists bool) error {
+	if !exists {
+		options := &authpb.UserAddOptions{NoPassword: password == ""}
+		return mutate(ctx, x.app, x.client, pb.AuthClient.UserAdd,
+			&pb.AuthUserAddRequest{Name: name, Password: password, Options: options},
+			fmt.Sprintf("User %s created", name))
+	}
+	if password == "" {
+		return nil
+	}
+	// Setting the same password again would invalidate the user's tokens.
+	_, err := query(ctx, x.client, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: name, Password: password})
+	if !failedWith(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCAuthNotEnabled) {
+		return err
+	}
+	return mutate(ctx, x.app, x.client, pb.AuthClient.UserChangePassword,
+		&pb.AuthUserChangePasswordRequest{Name: name, Password: password},
+		fmt.Sprintf("Password of user %s updated", name))
+}
+
+func (x applier) setRoles(ctx context.Context, name string, want []string) error {
+	have, err := query(ctx, x.client, pb.AuthClient.UserGet, &pb.AuthUserGetRequest{Name: name})
+	if err != nil {
+		return err
+	}
+	for _, role := range missing(want, have.Roles) {
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.UserGrantRole,
+			&pb.AuthUserGrantRoleRequest{User: name, Role: role},
+			fmt.Sprintf("Role %s is granted to user %s", role, name)); err != nil {
+			return err
+		}
+	}
+	for _, role := range missing(have.Roles, want) {
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.UserRevokeRole,
+			&pb.AuthUserRevokeRoleRequest{Name: name, Role: role},
+			fmt.Sprintf("Role %s is revoked from user %s", role, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (x applier) delete(ctx context.Context, users, roles []string) error {
+	for _, name := range users {
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.UserDelete, &pb.AuthUserDeleteRequest{Name: name},
+			fmt.Sprintf("User %s deleted", name)); err != nil {
+			return err
+		}
+	}
+	for _, name := range roles {
+		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleDelete, &pb.AuthRoleDeleteRequest{Role: name},
+			fmt.Sprintf("Role %s deleted", name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package users
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"go.etcd.io/etcd/api/v3/authpb"
+	"go.yaml.in/yaml/v3"
+)
+
+// root is the name of the administrator and of its role.
+const root = "root"
+
+// policy is the file of "balsa auth apply".
+type policy struct {
+	Roles map[string][]permission
+	Users map[string]user
+}
+
+type permission struct {
+	Access   string
+	Key      string
+	RangeEnd string  `yaml:"range-end"`
+	Prefix   *string // "" selects all keys
+}
+
+type user struct {
+	PasswordFile string `yaml:"password-file"`
+	Roles        []string
+}
+
+// parsePolicy decodes and validates a policy, so that a mistake in it is found before the first change.
+func parsePolicy(text []byte) (p policy, err error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&p); err != nil && !errors.Is(err, io.EOF) {
+		return p, err
+	}
+	if len(p.Roles)+len(p.Users) == 0 { // with --prune, a truncated file would delete everything
+		return p, errors.New("it has no users and no roles")
+	}
+	for name, permissions := range p.Roles {
+		if name == "" || name == root {
+			return p, fmt.Errorf("role %q cannot be defined: choose another name", name)
+		}
+		if _, err := encodePermissions(permissions); err != nil {
+			return p, fmt.Errorf("role %s: %w", name, err)
+		}
+	}
+	for name, u := range p.Users {
+		if name == "" {
+			return p, errors.New("a user has an empty name")
+		}
+		if name == root && !slices.Contains(u.Roles, root) {
+			return p, errors.New("user root lacks the role root: add it to its roles")
+		}
+		for _, role := range u.Roles {
+			if _, defined := p.Roles[role]; !defined && role != root {
+				return p, fmt.Errorf("user %s has the role %q: define it under roles", name, role)
+			}
+		}
+	}
+	return p, nil
+}
+
+func encodePermissions(permissions []permission) (all []*authpb.Permission, err error) {
+	for _, p := range permissions {
+		access, ok := authpb.Permission_Type_value[strings.ToUpper(p.Access)]
+		if !ok {
+			return nil, fmt.Errorf("access %q: choose read, write or readwrite", p.Access)
+		}
+		e := &authpb.Permission{PermType: authpb.Permission_Type(access)}
+		switch {
+		case p.Prefix != nil && p.Key == "" && p.RangeEnd == "":
+			e.Key, e.RangeEnd, _ = client.KeyRange([]string{*p.Prefix}, true, false) // a lone prefix is always valid
+		case p.RangeEnd != "" && p.RangeEnd != "\x00" && p.RangeEnd <= p.Key:
+			return nil, fmt.Errorf("range-end %q must sort after key %q", p.RangeEnd, p.Key)
+		case p.Prefix == nil && p.Key != "":
+			e.Key, e.RangeEnd = []byte(p.Key), []byte(p.RangeEnd)
+		default:
+			return nil, errors.New("give each permission either a prefix, or a key with an optional range-end")
+		}
+		// The store keeps one permission per range, so the second would replace the first.
+		if slices.ContainsFunc(all, sameRange(e)) {
+			return nil, fmt.Errorf("two permissions cover %q: merge them into one", e.Key)
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+func sameRange(a *authpb.Permission) func(*authpb.Permission) bool {
+	return func(b *authpb.Permission) bool {
+		return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.RangeEnd, b.RangeEnd)
+	}
+}
+
+// readPasswords returns the password of each user that has a password file.
+func (p policy) readPasswords() (map[string]string, error) {
+	passwords := map[string]string{}
+	for name, u := range p.Users {
+		if u.PasswordFile == "" {
+			continue
+		}
+		text, err := os.ReadFile(u.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("password of user %s: %w", name, err)
+		}
+		if passwords[name] = strings.TrimRight(string(text), "\r\n"); passwords[name] == "" {
+			return nil, fmt.Errorf("%s is empty: put the password of user %s there", u.PasswordFile, name)
+		}
+	}
+	return passwords, nil
+}

@@ -1,0 +1,41 @@
+package users
+
+import (
+	"strings"
+	"testing"
+)
+
+// policies maps a file to the error that it causes, or to "" if it is valid.
+var policies = map[string]string{
+	`roles: {a: [{access: read, prefix: ""}, {access: Write, key: a, range-end: m}]}`: "",
+	`{"users": {"root": {"roles": ["root"]}, "ann": null}}`:                           "",
+
+	``:                                       "no users and no roles",
+	`user: {ann: {}}`:                        "field user not found",
+	`users: {ann: {roles: [a]}}`:             "define it under roles",
+	`users: {root: {}}`:                      "lacks the role root",
+	`roles: {root: []}`:                      "cannot be defined",
+	`roles: {a: [{access: all, key: k}]}`:    "choose read, write or readwrite",
+	`roles: {a: [{access: read}]}`:           "either a prefix, or a key",
+	`roles: {a: [{access: read, prefix: }]}`: "either a prefix, or a key",
+
+	`roles: {a: [{access: read, key: k, prefix: k}]}`:               "either a prefix, or a key",
+	`roles: {a: [{access: read, key: k, range-end: a}]}`:            "must sort after",
+	`roles: {a: [{access: read, key: k}, {access: write, key: k}]}`: "merge them",
+}
+
+func TestParsePolicy(t *testing.T) {
+	for text, want := range policies {
+		_, err := parsePolicy([]byte(text))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", text, err, want)
+		}
+	}
+}
+
+func FuzzPolicy(f *testing.F) {
+	for text := range policies {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(_ *testing.T, text []byte) { parsePolicy(text) })
+}
