@@ -1,0 +1,29 @@
+{{/* What the chart reads from the Kubernetes cluster. With "helm template" it finds nothing. */}}
+
+{{/* The highest value of replicas, as in values.schema.json. */}}
+{{- define "balsa.replicasMax" -}}9{{- end -}}
+
+{{/* The annotations of the installed ConfigMap NAME-cluster, as JSON. */}}
+{{- define "balsa.installed" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-cluster" (include "balsa.name" .)) -}}
+{{- dig "metadata" "annotations" dict $installed | toJson -}}
+{{- end -}}
+
+{{/* "true" if a new installation finds none of the volumes of an earlier one. */}}
+{{- define "balsa.fresh" -}}
+{{- $fresh := .Release.IsInstall -}}
+{{- range $i := until (int (include "balsa.replicasMax" .)) -}}
+{{- $claim := printf "data-%s-%d" (include "balsa.name" $) $i -}}
+{{- if and $fresh (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}{{ $fresh = false }}{{ end -}}
+{{- end -}}
+{{- if $fresh }}true{{ end -}}
+{{- end -}}
+
+{{/* "true" if the cluster is known to have bootstrapped. */}}
+{{- define "balsa.bootstrapped" -}}
+{{- $marker := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-joined" (include "balsa.name" .)) -}}
+{{- $installed := include "balsa.installed" . | fromJson -}}
+{{- if or (and $marker.data (not (include "balsa.fresh" .))) (eq (get $installed "balsa/bootstrapped") "true") -}}
+true
+{{- end -}}
+{{- end -}}

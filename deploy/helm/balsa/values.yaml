@@ -1,0 +1,103 @@
+# The guide is docs/operate/helm.md.
+
+image:
+  # Required: no image is published. Build one, and push it to a registry that your nodes can reach.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The number of members, from 1 to 9. Change it with "helm upgrade", not with "kubectl scale".
+replicas: 3
+
+# The name of the StatefulSet and the client Service. The default is the release name, with "-balsa" unless it has that.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# Further server settings, by the names in docs/reference/settings.md, such as "auto-compaction-retention: 1h".
+settings: {}
+
+tls:
+  # TLS for clients, and mTLS between members. It cannot be changed after the installation.
+  enabled: true
+  # Require client certificates.
+  clientAuth: false
+  # A Secret with tls.crt, tls.key and ca.crt. Without one, the chart generates a CA and certificates.
+  existingSecret: ""
+  # With existingSecret: the common names that members may have. If empty, any server certificate of the CA is accepted.
+  peerCommonNames: []
+  # For generated certificates.
+  extraDNSNames: []
+  extraIPs: []
+  validityDays: 3650
+
+auth:
+  # To turn this off later, run "balsa auth disable" first.
+  enabled: true
+  # A Secret with one password per user, under the user's name, including root. Without one, the chart generates them.
+  existingSecret: ""
+  # roles:
+  #   app:
+  #     - {access: readwrite, prefix: /app/}
+  roles: {}
+  # users:
+  #   app: {roles: [app]}
+  users: {}
+  # Delete the users and roles that are not listed here.
+  prune: false
+
+# The memory limit becomes --memory: the member sizes its caches by it, and rejects requests that do not fit.
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+  limits: {memory: 512Mi}
+
+# Kubernetes does not let these change after the installation.
+persistence:
+  size: 10Gi
+  storageClass: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+podDisruptionBudget:
+  enabled: true
+
+networkPolicy:
+  enabled: true
+  # Who may connect to the client port, as NetworkPolicy peers. The default is all pods of the namespace.
+  clients:
+    - podSelector: {}
+  # Who may connect to the metrics port. The default is all pods of the cluster.
+  metrics:
+    - namespaceSelector: {}
+
+# Needs the CRDs of the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# required: one member per node. preferred: members share a node if they must, and are then lost together. Or none.
+podAntiAffinity: required
+nodeAffinity: {}
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# These meet the "restricted" Pod Security Standard.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
