@@ -1,0 +1,8 @@
+// Package helm tests the Helm chart and the kubeadm files in deploy. It has only tests, and needs Linux and the
+// programs that ../tools.sh installs.
+//
+// A real kube-apiserver stores its data in Balsa, which is started with the static pod's command and kubeadm's
+// certificates. Helm installs the chart there. The tests stand in for the kubelet and for the StatefulSet and Job
+// controllers: they run the containers' commands as processes, with loopback addresses for host names and directories
+// for volumes. Nothing enforces network policies, disruption budgets, affinities or resource limits.
+package helm
