@@ -124,13 +124,13 @@ func loseVolumes(t *testing.T, k *kubelet) {
 	check(t, errors.Join(os.Rename(volume, volume+".away"), os.RemoveAll(k.volume(podName(2)))))
 	skip1, skip2 := len(k.logs[1].String()), len(k.logs[2].String())
 	k.hold(0)
-	k.awaitLog(1, skip1, "cannot join yet")
-	k.awaitLog(2, skip2, "cannot join yet")
+	k.awaitFailure(1, skip1, "cannot join yet")
+	k.awaitFailure(2, skip2, "cannot join yet")
 
 	k.hold(0, 1)
 	check(t, errors.Join(os.RemoveAll(volume), os.Rename(volume+".away", volume)))
 	k.hold()
-	k.awaitLog(2, skip2, "exit status 21")
+	k.awaitFailure(2, skip2, "exit status 21")
 	k.mustExec(0, "members", "replace", "balsa-2", "https://balsa-2.balsa-peers."+k.namespace+".svc.cluster.local:2380")
 	k.mustExec(2, "endpoint", "health")
 }

@@ -94,10 +94,13 @@ func (k *kubelet) wantVoters(n int) {
 	}
 }
 
-// awaitLog waits for a text in what a pod logs after the first skip bytes.
-func (k *kubelet) awaitLog(i, skip int, text string) {
+// awaitFailure waits for a text in what a pod logs after the first skip bytes. The pod must not become ready.
+func (k *kubelet) awaitFailure(i, skip int, text string) {
 	k.t.Helper()
 	await(k.t, podName(i), func() error {
+		if k.ready[i].Load() {
+			k.t.Fatalf("%s serves clients, want it to log %q", podName(i), text)
+		}
 		if !strings.Contains(k.logs[i].String()[skip:], text) {
 			return fmt.Errorf("its log lacks %q", text)
 		}
