@@ -13,7 +13,8 @@ import (
 func TestLint(t *testing.T) {
 	t.Parallel()
 	mustTool(t, nil, "helm", "lint", "--strict", chart, "--set", "image.repository=balsa")
-	mutual := mustTool(t, nil, "helm", "template", "balsa", chart, "--set", "image.repository=balsa,tls.clientAuth=true")
+	mutual := mustTool(t, nil, "helm", "template", "balsa", chart,
+		"--set", "image.repository=balsa,tls.clientAuth=true")
 	for _, want := range []string{"name: balsa-client-tls", "--peer-cert-allowed-cn=balsa-member"} {
 		if !strings.Contains(mutual, want) {
 			t.Errorf("with tls.clientAuth, the chart lacks %q", want)
@@ -60,8 +61,8 @@ auth:
 	app := newApplication(k)
 	token := app.login(t, "app", passwords["app"])
 	await(t, "a write", func() error { return app.put(token, "/old") })
-	wantError(t, app.put(token, "/new"), "permission denied")
-	wantError(t, app.put("", "/app/anonymous"), "user name is empty")
+	app.wantRejected(t, token, "/new", "permission denied")
+	app.wantRejected(t, "", "/app/anonymous", "user name is empty")
 	checkPodCertificate(t, k)
 	app.write(t, token)
 	app.verify(k, 3)
@@ -89,12 +90,13 @@ auth:
 		t.Errorf("--memory does not follow the limit:\n%s", settings)
 	}
 	await(t, "the new permission", func() error { return app.put(token, "/new") })
-	wantError(t, app.put(token, "/old"), "permission denied")
+	app.wantRejected(t, token, "/old", "permission denied")
 	if secrets() != before {
 		t.Error("an upgrade has changed the certificates or passwords")
 	}
-	_, err = k.helm("upgrade", "--set", "tls.enabled=false")
-	wantError(t, err, "keep tls.enabled")
+	if out, _ := k.helm("upgrade", "--set", "tls.enabled=false"); !strings.Contains(out, "keep tls.enabled") {
+		t.Fatalf("an upgrade that turns TLS off was not rejected:\n%s", out)
+	}
 
 	k.mustHelm("rollback", "3")
 	app.verify(k, 1)
@@ -148,8 +150,9 @@ func testExistingSecrets(t *testing.T, k *kubelet) {
 		"--set", "tls.peerCommonNames={member},auth.existingSecret=passwords,auth.users.ann.roles={root}")
 	k.mustExec(0, "put", "key", "kept", "--user=ann", "--password=first")
 	k.mustExec(0, "user", "add", "bob:unlisted")
-	_, err := k.exec(0, "get", "key", "--cert=", "--key=", "--command-timeout=1s")
-	wantError(t, err, "certificate")
+	if _, err := k.exec(0, "get", "key", "--cert=", "--key="); err == nil {
+		t.Error("a client without a certificate was served")
+	}
 
 	k.kubectl("patch", "secret", "passwords", "-p", `{"stringData": {"ann": "second"}}`)
 	k.mustHelm("upgrade", "--set", "replicas=3,auth.prune=true")

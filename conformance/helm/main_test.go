@@ -89,13 +89,6 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func wantError(t *testing.T, err error, text string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), text) {
-		t.Fatalf("got error %v, want %q", err, text)
-	}
-}
-
 func await(t *testing.T, what string, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(timeout)

@@ -138,6 +138,21 @@ func (a *application) put(token, key string) error {
 	return a.call("kv/put", token, object{"key": []byte(key), "value": []byte("v")}, nil)
 }
 
+// wantRejected retries other errors, because the Service may have no ready pod for a moment.
+func (a *application) wantRejected(t *testing.T, token, key, reason string) {
+	t.Helper()
+	await(t, reason, func() error {
+		err := a.put(token, key)
+		if err == nil {
+			t.Fatalf("%s was written, want %q", key, reason)
+		}
+		if strings.Contains(err.Error(), reason) {
+			return nil
+		}
+		return err
+	})
+}
+
 // write puts new keys until the test ends. It keeps its token, so it also notices if an upgrade resets the password.
 func (a *application) write(t *testing.T, token string) {
 	var writer sync.WaitGroup
