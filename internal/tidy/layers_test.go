@@ -111,7 +111,6 @@ var layers = []layer{
 		thirdParty: []string{etcdAPI, protobuf, "go.etcd.io/bbolt"}},
 	{path: "backup", only: []string{"vfs", root, "auth", "kv", "internal/etcddata"}, // data in and out
 		thirdParty: []string{grpc, etcdAPI, protobuf, "go.etcd.io/bbolt"}},
-	{path: "internal/migration"},
 	{path: "watch", only: []string{root, "kv", "internal/memory"},
 		thirdParty: []string{etcdAPI, protobuf}}, // its tests decode
 	{path: "lease", only: []string{root, "kv"}},
@@ -149,6 +148,7 @@ var layers = []layer{
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
 	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
 		"internal/nosyncfs"}, thirdParty: []string{pebble}},
+	{path: "internal/migration"},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},

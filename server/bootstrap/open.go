@@ -169,7 +169,9 @@ func (s *starter) begin(ctx context.Context) error {
 }
 
 // isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
-func (s *starter) isOwnCluster(id uint64) bool { return id == s.Server.Cluster() || id == s.Server.ClusterID }
+func (s *starter) isOwnCluster(id uint64) bool {
+	return id == s.Server.Cluster() || id == s.Server.ClusterID
+}
 
 func idsOf(members []server.Member) (ids []uint64) {
 	for _, m := range members {

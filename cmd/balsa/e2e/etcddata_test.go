@@ -32,22 +32,23 @@ func TestNoEmptyStartBesideEtcd(t *testing.T) {
 		args, env, names string
 		code             int
 	}{
-		{"--name n0", "", "n0.etcd", cli.ExitInput},
-		{"", "", "default.etcd", cli.ExitInput},
-		{"", "ETCD_NAME=n0", "n0.etcd", cli.ExitInput},
-		{"", "BALSA_NAME=n0", "n0.etcd", cli.ExitInput},
-		{"", "ETCD_CONFIG_FILE=name.yml", "n0.etcd", cli.ExitInput},
+		{"--name n0", "", "n0.etcd", cli.ExitOK}, // it is converted
+		{"", "", "default.etcd", cli.ExitOK},
+		{"", "ETCD_NAME=n0", "n0.etcd", cli.ExitOK},
+		{"", "BALSA_NAME=n0", "n0.etcd", cli.ExitOK},
+		{"", "BALSA_NAME=n1", "default.etcd", cli.ExitInput},
+		{"", "ETCD_CONFIG_FILE=name.yml", "n0.etcd", cli.ExitOK},
 		{"--config-file name.yml", "ETCD_NAME=n1 ETCD_DATA_DIR=new", "n0.etcd", cli.ExitInput},
 		{"--config-file dir.yml --data-dir new", "", "old", cli.ExitInput},
 		{"", "ETCD_DATA_DIR=old BALSA_DATA_DIR=new", "old", cli.ExitInput},
 		{"--name n1 --wal-dir wal", "", "wal contains", cli.ExitInput},
 		{"--config-file wal.yml", "", "wal contains", cli.ExitInput},
-		{"--name n0 --initial-cluster-state existing", "", "n0.etcd", cli.ExitOK}, // it gets its data from the cluster
+		{"--name n0 --initial-cluster-state existing", "", "n0.etcd", cli.ExitOK},
 		{"--name n0 --data-dir new", "", "", cli.ExitOK},
 		{"--name n1 --wal-dir none", "", "", cli.ExitOK},
 	} {
 		got := tryWith(t, strings.Fields(test.env), "", strings.Fields("config check "+test.args)...)
-		if got.code != test.code || !strings.Contains(got.err, test.names) {
+		if got.code != test.code || !strings.Contains(got.out+got.err, test.names) {
 			t.Errorf("%s %s: exit code %d: %s", test.env, test.args, got.code, got.err)
 		}
 	}
@@ -80,15 +81,15 @@ func TestStartAfterRestoreBesideEtcd(t *testing.T) {
 	if err := os.MkdirAll("n0.etcd/member", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, test := range []struct {
-		restore, check string
-		code           int
-	}{{"--name n0", "--name n0", cli.ExitOK}, {"--name n1 --data-dir n1.etcd", "--name n1", cli.ExitInput}} {
+	for _, test := range []struct{ restore, check, dir string }{
+		{"--name n0", "--name n0", "n0.balsa"}, {"--name n1 --data-dir n1.etcd", "--name n1", "n1.etcd"},
+	} {
 		if got := try(t, "", strings.Fields("snapshot restore s.db "+test.restore)...); got.code != cli.ExitOK {
 			t.Fatalf("%+v", got)
 		}
-		if got := try(t, "", strings.Fields("config check "+test.check)...); got.code != test.code {
-			t.Errorf("%s: exit code %d: %s", test.restore, got.code, got.err)
+		got := try(t, "", strings.Fields("config check "+test.check)...)
+		if got.code != cli.ExitOK || !strings.Contains(got.out, test.dir) {
+			t.Errorf("%s: %+v", test.restore, got)
 		}
 	}
 }

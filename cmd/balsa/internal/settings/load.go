@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -134,8 +132,7 @@ func (c *Server) HasDataDir() bool {
 // isBootstrapped reports whether the data directory has a member's data, Balsa's or etcd's.
 func (c *Server) isBootstrapped() bool {
 	c.defaultDataDir()
-	_, err := os.Stat(filepath.Join(c.Config.Dir, "member", "snap", "db"))
-	return err == nil || c.HasDataDir()
+	return c.HasDataDir()
 }
 
 // MissingListenPeerURLs returns the advertised peer URLs if they are set and the listen URLs are not, or else "".
@@ -149,8 +146,7 @@ func (c *Server) MissingListenPeerURLs() string {
 // mayIgnore reports whether an invalid value of a setting is harmless. It needs name and data-dir, which are applied
 // first.
 func (c *Server) mayIgnore(name string) bool {
-	c.defaultDataDir()
-	return strings.HasPrefix(name, "initial-") && c.HasDataDir()
+	return strings.HasPrefix(name, "initial-") && c.isBootstrapped()
 }
 
 func ignoredAtRestart(err error) string {
