@@ -31,6 +31,11 @@ func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error
 	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about)
 }
 
+// Connect dials a peer address over c.Network, and does the handshake of c.TLS. It reads no other field.
+func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
+	return c.network().secured(c.TLS, func(string, error) {}).dial(ctx, peer)
+}
+
 // Ask is the function Ask over the network of t.
 func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)

@@ -134,11 +134,6 @@ func (n network) secured(c *TLS, clear func(address string, why error)) network 
 	return n
 }
 
-// Connect dials a member's address, and does the dialler's part of the handshake. If c is nil, there is no TLS.
-func (c *TLS) Connect(ctx context.Context, address string) (net.Conn, error) {
-	return tcp().secured(c, func(string, error) {}).dial(ctx, address)
-}
-
 // dial returns a connection whose two ends have accepted each other's certificates.
 func (c *TLS) dial(
 	ctx context.Context, plain func(context.Context, string) (net.Conn, error), address string,

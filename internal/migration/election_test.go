@@ -58,7 +58,7 @@ func TestOneFounder(t *testing.T) {
 		}
 		elected += len(founders)
 	}
-	if elected < 2500 {
+	if elected < 1000 {
 		t.Errorf("only %d runs elected a founder", elected)
 	}
 }

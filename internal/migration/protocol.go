@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // Swapped members talk at their peer URLs, with the TLS of Balsa's transport. A connection carries the magic, one
@@ -18,8 +19,8 @@ import (
 
 const (
 	magic           = "BALSAMG1"
-	requestBytesMax = 4 << 10
-	connsMax        = 64
+	requestBytesMax = 4 << 10 // the connection of a longer request is closed
+	connsMax        = 64      // of a listener; further ones wait to be accepted
 	callTimeout     = 2 * time.Second
 	// batchTimeout bounds the wait for a batch. Before the first, the sender reads its WAL.
 	batchTimeout = time.Minute
@@ -142,7 +143,7 @@ func (m *member) call(ctx context.Context, at string, r request, visit func(etcd
 	r.Cluster, r.From = m.log.Cluster, m.log.Member
 	dialing, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	conn, err := m.TLS.Connect(dialing, at)
+	conn, err := transport.Config{TLS: m.TLS}.Connect(dialing, at)
 	if err != nil {
 		return status{}, err
 	}

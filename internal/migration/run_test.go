@@ -20,7 +20,8 @@ import (
 // killedEtcd returns the configuration for the directory of a sole member whose last writes are only in its WAL.
 func killedEtcd(t *testing.T, version string) Config {
 	dir := t.TempDir()
-	out, err := exec.Command("tar", "xzf", "../../backup/testdata/"+version+"-folder.tar.gz", "-C", dir).CombinedOutput()
+	sample := "../../backup/testdata/" + version + "-folder.tar.gz"
+	out, err := exec.Command("tar", "xzf", sample, "-C", dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
