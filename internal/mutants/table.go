@@ -43,6 +43,7 @@ func (m *mutant) room() room {
 var alsoIn = map[string][]string{
 	".":      {"internal/arena", "internal/codec", "test/api"},
 	"host":   {"host/internal/...", "internal/checkpoint"},
+	"backup": {"internal/etcddata", "internal/migration"},
 	"server": {"server/internal/..."},
 }
 
