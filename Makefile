@@ -5,7 +5,7 @@ T ?= 20s
 # N is how many seeds: make sim N=10000; one again: go test ./sim -run Seeds -seed=S -v
 N ?= 1000
 
-.PHONY: quick check test race sim fuzz update bench compare dev
+.PHONY: quick check test race sim fuzz update bench compare dev release
 
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
@@ -37,3 +37,6 @@ compare: # the working tree's speed relative to REV: make compare REV=9590258 AR
 
 dev: # a cluster of three on this machine
 	go run ./cmd/balsa dev
+
+release: # archives, packages and the container image, in dist/; publishes nothing
+	bash release/build
