@@ -107,7 +107,7 @@ func platformOf(binary string) (v1.Platform, error) {
 		settings[s.Key] = s.Value
 	}
 	if settings["GOOS"] != "linux" || settings["CGO_ENABLED"] != "0" {
-		return v1.Platform{}, fmt.Errorf("%s would not run in the image: build it with GOOS=linux CGO_ENABLED=0", binary)
+		return v1.Platform{}, fmt.Errorf("%s cannot run in the image: use GOOS=linux CGO_ENABLED=0", binary)
 	}
 	return v1.Platform{OS: "linux", Architecture: settings["GOARCH"]}, nil
 }

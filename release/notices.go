@@ -15,8 +15,8 @@ import (
 
 // linkedPackage is the part of the output of "go list -json" that locates a package's licenses.
 type linkedPackage struct {
-	Dir, Root string
-	Module    *struct { // nil for the standard library
+	Dir    string
+	Module *struct { // nil for the standard library
 		Path, Version, Dir string
 		Main               bool
 	}
@@ -33,7 +33,11 @@ func writeNotices(root, file string) error {
 			linked = append(linked, packages...)
 		}
 	}
-	text, err := notices(linked)
+	goroot, err := exec.Command("go", "-C", root, "env", "GOROOT").Output()
+	if err != nil {
+		return fmt.Errorf("go env GOROOT: %w", err)
+	}
+	text, err := notices(linked, strings.TrimSpace(string(goroot)))
 	if err != nil {
 		return err
 	}
@@ -41,7 +45,7 @@ func writeNotices(root, file string) error {
 }
 
 func listPackages(root, system, arch string) (all []linkedPackage, err error) {
-	list := exec.Command("go", "list", "-deps", "-json=Dir,Root,Module", "./cmd/balsa")
+	list := exec.Command("go", "list", "-deps", "-json=Dir,Module", "./cmd/balsa")
 	list.Dir, list.Stderr = root, os.Stderr
 	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch)
 	out, err := list.Output()
@@ -59,10 +63,10 @@ func listPackages(root, system, arch string) (all []linkedPackage, err error) {
 }
 
 // notices returns the texts of all licenses that cover the packages. A package without one is an error.
-func notices(linked []linkedPackage) ([]byte, error) {
+func notices(linked []linkedPackage, goroot string) ([]byte, error) {
 	paths := map[string]string{} // by heading
 	for _, p := range linked {
-		name, top := "Go", p.Root
+		name, top := "Go", goroot
 		if p.Module != nil {
 			if p.Module.Main {
 				continue

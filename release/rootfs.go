@@ -53,7 +53,7 @@ func rootFS(binary, docs string) ([]byte, error) {
 
 // caCertificates returns Mozilla's roots in the version that go.mod pins. The build host's may include private ones.
 func caCertificates() []byte {
-	text := []byte("# From Mozilla's NSS trust store, under the Mozilla Public License 2.0: https://mozilla.org/MPL/2.0/\n")
+	text := []byte("# From Mozilla's NSS trust store, under the MPL 2.0: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {
 		if root.Constraint == nil { // PEM cannot express a distrust date
 			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)

@@ -1,9 +1,9 @@
-# An image with only the binary, about 20 MB. From the repository root:
+# An image with the binary and CA certificates, which runs as an unprivileged user. From the repository root:
 #
 #   docker build -t balsa -f deploy/docker/Dockerfile .
 #   docker run -p 127.0.0.1:2379:2379 -v balsa:/var/lib/balsa balsa     # a single-member cluster, to try it
 #
-# compose.yml, beside this file, starts three members.
+# compose.yml, beside this file, starts three members. To replace etcd's image, use the one of "make release" instead.
 
 FROM golang:1.26 AS build
 WORKDIR /src
@@ -11,11 +11,12 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION
-RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w ${VERSION:+-X main.version=$VERSION}" -o /out/balsa ./cmd/balsa \
- && install -d -m 700 /out/lib/balsa
+RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w ${VERSION:+-X main.version=$VERSION}" -o /out/bin/ ./cmd/balsa \
+ && ln -s balsa /out/bin/etcd && install -d -m 700 /out/lib/balsa
 
 FROM scratch
-COPY --from=build /out/balsa /usr/local/bin/balsa
+COPY --from=build /out/bin /usr/local/bin
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # A new volume gets the owner and mode of this directory. A bind mount does not: chown it to 65532 first.
 COPY --from=build --chown=65532:65532 /out/lib /var/lib
 USER 65532:65532

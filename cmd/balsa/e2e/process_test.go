@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"net"
@@ -90,7 +91,12 @@ var buildDir string // removed by TestMain
 // TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
 var realBinary = os.Getenv("LONG_TESTS") != ""
 
+var prebuilt = flag.String("binary", "", "test this program, such as a release's, instead of building one")
+
 var built = sync.OnceValues(func() (path string, err error) {
+	if *prebuilt != "" {
+		return filepath.Abs(*prebuilt)
+	}
 	if buildDir, err = os.MkdirTemp("", "balsa-test"); err != nil {
 		return "", err
 	}
