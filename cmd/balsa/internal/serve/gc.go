@@ -41,6 +41,9 @@ func readGC() gcSample {
 
 // gcTuner chooses the percentage from the allocation rate and the cost of a collection.
 type gcTuner struct {
+	// storeBytes is the most that Pebble keeps in the heap, in a build without cgo. If it counted as live, a busy
+	// member would keep that much more garbage than one built with cgo.
+	storeBytes   float64
 	last         gcSample
 	cycleSeconds float64 // of CPU, in the last collections
 }
@@ -52,19 +55,19 @@ func (t *gcTuner) percent(now gcSample, elapsed time.Duration) int {
 	// With so many bytes of garbage per cycle, the collector would take one core.
 	perCore := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds
 	t.last = now
-	garbage := max(min(perCore/gcCoreShareLow, now.live), min(perCore/gcCoreShareHigh, gcGarbageMax))
+	garbage := max(min(perCore/gcCoreShareLow, now.live-t.storeBytes), min(perCore/gcCoreShareHigh, gcGarbageMax))
 	return max(int(100*garbage/max(now.live, 1))/gcPercentMin, 1) * gcPercentMin
 }
 
 // tuneGC sets the collector's percentage until ctx ends, unless GOGC has set it.
-func tuneGC(ctx context.Context) {
+func tuneGC(ctx context.Context, storeBytes int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	defer debug.SetGCPercent(gcPercentDefault)
 	tick := time.NewTicker(gcTuneEvery)
 	defer tick.Stop()
-	var t gcTuner
+	t := gcTuner{storeBytes: float64(storeBytes)}
 	for set, last := gcPercentDefault, time.Now(); ; {
 		select {
 		case <-ctx.Done():

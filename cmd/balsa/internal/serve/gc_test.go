@@ -29,3 +29,15 @@ func TestGCPercent(t *testing.T) {
 		}
 	}
 }
+
+// TestGCPercentWithoutCgo: Pebble's cache and memtables in the heap do not add to a busy member's garbage.
+func TestGCPercentWithoutCgo(t *testing.T) {
+	const own, store = 256 << 20, 256 << 20
+	for _, inHeap := range []float64{0, store} {
+		tuner := gcTuner{storeBytes: inHeap}
+		now := gcSample{cycles: 1, cpuSeconds: 0.02, allocated: 200 << 20, live: own + inHeap}
+		if garbage := float64(tuner.percent(now, time.Second)) / 100 * now.live; garbage != own {
+			t.Errorf("with %.0f bytes of the store in the heap: %.0f bytes of garbage, want %d", inHeap, garbage, own)
+		}
+	}
+}

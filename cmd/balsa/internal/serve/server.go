@@ -67,7 +67,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	}
 	c.Config.Logger = logging.New(out, c.LogLevel, c.LogFormat)
 	defer func() { err = logging.Fatal(c.Config.Logger, err) }()
-	c.ConfigureStore()
+	storeHeapBytes := c.ConfigureStore()
 	c.LogStartup()
 	for _, w := range append(warnings, unused...) {
 		c.Config.Logger.Warn(w)
@@ -83,7 +83,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	}
 	tuning, stopTuning := context.WithCancel(ctx)
 	defer stopTuning()
-	go tuneGC(tuning)
+	go tuneGC(tuning, storeHeapBytes)
 	notifier := systemd.New(a, c.Config.Logger)
 	c.Config.Progress = notifier.Progress
 	if err = migrate(ctx, c, notifier); err == nil {

@@ -13,16 +13,18 @@ import (
 // StoreDir is the subdirectory of the data directory that holds the disk store.
 const StoreDir = "store"
 
-// ConfigureStore applies --store.
-func (c *Server) ConfigureStore() {
+// ConfigureStore applies --store. It returns how much of the Go heap Pebble's cache and memtables may take: none in a
+// build with cgo.
+func (c *Server) ConfigureStore() (heapBytes int64) {
 	if c.store == "memory" {
-		return
+		return 0
 	}
 	memory := c.Config.MemoryBytes
 	if c.storeCache == 0 {
 		c.storeCache = min(memory/8, storeCacheMax)
 	}
 	UseDiskStore(&c.Config, c.storeCache, c.memtableBytes())
+	return max(c.storeCache/2+memtables*c.memtableBytes()-c.Config.OutsideBytes, 0)
 }
 
 func (c *Server) memtableBytes() int64 {
@@ -50,7 +52,8 @@ func UseDiskStore(c *server.Config, cache, memtable int64) {
 
 const (
 	storeCacheMax = 256 << 20 // by default
-	// There can be four memtables. Smaller ones are written more often, and so are more bytes.
+	memtables     = 4         // that the store can have at once
+	// Smaller memtables are written more often, and so are more bytes.
 	memtableMax = 32 << 20
 	memtableMin = 1 << 20
 )
