@@ -55,6 +55,7 @@ spec:
         - name: balsa
           image: balsa
           imagePullPolicy: IfNotPresent
+          command: [/usr/local/bin/balsa]
           args:
             - server
             - --name=$(POD_NAME)
