@@ -53,8 +53,8 @@ type Member struct {
 	PeerURLs []string // see PeerURL; https:// and unixs:// need Config.PeerTLS; peers use the first
 }
 
-// Config configures one member. Name, Dir, ID, ListenClients and either Members or Join are required. The zero value of
-// every other field selects its default.
+// Config configures one member. Name, ID, ListenClients, either Dir or InMemory, and either Members or Join are
+// required. The zero value of every other field selects its default.
 type Config struct {
 	// Name is the member's human-readable name.
 	Name string
