@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -307,7 +308,7 @@ func (c Config) withDefaults() (Config, error) {
 				"the first must be http://HOST:PORT", m.ID, m.PeerURLs)
 		}
 	}
-	setDefault(&c.ListenPeer, etcdapi.PeerAddress(self.PeerURLs[0]))
+	setDefault(&c.ListenPeer, c.addressOf(self))
 	return c, nil
 }
 
@@ -375,9 +376,18 @@ func (c Config) Founder() balsa.Config {
 func (c Config) peers() []balsa.Member {
 	var ms []balsa.Member
 	for _, m := range c.Members {
-		ms = append(ms, balsa.Member{ID: balsa.NodeID(m.ID), Address: etcdapi.PeerAddress(m.PeerURLs[0])})
+		ms = append(ms, balsa.Member{ID: balsa.NodeID(m.ID), Address: c.addressOf(m)})
 	}
 	return ms
+}
+
+// addressOf returns the address of an initial member. Without Config.PeerURLs, port 0 selects a free port, as in
+// balsa.Config.Members: as port 2380, two such servers could not run on one host.
+func (c Config) addressOf(m Member) string {
+	if len(c.PeerURLs) == 0 {
+		return endpoint.AddressOf(m.PeerURLs[0])
+	}
+	return etcdapi.PeerAddress(m.PeerURLs[0])
 }
 
 // memberConfig returns the settings that the member needs. c has its defaults filled in.

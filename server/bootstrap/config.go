@@ -173,6 +173,7 @@ func (c Config) Founder() (balsa.Config, error) {
 	}
 	members, self := c.Members()
 	c.Server.Members, c.Server.ClusterID, c.Server.ID = members, server.ClusterID(idsOf(members)), self
+	c.Server.PeerURLs = c.PeerURLs // as in Open, or the two would record different addresses for port 0
 	return c.Server.Founder(), nil
 }
 
