@@ -102,14 +102,17 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	}
 	best, quorum := m.bestLog(swapped)
 	m.watch(ctx, best.Log.Members)
-	if !quorum {
+	f := favorite(votesOf(swapped))
+	_, answers := swapped[f]
+	// The founder does not answer while it restarts. Converting the db then would only prolong the pause.
+	if !quorum && (f == 0 || answers) {
 		m.reportMissing(best.Log, view)
 		m.startPreparing(ctx)
 		return false, m.preparationError()
 	}
 	m.peers.hurry()
 	isPrepared := func(s status) bool { return s.Prepared && s.Log.Member != m.log.Member }
-	switch f := favorite(votesOf(swapped)); {
+	switch {
 	case f != 0 && f != m.log.Member:
 		m.report("waiting for the member that starts the Balsa cluster", nameOf(best.Log, f))
 	case !slices.Contains(best.Log.Voters[len(best.Log.Voters)-1], m.log.Member), m.outOfReach == best.Log.Member,
@@ -139,6 +142,11 @@ func (m *member) preparationError() error {
 
 // bestLog returns the member with the most up-to-date log, and whether etcd can commit nothing without these members.
 func (m *member) bestLog(members map[uint64]status) (best status, quorum bool) {
+	if favorite(votesOf(members)) == m.log.Member {
+		// All others wait for this member, which has reached the best log of another quorum before a restart.
+		members = maps.Clone(members)
+		delete(members, m.outOfReach)
+	}
 	best = members[m.log.Member]
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		if isAhead(members[id], best) {
@@ -170,7 +178,7 @@ func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
 		return false, nil
 	}
 	if m.start == nil {
-		if err := m.build(ctx, best, fenced); m.start == nil {
+		if err := m.build(ctx, best, fenced); err != nil || m.start == nil {
 			return false, err
 		}
 	}

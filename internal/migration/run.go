@@ -180,7 +180,10 @@ func (m *member) read() (err error) {
 	m.Logger.Info("found etcd's data directory", "data-dir", m.Dir, "etcd-version", m.etcd.Version,
 		"cluster-id", fmt.Sprintf("%x", m.log.Cluster), "member-id", fmt.Sprintf("%x", m.log.Member),
 		"members", len(m.log.Members), "last-index", m.log.LastIndex)
-	m.vote, err = m.files.readVote()
+	if m.vote, err = m.files.readVote(); m.Alone {
+		// Otherwise this member could wait for a founder among the members that it has given up.
+		m.vote, m.ListenPeer = vote{}, nil
+	}
 	return err
 }
 
