@@ -1,8 +1,10 @@
 package conformance
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"os"
@@ -13,6 +15,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 // fill writes keys with 64 KiB of incompressible data each, and returns the last revision.
@@ -101,6 +105,156 @@ func TestMigrateRestored(t *testing.T) {
 						r.GetHeader().GetRevision(), err, revision+1000)
 				}
 			}
+		})
+	}
+}
+
+// holds checks that a member has the keys of fill, and nothing newer than its last revision.
+func (s *swapping) holds(t *testing.T, m *member, keys int, revision int64) {
+	t.Helper()
+	s.eventually(t, "the keys at "+m.name, func(ctx context.Context) error {
+		all := &pb.RangeRequest{Key: []byte("key"), RangeEnd: []byte("kez"), CountOnly: true, Serializable: true}
+		r, err := m.kv.Range(ctx, all)
+		if err == nil && (r.Count != int64(keys) || r.Header.Revision != revision) {
+			err = fmt.Errorf("got %d keys at revision %d, want %d at %d", r.Count, r.Header.Revision, keys, revision)
+		}
+		return err
+	})
+}
+
+// TestMigratePurged lets a member wait until the best log no longer has the entries that it lacks.
+func TestMigratePurged(t *testing.T) {
+	s := newSwapping(t, "3.6", 3, false)
+	waiting, deciding := s.members[1], s.members[2]
+	s.restart(t, waiting, false, balsaServer()...)
+	s.awaitLog(t, waiting, "converted etcd's db")
+	const keys = 1200 // a WAL file of 64 MB, and then a Raft snapshot
+	revision := s.fill(t, keys)
+	s.running[deciding].kill()
+	files, _ := filepath.Glob(filepath.Join(s.flag(deciding, "--data-dir"), "member", "wal", "*.wal"))
+	if len(files) < 2 {
+		t.Fatalf("etcd has the WAL files %v, want two", files)
+	}
+	noError(t, os.Remove(files[0]))
+	s.restart(t, deciding, true, balsaServer()...)
+	s.awaitLog(t, waiting, "failed to catch up")
+	s.holds(t, waiting, keys, revision)
+	s.holds(t, deciding, keys, revision)
+}
+
+// TestMigrateMembership removes a member while it waits, and adds a learner and a voter that does not start.
+func TestMigrateMembership(t *testing.T) {
+	s := newSwapping(t, "3.7", 3, false, "--strict-reconfig-check=false")
+	leader, follower, removed := s.members[0], s.members[1], s.members[2]
+	admin := pb.NewClusterClient(leader.conn)
+	id := removed.await(t, s.cluster).Header.MemberId
+	s.restart(t, removed, false, balsaServer()...)
+	s.awaitLog(t, removed, "converted etcd's db")
+	s.eventually(t, "member remove", func(ctx context.Context) error {
+		_, err := admin.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+		return err
+	})
+	add := func(learner bool) (port int, flags []string) {
+		port = freePorts(t, 1)
+		name := fmt.Sprint("swap", port)
+		r, err := admin.MemberAdd(t.Context(), &pb.MemberAddRequest{
+			PeerURLs: []string{loopback(port + 1)}, IsLearner: learner,
+		})
+		noError(t, err)
+		var initial []string
+		for _, m := range r.Members {
+			initial = append(initial, cmp.Or(m.Name, name)+"="+m.PeerURLs[0])
+		}
+		return port, joining(memberFlags(name, port, strings.Join(initial, ",")))
+	}
+	port, flags := add(true)
+	learner := s.add(t, port, flags, etcdOf(t, "3.7"))
+	s.awaitLog(t, learner, "ready to serve client requests")
+	port, flags = add(false)
+	revision := s.fill(t, 10)
+	list := func() (members []string) {
+		r, err := admin.MemberList(t.Context(), &pb.MemberListRequest{Linearizable: true})
+		noError(t, err)
+		for _, m := range r.Members {
+			members = append(members, fmt.Sprint(m.ID, m.PeerURLs, m.Name, m.IsLearner))
+		}
+		return slices.Sorted(slices.Values(members))
+	}
+	want := list()
+
+	// With the removed member or the learner, the follower would have a majority.
+	s.restart(t, learner, false, balsaServer()...)
+	s.restart(t, follower, false, balsaServer()...)
+	s.awaitLog(t, follower, "converted etcd's db")
+	s.awaitLog(t, follower, "waiting for a majority")
+	s.restart(t, leader, true, balsaServer()...)
+	if code := s.exitCode(t, removed); code != 20 {
+		t.Errorf("the removed member exited with %d, want 20\n%s", code, s.running[removed].tail())
+	}
+	leader.await(t, s.cluster)
+	if got := list(); !slices.Equal(got, want) {
+		t.Errorf("got the members %v\nwant %v", got, want)
+	}
+	late := s.add(t, port, flags, balsaServer()...)
+	for _, m := range []*member{learner, late} {
+		conn, err := grpc.NewClient(m.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		noError(t, err)
+		defer conn.Close()
+		m.kv = pb.NewKVClient(conn)
+		s.holds(t, m, 10, revision)
+	}
+}
+
+func TestMigrateForceNewCluster(t *testing.T) {
+	s := newSwapping(t, "3.5", 3, false)
+	revision, m := s.fill(t, 10), s.members[0]
+	for _, p := range s.processes {
+		p.kill()
+	}
+	s.processes = nil
+	s.restart(t, m, true, append(balsaServer(), "--force-new-cluster")...)
+	m.await(t, s.cluster)
+	s.holds(t, m, 10, revision)
+	r, err := pb.NewClusterClient(m.conn).MemberList(t.Context(), &pb.MemberListRequest{})
+	if err != nil || len(r.Members) != 1 {
+		t.Errorf("got the members %v (%v), want one", r, err)
+	}
+}
+
+// TestMigrateRollback migrates, checks that etcd starts only on the files that were kept, and migrates again.
+func TestMigrateRollback(t *testing.T) {
+	for version, walDir := range map[string]bool{"3.5": false, "3.7": true} {
+		t.Run(version, func(t *testing.T) {
+			s := newSwapping(t, version, 3, walDir)
+			program, revision := etcdOf(t, version), s.fill(t, 10)
+			restartAll := func(command ...string) {
+				for _, m := range s.members {
+					s.restart(t, m, true, command...)
+				}
+			}
+			s.keeps(t, revision, func() { restartAll(balsaServer()...) })
+			s.keeps(t, revision, func() {
+				for _, m := range s.members {
+					flags := s.flags[m]
+					alone := "--initial-cluster=" + s.flag(m, "--name") + "=" + s.flag(m, "--listen-peer-urls")
+					for _, extra := range [][]string{{alone}, {alone, "--force-new-cluster"}} {
+						s.flags[m] = slices.Concat(flags, extra)
+						if s.restart(t, m, true, program); s.exitCode(t, m) == 0 {
+							t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].tail())
+						}
+					}
+					s.flags[m] = flags
+					dir := s.flag(m, "--data-dir")
+					noError(t, errors.Join(os.Rename(dir, dir+".balsa"), os.Mkdir(dir, 0o700),
+						os.Rename(dir+".balsa/member.pre-balsa", dir+"/member")))
+					if wal := s.flag(m, "--wal-dir"); wal != "" {
+						noError(t, errors.Join(os.Rename(wal, wal+".balsa"),
+							os.Rename(wal+".balsa/member.pre-balsa", wal)))
+					}
+				}
+				restartAll(program)
+			})
+			s.keeps(t, s.fill(t, 10), func() { restartAll(balsaServer()...) })
 		})
 	}
 }

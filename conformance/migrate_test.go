@@ -26,8 +26,12 @@ type swapping struct {
 	running map[*member]*process
 }
 
-func newSwapping(t testing.TB, version string, size int, walDir bool) *swapping {
-	s := &swapping{flags: map[*member][]string{}, running: map[*member]*process{}}
+func emptySwapping() *swapping {
+	return &swapping{cluster: &cluster{}, flags: map[*member][]string{}, running: map[*member]*process{}}
+}
+
+func newSwapping(t testing.TB, version string, size int, walDir bool, extra ...string) *swapping {
+	s := emptySwapping()
 	var ports []int
 	var initial, endpoints []string
 	for range size {
@@ -40,7 +44,7 @@ func newSwapping(t testing.TB, version string, size int, walDir bool) *swapping 
 	for _, port := range ports {
 		name := fmt.Sprint("swap", port)
 		flags := append(memberFlags(name, port, strings.Join(initial, ",")), "--snapshot-count=100")
-		if walDir {
+		if flags = append(flags, extra...); walDir {
 			flags = append(flags, "--wal-dir="+filepath.Join(workDir, name+".wal"))
 		}
 		all = append(all, start(t, name, program, flags...))
@@ -54,6 +58,38 @@ func newSwapping(t testing.TB, version string, size int, walDir bool) *swapping 
 	return s
 }
 
+// add starts a member, without a connection to it.
+func (s *swapping) add(t testing.TB, port int, flags []string, command ...string) *member {
+	m := &member{name: fmt.Sprint("added", port), endpoint: address(port)}
+	p := start(t, m.name, command[0], slices.Concat(command[1:], flags)...)
+	t.Cleanup(p.kill)
+	s.members, s.processes, s.running[m], s.flags[m] = append(s.members, m), append(s.processes, p), p, flags
+	return m
+}
+
+// joining changes the flags from memberFlags to those of a member that was added to a cluster.
+func joining(flags []string) []string {
+	flags[slices.Index(flags, "--initial-cluster-state=new")] = "--initial-cluster-state=existing"
+	return flags
+}
+
+// flag returns the value of one of a member's flags, or "".
+func (s *swapping) flag(m *member, name string) string {
+	for _, f := range s.flags[m] {
+		if value, ok := strings.CutPrefix(f, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // restart stops a member, and starts a command with the member's flags.
 func (s *swapping) restart(t testing.TB, m *member, kill bool, command ...string) {
 	old := s.running[m]
@@ -65,7 +101,8 @@ func (s *swapping) restart(t testing.TB, m *member, kill bool, command ...string
 	old.kill()
 	p := start(t, old.name+"+", command[0], slices.Concat(command[1:], s.flags[m])...)
 	t.Cleanup(p.kill)
-	s.running[m], s.processes[slices.Index(s.processes, old)] = p, p
+	s.running[m] = p
+	s.processes = append(slices.DeleteFunc(s.processes, func(o *process) bool { return o == old }), p)
 }
 
 func (s *swapping) until(t testing.TB, what string, done func() bool) {
@@ -75,9 +112,50 @@ func (s *swapping) until(t testing.TB, what string, done func() bool) {
 			p.check(t)
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s\n%s", what, s.processes[0].tail())
+			for _, p := range s.processes {
+				t.Logf("%s:\n%s", p.name, p.tail())
+			}
+			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
+}
+
+// eventually repeats a request until it succeeds.
+func (s *swapping) eventually(t testing.TB, what string, request func(context.Context) error) {
+	t.Helper()
+	var err error
+	defer func() {
+		if err != nil {
+			t.Log(err)
+		}
+	}()
+	s.until(t, what, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), patience/3)
+		defer cancel()
+		err = request(ctx)
+		return err == nil
+	})
+}
+
+func (s *swapping) awaitLog(t testing.TB, m *member, text string) {
+	t.Helper()
+	s.until(t, fmt.Sprintf("%q in the log of %s", text, s.running[m].name), func() bool {
+		log, _ := os.ReadFile(s.running[m].log)
+		return strings.Contains(string(log), text)
+	})
+}
+
+// exitCode waits for a member to exit. It is then no longer an error that it has.
+func (s *swapping) exitCode(t testing.TB, m *member) int {
+	t.Helper()
+	p := s.running[m]
+	s.processes = slices.DeleteFunc(s.processes, func(o *process) bool { return o == p })
+	select {
+	case <-p.done:
+	case <-time.After(patience):
+		t.Fatalf("%s still runs\n%s", p.name, p.tail())
+	}
+	return p.cmd.ProcessState.ExitCode()
 }
 
 // identity returns what the migration must keep, as one member reports it.
@@ -237,10 +315,7 @@ func TestMigrateUnderLoad(t *testing.T) {
 				m := s.members[i]
 				s.restart(t, m, c.kill, balsaServer()...)
 				if n < len(c.order)/2 && !*etcdTwice {
-					s.until(t, "the member to wait", func() bool {
-						log, _ := os.ReadFile(s.running[m].log)
-						return strings.Contains(string(log), "waiting for a majority of the etcd cluster")
-					})
+					s.awaitLog(t, m, "waiting for a majority of the etcd cluster")
 				}
 				progress()
 				if c.again && n == 0 {
@@ -261,10 +336,8 @@ func TestMigrateUnderLoad(t *testing.T) {
 			}
 			for _, m := range s.members {
 				s.restart(t, m, true, etcdOf(t, c.version))
-				select {
-				case <-s.running[m].done:
-				case <-time.After(patience):
-					t.Fatalf("etcd runs on a converted directory\n%s", s.running[m].tail())
+				if s.exitCode(t, m) == 0 {
+					t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].tail())
 				}
 			}
 		})
