@@ -143,7 +143,7 @@ func (r *Replay) refused(c *kv.Command) bool {
 	for a := range r.alarms {
 		switch a.kind {
 		case pb.AlarmType_CORRUPT:
-			return true
+			return c.Auth == nil
 		case pb.AlarmType_NOSPACE:
 			full = true
 		}

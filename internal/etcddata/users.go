@@ -169,13 +169,17 @@ func loggedHash(password, hashed string) ([]byte, error) {
 // roles had changed since the user had authenticated. The store does not mind changes of others, so it cannot tell.
 func (r *Replay) asked(c *kv.Command, by *pb.RequestHeader) bool {
 	a := r.store.Auth()
-	if !a.Enabled() || c.Compact != nil || c.LeaseGrant != nil {
+	if !a.Enabled() || c.Compact != nil {
+		return true
+	}
+	if c.LeaseGrant != nil || c.LeaseRevoke != nil && len(r.store.LeaseKeys(c.LeaseRevoke.ID)) == 0 {
+		// etcd applies these for anyone, but the store rejects them without a user.
+		c.Caller = &auth.Caller{User: auth.Root, Revision: a.Revision()}
 		return true
 	}
 	c.Caller = &auth.Caller{User: by.GetUsername(), Revision: a.Revision()}
 	if by.GetAuthRevision() >= a.Revision() || c.Auth != nil {
 		return true
 	}
-	ofNobody := c.LeaseRevoke != nil && len(r.store.LeaseKeys(c.LeaseRevoke.ID)) == 0
-	return ofNobody || c.LeaseRevoke != nil && a.MayAdminister(*c.Caller) == nil
+	return c.LeaseRevoke != nil && a.MayAdminister(*c.Caller) == nil
 }

@@ -31,6 +31,9 @@ func byUser(q *pb.InternalRaftRequest, name string, revision uint64) *pb.Interna
 
 // TestReplayWithUsers: what an etcd has refused to a user is not applied here either.
 func TestReplayWithUsers(t *testing.T) {
+	grant := &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 60}}
+	revoke := &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}}
+	leased := byUser(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("b"), Lease: 1}}, "ann", 7)
 	for name, c := range map[string]struct {
 		then []*pb.InternalRaftRequest
 		want int64
@@ -40,6 +43,9 @@ func TestReplayWithUsers(t *testing.T) {
 		"root":               {[]*pb.InternalRaftRequest{byUser(putOf("c"), "root", 7)}, 2},
 		"root, too long ago": {[]*pb.InternalRaftRequest{byUser(putOf("c"), "root", 6)}, 1},
 		"nobody":             {[]*pb.InternalRaftRequest{putOf("b")}, 1},
+		"lease":              {[]*pb.InternalRaftRequest{grant, leased}, 2},
+		"revoke without key": {[]*pb.InternalRaftRequest{grant, revoke, leased}, 1},
+		"revoke with a key":  {[]*pb.InternalRaftRequest{grant, leased, revoke}, 2},
 		"rights taken away": {[]*pb.InternalRaftRequest{
 			byUser(&pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "r"}}, "root", 2),
 			byUser(putOf("b"), "ann", 8)}, 1},
