@@ -128,12 +128,21 @@ func TestMigrateKubeadmWithUsers(t *testing.T) {
 	must(root.RoleGrantPermission(ctx, "ann", "b", "c", readWrite))
 	must(ann.Put(ctx, "b2", "2"))
 	must(root.UserAdd(ctx, "bob", "bob"))
-	must(ann.Put(ctx, "b3", "3"))
+	short, err := ann.Grant(ctx, 3600)
+	noError(t, err)
+	must(ann.Txn(ctx).Then(clientv3.OpPut("b3", "3", clientv3.WithLease(short.ID)), clientv3.OpDelete("b2")).Commit())
+	revoked, err := ann.Revoke(ctx, short.ID)
+	noError(t, err)
+	must(root.Compact(ctx, revoked.Header.Revision))
+	must(ann.Put(ctx, "b2", "again"))
 	want, err := root.Get(ctx, "", clientv3.WithPrefix())
 	noError(t, err)
 
 	s.restart(t, s.members[2], false, balsaServer()...)
-	s.awaitLog(t, waiting, "starting the Balsa cluster")
+	s.awaitLog(t, waiting, "converted etcd's data directory")
+	if log, _ := os.ReadFile(s.running[waiting].log); !strings.Contains(string(log), "starting the Balsa cluster") {
+		t.Fatalf("the member that had converted its db did not become the founder\n%s", log)
+	}
 	s.restart(t, s.members[0], true, balsaServer()...)
 	s.eventually(t, "a read with etcd's token", func(ctx context.Context) error {
 		_, err := ann.Get(ctx, "a1")
@@ -165,7 +174,7 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 		"--etcd-servers=https://"+strings.ReplaceAll(s.endpoints(), ",", ",https://"), "--etcd-cafile="+s.ca,
 		"--etcd-certfile="+s.cert, "--etcd-keyfile="+s.key, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
 		fmt.Sprint("--secure-port=", port), "--endpoint-reconciler-type=none", "--tls-cert-file="+s.cert,
-		"--tls-private-key-file="+s.key, "--client-ca-file="+s.ca, "--service-account-key-file="+s.key,
+		"--tls-private-key-file="+s.key, "--client-ca-file="+s.ca, "--service-account-key-file="+s.cert,
 		"--service-account-signing-key-file="+s.key, "--service-account-issuer=https://"+address(port),
 		"--service-cluster-ip-range=127.0.1.0/24")
 	t.Cleanup(server.kill)
@@ -217,8 +226,10 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 	}
 	progress()
 	for _, m := range slices.Backward(s.members) {
+		began := time.Now()
 		s.restart(t, m, false, balsaServer()...)
 		progress()
+		t.Logf("the restart of %s and 30 writes took %v", m.name, time.Since(began))
 	}
 	stop()
 
