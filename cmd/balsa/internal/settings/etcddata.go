@@ -107,7 +107,7 @@ func (d etcdDirs) find() (found, remedy string) {
 
 // checkDataDir rejects a directory that has etcd's data beside Balsa's, or only a part of etcd's.
 func checkDataDir(dir, walDir string) error {
-	_, member := os.Stat(filepath.Join(dir, "member", "wal"))
+	_, member := os.Stat(filepath.Join(dir, "member"))
 	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil && !hasData(dir, walDir) {
 		return cli.InputError("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
 			"the directory", dir, snap)
