@@ -37,6 +37,8 @@ type Log struct {
 	Voters [][]uint64
 	// V2Keys says that clients have stored keys through the v2 API.
 	V2Keys bool
+	// Restored says that the log is as "etcdutl snapshot restore" leaves it: a snapshot, and no election since.
+	Restored bool
 }
 
 // Log reads the member's Raft state.
@@ -54,6 +56,7 @@ func (d *Dir) Log() (Log, error) {
 		return Log{}, err
 	}
 	l.Cluster, l.Member, l.Term, l.V2Keys = wal.cluster, wal.member, wal.term, l.V2Keys || wal.v2Keys
+	l.Restored = l.LastTerm == 1 && l.Term == 1
 	if err := l.follow(wal.entries, d.Index, wal.commit, stored); err != nil {
 		return Log{}, err
 	}

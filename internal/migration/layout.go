@@ -1,11 +1,15 @@
 package migration
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/vfs"
@@ -76,7 +80,7 @@ func (l layout) writeVote(v vote) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(l.work("vote"), b)
+	return writeFile(l.work("vote"), bytes.NewReader(b))
 }
 
 // commit makes work("new") the future content of the data directory.
@@ -94,7 +98,7 @@ func (l layout) finish() error {
 		}
 	}
 	// After a crash here, an etcd that failed to start may have created an empty db.
-	if err := errors.Join(os.RemoveAll(snap), writeFile(snap, []byte(notice))); err != nil {
+	if err := errors.Join(os.RemoveAll(snap), writeFile(snap, strings.NewReader(notice))); err != nil {
 		return err
 	}
 	isSegment := func(f fs.DirEntry) bool { return !f.IsDir() && filepath.Ext(f.Name()) == ".wal" }
@@ -109,7 +113,7 @@ func (l layout) finish() error {
 	if err := moveAll(l.work("committed"), l.dir, isOther); err != nil {
 		return err
 	}
-	if err := moveAll(l.work("committed"), l.dir, func(fs.DirEntry) bool { return true }); err != nil {
+	if err := moveAll(l.work("committed"), l.dir, everything); err != nil {
 		return err
 	}
 	return os.RemoveAll(l.work(""))
@@ -119,10 +123,43 @@ func moveAll(from, to string, which func(fs.DirEntry) bool) error {
 	files, err := os.ReadDir(from)
 	for _, f := range files {
 		if err == nil && which(f) {
-			err = os.Rename(filepath.Join(from, f.Name()), filepath.Join(to, f.Name()))
+			err = move(filepath.Join(from, f.Name()), filepath.Join(to, f.Name()))
 		}
 	}
 	return errors.Join(err, vfs.OS().SyncDir(to), vfs.OS().SyncDir(from))
+}
+
+func everything(fs.DirEntry) bool { return true }
+
+// move renames a file or directory, or merges it into a directory that exists. Balsa's wal may be there already: as
+// etcd's --wal-dir, or as the mount point of another disk.
+func move(from, to string) error {
+	source, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	if target, err := os.Stat(to); err == nil && source.IsDir() && target.IsDir() {
+		return moveAll(from, to, everything)
+	}
+	if err = os.Rename(from, to); !errors.Is(err, syscall.EXDEV) {
+		return err
+	}
+	if source.IsDir() {
+		return errors.Join(os.Mkdir(to, 0o700), moveAll(from, to, everything))
+	}
+	if err := copyFile(from, to); err != nil {
+		return err
+	}
+	return os.Remove(from)
+}
+
+func copyFile(from, to string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return writeFile(to, f)
 }
 
 func rename(from, to string) error {
@@ -133,12 +170,12 @@ func rename(from, to string) error {
 }
 
 // writeFile replaces a file atomically and durably.
-func writeFile(name string, content []byte) error {
+func writeFile(name string, content io.Reader) error {
 	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	_, err = io.Copy(f, content)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}

@@ -84,10 +84,11 @@ func (m *member) report(message, members string) {
 	}
 }
 
-// Pending reports whether a directory has etcd's data or an interrupted migration, and is not Balsa's yet.
+// Pending reports whether a directory has etcd's data or an interrupted migration. If it has Balsa's data too,
+// only a restore counts: an etcd that was started there by mistake must not replace that.
 func Pending(dir, walDir string) bool {
 	if _, _, err := balsa.FolderOwner(dir); err == nil {
-		return false
+		return layout{dir, walDir}.isRestored()
 	}
 	return etcddata.IsDir(dir) || layout{dir, walDir}.isCommitted()
 }
@@ -105,6 +106,11 @@ func Run(ctx context.Context, c Config) error {
 	}
 	defer lock.Close()
 	if !files.isCommitted() {
+		if name, err := files.setAside(); err != nil {
+			return err
+		} else if name != "" {
+			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
+		}
 		if err := convert(ctx, c, files); err != nil {
 			return err
 		}

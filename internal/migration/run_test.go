@@ -3,6 +3,7 @@ package migration
 import (
 	"bytes"
 	"encoding/gob"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -76,11 +77,24 @@ func TestSoleMember(t *testing.T) {
 	}
 }
 
+// TestWALDirInDataDir: etcd's --wal-dir may be the directory that Balsa uses for its own WAL.
+func TestWALDirInDataDir(t *testing.T) {
+	c := killedEtcd(t, "3.7.3")
+	want := content(t, c.Dir)
+	c.WALDir = filepath.Join(c.Dir, "wal")
+	if err := errors.Join(os.Rename(etcddata.WALDir(c.Dir, ""), c.WALDir), Run(t.Context(), c)); err != nil {
+		t.Fatal(err)
+	}
+	if got := content(t, c.Dir); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // TestResume interrupts the migration after its commit point, by a file or directory in the way of each later step.
 func TestResume(t *testing.T) {
 	for _, obstacle := range []string{
 		KeptName, "member/snap.new/x", KeptName + "/wal/0000000000000000-0000000000000000.wal/x", "founders/x",
-		"wal/x", "identity/x",
+		"wal/wal-0000000000000001/x", "identity/x",
 	} {
 		t.Run(obstacle, func(t *testing.T) {
 			c := killedEtcd(t, "3.7.3")

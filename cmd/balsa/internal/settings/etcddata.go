@@ -112,10 +112,9 @@ func checkDataDir(dir, walDir string) error {
 		return cli.InputError("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
 			"the directory", dir, snap)
 	}
-	if _, _, err := balsa.FolderOwner(dir); err == nil && etcddata.IsDir(dir) {
-		return cli.InputError("%s has both Balsa's data and etcd's, which is in member/: to convert etcd's, as after "+
-			"\"etcdutl snapshot restore\", move everything else out of the directory; to keep Balsa's, move member/ "+
-			"away", dir)
+	if etcddata.IsDir(dir) && !migration.Pending(dir, walDir) {
+		return cli.InputError("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move "+
+			"member/ away; to convert etcd's, move everything else out of the directory", dir)
 	}
 	return nil
 }
