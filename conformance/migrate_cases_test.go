@@ -52,6 +52,7 @@ func (s *swapping) keeps(t *testing.T, revision int64, swap func()) {
 func TestMigrateInterrupted(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
 			s := newSwapping(t, "3.7", size, false)
 			s.keeps(t, s.fill(t, 150), func() {
 				for _, p := range s.processes {
@@ -75,6 +76,7 @@ func TestMigrateInterrupted(t *testing.T) {
 func TestMigrateRestored(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
 			s := newSwapping(t, "3.7", size, false)
 			revision := s.fill(t, 10)
 			file := filepath.Join(t.TempDir(), "etcd.db")
@@ -225,6 +227,7 @@ func TestMigrateForceNewCluster(t *testing.T) {
 func TestMigrateRollback(t *testing.T) {
 	for version, walDir := range map[string]bool{"3.5": false, "3.7": true} {
 		t.Run(version, func(t *testing.T) {
+			t.Parallel()
 			s := newSwapping(t, version, 3, walDir)
 			program, revision := etcdOf(t, version), s.fill(t, 10)
 			restartAll := func(command ...string) {
@@ -259,17 +262,30 @@ func TestMigrateRollback(t *testing.T) {
 	}
 }
 
-// BenchmarkMigratePause measures the time from the exit of the deciding etcd member to the next acknowledged write. Run
-// it with -benchtime 1x.
+// BenchmarkMigratePause measures the time from the exit of the deciding etcd member to the next acknowledged write. The
+// data is incompressible values of 1,000 bytes. Run it with -benchtime 1x.
 func BenchmarkMigratePause(b *testing.B) {
 	for _, c := range []struct{ members, megabytes int }{{1, 100}, {3, 100}, {1, 500}, {3, 500}} {
 		b.Run(fmt.Sprintf("%d-members-%d-MB", c.members, c.megabytes), func(b *testing.B) {
 			s := newSwapping(b, "3.7", c.members, false)
-			s.fill(b, c.megabytes*1e6>>16)
+			for i := range c.megabytes * 10 {
+				txn := &pb.TxnRequest{}
+				for range 100 {
+					put := &pb.PutRequest{Key: fmt.Append(nil, "key", i, len(txn.Success)), Value: make([]byte, 1000)}
+					rand.Read(put.Value)
+					op := &pb.RequestOp_RequestPut{RequestPut: put}
+					txn.Success = append(txn.Success, &pb.RequestOp{Request: op})
+				}
+				_, err := s.members[0].kv.Txn(b.Context(), txn)
+				noError(b, err)
+			}
+			b.ReportMetric(float64(s.members[0].await(b, s.cluster).DbSizeInUse)/1e6, "db-MB")
 			deciding := s.members[c.members-1]
 			if c.members > 1 {
 				s.restart(b, s.members[1], true, balsaServer()...)
-				time.Sleep(time.Duration(1+c.megabytes/20) * time.Second) // what "balsa migrate check" advises
+				began := time.Now()
+				s.awaitLog(b, s.members[1], "converted etcd's db")
+				b.ReportMetric(time.Since(began).Seconds(), "prepare-s")
 			}
 			s.running[deciding].kill()
 			began := time.Now()
@@ -285,6 +301,9 @@ func BenchmarkMigratePause(b *testing.B) {
 			})
 			b.ReportMetric(time.Since(began).Seconds(), "pause-s")
 			b.ReportMetric(0, "ns/op")
+			if testing.Verbose() {
+				b.Log(s.running[deciding].tail())
+			}
 		})
 	}
 }

@@ -6,15 +6,21 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
 // etcdVersions are the versions from which the migration is tested.
 var etcdVersions = []string{"3.5", "3.6", "3.7"}
 
+// building keeps parallel tests from building the same program at once.
+var building sync.Mutex
+
 // etcdOf returns the server of a version, and builds it if necessary.
 func etcdOf(t testing.TB, version string) string {
 	t.Helper()
+	building.Lock()
+	defer building.Unlock()
 	if out, err := exec.Command("bash", "build.sh", "etcd-"+version).CombinedOutput(); err != nil {
 		t.Fatalf("build.sh: %v\n%s", err, out)
 	}
@@ -52,7 +58,7 @@ func TestMigrateCheck(t *testing.T) {
 			}
 			check(0, name+" (leader, etcd "+version)
 			check(0, `"blockers":[]`, append([]string{"-w", "json", "--", "etcd"}, flags...)...)
-			check(1, "Balsa would not start", "--", "--max-request-bytes=1000000000")
+			check(1, "Balsa would not start", "--", "--proxy=on")
 			if version == "3.5" {
 				putV2Key(t, loopback(port))
 				check(0, "the v2 API has keys")

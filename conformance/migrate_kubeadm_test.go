@@ -207,9 +207,9 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 	var writers sync.WaitGroup
 	stop := func() { cancel(); writers.Wait() }
 	defer stop()
-	for range 2 {
+	for range 8 { // requests to an etcd member without a quorum hang until their timeout
 		writers.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 				ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 				o, err := call(ctx, http.MethodPost, `{"metadata": {"generateName": "swap-"}}`)
 				if cancel(); err == nil {
@@ -225,11 +225,11 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 		s.until(t, "new ConfigMaps", func() bool { return count() >= want })
 	}
 	progress()
-	for _, m := range slices.Backward(s.members) {
+	for i, m := range slices.Backward(s.members) {
+		s.restart(t, m, i != 1, balsaServer()...) // etcd takes seconds to stop gracefully, so only one member does
 		began := time.Now()
-		s.restart(t, m, false, balsaServer()...)
 		progress()
-		t.Logf("the restart of %s and 30 writes took %v", m.name, time.Since(began))
+		t.Logf("after the restart of %s, 30 writes took %v", m.name, time.Since(began))
 	}
 	stop()
 

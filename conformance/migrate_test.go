@@ -280,6 +280,7 @@ func TestMigrateUnderLoad(t *testing.T) {
 		{version: "3.6", order: []int{4, 0, 2, 1, 3}, kill: true},
 	} {
 		t.Run(fmt.Sprint(c.version, c.order), func(t *testing.T) {
+			t.Parallel()
 			s := newSwapping(t, c.version, len(c.order), c.walDir)
 			first := s.members[0]
 			if _, err := first.lease.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: 3600}); err != nil {

@@ -131,5 +131,9 @@ func (r *report) printText(w io.Writer) {
 			r.PrepareSeconds)
 	}
 	fmt.Fprintf(w, "Estimated write pause: about %d s, plus the time to restart the process\n", r.PauseSeconds)
+	if r.PrepareSeconds > 0 {
+		fmt.Fprintln(w, "The pause grows with the writes since the first restart. After it, requests to the\n"+
+			"remaining etcd members time out: restart those without delay.")
+	}
 	fmt.Fprintln(w, "\nNothing blocks the migration.")
 }

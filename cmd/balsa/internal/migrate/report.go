@@ -8,10 +8,12 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 )
 
-// The inputs of the estimates.
+// The inputs of the estimates. The times are from BenchmarkMigratePause in conformance, and the rates are per byte of
+// etcd's db.
 const (
-	convertBytesPerSecond = 20 << 20
-	electionSeconds       = 3         // the members agree on a log and elect a leader, and clients reconnect
+	convertBytesPerSecond = 30 << 20
+	copyBytesPerSecond    = 100 << 20 // of the store to a second member; also what 1 Gbit/s allows
+	electionSeconds       = 1         // the members catch up with the best log, and elect a leader
 	diskReserveBytes      = 256 << 20 // below this, Balsa raises NOSPACE
 	diskFactor            = 2         // the converted store, and a snapshot of it
 )
@@ -157,6 +159,9 @@ func (r *report) plan(members []cluster.Member) {
 	r.DiskBytes = uint64(diskFactor*size + diskReserveBytes)
 	convert := 1 + size/convertBytesPerSecond
 	r.PauseSeconds = electionSeconds
+	if len(voters) > 1 { // no write is acknowledged until a majority has the store
+		r.PauseSeconds += 1 + size/copyBytesPerSecond
+	}
 	if deciding == 0 { // no member can convert its data while etcd still serves
 		r.PauseSeconds += convert
 	} else {

@@ -72,8 +72,9 @@ func TestPlan(t *testing.T) {
 		if strings.Join(got, " ") != want {
 			t.Errorf("%d voters: got the order %q, want %q", voters, got, want)
 		}
-		if grows := r.PauseSeconds > electionSeconds; grows != (voters < 3) {
-			t.Errorf("%d voters: the pause is %d s", voters, r.PauseSeconds)
+		// The conversion takes 35 s, and the copy 11 s.
+		if want := map[uint64]int64{1: 36, 2: 47, 3: 12, 4: 12, 5: 12}[voters]; r.PauseSeconds != want {
+			t.Errorf("%d voters: the pause is %d s, want %d s", voters, r.PauseSeconds, want)
 		}
 	}
 }
