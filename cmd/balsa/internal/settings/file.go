@@ -215,7 +215,8 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 }
 
 // protective matches the settings without which a member would start empty, or admit more clients than the file says.
-var protective = regexp.MustCompile(`^data-dir$|cert|key-file|ca-file|crl-file|tls|cipher|auth-token|whitelist|audit`)
+var protective = regexp.MustCompile(
+	`^(data-dir|initial-cluster|join)$|cert|key-file|ca-file|crl-file|tls|cipher|auth-token|whitelist|audit`)
 
 // unknown handles a key that is not a setting. etcd ignores it, so it is an error only if it is a typo of a protective
 // setting, or one of the Go field names through which etcd reads a CRL or a list of hosts.
@@ -225,7 +226,8 @@ func (f *configFile) unknown(name, where string) error {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
 		return cli.InputError("%s is not supported: use the names of the flags as keys, such as client-crl-file", where)
 	case protective.MatchString(typo) || strings.HasSuffix(typo, "-security"):
-		return cli.InputError("%s is not a known setting (did you mean %s?): correct it, or remove it", where, typo)
+		return cli.InputError("%s is not a known setting (did you mean %s?): correct it, or remove it", where,
+			cmp.Or(meant, typo))
 	case meant != "":
 		f.warn("%s is not a known setting (did you mean %s?): ignored", where, meant)
 	default:

@@ -239,6 +239,9 @@ func TestSettingsWrong(t *testing.T) {
 		{env: "ETCD_HEARTBEAT_INTERVAL=-5", want: `ETCD_HEARTBEAT_INTERVAL "-5" is not a duration: use milliseconds, ` +
 			`or a unit such as 100ms or 2s`},
 		{file: "name: x\ndata-dri: x\n", want: "line 2: data-dri is not a known setting (did you mean data-dir?)"},
+		{file: "jion: http://a:1", want: "(did you mean join?): correct it"},
+		{file: "initial-clustr: a=http://a:1", want: "(did you mean initial-cluster?): correct it"},
+		{file: "peer-ca-file: a", want: "(did you mean peer-trusted-ca-file?): correct it"},
 		{file: "peer-transport-securty: {a: b}", want: "(did you mean peer-transport-security?)"},
 		{file: "ClientTLSInfo: {CRLFile: a}", want: "ClientTLSInfo is not supported: use the names of the flags"},
 		{file: "```yaml\nname: x\n```\n", want: "line 1 is a Markdown code fence: remove it"},

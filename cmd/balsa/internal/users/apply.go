@@ -46,7 +46,8 @@ repeat. It does not enable authentication.
     root: {password-file: /run/secrets/root, roles: [root]}
     app: {password-file: /run/secrets/app, roles: [app]}
 
-A new user without a password-file can authenticate only with a certificate.`
+A new user without a password-file can authenticate only with a certificate.
+An existing one keeps its password.`
 	cmd.Flags().BoolVar(&prune, "prune", false, "delete the users and roles that are not in the file, except root")
 	return cmd
 }
