@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// repository is the image's name after an import. Under a bare "balsa", a host without the image would pull somebody
+// repository is the image's name after an import. Under a bare "balsa", a host without the image would pull someone
 // else's from a public registry.
 const repository = "localhost/balsa"
 

@@ -15,7 +15,7 @@ func TestArchive(t *testing.T) {
 	}
 	t.Parallel()
 	n, other := newTestCluster(t, 3), newTestCluster(t, 1)
-	first, stranger := n.bootstrap(), other.bootstrap()
+	first, foreign := n.bootstrap(), other.bootstrap()
 	second, absent := n.make("--join", first.client), n.make()
 	n.start(second)
 	n.do("endpoint", "health", "--wait=1m")
@@ -32,7 +32,7 @@ func TestArchive(t *testing.T) {
 		}
 	}
 	archive(first.client, "1m", "is a member")
-	archive(stranger.client, "1m", "belongs to cluster")
+	archive(foreign.client, "1m", "belongs to cluster")
 	archive(absent.client, "10ms", "failed to list the members")
 
 	n.do("members", "remove", "--if-exists", absent.peer, second.peer, second.name)

@@ -131,7 +131,7 @@ func isEmpty(n *yaml.Node) bool {
 }
 
 const (
-	// depthMax is how deeply sections are nested in etcd's files, with room for merge keys. An alias can make a section
+	// depthMax is how deeply sections are nested in etcd's files, allowing for merge keys. An alias can make a section
 	// contain itself.
 	depthMax = 8
 	// visitsMax bounds the mappings that are read, which aliases can multiply. Beyond either bound a file is rejected.
