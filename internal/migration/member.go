@@ -115,7 +115,7 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	switch {
 	case f != 0 && f != m.log.Member:
 		m.report("waiting for the member that starts the Balsa cluster", nameOf(best.Log, f))
-	case !slices.Contains(best.Log.Voters[len(best.Log.Voters)-1], m.log.Member), m.outOfReach == best.Log.Member,
+	case !m.isVoterIn(best.Log), m.outOfReach == best.Log.Member,
 		m.preparation == nil && f == 0 && slices.ContainsFunc(slices.Collect(maps.Values(swapped)), isPrepared):
 		m.setPrepared(false)
 		m.report("waiting for another member to start the Balsa cluster", "")
@@ -125,6 +125,11 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 		}
 	}
 	return false, m.preparationError()
+}
+
+// isVoterIn reports whether the last configuration of a log lets this member campaign, as the founder must.
+func (m *member) isVoterIn(l etcddata.Log) bool {
+	return slices.Contains(l.Voters[len(l.Voters)-1], m.log.Member)
 }
 
 func (m *member) startPreparing(ctx context.Context) {
@@ -197,7 +202,7 @@ func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
 // build catches up with the best log of a fenced quorum, and sets m.start if that succeeds.
 func (m *member) build(ctx context.Context, best status, fenced map[uint64]status) error {
 	start := best.Log
-	if !slices.Contains(start.Voters[len(start.Voters)-1], m.log.Member) {
+	if !m.isVoterIn(start) {
 		return nil
 	}
 	start.LastIndex = max(start.LastIndex, m.etcd.Index)
