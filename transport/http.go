@@ -16,7 +16,7 @@ import (
 )
 
 // The peer port gets HTTP requests from etcd members, which dial it many times per second until they are replaced, and
-// from scripts written for etcd's peer port. etcd stops for good if it gets 403 or 410, which it takes for its removal.
+// from scripts written for etcd's peer port. etcd exits if it gets 403 or 410, which it takes for its removal.
 // So its own requests get no response, and no other request gets one of these codes.
 //
 // One line and a few headers are parsed here, so that the library does not link net/http.

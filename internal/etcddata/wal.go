@@ -80,15 +80,15 @@ func (l *etcdLog) readDir(dir string) error {
 }
 
 // etcdLogFiles returns the files that have the entries after an index.
-func etcdLogFiles(folder string, after uint64) ([]string, error) {
-	entries, err := os.ReadDir(folder) // in their order
+func etcdLogFiles(dir string, after uint64) ([]string, error) {
+	entries, err := os.ReadDir(dir) // in their order
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
 	var names []string
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), ".wal") && e.Name() != FenceName {
-			names = append(names, filepath.Join(folder, e.Name()))
+			names = append(names, filepath.Join(dir, e.Name()))
 		}
 	}
 	first, last := -1, uint64(0)
@@ -106,7 +106,7 @@ func etcdLogFiles(folder string, after uint64) ([]string, error) {
 	}
 	if first < 0 {
 		return nil, fmt.Errorf("%s: %w %d: if the WAL is elsewhere (etcd's --wal-dir), specify that directory",
-			folder, ErrPurged, after)
+			dir, ErrPurged, after)
 	}
 	return names[first:], nil
 }
