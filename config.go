@@ -124,6 +124,9 @@ type Config struct {
 	// LogTailBytes is how much log is kept before a snapshot, so that a member that was briefly down can catch up
 	// without one. The default is 16 MiB.
 	LogTailBytes int64
+	// ScrubInterval is how often the member reads all files in Dir and verifies their checksums, so that it repairs
+	// corruption before the data is needed. The default is 24 hours. A negative value disables the scrubber.
+	ScrubInterval time.Duration
 
 	// Tracer, if set, receives each step of a write through this member: see package trace. Without it, tracing costs
 	// nothing.

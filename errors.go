@@ -73,6 +73,10 @@ var (
 	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: remove it,
 	// and add a new member with a new ID.
 	ErrReplaced = host.ErrReplaced
+	// ErrCorrupt is wrapped by errors about a corrupt or missing file in Config.Dir. A member repairs most corruption
+	// by itself, and reports it only in an EventRepair. If Node.Err wraps it, close the node and open it again, which
+	// starts the repair. If the error of Open wraps it, no repair is possible, and the error says what to do.
+	ErrCorrupt = host.ErrCorrupt
 	// ErrBegunTwice reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this server bootstrapped a
 	// single-member cluster in an empty data directory, and was then contacted by a member of the existing cluster with
 	// the same ID. Open rejects the directory from then on. Writes that were acknowledged here are not in the existing

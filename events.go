@@ -40,6 +40,9 @@ const (
 	// EventStopped reports that this member has stopped, and is a Node's last event. Event.Err is what Node.Err
 	// returns: it wraps ErrClosed, or ErrFailed and usually a cause such as ErrRemoved.
 	EventStopped = EventSnapshotReceived + 1
+	// EventRepair reports that this member has found corruption in Config.Dir, and is repairing it. Event.Err wraps
+	// ErrCorrupt, and is nil once the repair is complete.
+	EventRepair = EventKind(host.NoticeRepair)
 )
 
 // Event is a change that a member has observed: see Node.Events.
@@ -69,6 +72,8 @@ func (e Event) String() string {
 		fmt.Fprintf(&b, "membership changed at entry %d", e.Index)
 	case EventDisk:
 		b.WriteString("the disk has recovered")
+	case EventRepair:
+		b.WriteString("repair complete")
 	case EventLag:
 		b.WriteString("caught up")
 	case EventSnapshotTaken:

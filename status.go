@@ -42,6 +42,11 @@ type Status struct {
 	// EventStopped. They are empty while it is healthy.
 	Disk, Lag, Stopped string
 	Proposals          Proposals
+
+	// Repair describes the corruption that this member is repairing, like the last EventRepair, or is empty.
+	// Corruptions counts what it has found in Config.Dir since the start.
+	Repair      string
+	Corruptions uint64
 }
 
 // Proposals counts a member's completed proposals since its start, by outcome.

@@ -3,6 +3,8 @@ package host
 import (
 	"errors"
 	"fmt"
+
+	"github.com/balsa-raft/balsa/host/internal/datadir"
 )
 
 var errLeaderOverloaded = fmt.Errorf("%w: %w: the leader has too many uncommitted entries",
@@ -53,6 +55,8 @@ var (
 	// ErrReplaced is wrapped, with ErrFailed, if this member was started with an empty data folder, and the
 	// cluster knows its id with another folder.
 	ErrReplaced = errors.New("balsa: this member's data directory is empty, and the cluster knows it with another one")
+	// ErrCorrupt is wrapped by errors about a corrupt or missing file of the data directory.
+	ErrCorrupt = datadir.ErrCorrupt
 	// ErrBegunTwice is wrapped, with ErrFailed, if this member has begun a cluster alone that existed already.
 	ErrBegunTwice = errors.New("balsa: the cluster was bootstrapped twice")
 	// ErrSuperseded is wrapped by the error of a change of the members that was begun, and that another change

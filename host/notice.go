@@ -26,6 +26,9 @@ const (
 	NoticeSnapshotTaken
 	// NoticeSnapshotReceived: the leader's snapshot at Index has taken the place of this member's log.
 	NoticeSnapshotReceived
+	_ // balsa.EventStopped has this number
+	// NoticeRepair: Err describes the corruption that this member is repairing. It is nil once the repair is complete.
+	NoticeRepair
 )
 
 // Notice is a change of a group's state on this member that its program may want to know of.

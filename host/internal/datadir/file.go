@@ -124,8 +124,18 @@ func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
 	return fsys.SyncDir(dir)
 }
 
+// ErrCorrupt is host.ErrCorrupt.
+var ErrCorrupt = errors.New("balsa: corrupt data directory")
+
+// Corrupt returns an error with the text of err that also wraps ErrCorrupt.
+func Corrupt(err error) error { return corruptError{err} }
+
+type corruptError struct{ error }
+
+func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
+
 // AdviseOnCorrupt adds the operator's next step to an error about a corrupt file.
 func AdviseOnCorrupt(err error) error {
 	return fmt.Errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
-		err)
+		Corrupt(err))
 }

@@ -24,6 +24,7 @@ const (
 	// A server exits with one of these again after each restart, until an operator intervenes.
 	ExitRemoved  = 20 // it was removed from the cluster
 	ExitReplaced = 21 // its data directory was lost
+	ExitCorrupt  = 22 // its data is corrupt or has diverged, and it cannot repair that by itself
 )
 
 // ExitError is an error with an exit code.
