@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/host/internal/uvarint"
+	"github.com/balsa-raft/balsa/internal/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"

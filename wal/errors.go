@@ -47,23 +47,16 @@ func (r Range) String() string {
 	return fmt.Sprintf("group %d entries %d..%d", r.Group, r.First, r.Last)
 }
 
-// The advice is part of the error, because whoever reads it may be alone with it at night.
-const corruptAdvice = "these bytes were durable, so this is corruption and not a torn write; this member must not " +
-	"vote with this log: keep the data directory for inspection, restore it from a copy made after this member last " +
-	"ran, or leave the member down; starting with an empty directory under the same member ID can lose " +
-	"acknowledged writes"
-
 func (e *CorruptError) Error() string {
-	lost := "the affected groups and entries are unknown"
+	lost := ""
 	if len(e.Lost) > 0 {
 		rs := make([]string, len(e.Lost))
 		for i, r := range e.Lost {
 			rs[i] = r.String()
 		}
-		lost = "it held " + strings.Join(rs, ", ")
+		lost = "; it held " + strings.Join(rs, ", ")
 	}
-	return fmt.Sprintf("wal: %v: %s at offset %d: %s; %s; %s",
-		ErrCorrupt, e.File, e.Offset, e.Reason, lost, corruptAdvice)
+	return fmt.Sprintf("wal: %v: %s at offset %d: %s%s", ErrCorrupt, e.File, e.Offset, e.Reason, lost)
 }
 
 func (e *CorruptError) Unwrap() error { return ErrCorrupt }

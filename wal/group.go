@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -27,12 +28,14 @@ type group struct {
 	bytes     int64 // of the records of spans
 
 	configurations []raft.Index // where any are from first to last, ascending
+	members        raft.Entry   // see Summary.Members
 
 	// What the batch that is being written makes of it. Owned by the holder of Log.writing.
 	stagedState raft.HardState
 	stagedFirst raft.Index
 	stagedBase  raft.Term
 	stagedLast  raft.Index
+	summarized  summarized
 }
 
 // span says where the entries of one record are: from first on, up to the next span's first. If its length is zero it
@@ -172,7 +175,11 @@ func (l *Log) forget(g *group) {
 // begin drops the entries before rec.First, and after a reset all of them.
 func (l *Log) begin(g *group, rec *wire.Record) {
 	if rec.Reset || rec.First > g.last {
+		members := g.members
 		l.truncate(g, g.first)
+		if g.members = members; rec.Reset {
+			g.members = raft.Entry{}
+		}
 		g.last = rec.First - 1
 	} else {
 		n := g.find(rec.First)
@@ -228,6 +235,9 @@ func (g *group) noteConfigurations(es []raft.Entry) {
 		if es[i].Type == raft.EntryConfiguration {
 			n, _ := slices.BinarySearch(g.configurations, es[i].Index)
 			g.configurations = slices.Insert(g.configurations, n, es[i].Index)
+			if es[i].Index > g.members.Index {
+				g.members = raft.Entry{Index: es[i].Index, Data: bytes.Clone(es[i].Data)}
+			}
 		}
 	}
 }
@@ -275,7 +285,9 @@ func (l *Log) truncate(g *group, i raft.Index) {
 	g.terms = g.terms[:n]
 	n, _ = slices.BinarySearch(g.configurations, i)
 	g.configurations = g.configurations[:n]
-	g.last = i - 1
+	if g.last = i - 1; g.members.Index >= i {
+		g.members = raft.Entry{}
+	}
 }
 
 // retain counts a record as alive.

@@ -33,6 +33,15 @@ type Options struct {
 	Took func(write, sync time.Duration)
 	// Recovering, if it is set, is called by Open: so many bytes of the log's files are read, of so many.
 	Recovering func(done, total int64)
+
+	// Summary, if it is set, names a file outside the log's directory that repeats all terms, votes and entry positions.
+	// With it Open also detects the loss of the log's end, and Salvage knows what a corrupt log had.
+	Summary string
+	// Corrupt, if it is set, is called once for each corrupt file that the open log finds. The log then continues, and
+	// repairs the file: see Evacuating. It must not call the log.
+	Corrupt func(error)
+	// Evidence, if it is set, is the name under which the last corrupt segment is kept after that.
+	Evidence string
 }
 
 func (o *Options) validate() error {
@@ -88,6 +97,7 @@ type Log struct {
 	firstSeq uint64 // of the oldest segment at Open: spans count from it
 
 	appended atomic.Int64 // bytes of the frames of Append: see mayMove
+	position atomic.Uint64
 
 	preparing     sync.Mutex // held by Prepare; guards what follows
 	prepareErr    error      // of the last try
@@ -106,6 +116,7 @@ type Log struct {
 	crc       uint32   // of the last frame
 	meanFrame int64    // bytes of the latest frames: a moving average
 	unvouched bool     // nothing on disk says that the last frame with records is durable
+	summary   summaryWriter
 
 	rotation sync.Mutex // guards what follows
 	next     *segment   // prepared; nil if there is none
@@ -118,6 +129,9 @@ type Log struct {
 	live     int64      // bytes of all records of entries that are in the index
 	stats    Stats
 	err      error // why the log has stopped
+
+	lastCorrupt uint64  // the newest corrupt segment; see evacuate.go
+	unreadable  []Range // live entries in the oldest segment
 }
 
 // bufBytesKept is the largest buffer that is kept from one batch to the next.
@@ -169,6 +183,12 @@ func (l *Log) commit(records uint32) error {
 	}
 	l.unvouched = true
 	l.publish(at)
+	l.position.Store(l.lsn - 1)
+	err = l.summarize(l.staged, false)
+	clear(l.staged) // lets go of the caller's entries
+	if err != nil {
+		return l.fail(err)
+	}
 	return nil
 }
 
@@ -239,6 +259,7 @@ func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error
 		l.options.Took(times[1].Sub(times[0]), times[2].Sub(times[1]))
 	}
 	l.mu.Lock()
+	s.end = at + int64(len(b))
 	l.stats.Syncs++
 	l.stats.Written += uint64(len(b))
 	l.mu.Unlock()
@@ -282,7 +303,6 @@ func (l *Log) publish(at int64) {
 		s.span.offset += uint32(at)
 		l.apply(s.group, &s.record, s.span)
 	}
-	clear(l.staged) // lets go of the caller's entries
 }
 
 // Vouch notes on disk that the last frame is durable, unless something there says so already. The next Append would
@@ -305,6 +325,9 @@ func (l *Log) vouch() error {
 	l.buf = nil // the log is idle, and a burst should not hold its memory
 	l.resetBuf()
 	if _, err := l.writeFrame(0); err != nil {
+		return l.fail(err)
+	}
+	if err := l.summarize(nil, true); err != nil {
 		return l.fail(err)
 	}
 	l.unvouched = false
@@ -372,7 +395,9 @@ func (l *Log) Close() error {
 	l.rotation.Unlock()
 	var err error
 	if l.failure() == nil {
-		err = l.vouch()
+		if err = l.vouch(); err == nil {
+			err = l.sealSummary()
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -386,6 +411,9 @@ func (l *Log) Close() error {
 	}
 	for _, s := range spares {
 		files = append(files, s.file)
+	}
+	if l.summary.file != nil {
+		files = append(files, l.summary.file)
 	}
 	for _, f := range files {
 		if errClose := f.Close(); err == nil && errClose != nil {
@@ -415,7 +443,10 @@ func (l *Log) failure() error {
 // Open recovers the log in dir, or makes an empty one. It takes no lock: the caller sees to it that a folder has one
 // log. It fails with an error that wraps ErrCorrupt if bytes are damaged that were durable, and with one that wraps
 // ErrUnsupported if a newer version wrote them; nothing is changed then.
-func Open(fs vfs.FS, dir string, o Options) (*Log, error) {
+func Open(fs vfs.FS, dir string, o Options) (*Log, error) { return open(fs, dir, o, 0) }
+
+// open is Open. A new log starts after the given Position.
+func open(fs vfs.FS, dir string, o Options, position uint64) (*Log, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -423,7 +454,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Log, error) {
 	if err := fs.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("wal: %w", err)
 	}
-	r := recovery{log: l}
+	r := recovery{log: l, lsn: position}
 	if err := r.run(); err != nil {
 		r.closeFiles()
 		return nil, err

@@ -22,10 +22,14 @@ const (
 
 // move appends what is alive in the oldest segment again, if that is little: in this call about as much as was appended
 // since the last one, so that it keeps pace.
-func (l *Log) move() error {
+func (l *Log) move() (err error) {
 	var pieces []piece
 	frameBytes := l.options.SegmentBytes / moveParts
-	if l.options.BytesMax > 0 {
+	if _, evacuating := l.Evacuating(); evacuating {
+		if pieces, err = l.evacuable(); err != nil {
+			return err
+		}
+	} else if l.options.BytesMax > 0 {
 		pieces, frameBytes = l.movableForBudget(), budgetFrameBytes
 	} else {
 		pieces = l.movable(max(frameBytes, int64(l.Stats().Written-l.moveMark)))
@@ -89,7 +93,9 @@ func (l *Log) isWorthMoving() bool {
 func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
 	entries := make([][]raft.Entry, len(pieces))
 	for i, p := range pieces {
-		if entries[i], err = p.read(l); err != nil {
+		if entries[i], err = p.read(l.folder); l.tolerates(p.segment, err) {
+			return false, nil
+		} else if err != nil {
 			return false, l.fail(err)
 		}
 	}
@@ -111,12 +117,9 @@ func (l *Log) movePieces(pieces []piece) (ok bool, err error) {
 		clear(l.staged) // lets go of the entries
 		return false, nil
 	}
-	at, err := l.writeFrame(uint32(len(l.staged)))
-	if err != nil {
-		return false, l.fail(err)
+	if err := l.commit(uint32(len(l.staged))); err != nil {
+		return false, err
 	}
-	l.unvouched = true
-	l.publish(at)
 	l.mu.Lock()
 	l.stats.Moved += uint64(size)
 	l.mu.Unlock()
@@ -150,7 +153,7 @@ func (l *Log) hasRoom(frameBytes int64) bool {
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	fits := l.next != nil && size <= l.next.size
-	if !fits && l.options.BytesMax > 0 {
+	if _, evacuating := l.Evacuating(); !fits && (l.options.BytesMax > 0 || evacuating) {
 		l.lacks = size
 	}
 	return fits

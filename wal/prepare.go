@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/balsa-raft/balsa/vfs"
@@ -97,7 +98,9 @@ func (l *Log) wantsSpare(s *segment) bool {
 	if l.next != nil {
 		ready++
 	}
-	return s.size == size && ready < sparesMax
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return !s.corrupt && s.size == size && ready < sparesMax
 }
 
 // isLight reports whether so little is alive in the log that smaller segments do.
@@ -111,7 +114,7 @@ func (l *Log) isLight() bool {
 func (l *Log) remove(s *segment) error {
 	err := s.file.Close()
 	if err == nil {
-		err = l.fs.Remove(l.path(segmentName(s.seq)))
+		err = l.unlink(s)
 	}
 	if err == nil {
 		err = l.fs.SyncDir(l.dir)
@@ -130,6 +133,9 @@ func (l *Log) remove(s *segment) error {
 func (l *Log) recycle(s *segment) error {
 	temp := segmentName(s.seq) + tempSuffix
 	err := l.fs.Rename(l.path(segmentName(s.seq)), l.path(temp))
+	if errors.Is(err, fs.ErrNotExist) {
+		return l.remove(s)
+	}
 	if err == nil {
 		err = l.fs.SyncDir(l.dir)
 	}
@@ -179,7 +185,9 @@ func (l *Log) prepareNext() error {
 		}
 	}
 	seq := l.tail.seq + 1
-	if err := l.name(s.temp, seq); err != nil {
+	if err := l.name(s.temp, seq); errors.Is(err, fs.ErrNotExist) {
+		return s.file.Close() // the spare was deleted, and the next call makes another one
+	} else if err != nil {
 		// What the folder holds after a crash is unknown now, and a later success would say nothing of it.
 		return l.fail(errors.Join(err, s.file.Close()))
 	}

@@ -1,8 +1,10 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 
 	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
@@ -14,7 +16,7 @@ import (
 //
 // It fails with ErrNotFound if the log does not hold entry from. The log may have held it when the caller last
 // looked, because another leader's entries supersede. Any other failure stops the log: something that was
-// acknowledged cannot be read, and so is lost.
+// acknowledged cannot be read, and so is lost. With Options.Corrupt, a *CorruptError does not stop it.
 func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
 	if from > to {
 		must.Be(false, "a range of entries is not empty: %d..%d", from, to)
@@ -31,7 +33,10 @@ func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]r
 	es := make([]raft.Entry, 0, count)
 	var bytes uint64
 	for _, p := range pieces {
-		got, err := p.read(l)
+		got, err := p.read(l.folder)
+		if l.tolerates(p.segment, err) {
+			return nil, err
+		}
 		if err != nil {
 			return nil, l.fail(err)
 		}
@@ -101,9 +106,9 @@ func unpin(pieces []piece) {
 }
 
 // read reads the record back and verifies that it is still what was written.
-func (p piece) read(l *Log) ([]raft.Entry, error) {
+func (p piece) read(d folder) ([]raft.Entry, error) {
 	b := make([]byte, p.length)
-	if _, err := p.segment.file.ReadAt(b, int64(p.offset)); err != nil {
+	if _, err := p.segment.file.ReadAt(b, int64(p.offset)); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read group %d from entry %d: %w", p.group, p.first, err)
 	}
 	reason := "checksum mismatch"
@@ -115,7 +120,7 @@ func (p piece) read(l *Log) ([]raft.Entry, error) {
 		reason = "the record differs from the one written at this offset"
 	}
 	return nil, &CorruptError{
-		File:   l.path(segmentName(p.segment.seq)),
+		File:   d.path(segmentName(p.segment.seq)),
 		Offset: int64(p.offset),
 		Reason: "failed to read back a record: " + reason,
 		Lost:   []Range{{Group: p.group, First: p.first, Last: p.last}},

@@ -23,9 +23,12 @@ func Read(fsys vfs.FS, dir string, o Options) (*Reader, error) {
 	if _, err := r.read(); err != nil {
 		r.closeFiles()
 		if errors.Is(err, fs.ErrNotExist) {
-			return &Reader{log: newLog(fsys, dir, o)}, nil
+			err = r.checkSummary()
 		}
-		return nil, err
+		if err != nil {
+			return nil, err
+		}
+		return &Reader{log: newLog(fsys, dir, o)}, nil
 	}
 	// The held frame is read where it is. Open would keep it, too, and write it anew.
 	err := r.settle()

@@ -49,12 +49,16 @@ func (r *recovery) run() error {
 	if err != nil {
 		return err
 	}
-	return r.resume(reusable)
+	if err := r.resume(reusable); err != nil {
+		return err
+	}
+	r.log.position.Store(r.log.lsn - 1)
+	return r.log.rewriteSummary()
 }
 
 // read reads the log, but for the held frame, and changes nothing. reusable says that there is a blank segment.
 func (r *recovery) read() (reusable bool, err error) {
-	r.lsn = 1
+	r.lsn++ // the first frame of a new log
 	files, err := r.list()
 	if err != nil {
 		return false, err
@@ -68,7 +72,10 @@ func (r *recovery) read() (reusable bool, err error) {
 	if err := r.readSegments(); err != nil {
 		return false, err
 	}
-	return r.judgeSpare()
+	if reusable, err = r.judgeSpare(); err != nil {
+		return false, err
+	}
+	return reusable, r.checkSummary()
 }
 
 // list opens the files with a segment's name and reads their headers.
@@ -250,6 +257,7 @@ func (r *recovery) readSegment(i int) error {
 		}
 		at += fr.bytes()
 	}
+	f.end = at
 	f.zeroed = at // the blocks after it may only be reserved, and that shows when the segment is used again
 	if !last {
 		next := r.segments[i+1]

@@ -53,6 +53,7 @@ func (r *recovery) resume(reusable bool) error {
 		return fmt.Errorf("wal: create %s: %w", l.path(segmentName(seq)), err)
 	}
 	l.tail, l.offset = s, blockBytes+int64(len(frames))
+	s.end = l.offset
 	l.stats.Syncs++
 	r.closeOthers()
 	return nil

@@ -161,7 +161,7 @@ func TestD2_RotInTheMiddleIsRefused(t *testing.T) {
 	if want := []Range{{1, 3, 3}, {2, 5, 6}}; !slices.Equal(ce.Lost, want) {
 		t.Errorf("lost is %v, want %v", ce.Lost, want)
 	}
-	wants := []string{file, "offset 12288", "frame 3", "group 1 entries 3..3", "group 2 entries 5..6", "must not vote"}
+	wants := []string{file, "offset 12288", "frame 3", "group 1 entries 3..3", "group 2 entries 5..6"}
 	for _, want := range wants {
 		if !strings.Contains(ce.Error(), want) {
 			t.Errorf("%q is not in the error: %v", want, ce)

@@ -20,6 +20,9 @@ type segment struct {
 	file vfs.File
 	size int64 // bytes, a multiple of blockBytes
 	live int64 // bytes of records in it that the index tells of; guarded by Log.mu
+	end  int64 // of its durable frames; guarded by Log.mu
+
+	corrupt bool // guarded by Log.mu
 
 	// zeroed is up to where its blocks were written, if only with zeros; owned by the goroutine that appends. See
 	// clearAhead.

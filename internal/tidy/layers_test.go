@@ -64,11 +64,12 @@ var layers = []layer{
 	{path: "vfs/memfs", only: []string{"internal/must", "vfs"}},
 	{path: "transport/memnet", only: []string{}},
 	{path: "internal/checkpoint", only: []string{"vfs", "raft"}, tests: []string{"vfs/memfs"}}, // ADR 22
+	{path: "internal/pagecache", only: []string{}},
+	{path: "internal/uvarint", only: []string{}},
 	{path: "wal"},
 	{path: "snapshot"},
 	{path: "host/internal/queue", only: []string{"internal/must"}},
-	{path: "host/internal/uvarint", only: []string{}},
-	{path: "host/internal/session", only: []string{"internal/must", "raft", "host/internal/uvarint"}},
+	{path: "host/internal/session", only: []string{"internal/must", "raft", "internal/uvarint"}},
 	{path: "host/internal/datadir", only: []string{"vfs", "raft"}},
 	{path: "host"},
 	{path: "certs", only: []string{}},                  // for embedders, too

@@ -1,0 +1,98 @@
+package wal
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+)
+
+// An open log repairs a corrupt segment by evacuating it. The index in memory is intact, so nothing is forgotten.
+// Prepare starts a new segment, and moves all live entries out of the corrupt one and those before it, which are then
+// released as usual. Entries that cannot be read stay until the caller has compacted them.
+
+// tolerates reports whether the log continues after an error in reading s, and then marks s for evacuation.
+func (l *Log) tolerates(s *segment, err error) bool {
+	if l.options.Corrupt == nil || !errors.Is(err, ErrCorrupt) {
+		return false
+	}
+	l.mu.Lock()
+	known := s.corrupt
+	s.corrupt, l.lastCorrupt = true, max(l.lastCorrupt, s.seq)
+	l.mu.Unlock()
+	if !known {
+		l.options.Corrupt(err)
+	}
+	return true
+}
+
+// Evacuating reports whether the log has a corrupt segment. If so, call Prepare for as long as it changes Stats, and
+// compact the unreadable entries.
+func (l *Log) Evacuating() (unreadable []Range, yes bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.unreadable, l.segments[0].seq <= l.lastCorrupt
+}
+
+// evacuable returns the readable records of the oldest segment.
+func (l *Log) evacuable() ([]piece, error) {
+	if err := l.leaveCorruptTail(); err != nil {
+		return nil, err
+	}
+	l.mu.RLock()
+	oldest := l.segments[0]
+	pieces, corrupt := l.piecesIn(oldest, oldest.size), oldest.corrupt
+	l.mu.RUnlock()
+	var unreadable []Range
+	if corrupt {
+		pieces = slices.DeleteFunc(pieces, func(p piece) bool {
+			_, err := p.read(l.folder)
+			if n := len(unreadable); err != nil && n > 0 && unreadable[n-1].Group == p.group {
+				unreadable[n-1].Last = p.last
+			} else if err != nil {
+				unreadable = append(unreadable, Range{Group: p.group, First: p.first, Last: p.last})
+			}
+			return err != nil
+		})
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unreadable = unreadable
+	return pieces, nil
+}
+
+func (l *Log) leaveCorruptTail() error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.mu.RLock()
+	corrupt, err := l.tail.corrupt, l.err
+	l.mu.RUnlock()
+	if !corrupt || err != nil {
+		return err
+	}
+	if err = l.fs.MkdirAll(l.dir); err == nil { // it may have been deleted with the segment
+		err = l.checkPrepared()
+	}
+	if err == nil {
+		err = l.rotate(blockBytes)
+	}
+	if err != nil {
+		return l.fail(err)
+	}
+	return nil
+}
+
+// unlink removes a released segment from the log's directory. A corrupt one becomes Options.Evidence.
+func (l *Log) unlink(s *segment) error {
+	name, kept := l.path(segmentName(s.seq)), l.options.Evidence
+	l.mu.RLock()
+	keep := s.corrupt && kept != ""
+	l.mu.RUnlock()
+	if keep && l.fs.MkdirAll(path.Dir(kept)) == nil && l.fs.Rename(name, kept) == nil {
+		return nil
+	}
+	if err := l.fs.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

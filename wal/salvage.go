@@ -1,0 +1,287 @@
+package wal
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"slices"
+	"sort"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Salvaged is what can still be read of a corrupt log. It keeps no file open.
+//
+// The summary says which entries the log had, by index and term. Any valid frame can supply one, even a superseded
+// frame, because entries with the same index and term are equal (§3.5).
+type Salvaged struct {
+	// Summarized: the summary is intact, so all groups are known, with their terms and votes. Otherwise Groups is only
+	// what the valid frames suggest, may include superseded entries, and must not be the basis of a vote.
+	Summarized bool
+	// Complete: the ends of the logs are known too. Otherwise any group may have had more entries, up to its term.
+	Complete bool
+
+	folder
+	summary summary
+	extents map[raft.GroupID][]extent // ascending and disjoint, once Salvage has returned
+}
+
+// extent locates consecutive entries of one term in a valid record.
+type extent struct {
+	first, last raft.Index
+	term        raft.Term
+	segment     uint64
+	record      span
+}
+
+// Salvage reads all valid frames in dir, and o.Summary. It changes nothing, and fails only if the disk does.
+func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
+	known, err := readSummary(fsys, o.Summary, o.ID)
+	if err != nil {
+		return nil, err
+	}
+	names, err := fsys.List(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("wal: %w", err)
+	}
+	s := &Salvaged{
+		Summarized: known.intact, folder: folder{fs: fsys, dir: dir, id: o.ID}, summary: known,
+		extents: map[raft.GroupID][]extent{},
+	}
+	scan := scanner{Salvaged: s, seed: logSeed(o.ID)}
+	var b []byte
+	for _, name := range names {
+		if seq, ok := parseSegmentName(name); ok {
+			if b, err = readFile(fsys, s.path(name), b); err != nil {
+				return nil, fmt.Errorf("wal: %w", err)
+			}
+			scan.segment(seq, b)
+		}
+	}
+	s.Complete = known.intact && !scan.gap && (known.sealed || scan.ends)
+	for id := range s.extents {
+		s.trimExtents(id)
+	}
+	return s, nil
+}
+
+// scanner indexes frames, and brings the summary up to date with those that a power loss has kept out of it.
+type scanner struct {
+	*Salvaged
+	seed uint32
+	gap  bool // a frame after the summary's last one is lost
+	ends bool // nothing durable followed the last frame so far
+}
+
+func (s *scanner) segment(seq uint64, b []byte) {
+	h, err := parseHeader(b)
+	size := int64(len(b))
+	fullSize := err == nil && h.size == uint64(size)
+	for at := int64(blockBytes); at < size; {
+		f, payload, valid := parseFrame(b[at:], seq, s.seed)
+		if valid {
+			s.frame(f, payload, at)
+		}
+		switch position := s.summary.position; {
+		case f.seq != seq || f.lsn < position:
+		case seq < s.summary.segment: // Open reuses the numbers of the last frames in a new segment
+		case f.lsn == position:
+			s.ends = fullSize || valid && at+f.bytes()+blockBytes <= size
+		case f.lsn > position+1 || !fullSize: // otherwise it is a torn write, as for Open
+			s.ends = false
+		}
+		if valid {
+			at += f.bytes()
+		} else {
+			at += blockBytes
+		}
+	}
+}
+
+func (s *scanner) frame(f frame, payload []byte, at int64) {
+	s.gap = s.gap || f.lsn > s.summary.position+1
+	isNew := f.lsn > s.summary.position && !(s.gap && s.Summarized)
+	if isNew {
+		s.summary.position = f.lsn
+	}
+	for rest := payload; len(rest) > 0; {
+		rec, left, err := wire.DecodeRecord(rest)
+		if err != nil {
+			s.gap = s.gap || isNew
+			return
+		}
+		record := rest[:len(rest)-len(left)]
+		s.index(&rec, f.seq, span{
+			offset: uint32(at + frameHeaderBytes + int64(len(payload)-len(rest))),
+			length: uint32(len(record)), crc: crc32.Checksum(record, castagnoli),
+		})
+		if isNew {
+			s.summary.replay(&rec)
+		}
+		rest = left
+	}
+}
+
+func (s *scanner) index(rec *wire.Record, segment uint64, record span) {
+	all := s.extents[rec.Group]
+	for i, e := range rec.Entries {
+		if i == 0 || e.Term != rec.Entries[i-1].Term {
+			record.first = rec.Entries[0].Index
+			all = append(all, extent{first: e.Index, term: e.Term, segment: segment, record: record})
+		}
+		all[len(all)-1].last = e.Index
+	}
+	s.extents[rec.Group] = all
+}
+
+// replay applies a record. Entries that a lost frame had get the term 0.
+func (s *summary) replay(rec *wire.Record) {
+	g := s.group(rec.Group)
+	switch rec.Kind {
+	case wire.RecordRemoved:
+		delete(s.groups, rec.Group)
+	case wire.RecordState:
+		g.HardState = rec.HardState
+	case wire.RecordGroup:
+		g.HardState = rec.HardState
+		g.begin(rec.First, rec.BaseTerm)
+		g.endAt(rec.Last)
+	case wire.RecordBegin:
+		if g.begin(rec.First, rec.BaseTerm); rec.Reset {
+			g.endAt(rec.First - 1)
+			g.Members = raft.Entry{}
+		}
+	case wire.RecordEntries:
+		g.endAt(rec.Entries[0].Index - 1)
+		for _, e := range rec.Entries {
+			if n := len(g.Terms); n == 0 || g.Terms[n-1].Term != e.Term {
+				g.Terms = append(g.Terms, raft.TermRun{First: e.Index, Term: e.Term})
+			}
+			if g.LastIndex = e.Index; e.Type == raft.EntryConfiguration {
+				g.Members = raft.Entry{Index: e.Index, Data: bytes.Clone(e.Data)}
+			}
+		}
+	}
+}
+
+func (g *Summary) begin(first raft.Index, base raft.Term) {
+	term, has := g.Term(first)
+	g.Terms = slices.DeleteFunc(g.Terms, func(r raft.TermRun) bool { return r.First <= first })
+	if has {
+		g.Terms = slices.Insert(g.Terms, 0, raft.TermRun{First: first, Term: term})
+	}
+	g.FirstIndex, g.BaseTerm, g.LastIndex = first, base, max(g.LastIndex, first-1)
+}
+
+func (g *Summary) endAt(last raft.Index) {
+	g.Terms = slices.DeleteFunc(g.Terms, func(r raft.TermRun) bool { return r.First > last })
+	if last > g.LastIndex {
+		g.Terms = append(g.Terms, raft.TermRun{First: g.LastIndex + 1})
+	}
+	if g.LastIndex = last; g.Members.Index > last {
+		g.Members = raft.Entry{}
+	}
+}
+
+// trimExtents keeps one copy of each entry that was in the group's log.
+func (s *Salvaged) trimExtents(id raft.GroupID) {
+	g, all := s.Group(id), s.extents[id]
+	slices.SortStableFunc(all, func(a, b extent) int { return cmp.Compare(a.first, b.first) })
+	kept, next := all[:0], g.FirstIndex
+	for _, x := range all {
+		for x.first = max(x.first, next); x.last >= x.first; x.last-- {
+			if t, ok := g.Term(x.last); ok && (t == x.term || t == 0) {
+				kept, next = append(kept, x), x.last+1
+				break
+			}
+		}
+	}
+	s.extents[id] = kept
+}
+
+// Groups returns what the log had, ascending by group. The caller must not change it.
+func (s *Salvaged) Groups() (all []Summary) {
+	for _, id := range s.summary.ids() {
+		all = append(all, s.Group(id))
+	}
+	return all
+}
+
+// Group returns what the log had of one group: Summary{} if nothing.
+func (s *Salvaged) Group(id raft.GroupID) Summary {
+	if g := s.summary.groups[id]; g != nil {
+		return *g
+	}
+	return Summary{}
+}
+
+// Lost returns the entries of a group that cannot be read, ascending.
+func (s *Salvaged) Lost(id raft.GroupID) (lost []Range) {
+	g := s.Group(id)
+	next := max(g.FirstIndex, 1)
+	for _, x := range s.extents[id] {
+		if x.first > next {
+			lost = append(lost, Range{Group: id, First: next, Last: x.first - 1})
+		}
+		next = x.last + 1
+	}
+	if next <= g.LastIndex {
+		lost = append(lost, Range{Group: id, First: next, Last: g.LastIndex})
+	}
+	return lost
+}
+
+// Entries is Log.Entries, but stops before the first lost entry. It fails with ErrNotFound if entry from is lost.
+func (s *Salvaged) Entries(id raft.GroupID, from, to raft.Index, bytesMax uint64) (es []raft.Entry, _ error) {
+	all := s.extents[id]
+	var size uint64
+	for _, x := range all[sort.Search(len(all), func(k int) bool { return all[k].last >= from }):] {
+		if x.first > from || from > to || len(es) > 0 && size+uint64(x.record.length) > bytesMax {
+			break
+		}
+		got, err := s.read(id, x)
+		if err != nil {
+			return nil, err
+		}
+		es = append(es, got[from-x.record.first:min(x.last, to)-x.record.first+1]...)
+		from, size = x.last+1, size+uint64(x.record.length)
+	}
+	if len(es) == 0 {
+		return nil, fmt.Errorf("wal: group %d: %w: entry %d", id, ErrNotFound, from)
+	}
+	return es, nil
+}
+
+func (s *Salvaged) read(id raft.GroupID, x extent) ([]raft.Entry, error) {
+	f, err := s.fs.Open(s.path(segmentName(x.segment)))
+	if err != nil {
+		return nil, fmt.Errorf("wal: %w", err)
+	}
+	defer f.Close()
+	return piece{span: x.record, group: id, segment: &segment{seq: x.segment, file: f}, last: x.last}.read(s.folder)
+}
+
+// WriteSummary stores Groups and Complete in a new summary, for a later Salvage of the same segments.
+func (s *Salvaged) WriteSummary(name string) error {
+	all := s.summary
+	all.sealed = s.Complete
+	b := all.encode(s.id)
+	f, err := writeSummaryFile(s.fs, name, b, int64(len(b)))
+	if err != nil {
+		return fmt.Errorf("wal: %w", err)
+	}
+	return f.Close()
+}
+
+// positionLeap exceeds the frames of a segment, and so all that can follow the summary's last fsync.
+const positionLeap = 1 << 20
+
+// Successor creates an empty log in dir, which must have no segments. Its Position is after all of the salvaged log.
+func (s *Salvaged) Successor(dir string, o Options) (*Log, error) {
+	return open(s.fs, dir, o, s.summary.position+positionLeap)
+}
