@@ -44,3 +44,18 @@ func (r *Raft) startOver(p *peer) {
 	anew.heard, anew.since = true, p.doubt.round
 	*p = *anew
 }
+
+// DurableCommit returns the last entry that is both committed and durable here. A host can store it, to recognize a
+// leader that lacks it after a restart.
+func (r *Raft) DurableCommit() (Index, Term) {
+	i := min(r.commitIndex, r.disk.index)
+	if t, ok := r.log.term(i); ok {
+		return i, t
+	}
+	return 0, 0
+}
+
+// contradictsCompacted reports whether entry i is compacted, and cannot have been of term t: terms never fall in a log.
+func (r *Raft) contradictsCompacted(i Index, t Term) bool {
+	return i > 0 && i < r.log.first && t > r.log.baseTerm
+}

@@ -111,6 +111,9 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	// 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§3.5). What is
 	//    committed is in every later leader's log (Leader Completeness), so there the logs agree even where the entry
 	//    has been compacted away.
+	if r.contradictsCompacted(m.PrevLogIndex, m.PrevLogTerm) {
+		return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
+	}
 	if m.PrevLogIndex >= r.log.first && !r.log.has(m.PrevLogTerm, m.PrevLogIndex) {
 		if m.PrevLogIndex <= r.commitIndex {
 			return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
@@ -188,7 +191,7 @@ func (r *Raft) incomplete(i Index, t Term) error {
 func (r *Raft) appendMissing(es []Entry) error {
 	for i := range es {
 		e := &es[i]
-		if e.Index < r.log.first || r.log.has(e.Term, e.Index) {
+		if e.Index < r.log.first && !r.contradictsCompacted(e.Index, e.Term) || r.log.has(e.Term, e.Index) {
 			continue
 		}
 		if e.Index <= r.commitIndex {
