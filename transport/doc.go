@@ -22,6 +22,8 @@
 // a peer that lost power, which TCP does not report while little or nothing is written. The byte also shows that
 // packets are being consumed: a peer whose handler is blocked for longer counts as unreachable.
 //
+// Between two hosts, a connection also carries the stamps by which a reverted data directory is detected (stamp.go).
+//
 // # Members that are not in the configuration
 //
 // A member's configuration may be older than that of a member that contacts it, and a new member has none. Raft

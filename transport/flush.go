@@ -88,6 +88,7 @@ func (o *outbox) flush(mayWait bool) {
 func (o *outbox) writeDirect() {
 	o.cork.release()
 	o.closeFrame()
+	o.buf = o.stamper.appendTo(o.buf)
 	seal(o.buf)
 	for _, sending := range o.waiting {
 		sending()

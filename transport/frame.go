@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -48,8 +49,9 @@ func seal(b []byte) {
 // frameReader takes packets off a stream of frames.
 type frameReader struct {
 	r          io.Reader
-	bytesMax   int    // of a payload
-	pinged     func() // called with each frame of no packets; nil: nobody is
+	bytesMax   int               // of a payload
+	pinged     func()            // called with each frame of no packets; nil: nobody is
+	stamped    func(stamp.Stamp) // called with each stamp; nil: they are malformed
 	buf        []byte
 	start, end int // what is read and not yet decoded
 }
@@ -117,6 +119,10 @@ func (f *frameReader) drain() (packets []wire.Packet, err error) {
 		f.start += n
 		if payload == 0 && f.pinged != nil {
 			f.pinged()
+		}
+		if s, ok := decodeStamp(head[:n]); ok && f.stamped != nil {
+			f.stamped(s)
+			continue
 		}
 		packets, err = decodeFrame(packets, head[:n], false)
 		if err != nil {

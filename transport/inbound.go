@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -23,6 +24,7 @@ type inbound struct {
 	deadlineSet, ponged time.Time
 	silent              int // intervals without a sign of life
 	received            *atomic.Uint64
+	stamped             func(stamp.Stamp) // nil if the connection carries no stamps
 
 	once   sync.Once
 	closed chan struct{}
@@ -123,7 +125,9 @@ func (t *Transport) serve(accepted *stranger) {
 	if err := t.accepted(conn); err != nil {
 		return // the dialler tries again, and knows why
 	}
-	err = l.receive(in)
+	if err = p.acceptStamps(in, h); err == nil {
+		err = l.receive(in)
+	}
 	if errors.Is(err, wire.ErrMalformed) {
 		l.malformed.Add(1)
 	}
@@ -288,6 +292,7 @@ func (l *lane) gone(in *inbound) {
 func (l *lane) receive(in *inbound) error {
 	t := l.peer.t
 	frames := newFrameReader(in, t.config.FrameBytesMax)
+	frames.stamped = in.stamped
 	frames.pinged = func() {
 		if in.show(time.Now(), pongAnswer) != nil {
 			in.conn.Close() // the next read says so

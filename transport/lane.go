@@ -264,6 +264,9 @@ func (l *lane) greet(ctx context.Context, conn net.Conn, address string, moves i
 	if _, err := p.t.admit(p.id, a.Incarnation); err != nil {
 		return err
 	}
+	if err := l.dialStamps(conn, a); err != nil {
+		return err
+	}
 	conn.SetDeadline(time.Time{})
 	l.out.limitFrames(min(c.FrameBytesMax, int(min(a.FrameBytesMax, 1<<31-1))))
 	p.mu.Lock()

@@ -36,6 +36,8 @@ type outbox struct {
 	direct direct
 	cork   cork
 
+	stamper stamper
+
 	// Of Config.Track, if that is set.
 	track   func(wire.Packet) func()
 	waiting []func() // of what waits
@@ -191,7 +193,7 @@ func (o *outbox) take(written []byte) (batch []byte, ok bool) {
 		return nil, false
 	}
 	o.closeFrame()
-	batch = o.buf
+	batch = o.stamper.appendTo(o.buf)
 	if o.packets > 0 {
 		o.pings = 0
 	} else {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -124,6 +125,7 @@ type Transport struct {
 	boot      uint64 // random; peers see from it that this process is another than before
 	started   time.Time
 	handler   Handler
+	tracker   stamp.Tracker // of handler; nil if it has none
 	log       *ratelog.Dedup
 	refusals  *ratelog.Dedup // apart: strangers cause as many as they like
 	net       network
@@ -277,6 +279,9 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		refusals:  ratelog.NewDedup(c.Logger),
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*turns{},
+	}
+	if t.tracker = stamp.TrackerOf(h); t.tracker != nil {
+		t.boot = stampBoot<<32 | t.boot>>32
 	}
 	t.net = n.secured(c.TLS, func(address string, why error) {
 		t.log.Warn("TLS connection to peer failed; falling back to plaintext", "address", address, "cause", why)

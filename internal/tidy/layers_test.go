@@ -59,6 +59,7 @@ var layers = []layer{
 	{path: "raft", only: []string{"internal/must"}},
 	{path: "wire", only: []string{"internal/must", "raft"}},
 	{path: "internal/batchsend", only: []string{"raft", "wire"}},
+	{path: "internal/stamp", only: []string{"raft"}},
 	{path: "trace"},
 	{path: "recording", only: []string{"internal/must", "raft"}},
 	{path: "vfs/memfs", only: []string{"internal/must", "vfs"}},
@@ -70,14 +71,14 @@ var layers = []layer{
 	{path: "snapshot"},
 	{path: "host/internal/queue", only: []string{"internal/must"}},
 	{path: "host/internal/session", only: []string{"internal/must", "raft", "internal/uvarint"}},
-	{path: "host/internal/datadir", only: []string{"vfs", "raft"}},
+	{path: "host/internal/datadir", only: []string{"vfs", "raft", "internal/stamp"}},
 	{path: "host"},
 	{path: "certs", only: []string{}},                  // for embedders, too
 	{path: "internal/long"},                            // for tests
 	{path: "internal/papers", only: []string{"certs"}}, // for tests
 	// transport satisfies host's interface without importing it.
 	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "internal/rawsock",
-		"raft", "wire", "internal/batchsend"}, tests: []string{"certs"}},
+		"raft", "wire", "internal/batchsend", "internal/stamp"}, tests: []string{"certs", "transport/memnet"}},
 	{path: "internal/arena", only: []string{}},
 	{path: "internal/codec", only: []string{}},
 	{path: root},

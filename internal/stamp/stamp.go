@@ -1,0 +1,27 @@
+// Package stamp connects the host's detection of reverted data directories (host/revert.go) to the transport and to the
+// simulator, without exported methods on the host.
+package stamp
+
+import "github.com/balsa-raft/balsa/raft"
+
+// Stamp identifies a durable WAL batch of one data directory. The zero Stamp identifies none.
+type Stamp struct {
+	Position uint64 // of the WAL after the batch
+	Start    uint64 // the random ID of the start that wrote it
+}
+
+// Tracker is a host's side of the protocol. It is safe for concurrent use.
+type Tracker interface {
+	// Latest returns a stamp that covers all votes and acknowledgements of this start. It takes no lock.
+	Latest() Stamp
+	// Record stores a stamp that a peer has sent.
+	Record(peer raft.NodeID, incarnation uint64, s Stamp)
+	// Recorded returns the highest stamp that a peer has sent.
+	Recorded(peer raft.NodeID, incarnation uint64) Stamp
+	// Verify checks what a peer has recorded of this member. If the data directory lacks that batch, it stops the host
+	// and returns an error. No packet may pass a connection before both ends have called it.
+	Verify(peer raft.NodeID, s Stamp) error
+}
+
+// TrackerOf returns the Tracker of a *host.Host, and nil for any other value. Package host sets it in its init.
+var TrackerOf = func(host any) Tracker { return nil }

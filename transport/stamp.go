@@ -1,0 +1,129 @@
+package transport
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Stamps let a host detect that its data directory was reverted: see host/revert.go. They travel in frames of their
+// own, whose payload starts like an empty packet, which no other frame has:
+//
+//	0 u32 | position u64 | start ID u64
+//
+// After the handshake each side sends what it has recorded of the other, and verifies what it receives, before any
+// packet. Then the dialer appends its latest stamp to each write, if that has changed.
+const stampFrameBytes = frameHeadBytes + packetHeadBytes + 16
+
+// stampBoot is the upper half of the boot ID of a member that supports stamps. The handshake has no other field in
+// which 0.1.0 and 0.2.0 accept a new value.
+const stampBoot = 0x53544d50
+
+// exchangesStamps reports whether connections with the peer that has this boot ID carry stamps.
+func (t *Transport) exchangesStamps(boot uint64) bool {
+	return t.tracker != nil && boot>>32 == stampBoot
+}
+
+// appendStamp appends a frame without its checksum.
+func appendStamp(b []byte, s stamp.Stamp) []byte {
+	b = binary.LittleEndian.AppendUint32(b, stampFrameBytes-frameHeadBytes)
+	b = binary.LittleEndian.AppendUint64(b, 0) // the checksum, and the empty packet
+	b = binary.LittleEndian.AppendUint64(b, s.Position)
+	return binary.LittleEndian.AppendUint64(b, s.Start)
+}
+
+// decodeStamp reports whether frame is an intact stamp frame.
+func decodeStamp(frame []byte) (stamp.Stamp, bool) {
+	le := binary.LittleEndian
+	if len(frame) != stampFrameBytes || le.Uint32(frame) != stampFrameBytes-frameHeadBytes ||
+		le.Uint32(frame[frameHeadBytes:]) != 0 || le.Uint32(frame[4:]) != frameSum(frame) {
+		return stamp.Stamp{}, false
+	}
+	fields := frame[frameHeadBytes+packetHeadBytes:]
+	return stamp.Stamp{Position: le.Uint64(fields), Start: le.Uint64(fields[8:])}, true
+}
+
+var errReverted = errors.New("this member's data directory was reverted")
+
+// sendRecorded sends the peer the highest stamp that came from it.
+func (p *peer) sendRecorded(conn net.Conn, incarnation uint64) error {
+	frame := appendStamp(nil, p.t.tracker.Recorded(p.id, incarnation))
+	seal(frame)
+	_, err := conn.Write(frame)
+	return err
+}
+
+// verifyRecorded reads what the peer's sendRecorded has sent.
+func (p *peer) verifyRecorded(conn net.Conn) error {
+	frame := make([]byte, stampFrameBytes)
+	if _, err := io.ReadFull(conn, frame); err != nil {
+		return wire.NoEOF(err)
+	}
+	s, ok := decodeStamp(frame)
+	if !ok {
+		return fmt.Errorf("%w: the handshake lacks its stamp", wire.ErrMalformed)
+	}
+	if p.t.tracker.Verify(p.id, s) != nil {
+		return errReverted // the host has logged the details
+	}
+	return nil
+}
+
+// dialStamps completes the dialer's handshake.
+func (l *lane) dialStamps(conn net.Conn, a wire.Answer) error {
+	p := l.peer
+	if !p.t.exchangesStamps(a.Boot) {
+		l.out.stampWith(nil)
+		return nil
+	}
+	if err := p.verifyRecorded(conn); err != nil {
+		return err
+	}
+	l.out.stampWith(p.t.tracker)
+	return p.sendRecorded(conn, a.Incarnation)
+}
+
+// acceptStamps completes the acceptor's handshake.
+func (p *peer) acceptStamps(in *inbound, h wire.Hello) error {
+	if !p.t.exchangesStamps(h.Boot) {
+		return nil
+	}
+	in.stamped = func(s stamp.Stamp) { p.t.tracker.Record(p.id, h.Incarnation, s) }
+	in.conn.SetDeadline(time.Now().Add(p.t.config.HandshakeTimeout))
+	defer in.conn.SetDeadline(time.Time{})
+	if err := p.sendRecorded(in.conn, h.Incarnation); err != nil {
+		return err
+	}
+	return p.verifyRecorded(in.conn)
+}
+
+// stamper adds stamps to the writes on one connection. The outbox's mutex guards it.
+type stamper struct {
+	tracker stamp.Tracker // nil if the peer does not support stamps
+	sent    stamp.Stamp
+}
+
+func (o *outbox) stampWith(t stamp.Tracker) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.stamper = stamper{tracker: t}
+}
+
+// appendTo appends the latest stamp to complete frames, unless it was sent before.
+func (s *stamper) appendTo(frames []byte) []byte {
+	if s.tracker == nil {
+		return frames
+	}
+	latest := s.tracker.Latest()
+	if latest == s.sent {
+		return frames
+	}
+	s.sent = latest
+	return appendStamp(frames, latest)
+}

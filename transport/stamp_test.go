@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
+)
+
+// tracking is a handler that supports stamps.
+type tracking struct {
+	handler
+	verdict error
+}
+
+func (tracking) Latest() stamp.Stamp                      { return stamp.Stamp{Position: 1, Start: 2} }
+func (tracking) Record(raft.NodeID, uint64, stamp.Stamp)  {}
+func (tracking) Recorded(raft.NodeID, uint64) stamp.Stamp { return stamp.Stamp{} }
+func (h tracking) Verify(raft.NodeID, stamp.Stamp) error  { return h.verdict }
+
+func init() {
+	stamp.TrackerOf = func(h any) stamp.Tracker {
+		t, _ := h.(stamp.Tracker)
+		return t
+	}
+}
+
+// TestStamps: no packet passes to or from a reverted member, and a member without stamps is sent none.
+func TestStamps(t *testing.T) {
+	current := func(h handler) Handler { return tracking{handler: h} }
+	for name, c := range map[string]struct {
+		peer    func(handler) Handler
+		packets int
+	}{
+		"current":  {current, 1},
+		"0.2.0":    {func(h handler) Handler { return h }, 1},
+		"reverted": {func(h handler) Handler { return tracking{h, errors.New("reverted")} }, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network, peers := memnet.New().Host("a"), map[raft.NodeID]string{1: "a:1", 2: "a:2"}
+			var members []*member
+			for i, wrap := range []func(handler) Handler{current, c.peer} {
+				m := &member{id: raft.NodeID(i + 1), got: make(chan delivery, 1), logs: &logs{}}
+				m.unreachable = make(chan raft.NodeID, 1000)
+				config := Config{ID: m.id, ClusterID: 1, Listen: peers[m.id], Network: network}
+				config.Logger = newSilentLogger()
+				var err error
+				if m.Transport, err = Listen(config, wrap(handler{t.Context(), m})); err != nil {
+					t.Fatal(err)
+				}
+				defer m.Close()
+				members = append(members, m)
+			}
+			for _, m := range members {
+				m.SetPeer(3-m.id, peers[3-m.id])
+				m.Send(3-m.id, numbered(1))
+			}
+			time.Sleep(3 * time.Second)
+			for _, m := range members {
+				if len(m.got) != c.packets || c.packets > 0 && len(m.unreachable) > 0 {
+					t.Errorf("%s: member %d got %d packets and lost %d connections",
+						name, m.id, len(m.got), len(m.unreachable))
+				}
+			}
+		})
+	}
+}
+
+func FuzzStamp(f *testing.F) {
+	encode := func(s stamp.Stamp) []byte {
+		frame := appendStamp(nil, s)
+		seal(frame)
+		return frame
+	}
+	frame := encode(stamp.Stamp{Position: 1, Start: 2})
+	if want := []byte{4: 1, 12: 2, 19: 0}; !bytes.Equal(frame[frameHeadBytes:], want) {
+		f.Errorf("the frame is %x, want the payload %x", frame, want)
+	}
+	f.Add(frame)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if s, ok := decodeStamp(b); ok && !bytes.Equal(encode(s), b) {
+			t.Errorf("%x is read as %v", b, s)
+		}
+	})
+}
