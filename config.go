@@ -38,8 +38,8 @@ type Config struct {
 	//
 	// A member that has lost its directory has forgotten what it acknowledged, so a quorum that includes it can lose
 	// committed data. It must not restart under its ID with an empty directory or an older copy. An empty directory is
-	// detected and rejected (ErrReplaced). A copy is not: if a virtual machine is cloned, for example, two processes
-	// vote and acknowledge independently as one member. No Raft implementation is safe against that.
+	// detected and rejected (ErrReplaced). So is an older copy, such as a VM snapshot, but only once it reaches a peer
+	// that has seen the later state. Until then writes can be lost: see docs/operate/reverted-disk.md.
 	//
 	// A removed member (ErrRemoved) can be added again under its ID, with an empty directory, once its old process has
 	// exited and its connections are closed. The first directory that the others see after that becomes the member's,

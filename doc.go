@@ -104,8 +104,8 @@
 // Config.Join.
 //
 // A member that has lost its data directory has forgotten what it acknowledged. It must not restart with an empty
-// directory or an older copy. An empty directory is detected, and the member stops with [ErrReplaced]. A copy is not
-// detected: see [Config].
+// directory or an older copy. An empty directory is detected, and the member stops with [ErrReplaced]. A copy is
+// detected only by a peer that has seen the later state: see [Config].
 //
 // # Backup and disaster recovery
 //

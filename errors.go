@@ -73,6 +73,10 @@ var (
 	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: remove it,
 	// and add a new member with a new ID.
 	ErrReplaced = host.ErrReplaced
+	// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks, because
+	// another member's data directory was reverted. Keep this member's directory: it may have the only copy. Open
+	// rejects it from then on. LoadFolder reads it, and ForceNewCluster continues from it.
+	ErrLostWrite = host.ErrLostWrite
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file in Config.Dir. A member repairs most corruption
 	// by itself, and reports it only in an EventRepair. If Node.Err wraps it, close the node and open it again, which
 	// starts the repair. If the error of Open wraps it, no repair is possible, and the error says what to do.

@@ -86,6 +86,7 @@ type shardSide struct {
 	report raft.MachineReport // what the core was last told about the state machine
 
 	savedFirst raft.Index // First of the last Save
+	known      knownCommit
 
 	applied raft.Index
 	told    raft.Index // the Tracer knows that all entries up to here are committed

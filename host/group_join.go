@@ -63,6 +63,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		guarded:     guarded{waiting: map[uint64]*Proposal{}},
 	}
 	config.Incarnation = h.identity.Incarnation
+	if err := h.history.checkLostWrite(id); err != nil {
+		return nil, err
+	}
 	former, err := h.prepareRejoin(id)
 	if err != nil {
 		return nil, err
@@ -79,6 +82,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	state.Former = former.Former
 	g.cameBack = !former.isEmpty()
+	g.recallCommit(state)
 	if err := g.raft.Init(config, state); err != nil {
 		return nil, err
 	}

@@ -76,6 +76,7 @@ func (h *Host) delete(id raft.GroupID) error {
 		h.checkLog(err)
 		return fmt.Errorf("balsa: remove the log of group %d: %w", publicID(id), err)
 	}
+	h.history.forget(id)
 	all := func(checkpoint.Key) bool { return true }
 	if err := errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, all)); err != nil {
 		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)

@@ -123,6 +123,7 @@ type Host struct {
 	registry *registry
 	joins    joinQueue
 	shown    shown
+	history  history
 
 	shard    *Shard
 	writer   *Writer
@@ -168,6 +169,7 @@ func Open(config Config) (_ *Host, err error) {
 	}
 	defer func() {
 		if err != nil {
+			err = keepLostWrites(config, err)
 			lock.Close()
 		}
 	}()
@@ -209,6 +211,9 @@ func Open(config Config) (_ *Host, err error) {
 	h.config.Rand = &sharedRand{rand: config.Rand}
 	h.makeParts()
 	snapshots.InterruptReceivers(h.interrupted)
+	if err := h.history.open(h, want.Incarnation^config.Epoch); err != nil { // want is drawn at each start
+		return nil, errors.Join(err, log.Close())
+	}
 	if err := h.finishRemovals(); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
@@ -357,6 +362,8 @@ func (h *Host) observe(g *Group, e raft.Event) {
 	switch e.Kind {
 	case raft.EventLeader, raft.EventQuorumLost, raft.EventCandidate, raft.EventTruncated:
 		level = slog.LevelInfo
+	case raft.EventLostLog:
+		g.warnOfLostLog(e)
 	case raft.EventFollower:
 		if e.Node != 0 {
 			level = slog.LevelInfo
@@ -399,6 +406,7 @@ func (h *Host) shutdown() error {
 	h.stopGroups()
 	h.shard.close(ErrClosed)
 	h.snapshotter.close()
+	h.history.close()
 	h.registry.endLeaving(ErrClosed)
 	return errors.Join(h.log.Close(), h.lock.Close())
 }

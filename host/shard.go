@@ -176,6 +176,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.dropFinished()
 	g.tickWaiters()
 	g.followCommitted()
+	g.recordCommit()
 	g.checkRemoval()
 	g.askForState()
 	s.mayQuiesce(g)
@@ -238,6 +239,7 @@ func (s *Shard) accept(in *input) {
 		s.acceptForAll(in)
 		return
 	case in.kind == inputLeave: // also if the group has stopped by itself
+		g.recordCommit()
 		s.leave(g)
 		return
 	case g.Err() != nil:
@@ -338,6 +340,10 @@ func (s *Shard) receive(g *Group, in *input) {
 }
 
 func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
+	if g.known.contradicts(m) {
+		g.keepLostWrite(from)
+		return
+	}
 	err := g.raft.Receive(from, m)
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
@@ -346,6 +352,8 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	switch {
 	case errors.As(err, &bad):
 		s.ignored(g, err)
+	case err != nil && isIncompleteLeader(err):
+		g.keepLostWrite(from)
 	case err != nil:
 		g.fail(err)
 	case g.raft.HearsLeader(): // asked now, because the leader's connection may have broken by the next tick

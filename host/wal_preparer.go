@@ -55,6 +55,7 @@ func (p *Preparer) Rest() {
 	idle := appends == p.appends
 	p.appends = appends
 	p.relieveAtRest(idle)
+	defer p.host.history.rest(idle)
 	if !idle || p.host.Err() != nil {
 		return
 	}

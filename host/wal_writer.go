@@ -96,6 +96,9 @@ func (w *Writer) save() error {
 		w.host.hopSaves(trace.Begun, w.saves)
 	}
 	err := w.host.log.Append(w.saves)
+	if err == nil {
+		w.host.history.position.Store(w.host.log.Position())
+	}
 	if err == nil && w.host.config.Tracer != nil {
 		w.host.hopSaves(trace.Synced, w.saves)
 	}

@@ -113,6 +113,7 @@ type Log struct {
 	tail      *segment // replaced under rotation too
 	offset    int64    // where the next frame goes
 	lsn       uint64   // of the next frame
+	recovered uint64   // see RecoveredPosition; constant
 	crc       uint32   // of the last frame
 	meanFrame int64    // bytes of the latest frames: a moving average
 	unvouched bool     // nothing on disk says that the last frame with records is durable

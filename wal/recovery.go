@@ -44,14 +44,19 @@ type held struct {
 	restates bool  // it is the first one of its segment
 }
 
+// RecoveredPosition returns the Position that Open has found. Open may write the last batch again, at the next one.
+func (l *Log) RecoveredPosition() uint64 { return l.recovered }
+
 func (r *recovery) run() error {
 	reusable, err := r.read()
 	if err != nil {
 		return err
 	}
+	end := r.lsn
 	if err := r.resume(reusable); err != nil {
 		return err
 	}
+	r.log.recovered = min(end, r.log.lsn) - 1
 	r.log.position.Store(r.log.lsn - 1)
 	return r.log.rewriteSummary()
 }

@@ -19,7 +19,7 @@ import (
 // rest. Other entries, such as certificates, are the operator's.
 var balsaNames = []string{
 	"identity", "wal", "snapshots", "store", "founders", "epoch", "promise", "alone", "downgrade", "single", "removed",
-	"offers", "copies", KeptName,
+	"offers", "copies", "history", "stopped", KeptName,
 }
 
 // isRestored reports whether etcdutl has restored etcd's files, and etcd has not run on them since.

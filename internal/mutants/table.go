@@ -48,7 +48,8 @@ var alsoIn = map[string][]string{
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
-var mutants = slices.Concat(ofCore, ofSleep, ofRemovals, ofMachines, ofCheckpoints, ofTransport, ofBalsa, ofKV,
+var mutants = slices.Concat(ofCore, ofReverts,
+	ofSleep, ofRemovals, ofMachines, ofCheckpoints, ofTransport, ofBalsa, ofKV,
 	ofDisk, ofAuth, ofWatch, ofLease, ofRequests, ofBackup, ofAudit, ofServer, ofClients)
 
 // ofCore are what can go wrong in raft, host, wal and snapshot.

@@ -31,6 +31,9 @@ func (n *Network) admits(from, to *Member, folder uint64) bool {
 		return false
 	}
 	if from.Up && from.Identity.Incarnation == folder {
+		if !from.verifies(to) || !to.verifies(from) {
+			return false
+		}
 		*c = connection{from.Incarnation, to.Incarnation, folder, to.Identity.Incarnation}
 	}
 	return true

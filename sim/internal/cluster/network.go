@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -35,6 +36,7 @@ type Packet struct {
 	At          time.Duration // when it was sent
 	Bytes       []byte
 	group       raft.GroupID // may be zero for the first group
+	stamp       stamp.Stamp
 }
 
 // Message returns the number that the packet's message has in the trace.
@@ -44,6 +46,7 @@ func (p Packet) Message() uint64 { return p.id }
 func (n *Network) PacketOf(from *Member, b []byte) Packet {
 	return Packet{
 		From: from.ID, id: uint64(n.W.Report.Messages), Incarnation: from.Identity.Incarnation, At: n.W.Now, Bytes: b,
+		stamp: from.latestStamp(),
 	}
 }
 
@@ -273,6 +276,7 @@ func (n *Network) Arrive(sent Packet, to raft.NodeID) {
 			return
 		}
 	}
+	m.recordStamp(sent)
 	m.Host.Receive(from, []wire.Packet{p})
 	for _, f := range hooks.Received {
 		f(m, p.Message)

@@ -54,6 +54,9 @@ func damageOf(c *check.Checker, m *cluster.Member, name string, two bool, before
 		if strings.HasSuffix(name, ".new") {
 			return harmless // this file was not finished
 		}
+		if path.Base(name) == "history" {
+			return harmless // a member starts without it
+		}
 		return damagedFile
 	case cluster.SnapshotsDir:
 		if isOfCheckpoint(name) {

@@ -81,6 +81,9 @@ var acts = []act{
 	{purpose: plan.OfLasting, number: 2, scenes: []scene{
 		{name: "next-target", chance: 300, atLeast: 3, play: demandNextTarget},
 	}},
+	{purpose: plan.OfReplaced, number: 26, scenes: []scene{
+		{name: "reverted", chance: 150, atLeast: 3, when: copiesDisks, play: demandReverted},
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.

@@ -1,0 +1,29 @@
+package cluster
+
+import "github.com/balsa-raft/balsa/internal/stamp"
+
+// Stamps travel as in transport/stamp.go: with each packet, and back in each handshake. So every run checks that no
+// fault makes a member take its own data directory for a reverted one.
+
+func (m *Member) latestStamp() stamp.Stamp {
+	if m.Host == nil {
+		return stamp.Stamp{}
+	}
+	return stamp.TrackerOf(m.Host).Latest()
+}
+
+// verifies reports whether m's data directory has the batch that peer has recorded of it.
+func (m *Member) verifies(peer *Member) (ok bool) {
+	recorded := stamp.TrackerOf(peer.Host).Recorded(m.ID, m.Identity.Incarnation)
+	m.Guard(func() { ok = stamp.TrackerOf(m.Host).Verify(peer.ID, recorded) == nil })
+	return ok
+}
+
+// Keepalive gives a running member the latest stamp of another, as an idle connection does.
+func (n *Network) Keepalive(from, to *Member) {
+	to.recordStamp(n.PacketOf(from, nil))
+}
+
+func (m *Member) recordStamp(p Packet) {
+	stamp.TrackerOf(m.Host).Record(p.From, p.Incarnation, p.stamp)
+}

@@ -1,0 +1,115 @@
+package scene
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/sim/internal/check"
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/internal/loop"
+)
+
+// reverted is the member that runs on an old copy of its disk, if any.
+type reverted struct {
+	member *cluster.Member
+	stops  int
+}
+
+var revertedOf = cluster.NewNote[reverted]()
+
+// copiesDisks reports whether the disks of this run can be copied. An embedder's cannot.
+func copiesDisks(w *cluster.World) bool { return w.Embedder == nil }
+
+// demandReverted starts a member on an old copy of its disk. It must stop before any peer has received a message from
+// it, and must not start again. Then it gets its current disk back.
+func demandReverted(w *cluster.World) {
+	m := loop.Pick(w.Rand, check.Voters(w)...)
+	if w.Chance(500) { // a cold copy
+		m.Die(cluster.Death{})
+	}
+	old := m.Disk
+	old.FS, old.Durable, old.Rolls = m.Disk.FS.KillClone(), m.Disk.Durable.Clone(), slices.Clone(m.Disk.Rolls)
+	m.Restart()
+	if !serveClients(w, []*cluster.Member{m}, w.Patience()) {
+		return
+	}
+	if awaitConverged(w); w.Failure != nil || !m.Up || !informPeers(w, m) {
+		return
+	}
+	m.Die(cluster.Death{})
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil) // until its messages have arrived
+	current := m.Disk
+	m.Disk = old
+	m.Tell("is reverted to an old copy of its disk")
+	demandStopped(w, m)
+	if w.Failure == nil {
+		m.Disk = current
+		m.Tell("has its current disk again")
+		m.Restart()
+	}
+}
+
+// informPeers gives all running members the latest stamp of m, and restarts some after they have stored it. It reports
+// false if a disk is in no state for that.
+func informPeers(w *cluster.World, m *cluster.Member) bool {
+	for _, peer := range w.Members {
+		if peer.Up && peer.DiskFailed || !peer.Up && peer.Standing == cluster.IsMember {
+			return false
+		}
+		if peer == m || !peer.Up {
+			continue
+		}
+		w.Network.Keepalive(m, peer)
+		if w.Chance(300) {
+			peer.Step(host.PartRest)
+			peer.Step(host.PartRest) // the WAL was idle since the first
+			peer.Die(cluster.Death{Power: true})
+			peer.Restart()
+		}
+	}
+	return w.Failure == nil
+}
+
+func demandStopped(w *cluster.World, m *cluster.Member) {
+	r, since := revertedOf.Of(w), w.Now
+	*r = reverted{member: m}
+	withholding(w, func(p cluster.Packet, to raft.NodeID, msg raft.Message) bool {
+		if p.From == m.ID && p.At >= since && m.Up {
+			w.Fail("Identity", "n%d runs on an old copy of its disk, and n%d receives its %T", m.ID, to, msg)
+		}
+		return p.From == m.ID // a process that has ended makes no handshake
+	})
+	m.Restart()
+	for n := w.Rand.IntN(3); n > 0 && m.Up; n-- {
+		m.Die(cluster.Death{})
+		m.Restart()
+	}
+	w.Run(w.Now+w.Patience(), func() bool { return r.stops > 0 })
+	if m.Restart(); w.Failure == nil && r.stops < 2 {
+		w.Fail("Identity", "n%d runs on an old copy of its disk, and does not stop for good: %v", m.ID, m)
+	}
+	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil)
+	letThrough(w)
+	*r = reverted{}
+}
+
+// StopsReverted handles a member that takes its data directory for a reverted one, which must be true.
+func StopsReverted(m *cluster.Member, err error) bool {
+	if errors.Is(err, host.ErrLostWrite) { // no fault of its disk excuses that
+		m.W.Fail("Leader Completeness", "n%d stops: %v", m.ID, err)
+		return true
+	}
+	if !errors.As(err, new(*stamp.RevertedError)) {
+		return false
+	}
+	r := revertedOf.Of(m.W)
+	if r.stops++; r.member != m {
+		m.W.Fail("Identity", "n%d's disk was not reverted, and it stops: %v", m.ID, err)
+	}
+	m.Tell("stops: %v", err)
+	m.Die(cluster.Death{Power: true})
+	return true
+}
