@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -47,6 +48,8 @@ func (m *Member) Wait(ctx context.Context) error {
 	switch {
 	case errors.Is(err, balsa.ErrRemoved):
 		return m.start.removed(m.start.Server.ID, m.Others())
+	case errors.As(err, new(*stamp.RevertedError)):
+		return m.start.explainRevert(err)
 	case errors.Is(err, balsa.ErrReplaced):
 		return m.start.lostFolder(m.start.Server.ID)
 	}

@@ -38,7 +38,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	}
 	running, err := server.Open(ctx, s.Server)
 	if err != nil {
-		return nil, err
+		return nil, s.explainRevert(err)
 	}
 	if st := running.Status(); s.again && st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+

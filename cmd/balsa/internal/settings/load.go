@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/server"
@@ -263,6 +264,9 @@ func (c *Server) wildcardAddresses(urls []string) (all []string) {
 
 // BootstrapError gives an error of a server the exit code that goes with its reason.
 func BootstrapError(err error) error {
+	if errors.Is(err, balsa.ErrLostWrite) {
+		return &cli.ExitError{Code: cli.ExitCorrupt, Err: err}
+	}
 	var known *bootstrap.Error
 	if !errors.As(err, &known) {
 		return err
