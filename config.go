@@ -305,7 +305,7 @@ func (c Config) host() host.Config {
 		Promise: promise, Lease: lease,
 		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
-		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter,
+		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
 		Compaction: host.CompactionOptions{LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes},
 	}
 	if c.manyGroups {

@@ -80,6 +80,7 @@ func (n *Node[C, R]) Status() Status {
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
 		Unsafe: n.unsafe(), Refused: n.transport.Refused(),
 		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
+		Repair: said(s.Repair), Corruptions: s.Corruptions,
 	}
 	for _, p := range s.Peers {
 		status.Peers = append(status.Peers, PeerStatus(p))

@@ -5,7 +5,8 @@ package host
 import "testing"
 
 // TestAllocations holds what three hosts allocate for a call, without the transport. One goroutine steps them, so the
-// numbers do not depend on timing. They include the test's own Proposal or Read. Lower a limit when it becomes slack.
+// numbers do not depend on timing. They include the test's own Proposal or Read, and the sectors that memfs copies.
+// Lower a limit when it becomes slack.
 func TestAllocations(t *testing.T) {
 	command := string(make([]byte, 128))
 	propose := func(g *Group) error { return g.Propose(newProposal(command)) }
@@ -17,8 +18,8 @@ func TestAllocations(t *testing.T) {
 		together int
 		limit    float64 // for each call
 	}{
-		{"a lone proposal", propose, 1, 1, 29},
-		{"a lone proposal at a follower", propose, 2, 1, 40},
+		{"a lone proposal", propose, 1, 1, 32},
+		{"a lone proposal at a follower", propose, 2, 1, 43},
 		{"256 proposals", propose, 1, 256, 4.5},
 		{"256 proposals at a follower", propose, 2, 256, 4.5},
 		{"a lone read", read, 1, 1, 20},

@@ -38,7 +38,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 	}
 	if b.Index == 0 {
 		// Without a former log, two such members would elect each other, and start a cluster without the state.
-		former := tombstone{raft.HardState{CurrentTerm: 1}, raft.Former{LastIndex: 1, LastTerm: 1}}
+		former := tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
 		removed := path.Join(dir, removedDir)
 		return errors.Join(fsys.MkdirAll(removed), former.write(fsys, removed, rejoinedName(b.Group)))
 	}
@@ -48,7 +48,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 		return err
 	}
 	// Recovery rejects a metadata-only snapshot that the log does not continue from.
-	config := Config{ClusterID: b.ClusterID, ID: b.ID}
+	config := Config{Dir: dir, ClusterID: b.ClusterID, ID: b.ID}
 	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(id.Incarnation))
 	if err != nil {
 		return err

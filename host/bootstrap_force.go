@@ -118,7 +118,9 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 		return err
 	}
 	// The disk may be nearly full, so the WAL gets no more space than the entry needs.
-	log, err := wal.Open(fsys, path.Join(dir, "wal"), wal.Options{ID: o.Incarnation, SegmentBytes: finishSegmentBytes})
+	log, err := wal.Open(fsys, path.Join(dir, "wal"), wal.Options{
+		ID: o.Incarnation, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, summaryName),
+	})
 	if err != nil {
 		return err
 	}

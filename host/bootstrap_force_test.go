@@ -198,7 +198,7 @@ func TestNewClusterRefuses(t *testing.T) {
 	}{
 		{"file does not exist", func(m *member) { m.fs = memfs.New() }},
 		{"locked by another process", func(m *member) { m.fs.Lock("data/lock") }},
-		{"checksum mismatch", func(m *member) { m.fs.Flip("data/identity", 20, 1) }},
+		{"checksum mismatch", func(m *member) { flipBoth(m.fs, "identity", 20) }},
 		{"log corrupt", func(m *member) { m.fs.Flip("data/wal/wal-0000000000000001", 4096+50, 1) }},
 		{"which is the limit", func(m *member) {
 			o := datadir.Manifest{Identity: m.owner().Identity, Former: make([]uint64, datadir.FormerMax)}

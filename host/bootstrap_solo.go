@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
@@ -17,7 +16,9 @@ import (
 
 // aloneFile marks a data directory that has bootstrapped a cluster alone, until there is another voter. It has a member
 // ID, u64: zero, or the member of another cluster with the same ID that has connected.
-var aloneFile = datadir.File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8}
+var aloneFile = datadir.File{
+	Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8, Mirror: datadir.MirrorDir,
+}
 
 // BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
 // since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
@@ -43,10 +44,9 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 
 // NotAlone notes that the cluster has got another voter.
 func (h *Host) NotAlone() error {
-	if err := h.config.FS.Remove(path.Join(h.config.Dir, aloneFile.Name)); err != nil {
-		return err
-	}
-	return h.config.FS.SyncDir(h.config.Dir)
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
+	return aloneFile.Remove(h.config.FS, h.config.Dir)
 }
 
 // BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
@@ -61,6 +61,8 @@ func (h *Host) BegunTwice(witness raft.NodeID) {
 }
 
 func (h *Host) writeAlone(witness raft.NodeID) error {
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
 	return aloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
 }
 

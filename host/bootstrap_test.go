@@ -169,7 +169,7 @@ func TestBeginRefuses(t *testing.T) {
 		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.begin() }},
 		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
 		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
-		{"checksum mismatch", func(m *member, _ *Beginning) { m.begin(); m.fs.Flip("data/identity", 20, 1) }},
+		{"checksum mismatch", func(m *member, _ *Beginning) { m.begin(); flipBoth(m.fs, "identity", 20) }},
 	} {
 		c := beginners(t, 1)
 		m := c.member(1)

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ type Folder struct {
 // GroupData is what a data directory has of one group.
 type GroupData struct {
 	ID            raft.GroupID
-	Log           raft.LogState // as the next start will find it
+	Log           raft.LogState // as the next start will find it; it has a Former while it is being repaired
 	Snapshot      snapshot.Meta // the newest one; its Index is zero if there is none
 	Configuration raft.ConfigurationAt
 }
@@ -82,9 +83,16 @@ type stored struct {
 }
 
 func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(done, total int64)) (stored, error) {
-	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{ID: o.Incarnation, Recovering: recovering})
-	if err != nil {
+	if summary, err := unfinishedRebuild(fsys, dir); err != nil {
 		return stored{}, err
+	} else if summary != "" {
+		return stored{}, fmt.Errorf("%w: the repair of the WAL in %s was interrupted: start the member", ErrCorrupt, dir)
+	}
+	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{
+		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, summaryName),
+	})
+	if err != nil {
+		return stored{}, markCorrupt(err)
 	}
 	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.Former}
 	snapshots, err := snapshot.Look(fsys, path.Join(dir, "snapshots"), options)
@@ -115,11 +123,19 @@ func (c stored) readGroups(f *Folder) error {
 	for _, g := range slices.DeleteFunc(log.Groups(), isFounders) { // also those that have only a vote
 		ids = append(ids, g.Group)
 	}
-	slices.Sort(ids)
 	removed, rejoined, err := readRemoved(c.fsys, c.dir)
 	if err != nil {
 		return err
 	}
+	repairing := map[raft.GroupID]tombstone{}
+	for _, id := range rejoined {
+		if r, err := readTombstone(c.fsys, path.Join(c.dir, removedDir), rejoinedName(id)); err != nil {
+			return err
+		} else if r.repair {
+			ids, repairing[id] = append(ids, id), r
+		}
+	}
+	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		if _, gone := slices.BinarySearch(removed, id); gone {
 			continue // a crash has left something of it
@@ -132,6 +148,10 @@ func (c stored) readGroups(f *Folder) error {
 		if err != nil {
 			return err
 		}
+		if d.Log.Former = repairing[id].Former; d.Log.IsOutgrown() {
+			d.Log.Former = raft.Former{}
+		}
+		d.Log.HardState = cmp.Or(d.Log.HardState, repairing[id].HardState)
 		f.Groups = append(f.Groups, d)
 	}
 	return c.addHostsGroup(f)

@@ -80,14 +80,14 @@ func TestFailStop(t *testing.T) {
 			m.step(PartReader)
 		}, "readat", true, "not committed, failed", ""},
 
-		{"an old entry is damaged", func(t *testing.T, c *cluster, m *member) {
+		{"an entry that is to be applied is corrupt", func(t *testing.T, c *cluster, m *member) {
 			names, _ := m.fs.List("data/wal")
 			for _, name := range names {
 				for offset := int64(4096); offset < 64<<10; offset += 16 {
 					m.fs.Flip("data/wal/"+name, offset, 1)
 				}
 			}
-			m.host.reader.inbox.Put(loadWork{group: m.group, load: raft.Load{For: 2, From: 1, To: 1}}, 0, 0)
+			m.host.reader.inbox.Put(loadWork{group: m.group, load: raft.Load{From: 1, To: 1}}, 0, 0)
 			m.step(PartReader)
 		}, "checksum", true, "not committed, failed", ""},
 
@@ -123,7 +123,8 @@ func TestFailStop(t *testing.T) {
 			if len(m.ended) != 1 || m.ended[0] != err {
 				t.Errorf("OnStop was told %v, want once %v", m.ended, err)
 			}
-			expect(t, "errors in the log", strings.Count(m.log.String(), "level=ERROR"), 2)
+			found := int(m.group.Status().Corruptions)
+			expect(t, "errors in the log", strings.Count(m.log.String(), "level=ERROR"), 2+found)
 			expect(t, "given", m.outcome(given), "unknown, failed")
 			expect(t, "held", m.outcome(held), test.held)
 			expect(t, "read", answer(read), cmp.Or(test.read, "failed"))

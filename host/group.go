@@ -35,7 +35,8 @@ type Group struct {
 
 	files checkpoint.Store // of machine, if it sends and restores checkpoints
 
-	cameBack bool // after a removal from this host: its log may be far behind what this folder once had
+	cameBack   bool // after a removal from this host: its log may be far behind what this folder once had
+	mayBeAhead bool // the log is being repaired, and may lack entries that the state machine has applied
 
 	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
 	halted     chan struct{} // closed when the group stops
@@ -127,6 +128,7 @@ type shared struct {
 	lag           lag
 	diskStuck     atomic.Bool
 	refill        refill
+	fetch         fetch
 
 	copies atomic.Int32 // that callers have: see snapshot_request.go
 
@@ -191,6 +193,9 @@ type Status struct {
 	Outcomes      Outcomes
 	// What is wrong though the member goes on, if somebody is notified of it: see NoticeDisk and NoticeLag.
 	Disk, Lag error
+
+	Repair      error  // see NoticeRepair
+	Corruptions uint64 // corrupt files that the host has found since the start
 }
 
 // Status returns the group's state.
@@ -207,6 +212,7 @@ func (g *Group) Status() Status {
 		Sessions: int(g.sessionsKnown.Load()), LacksState: g.refill.lacks.Load(),
 		SnapshotBytes: g.compaction.snapshotSize.Load(), Outcomes: outcomes,
 		Disk: valueOf(g.diskError()), Lag: g.lagError(),
+		Repair: g.repairError(), Corruptions: g.host.repairs.found.Load(),
 	}
 }
 
@@ -270,7 +276,7 @@ func (g *Group) fail(err error) {
 	if g.Err() != nil {
 		return
 	}
-	err = fmt.Errorf("%w: %w", ErrFailed, err)
+	err = fmt.Errorf("%w: %w", ErrFailed, markCorrupt(err))
 	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
 	g.stop(err)
 	g.endCalls(err)

@@ -50,7 +50,7 @@ func TestJoinsShareAnFsync(t *testing.T) {
 		}
 		close(blocked)
 		calls.Wait()
-		expect(t, "fsyncs", syncs.Swap(0), 2)
+		expect(t, "fsyncs of two batches, each with its summary", syncs.Swap(0), 4)
 
 		disk = disk.Crash(memfs.CrashConfig{})
 		h.Close()

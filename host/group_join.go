@@ -38,7 +38,7 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		h.registry.giveUp(id)
 		h.checkLog(err)
-		return nil, err
+		return nil, markCorrupt(err)
 	}
 	h.registry.enter(g, h.shard)
 	if g.resumed.Index > 0 {
@@ -66,6 +66,11 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err := h.history.checkLostWrite(id); err != nil {
 		return nil, err
 	}
+	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed {
+		if err := g.repairSnapshots(config.Configuration); err != nil {
+			return nil, err
+		}
+	}
 	former, err := h.prepareRejoin(id)
 	if err != nil {
 		return nil, err
@@ -80,7 +85,6 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		return nil, err
 	}
-	state.Former = former.Former
 	g.cameBack = !former.isEmpty()
 	g.recallCommit(state)
 	if err := g.raft.Init(config, state); err != nil {
@@ -97,7 +101,13 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		g.executed.Store(uint64(max(state.Applied, g.kept)))
 	}
 	if !former.isEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
+		h.repairs.files.RLock()
 		h.dropTombstone(id)
+		h.repairs.files.RUnlock()
+	} else if former.repair {
+		if err := g.beginFetch(state, config.Epoch); err != nil {
+			return nil, err
+		}
 	}
 	inForce := g.raft.Configuration()
 	g.configuration.Store(&inForce)

@@ -208,6 +208,7 @@ func TestDamagedRemains(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := "data/removed/" + removedName(5)
+	m.fs.Remove("data/mirror/removed/" + removedName(5))
 	f, err := m.fs.Open(name)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 // log. So the newest snapshot decides: if the log does not hold its last entry, the log is reset now.
 //
 // There cannot be a gap between the newest snapshot and the log, because the log is compacted only up to a durable
-// snapshot. If there is one, a snapshot was lost, and this member must not start.
+// snapshot. repairSnapshots has dealt with one that was lost.
 //
 // If the group was removed from this host before, former is from its tombstone.
 func (g *Group) recover(former tombstone) (raft.LogState, error) {
@@ -29,12 +29,10 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	if state.HardState == (raft.HardState{}) { // else the log has gone on from it
 		state.HardState = former.HardState
 	}
+	state.Former, g.mayBeAhead = former.Former, former.repair
 	newest, ok, err := g.host.snapshots.Latest(g.id)
 	if err != nil {
 		return state, adviseOn(err)
-	}
-	if err := checkGap(g.host.config.Dir, state, newest, ok); err != nil {
-		return state, err
 	}
 	received, err := g.receivedWith(newest)
 	if err != nil {
@@ -42,11 +40,11 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	}
 	if ok && !holds(state, newest) {
 		if newest.Small && received == nil { // it was made from this log, so the log was changed or lost since
-			return state, fmt.Errorf("balsa: %s: the log does not have entry %d, term %d, with which the newest "+
-				"snapshot ends: restore the whole data directory, or replace this member",
-				g.host.config.Dir, newest.Index, newest.Term)
+			return state, promisesLostError{fmt.Errorf("%s: the log does not have entry %d, term %d, with which the "+
+				"newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term)}
 		}
-		if err := g.checkReset(resetTo(state, newest), newest); err != nil {
+		reset := resetTo(state, newest)
+		if err := g.askApplied(&reset, newest); err != nil { // now, so that a Join that fails changes nothing
 			return state, err
 		}
 		if state, err = g.resetLog(state, newest); err != nil {
@@ -76,12 +74,6 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	if err := g.keep(&state, newest); err != nil {
 		return state, err
 	}
-	if g.durable != nil && newest.Index > g.kept && !newest.Small {
-		// A restore that fails halfway may leave the state machine's own files without any state.
-		if err := g.verify(g.host.snapshots, newest); err != nil {
-			return state, adviseOn(err)
-		}
-	}
 	err = g.resume(&state, newest)
 	return state, err
 }
@@ -109,12 +101,11 @@ func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 func checkGap(dir string, s raft.LogState, newest snapshot.Meta, ok bool) error {
 	switch {
 	case !ok && s.First > 1:
-		return fmt.Errorf("balsa: %s: the log starts at entry %d, and there is no snapshot of the entries before it: "+
-			"restore the snapshots directory, or replace this member", dir, s.First)
+		return datadir.Corrupt(fmt.Errorf("%s: the log starts at entry %d, and there is no snapshot of the entries "+
+			"before it", dir, s.First))
 	case ok && newest.Index < s.First-1:
-		return fmt.Errorf("balsa: %s: the log starts at entry %d, and the newest snapshot ends with entry %d: the "+
-			"entries in between are lost; restore the snapshots directory, or replace this member",
-			dir, s.First, newest.Index)
+		return datadir.Corrupt(fmt.Errorf("%s: the log starts at entry %d, and the newest snapshot ends with entry "+
+			"%d: the entries in between are lost", dir, s.First, newest.Index))
 	}
 	return nil
 }
@@ -209,15 +200,6 @@ func holds(s raft.LogState, m snapshot.Meta) bool {
 	return m.Index <= s.Last && term == m.Term
 }
 
-// checkReset returns the error that recover would have after it has reset the log to the snapshot m. So a Join that
-// fails changes nothing, at the price of reading the snapshot twice.
-func (g *Group) checkReset(reset raft.LogState, m snapshot.Meta) error {
-	if err := g.askApplied(&reset, m); err != nil {
-		return err
-	}
-	return adviseOn(g.verify(g.host.snapshots, m))
-}
-
 // resetLog replaces the log with an empty one that starts after the snapshot.
 func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error) {
 	reset := resetTo(s, m)
@@ -234,7 +216,7 @@ func resetTo(s raft.LogState, m snapshot.Meta) raft.LogState {
 		// that it has not stored.
 		s.HardState = raft.HardState{CurrentTerm: m.Term}
 	}
-	return raft.LogState{HardState: s.HardState, First: m.Index + 1, Last: m.Index, BaseTerm: m.Term}
+	return raft.LogState{HardState: s.HardState, First: m.Index + 1, Last: m.Index, BaseTerm: m.Term, Former: s.Former}
 }
 
 // adviseOn adds the next step to an error about a corrupt WAL or snapshot.

@@ -44,6 +44,8 @@ func (h *Host) Remove(id raft.GroupID) error {
 		return err
 	}
 	defer h.registry.giveUp(id)
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
 	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
 		r, err := h.tombstoneOf(id)
 		if err == nil && !r.isEmpty() {
@@ -53,6 +55,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 			return fmt.Errorf("balsa: remove group %d: %w", publicID(id), err)
 		}
 	}
+	h.endRepair(id)
 	return h.delete(id)
 }
 
@@ -77,12 +80,15 @@ func (h *Host) delete(id raft.GroupID) error {
 		return fmt.Errorf("balsa: remove the log of group %d: %w", publicID(id), err)
 	}
 	h.history.forget(id)
-	all := func(checkpoint.Key) bool { return true }
-	if err := errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, all)); err != nil {
+	if err := h.deleteSnapshots(id); err != nil {
 		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
 	h.preparer.poke() // some WAL segments may be obsolete now
 	return nil
+}
+
+func (h *Host) deleteSnapshots(id raft.GroupID) error {
+	return errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, func(checkpoint.Key) bool { return true }))
 }
 
 // checkLog stops the host if err says that the log has stopped.
@@ -100,6 +106,8 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		return r, nil
 	}
 	fsys, dir := h.config.FS, h.removedDir()
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
 	if !rejoined {
 		if err := h.delete(id); err != nil { // an earlier call may have left something
 			return r, err
@@ -108,7 +116,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		if err := fsys.SyncDir(path.Join(h.config.Dir, "snapshots")); err != nil {
 			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
-		if err := fsys.Rename(path.Join(dir, removedName(id)), path.Join(dir, rejoinedName(id))); err != nil {
+		if err := h.renameTombstone(removedName(id), rejoinedName(id)); err != nil {
 			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		h.registry.noteRemoved(id, true)
@@ -124,8 +132,24 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 	return r, err
 }
 
+func (h *Host) renameTombstone(from, to string) error {
+	fsys, dir := h.config.FS, h.removedDir()
+	// A copy under the old name would be restored, and the next start would delete the new member's data.
+	if err := errors.Join(tombstoneFile(from).Unmirror(fsys, dir), tombstoneFile(to).Unmirror(fsys, dir)); err != nil {
+		return err
+	}
+	if err := fsys.Rename(path.Join(dir, from), path.Join(dir, to)); err != nil {
+		return err
+	}
+	tombstoneFile(to).Heal(fsys, dir, h.reportCorruption) // the scrubber retries it
+	return nil
+}
+
 // errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
 func (g *Group) errNoLeader() error {
+	if err := g.fetch.err.Load(); err != nil {
+		return fmt.Errorf("%w: %v", ErrNoLeader, *err)
+	}
 	if !g.cameBack || g.Executed() > 0 {
 		return ErrNoLeader
 	}
@@ -135,11 +159,12 @@ func (g *Group) errNoLeader() error {
 
 // dropTombstone deletes the tombstone of a rejoined group, whose new log has caught up with it.
 func (h *Host) dropTombstone(id raft.GroupID) {
-	if err := h.config.FS.Remove(path.Join(h.removedDir(), rejoinedName(id))); err != nil {
+	if err := tombstoneFile(rejoinedName(id)).Remove(h.config.FS, h.removedDir()); err != nil {
 		h.logger.Warn("failed to remove obsolete tombstone file", "error", err)
 		return // it does no harm
 	}
 	h.registry.forgetRemoved(id)
+	h.endRepair(id)
 }
 
 // finishRemovals deletes what a crash has left of groups that were removed.
@@ -155,8 +180,11 @@ func (h *Host) finishRemovals() error {
 	}
 	for _, id := range rejoined {
 		h.registry.noteRemoved(id, true)
+		r, err := readTombstone(h.config.FS, h.removedDir(), rejoinedName(id))
+		h.repairs.setPending(id, r.repair || err != nil) // in doubt the former WALs are kept; Join reports the error
 	}
 	for _, id := range removed {
+		h.repairs.setPending(id, false)
 		h.registry.noteRemoved(id, false)
 		if err := h.delete(id); errors.Is(err, wal.ErrFailed) {
 			return err

@@ -12,7 +12,9 @@ import (
 func (h *Host) Stored() []raft.GroupID {
 	ids, err := storedGroups(h.log, h.snapshots)
 	h.checkLog(err)
-	return ids
+	ids = append(ids, h.repairs.pendingGroups()...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func storedGroups(log recoveredLog, snapshots *snapshot.Store) (ids []raft.GroupID, err error) {
@@ -58,11 +60,11 @@ func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err er
 		r, err = readTombstone(h.config.FS, h.removedDir(), name)
 	}
 	h.checkLog(err)
-	return h.hasEntries(id), len(kept.Members) > 0, r.LastIndex > 0, err
+	return h.hasEntries(id), len(kept.Members) > 0, r.LastIndex > 0 && !r.repair, err
 }
 
 // hasEntries reports whether the data directory has entries or a snapshot of a group.
 func (h *Host) hasEntries(id raft.GroupID) bool {
 	last, _ := h.snapshots.End(id)
-	return last > 0 || h.log.Group(id).LastIndex > 0
+	return last > 0 || h.log.Group(id).LastIndex > 0 || h.repairs.isPending(id)
 }

@@ -3,10 +3,13 @@ package host
 import (
 	"encoding/binary"
 	"errors"
+	"io/fs"
+	"path"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
 )
 
 // tombstone is what a host keeps of a removed group: the term, vote and last entry that its member has promised to the
@@ -14,6 +17,7 @@ import (
 type tombstone struct {
 	raft.HardState
 	raft.Former
+	repair bool // the log was corrupt, so the state machine may be ahead of it
 }
 
 // tombstoneFile describes a group's tombstone on disk: current term, vote, index and term of the last entry, all u64,
@@ -21,10 +25,14 @@ type tombstone struct {
 func tombstoneFile(name string) *datadir.File {
 	return &datadir.File{
 		Name: name, Noun: "a tombstone", Magic: "BALSARM1", BodyBytes: tombstoneBytes + 64<<10, Varies: true,
+		Mirror: path.Join("..", datadir.MirrorDir, removedDir),
 	}
 }
 
-const tombstoneBytes = 4 * 8
+const (
+	tombstoneBytes = 4 * 8
+	repairMagic    = "BALSARP1" // of the tombstone of a repair
+)
 
 func (r *tombstone) isEmpty() bool { return r.HardState == raft.HardState{} && r.LastIndex == 0 }
 
@@ -47,11 +55,20 @@ func (r *tombstone) body() []byte {
 }
 
 func (r *tombstone) write(fsys vfs.FS, dir, name string) error {
-	return tombstoneFile(name).Write(fsys, dir, r.body())
+	file := tombstoneFile(name)
+	if r.repair {
+		file.Magic = repairMagic
+	}
+	return file.Write(fsys, dir, r.body())
 }
 
 func readTombstone(fsys vfs.FS, dir, name string) (r tombstone, err error) {
-	b, err := tombstoneFile(name).Read(fsys, dir)
+	file := tombstoneFile(name)
+	b, err := file.Read(fsys, dir)
+	if r.repair = errors.Is(err, ErrCorrupt) && !errors.Is(err, datadir.ErrChecksum); r.repair {
+		file.Magic = repairMagic
+		b, err = file.Read(fsys, dir)
+	}
 	if err != nil {
 		return r, err
 	}
@@ -77,22 +94,63 @@ func (h *Host) tombstoneOf(id raft.GroupID) (r tombstone, err error) {
 			return r, err
 		}
 	}
-	log := logState(h.log.Group(id))
-	if log.HardState != (raft.HardState{}) { // else the member has changed nothing since it came back
-		r.HardState = log.HardState
-	}
-	var now tombstone
-	now.advance(log.Last, log.LastTerm())
-	now.advance(h.snapshots.End(id)) // it may be newer than the log, and was acknowledged all the same
-	r.advance(now.LastIndex, now.LastTerm)
-	if r.CurrentTerm < r.LastTerm { // see resetTo
+	r.merge(h.promisesOf(h.log.Summary(id)))
+	return r, nil
+}
+
+// promisesOf returns the tombstone of a log and the group's snapshots.
+func (h *Host) promisesOf(had wal.Summary) (r tombstone) {
+	log := logState(had.Recovered)
+	r.HardState = log.HardState
+	r.advance(log.Last, log.LastTerm())
+	r.advance(h.snapshots.End(had.Group)) // it may be newer than the log, and was acknowledged all the same
+	if r.CurrentTerm < r.LastTerm {       // see resetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
 	}
-	if r.LastIndex != now.LastIndex || r.LastTerm != now.LastTerm {
-		return r, nil // the members of a shorter log may be from before this one was added, and it would not vote
+	members := had.Members
+	if n := len(had.Configurations); n > 0 && members.Index == 0 { // a later one was truncated
+		if es, err := h.log.Entries(had.Group, had.Configurations[n-1], had.Configurations[n-1], 0); err == nil {
+			members = es[0]
+		}
 	}
-	if d, err := readGroup(h.config.Dir, id, h.log, h.snapshots); err == nil && len(d.Configuration.Members) > 0 {
-		r.Members = d.Configuration.Configuration // without them the member asks nobody, and waits for the leader
+	m, ok, _ := h.snapshots.Latest(had.Group)
+	if ok && (m.Index >= members.Index || m.Index >= log.First && !holds(log, m)) {
+		members.Data = m.Configuration
 	}
-	return r, nil
+	r.Members, _ = raft.DecodeConfiguration(members.Data) // without them the member asks nobody, and waits for a leader
+	return r
+}
+
+// merge adds what the member has promised since.
+func (r *tombstone) merge(now tombstone) {
+	if now.CurrentTerm > r.CurrentTerm || now.CurrentTerm == r.CurrentTerm && r.VotedFor == 0 {
+		r.HardState = now.HardState
+	}
+	// The members of a shorter log may be from before this one was added, and it would not vote.
+	r.advance(now.LastIndex, now.LastTerm)
+	if r.LastIndex == now.LastIndex && r.LastTerm == now.LastTerm && len(now.Members.Members) > 0 {
+		r.Members = now.Members
+	}
+}
+
+// markRepairing durably writes the tombstone of a group that is about to lose entries.
+func (h *Host) markRepairing(id raft.GroupID, now tombstone) error {
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
+	fsys, dir := h.config.FS, h.removedDir()
+	r, err := readTombstone(fsys, dir, rejoinedName(id))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fsys.MkdirAll(dir)
+	}
+	if err != nil {
+		return err
+	}
+	r.merge(now)
+	r.repair = true
+	if err := r.write(fsys, dir, rejoinedName(id)); err != nil {
+		return err
+	}
+	h.registry.noteRemoved(id, true)
+	h.repairs.setPending(id, true)
+	return nil
 }

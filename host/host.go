@@ -66,6 +66,8 @@ type Config struct {
 	// founders. The ids of the groups must differ in their lower 48 bits, and these must not be zero. Of the ids that
 	// start with 0xffff only the largest can be a group's, and its founders are not kept.
 	KeepFounders bool
+	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
+	ScrubInterval time.Duration
 
 	Log        wal.Options
 	Compaction CompactionOptions
@@ -97,6 +99,9 @@ func (c Config) withDefaults() Config {
 	if c.PendingBytesMax == 0 {
 		c.PendingBytesMax = 64 << 20
 	}
+	if c.ScrubInterval == 0 {
+		c.ScrubInterval = scrubIntervalDefault
+	}
 	c.Compaction = c.Compaction.withDefaults()
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -124,6 +129,8 @@ type Host struct {
 	joins    joinQueue
 	shown    shown
 	history  history
+	repairs  repairs
+	scrubber scrubber
 
 	shard    *Shard
 	writer   *Writer
@@ -173,56 +180,77 @@ func Open(config Config) (_ *Host, err error) {
 			lock.Close()
 		}
 	}()
-	want := Identity{ClusterID: config.ClusterID, Member: config.ID, Incarnation: config.Rand.Uint64()}
-	identity, err := datadir.Open(fsys, dir, datadir.Identity(want))
-	if err != nil {
+	h := &Host{config: config, logger: config.Logger, lock: lock}
+	h.makeParts()
+	drawn := config.Rand.Uint64()
+	if err := h.openMetadata(drawn); err != nil {
 		return nil, err
 	}
-	// This also syncs the data folder, and with it the name of the identity file. A process that made that file
-	// may have been killed before it did so. The log will be durable, and is of no use without the identity.
-	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
+	if err := h.openSnapshots(); err != nil {
 		return nil, err
 	}
-	promised, err := datadir.LongestPromise(fsys, dir, config.Promise)
-	if err != nil {
+	if h.log, err = h.openLog(); err != nil {
 		return nil, err
-	}
-	if err := finishNewCluster(fsys, dir, &identity); err != nil {
-		return nil, err
-	}
-	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(identity.Incarnation))
-	if err != nil {
-		return nil, adviseOn(err)
-	}
-	if err := removeSnapshots(fsys, path.Join(dir, copiesName)); err != nil {
-		return nil, errors.Join(err, log.Close())
-	}
-	snapshotOptions := snapshot.Options{ClusterID: identity.ClusterID, Former: identity.Former}
-	snapshots, err := snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshotOptions)
-	if err != nil {
-		return nil, errors.Join(err, log.Close())
-	}
-	h := &Host{
-		config: config, promised: promised, logger: config.Logger,
-		identity: Identity(identity.Identity), former: identity.Former,
-		lock: lock, log: log, snapshots: snapshots,
 	}
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
-	h.makeParts()
-	snapshots.InterruptReceivers(h.interrupted)
-	if err := h.history.open(h, want.Incarnation^config.Epoch); err != nil { // want is drawn at each start
-		return nil, errors.Join(err, log.Close())
+	if err := h.history.open(h, drawn^h.config.Epoch); err != nil {
+		return nil, errors.Join(err, h.log.Close())
 	}
 	if err := h.finishRemovals(); err != nil {
-		return nil, errors.Join(err, log.Close())
+		return nil, errors.Join(err, h.log.Close())
+	}
+	if len(h.repairs.pendingGroups()) == 0 && h.repairs.found.Load() > 0 {
+		h.pruneOldWALs()
 	}
 	return h, nil
+}
+
+// openMetadata repairs, checks and updates the small files of the data directory. A new one gets the incarnation.
+func (h *Host) openMetadata(incarnation uint64) error {
+	config, fsys, dir := &h.config, h.config.FS, h.config.Dir
+	if err := h.dropStaleCopies(); err != nil {
+		return err
+	}
+	if err := h.healMetadata(true, h.reportCorruption); err != nil {
+		return err
+	}
+	want := Identity{ClusterID: config.ClusterID, Member: config.ID, Incarnation: incarnation}
+	identity, err := datadir.Open(fsys, dir, datadir.Identity(want))
+	if err != nil {
+		return err
+	}
+	h.identity, h.former = Identity(identity.Identity), identity.Former
+	// This also syncs the data directory, and with it the name of the identity file. A process that made that file
+	// may have been killed before it did so. The log will be durable, and is of no use without the identity.
+	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
+		return err
+	}
+	if h.promised, err = datadir.LongestPromise(fsys, dir, config.Promise); err != nil {
+		return err
+	}
+	return finishNewCluster(fsys, dir, &identity)
+}
+
+func (h *Host) openSnapshots() (err error) {
+	fsys, dir := h.config.FS, h.config.Dir
+	if err := removeSnapshots(fsys, path.Join(dir, copiesName)); err != nil {
+		return err
+	}
+	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshot.Options{
+		ClusterID: h.identity.ClusterID, Former: h.former,
+		Corrupt: h.foundSnapshot, Evidence: path.Join(dir, evidenceDir, "snapshot"),
+	})
+	if err == nil {
+		h.snapshots.InterruptReceivers(h.interrupted)
+	}
+	return err
 }
 
 // logOptions returns c.Log, with what follows from the rest of the configuration.
 func (c *Config) logOptions(incarnation uint64) wal.Options {
 	o := c.Log
+	o.Summary = path.Join(c.Dir, summaryName)
 	if o.ID == 0 {
 		o.ID = incarnation // so that a log that was copied from another folder is refused
 	}
@@ -247,6 +275,7 @@ func (c *Config) logOptions(incarnation uint64) wal.Options {
 
 func (h *Host) makeParts() {
 	h.registry = newRegistry()
+	h.repairs.pending, h.scrubber.host = map[raft.GroupID]bool{}, h
 	h.joins.turn = make(chan struct{}, 1)
 	h.shard = &Shard{host: h, inbox: queue.NewInbox[input](), tick: h.config.Tick}
 	h.writer = &Writer{host: h, inbox: queue.NewInbox[saveWork](), bytesMax: writeBytesMax}
@@ -317,7 +346,13 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	case raft.InstallSnapshot:
 		// The core gets the message from the receiver, once the snapshot is whole.
 		h.receiver.inbox.Put(receiveWork{group: g, from: from, chunk: m}, messageBytes(m), receiveBytesMax)
+	case raft.Repair:
+		h.sender.inbox.Put(sendWork{group: g, peer: from, fetched: &m}, messageBytes(m), inboxBytesMax)
 	case raft.InstallSnapshotReply:
+		if isFetch(m) {
+			h.shard.inbox.Put(input{kind: inputMessage, group: g, from: from, message: m}, messageBytes(m), inboxBytesMax)
+			break
+		}
 		h.sender.inbox.Put(sendWork{group: g, peer: from, reply: &m}, messageBytes(m), receiveBytesMax)
 	default:
 		in := input{kind: inputMessage, group: g, from: from, message: m}
@@ -335,6 +370,8 @@ func messageBytes(m raft.Message) int {
 		for i := range m.Entries {
 			size += m.Entries[i].Size()
 		}
+	case raft.Repair:
+		return messageBytes(raft.AppendEntries{Entries: m.Entries})
 	case raft.ForwardProposals:
 		for i := range m.Commands {
 			size += uint64(len(m.Commands[i])) + 32
@@ -383,7 +420,7 @@ func (h *Host) Err() error {
 }
 
 // fail stops the host for good, because nothing is known of the disk after a failed write.
-func (h *Host) fail(err error) { h.halt("stopped this member after a WAL failure", err) }
+func (h *Host) fail(err error) { h.halt("stopped this member after a WAL failure", markCorrupt(err)) }
 
 // halt stops the host, and logs that. It reports whether the host was running.
 func (h *Host) halt(message string, err error) (first bool) {

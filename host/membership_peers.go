@@ -41,7 +41,7 @@ type peerAddress struct {
 func (h *Host) followMembers(g *Group, are []raft.Member) {
 	was := g.followed
 	g.followed = nil
-	for _, m := range are {
+	for _, m := range g.withFormerMembers(are) {
 		if m.ID != h.config.ID && m.Address != "" {
 			g.followed = append(g.followed, m)
 		}

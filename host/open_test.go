@@ -12,6 +12,12 @@ import (
 )
 
 // TestOpenSaysWhatIsWrong: each error says what, to which folder, and nothing is left open.
+// flipBoth corrupts a metadata file and its copy.
+func flipBoth(fs *memfs.FS, name string, at int64) {
+	fs.Flip("data/"+name, at, 1)
+	fs.Flip("data/mirror/"+name, at, 1)
+}
+
 func TestOpenSaysWhatIsWrong(t *testing.T) {
 	for _, test := range []struct {
 		want   string
@@ -23,20 +29,22 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		{"balsa: data belongs to cluster 7, not to 8: ", func(_ *memfs.FS, c *Config) { c.ClusterID = 8 }},
 		{"balsa: data belongs to member 1, not to 2: ", func(_ *memfs.FS, c *Config) { c.ID = 2 }},
 		{"balsa: data/identity: checksum mismatch", func(fs *memfs.FS, _ *Config) {
-			fs.Flip("data/identity", 20, 1)
+			flipBoth(fs, "identity", 20)
 		}},
 		{"balsa: data/identity: it is not an identity file", func(fs *memfs.FS, _ *Config) {
-			fs.Flip("data/identity", 0, 1)
+			flipBoth(fs, "identity", 0)
 		}},
 		{"balsa: data/identity: it is not an identity file", func(fs *memfs.FS, _ *Config) {
 			f, _ := fs.Open("data/identity")
 			f.Truncate(0)
+			fs.Remove("data/mirror/identity")
 		}},
 		{"another member's data directory", func(fs *memfs.FS, _ *Config) {
+			fs.Remove("data/mirror/identity")
 			fs.Remove("data/identity") // a log without its identity is not taken for an empty log
 		}},
-		{"balsa: data/epoch: checksum mismatch", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 10, 1) }},
-		{"balsa: data/epoch: it is not an epoch file", func(fs *memfs.FS, _ *Config) { fs.Flip("data/epoch", 0, 1) }},
+		{"balsa: data/epoch: checksum mismatch", func(fs *memfs.FS, _ *Config) { flipBoth(fs, "epoch", 10) }},
+		{"balsa: data/epoch: it is not an epoch file", func(fs *memfs.FS, _ *Config) { flipBoth(fs, "epoch", 0) }},
 		{"balsa: lock the data directory data: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpLock)) }},
 		{"balsa: create the data directory: ", func(fs *memfs.FS, _ *Config) { fs.SetHook(failing(memfs.OpMkdirAll)) }},
 	} {

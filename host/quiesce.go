@@ -95,7 +95,7 @@ func (g *Group) isIdle() bool {
 	g.mu.Lock()
 	calls := len(g.waiting) + len(g.waiters) + len(g.batcher.forwards)
 	g.mu.Unlock()
-	return calls == 0 && g.readsWaiting.Load() == 0 && !g.refill.lacks.Load()
+	return calls == 0 && g.readsWaiting.Load() == 0 && !g.refill.lacks.Load() && !g.fetch.active
 }
 
 // park stops ticking a group whose core has quiesced. It is called when the core's effects are carried out.

@@ -31,6 +31,7 @@ func (h *Host) Start() {
 	runPool(h, h.applier.pool)
 	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
 	h.shells.stopped.Go(h.preparer.run)
+	h.shells.stopped.Go(func() { h.scrubber.run(start) })
 	h.snapshotter.rest = func(g *Group) func() error { return (&rest{group: g, since: time.Now()}).take }
 	runPool(h, h.snapshotter.pool)
 	h.shells.stopped.Go(h.sender.run)
@@ -174,6 +175,20 @@ func (p *Preparer) run() {
 			p.Step()
 		case <-ticker.C:
 			p.Rest()
+		}
+	}
+}
+
+func (s *scrubber) run(start time.Time) {
+	defer s.close()
+	ticker := time.NewTicker(scrubPause)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-s.host.shells.stop:
+			return
+		case <-ticker.C:
+			s.step(time.Since(start))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -34,6 +35,8 @@ type Sender struct {
 
 	pace  commitPace
 	paced tokenBucket // for checkpoints
+
+	salvaged map[string]*wal.Salvaged // former WALs by directory, during a repair
 }
 
 // sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a
@@ -46,6 +49,9 @@ type sendWork struct {
 	outgoing *snapshot.Meta
 
 	checkpoint *checkpointWork
+
+	respond, fetched *raft.Repair // see repair_fetch.go
+	repaired         bool         // the former WALs are no longer needed
 
 	barrier bool // see group_leave.go
 }
@@ -97,6 +103,12 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 		switch {
 		case work.barrier:
 			s.barrier(work.group)
+		case work.respond != nil:
+			s.respond(work.group, work.peer, *work.respond)
+		case work.fetched != nil:
+			s.filterFetched(work.group, work.peer, *work.fetched)
+		case work.repaired:
+			s.salvaged = nil
 		case work.load != nil:
 			s.loads = append(s.loads, loadWork{group: work.group, load: *work.load})
 		case work.outgoing != nil:

@@ -179,6 +179,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.recordCommit()
 	g.checkRemoval()
 	g.askForState()
+	g.tickFetch()
 	s.mayQuiesce(g)
 	if !waits && !g.raft.IsIdle() {
 		s.enlist(g) // not activate, which would wake a group that has just fallen asleep
@@ -330,8 +331,15 @@ func (in *input) refuse(err error) {
 }
 
 func (s *Shard) receive(g *Group, in *input) {
-	if m, ok := in.message.(raft.ForwardProposals); ok {
+	switch m := in.message.(type) {
+	case raft.ForwardProposals:
 		g.batcher.put(in.from, m)
+		return
+	case raft.InstallSnapshotReply:
+		g.serveFetch(in.from, m)
+		return
+	case raft.Repair:
+		s.fetched(g, in.from, m)
 		return
 	}
 	if !g.leadsTwice(in.from, in.message) && !g.declines(in.message) {

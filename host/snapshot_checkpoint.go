@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 
 	"github.com/balsa-raft/balsa/internal/checkpoint"
@@ -134,7 +135,12 @@ func (g *Group) needsCheckpoint(m snapshot.Meta, files *checkpoint.Received) (bo
 			return false, err
 		}
 		if err := files.Verify(g.files, i); err != nil {
-			return false, fmt.Errorf("%w: %w", snapshot.ErrCorrupt, err)
+			var io *fs.PathError
+			if errors.As(err, &io) {
+				return false, err
+			}
+			g.host.reportCorruption(err) // the state machine then waits for another one: see chooseSnapshot
+			return false, g.host.checkpoints().Remove(g.id, func(k checkpoint.Key) bool { return k.Entry == entryOf(m) })
 		}
 	}
 	return true, nil

@@ -59,7 +59,7 @@ func (g *Group) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 	if err != nil {
 		return fmt.Errorf("balsa: read the state machine's applied index: %w", err)
 	}
-	if err := belongs(s, index, term); err != nil {
+	if err := belongs(s, index, term); err != nil && (!g.mayBeAhead || s.IsOutgrown()) {
 		return fmt.Errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this log: %w; the "+
 			"two were not copied or restored together: put back the state that belongs to this data directory, or "+
 			"delete the state, or replace this member",
@@ -83,7 +83,9 @@ func (g *Group) keep(s *raft.LogState, from snapshot.Meta) error {
 		}
 	}
 	index = max(index, from.Index)
-	g.kept, s.Committed = index, index
+	if g.kept = index; belongs(s, g.place.index, g.place.term) == nil { // otherwise a repair has yet to fetch it
+		s.Committed = index
+	}
 	return nil
 }
 

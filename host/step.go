@@ -12,8 +12,8 @@ const (
 	PartApplier
 	PartReader
 	PartPreparer
-	// PartRest is no part of its own. It is what the preparer does now and then, whether or not something has come
-	// in.
+	// PartRest is no part of its own. It is what the preparer and the scrubber do now and then, whether or not
+	// something has come in.
 	PartRest
 	PartSnapshotter
 	PartSender
@@ -44,6 +44,7 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 		h.preparer.Step()
 	case PartRest:
 		h.preparer.Rest()
+		h.scrubber.step(now)
 	case PartSnapshotter:
 		return h.snapshotter.Step()
 	case PartSender:

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -18,6 +19,8 @@ type Preparer struct {
 	// See wal_shared.go.
 	relieveAt int64
 	parked    uint64 // calls of Rest since the last append
+
+	snapshotting map[raft.GroupID]bool // see maySnapshot
 }
 
 func (p *Preparer) poke() { p.inbox.Wake() }
@@ -46,6 +49,8 @@ func (p *Preparer) Step() {
 		p.host.unprepared.Store(nil)
 	}
 	p.relieve()
+	p.repairOnline()
+	p.host.finishFetches()
 }
 
 // Rest is called periodically. If nothing was appended since the last call, the WAL records that its last batch is
@@ -56,6 +61,9 @@ func (p *Preparer) Rest() {
 	p.appends = appends
 	p.relieveAtRest(idle)
 	defer p.host.history.rest(idle)
+	if p.snapshotting = nil; p.host.repairs.online.Load() != nil {
+		p.poke()
+	}
 	if !idle || p.host.Err() != nil {
 		return
 	}

@@ -35,7 +35,9 @@ func (h *Host) load(w loadWork) (bytes int64) {
 		return 0
 	}
 	es, err := h.log.Entries(w.group.id, w.load.From, w.load.To, w.load.MaxBytes)
-	if err != nil && !errors.Is(err, wal.ErrNotFound) { // not found: superseded since the core asked, as it will see
+	if err != nil && w.isRepairable(err) {
+		bytes = int64(w.load.MaxBytes) // the core asks again at once, until the entries are compacted
+	} else if err != nil && !errors.Is(err, wal.ErrNotFound) { // not found: superseded since the core asked
 		// Durable entries cannot be read. The WAL is corrupt, and the member must not continue as if it had them.
 		h.fail(err)
 		return 0

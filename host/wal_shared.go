@@ -26,12 +26,13 @@ const (
 // prepare calls Prepare of the WAL. No append may follow to bring an idle WAL within its bound, so it repeats itself.
 func (p *Preparer) prepare() error {
 	log := p.host.log
-	if p.host.config.Compaction.SharedTimes == 0 {
+	if p.host.config.Compaction.SharedTimes == 0 && p.host.repairs.online.Load() == nil {
 		return log.Prepare()
 	}
 	before := log.Stats()
 	err := log.Prepare()
-	if after := log.Stats(); err == nil && (after.Moved != before.Moved || after.Bytes != before.Bytes) {
+	if after := log.Stats(); err == nil && (after.Moved != before.Moved || after.Bytes != before.Bytes ||
+		after.Recycled != before.Recycled) {
 		p.poke()
 	}
 	return err

@@ -210,7 +210,7 @@ func (r *Raft) electionLost() bool {
 func (r *Raft) becomeLeader() {
 	r.role, r.leader = Leader, r.config.ID
 	r.votesGranted, r.votesRefused = nil, nil
-	r.heartbeatElapsed, r.ledSince = 0, r.ticks
+	r.heartbeatElapsed, r.ledSince, r.ledTerm = 0, r.ticks, r.currentTerm
 	r.followMembers()
 	r.event(EventLeader, r.config.ID, 0)
 	r.proposals.beginTerm(r.log.last + 1)

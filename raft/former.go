@@ -17,7 +17,8 @@ package raft
 // end before e. It has e, by the same argument as without a removal (§3.6.3): if its last entry is of term T, then it
 // is the log of the leader of T up to there. If it is of a later term, the leader of that term had e.
 
-// Former says what log a server had before its group was removed from its host. It is zero if there was none.
+// Former says what log a server had before its group was removed from its host, or before a part of it was found
+// corrupt (repair.go). It is zero if there was none.
 type Former struct {
 	LastIndex Index         // of the last entry that it may have acknowledged, or a later one
 	LastTerm  Term          // that entry's

@@ -64,6 +64,9 @@ func (r *Raft) hearOfCluster(from NodeID, m RequestVoteReply) {
 	if r.lacksFormer() && r.log.last == 0 {
 		m.Stranger = 0 // it may well have been removed from the members, and waits to be added again
 	}
+	if r.wasMember() && m.Stranger <= r.former.LastIndex {
+		m.Stranger = 0 // the former log had a later configuration
+	}
 	if m.Stranger > r.commitIndex { // otherwise this server knows of a later configuration
 		r.effects.Stranger = from
 	}

@@ -79,6 +79,7 @@ type Raft struct {
 	stalls     attempts      // to hand over because the disk is stuck
 	members    members
 	former     Former
+	ledTerm    Term // the last one that this server has led since its start; zero once its log is truncated
 	founded    bool // see founded.go
 	begun      bool // see firstleader.go
 	sleep      sleep
@@ -188,6 +189,8 @@ func (r *Raft) Receive(from NodeID, m Message) error {
 		r.onReadIndexReply(from, m)
 	case Awake:
 		r.onAwake(from, m)
+	case Repair:
+		r.onRepair(m)
 	}
 	return nil
 }

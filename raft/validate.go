@@ -32,13 +32,15 @@ func (r *Raft) validate(from NodeID, m Message) error {
 		reason = validTerm(m.Term)
 	case ReadIndexReply:
 		reason = r.validateIndex(m)
+	case Repair:
+		reason = m.validate()
 	default:
 		reason = fmt.Sprintf("unknown type %T", m)
 	}
 	if t := termOf(m); t > r.currentTerm && t-r.currentTerm > termLeapMax {
 		reason = fmt.Sprintf("its term is %d, ours %d", t, r.currentTerm)
 	}
-	if from == 0 || from == r.config.ID {
+	if _, repair := m.(Repair); from == 0 || from == r.config.ID && !repair { // a host reads its own former WAL
 		reason = fmt.Sprintf("member %x cannot be the sender", from)
 	}
 	if reason != "" {
@@ -110,6 +112,7 @@ func termOf(m Message) Term {
 		return m.Term
 	case ReadIndexReply:
 		return m.Term
+	case Repair: // it does not change the term
 	}
 	return 0
 }

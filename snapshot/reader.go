@@ -94,7 +94,7 @@ func (s *Store) Stream(m Meta) (*Stream, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot: open %v: %w", m, err)
 	}
-	file, err := s.fs.Open(s.path(e.meta.place().name()))
+	file, err := s.openFile(e)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("snapshot: %w", err), s.leave(e))
 	}

@@ -20,6 +20,10 @@ type Options struct {
 	// Former are ids that the cluster had before. Snapshots that were written under one of them are good here, and of
 	// no use to members that know only the present id: see Stream.Former.
 	Former []uint64
+	// Corrupt, if it is set, is called once for each snapshot that a read finds corrupt.
+	Corrupt func(raft.GroupID, error)
+	// Evidence, if it is set, is the name under which the last corrupt snapshot is kept when it is removed.
+	Evidence string
 }
 
 // Store is a folder of snapshots. It is safe for concurrent use; the Writers, Readers and Receivers that it gives are
@@ -29,6 +33,8 @@ type Store struct {
 	dir       string
 	clusterID uint64
 	former    []uint64
+	corrupt   func(raft.GroupID, error)
+	evidence  string
 
 	interrupted func(raft.GroupID) error // see InterruptReceivers; may be nil
 	syncBytes   int64
@@ -98,7 +104,7 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 func newStore(fsys vfs.FS, dir string, o Options) *Store {
 	return &Store{
 		fs: fsys, dir: dir, clusterID: o.ClusterID, former: o.Former, syncBytes: syncBytesDefault,
-		groups: make(map[raft.GroupID]*group), claimed: make(map[place]bool),
+		groups: make(map[raft.GroupID]*group), claimed: make(map[place]bool), corrupt: o.Corrupt, evidence: o.Evidence,
 	}
 }
 
@@ -335,11 +341,17 @@ func (s *Store) takeOut(e *entry) (unread bool) {
 // removePruned removes the file of an entry that is out of its group and has no reader.
 func (s *Store) removePruned(e *entry) error {
 	p := e.meta.place()
+	defer s.release(p)
+	if s.keepEvidence(e) {
+		return nil
+	}
 	err := s.removeFile(p.name())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	if err != nil {
 		s.noteStuck(e.meta.Group, p.name())
 	}
-	s.release(p)
 	return err
 }
 
@@ -414,9 +426,13 @@ func (s *Store) leave(e *entry) error {
 // damaged remembers that a snapshot cannot be used.
 func (s *Store) damaged(e *entry, err error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e.err == nil {
+	first := e.err == nil
+	if first {
 		e.err = err
+	}
+	s.mu.Unlock()
+	if first && s.corrupt != nil {
+		s.corrupt(e.meta.Group, err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"syscall"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -56,6 +57,16 @@ func (g *group) state() Summary {
 		Group: g.id, HardState: g.hardState, FirstIndex: g.first, BaseTerm: g.baseTerm, LastIndex: g.last,
 		Terms: g.terms,
 	}}
+}
+
+// Summary is Group with the last configuration.
+func (l *Log) Summary(id raft.GroupID) Summary {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if g := l.groups[id]; g != nil {
+		return Summary{Recovered: g.describe(), Members: g.members}
+	}
+	return Summary{Recovered: Recovered{Group: id}}
 }
 
 // Position identifies the last durable batch. It never decreases, also across restarts and repairs.
@@ -141,8 +152,11 @@ func (l *Log) rewriteSummary() error {
 	b := all.encode(l.id)
 	size := max(min(summaryBytes, l.options.SegmentBytes), roundUp(4*int64(len(b))))
 	file, err := writeSummaryFile(l.fs, name, b, size)
-	if err != nil {
+	if errors.Is(err, syscall.ENOSPC) {
 		return RemoveSummary(l.fs, name)
+	}
+	if err != nil {
+		return err
 	}
 	w.file, w.size, w.offset = file, size, int64(len(b))
 	return nil

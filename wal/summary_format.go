@@ -22,7 +22,7 @@ const (
 	summaryRecordHeaderBytes = 8
 )
 
-// Summary is a group's log without the data of its entries. Configurations is not set.
+// Summary is a group's log without the data of its entries. That of a Salvaged has no Configurations.
 type Summary struct {
 	Recovered
 	// Members has the Index and Data of the last configuration entry, which may be compacted. It is zero if that is

@@ -25,9 +25,10 @@ const (
 	kindInstallSnapshotReply
 	kindForwardChange
 	kindForwardChangeReply
-	// The last two are sent only to hosts that have sent a Beat.
+	// The next two are sent only to hosts that have sent a Beat.
 	kindSleep // AppendEntries with Sleep
 	kindAwake
+	kindRepair // only in response to a request that 0.1.0 and 0.2.0 do not send
 )
 
 // Flags of the kinds that have a flag byte. Unknown flags are refused: a receiver that ignored one would take the
@@ -109,6 +110,9 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = head(b, kindForwardReply, p.Group)
 		b = uvarints(b, uint64(m.Term), m.Stream, m.Seq)
 		return append(b, byte(m.Reason))
+	case raft.Repair:
+		b = uvarints(head(b, kindRepair, p.Group), m.Epoch, uint64(m.LedTerm), uint64(m.LedIndex))
+		return AppendEntries(uvarints(b, uint64(m.PrevLogIndex), uint64(m.PrevLogTerm)), m.Entries)
 	case raft.Awake:
 		return uvarints(head(b, kindAwake, p.Group), uint64(m.Term))
 	case raft.ReadIndex:
@@ -149,6 +153,8 @@ func PacketSizeMax(p Packet) int {
 		for i := range m.Entries {
 			n += 2*binary.MaxVarintLen64 + 1 + len(m.Entries[i].Data)
 		}
+	case raft.Repair:
+		return PacketSizeMax(Packet{Message: raft.AppendEntries{Entries: m.Entries}})
 	case raft.ForwardProposals:
 		for i := range m.Commands {
 			n += binary.MaxVarintLen64 + len(m.Commands[i])
@@ -192,6 +198,8 @@ func DecodePacket(b []byte) (Packet, error) {
 		m.Sleep = true
 		r.checkEntries(&m)
 		p.Message = m
+	case kindRepair:
+		p.Message = r.repair()
 	case kindAwake:
 		p.Message = raft.Awake{Term: r.term("term")}
 	case kindReadIndex:
@@ -226,7 +234,8 @@ func DecodePacket(b []byte) (Packet, error) {
 // HasData reports whether the packet that b starts with is of a kind whose decoded form aliases b: one that carries
 // entries, proposals or a piece of a snapshot. A reader that reuses b must give such packets memory of their own.
 func HasData(b []byte) bool {
-	return len(b) > 0 && (b[0] == kindAppendEntries || b[0] == kindForwardProposals || b[0] == kindInstallSnapshot)
+	return len(b) > 0 &&
+		(b[0] == kindAppendEntries || b[0] == kindRepair || b[0] == kindForwardProposals || b[0] == kindInstallSnapshot)
 }
 
 func head(b []byte, kind byte, g raft.GroupID) []byte {
@@ -383,6 +392,17 @@ func (r *reader) appendEntries() raft.Message {
 		m.Entries, r.b, r.err = Entries(r.b)
 	}
 	r.checkEntries(&m)
+	return m
+}
+
+func (r *reader) repair() raft.Message {
+	m := raft.Repair{
+		Epoch: r.uint("epoch"), LedTerm: r.term("led term"), LedIndex: r.index("led index"),
+		PrevLogIndex: r.index("previous log index"), PrevLogTerm: r.term("previous log term"),
+	}
+	if r.err == nil {
+		m.Entries, r.b, r.err = Entries(r.b)
+	}
 	return m
 }
 

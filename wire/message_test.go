@@ -71,6 +71,10 @@ var packets = []struct {
 			Term: 7, Success: true, MatchIndex: 300, PrevLogIndex: 300, ReadSeq: 42, Asleep: true,
 		},
 	}},
+	{"Repair", Packet{2, raft.Repair{
+		Epoch: 9, LedTerm: 7, LedIndex: 12, PrevLogIndex: 4, PrevLogTerm: 6,
+		Entries: []raft.Entry{{Index: 5, Term: 7, Data: []byte("x")}},
+	}}},
 	{"Awake", Packet{2, raft.Awake{Term: 7}}},
 	{"Beat", Packet{0, raft.Beat{Boot: 1 << 60, At: 1<<60 + 300, Heard: 1<<59 + 7}}},
 	{"Beat wants", Packet{0, raft.Beat{Boot: 1 << 60, At: 1<<60 + 300, Wants: true}}},

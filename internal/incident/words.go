@@ -202,6 +202,8 @@ func message(m raft.Message) string {
 		return "a request to change the membership to " + members(m.Change.Members)
 	case raft.ForwardChangeReply:
 		return "a response that the membership change " + either(m.Reason == 0, "has started", "is rejected")
+	case raft.Repair:
+		return fmt.Sprintf("%d entries after entry %d, to repair its log", len(m.Entries), m.PrevLogIndex)
 	case raft.Awake:
 		return "a wake-up message"
 	}

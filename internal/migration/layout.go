@@ -109,7 +109,7 @@ func (l layout) finish() error {
 		return err
 	}
 	// The identity is last, because it makes the directory Balsa's.
-	isOther := func(f fs.DirEntry) bool { return f.Name() != "identity" }
+	isOther := func(f fs.DirEntry) bool { return f.Name() != "identity" && f.Name() != "mirror" }
 	if err := moveAll(l.work("committed"), l.dir, isOther); err != nil {
 		return err
 	}

@@ -18,8 +18,8 @@ import (
 // balsaNames are the entries of a server's data directory. The identity is first: without it, no member starts on the
 // rest. Other entries, such as certificates, are the operator's.
 var balsaNames = []string{
-	"identity", "wal", "snapshots", "store", "founders", "epoch", "promise", "alone", "downgrade", "single", "removed",
-	"offers", "copies", "history", "stopped", KeptName,
+	"mirror", "identity", "wal", "wal-summary", "snapshots", "store", "founders", "epoch", "promise", "alone",
+	"downgrade", "single", "removed", "corrupt", "offers", "copies", "history", "stopped", KeptName,
 }
 
 // isRestored reports whether etcdutl has restored etcd's files, and etcd has not run on them since.

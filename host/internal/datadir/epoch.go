@@ -9,7 +9,7 @@ import (
 )
 
 // epochFile has the epoch of the last start: u64.
-var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8}
+var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8, Mirror: MirrorDir}
 
 // EpochStep exceeds the number of requests that a member makes between two starts. It numbers them from its epoch on.
 const EpochStep = 1 << 40

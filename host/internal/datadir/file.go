@@ -23,7 +23,8 @@ type File struct {
 	Noun      string // with its article, for errors
 	Magic     string
 	BodyBytes int
-	Varies    bool // BodyBytes is the maximum size of the body, not the exact one
+	Varies    bool   // BodyBytes is the maximum size of the body, not the exact one
+	Mirror    string // the directory of its copy, relative to its own; none if empty
 }
 
 // Encode returns the content of the file with the given body.
@@ -77,8 +78,8 @@ func (f *File) WrapError(dir string, err error) error {
 	return fmt.Errorf("balsa: %s: %w", path.Join(dir, f.Name), err)
 }
 
-// ReadContent reads the file. Of one that is too long it reads one extra byte, so that decode rejects it.
-func (f *File) ReadContent(fsys vfs.FS, dir string) ([]byte, error) {
+// readIn reads the file in dir. Of one that is too long it reads one extra byte, so that decode rejects it.
+func (f *File) readIn(fsys vfs.FS, dir string) ([]byte, error) {
 	file, err := fsys.Open(path.Join(dir, f.Name))
 	if err != nil {
 		return nil, err
@@ -98,7 +99,13 @@ func (f *File) ReadContent(fsys vfs.FS, dir string) ([]byte, error) {
 
 // Write durably replaces the file in dir.
 func (f *File) Write(fsys vfs.FS, dir string, body []byte) error {
-	return writeFile(fsys, dir, f.Name, f.Encode(body))
+	if err := f.Unmirror(fsys, dir); err != nil {
+		return err
+	}
+	if err := writeFile(fsys, dir, f.Name, f.Encode(body)); err != nil || f.Mirror == "" {
+		return err
+	}
+	return f.writeCopy(fsys, dir, f.Encode(body))
 }
 
 // writeFile creates or replaces a file atomically: write to a temporary file, fsync, rename, fsync the directory.

@@ -49,6 +49,9 @@ func TestPromiseFile(t *testing.T) {
 			t.Errorf("with %d: %d, %v, want %d", step.promise, got, err, step.want)
 		}
 	}
+	if err := promiseFile.Unmirror(fs, "data"); err != nil {
+		t.Fatal(err)
+	}
 	five := string(promiseFile.Encode(u64(5)))
 	for _, damaged := range []string{
 		"", "BALSAPR1", five + "x", strings.Replace(five, "\x05", "\x06", 1), strings.Replace(five, "PR1", "PR2", 1),

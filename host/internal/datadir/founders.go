@@ -10,7 +10,9 @@ import (
 
 // FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has it before the first
 // leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
-var FoundersFile = File{Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true}
+var FoundersFile = File{
+	Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true, Mirror: MirrorDir,
+}
 
 // Founders returns given or, if that is empty, the stored configuration, which may be empty too. It stores the first
 // one that is given.

@@ -22,7 +22,9 @@ type Identity struct {
 const IdentityName = "identity"
 
 // identityFile is version 1 of the identity file: cluster ID u64, member u64, incarnation u64.
-var identityFile = File{Name: IdentityName, Noun: "an identity", Magic: "BALSAID1", BodyBytes: identityBytes}
+var identityFile = File{
+	Name: IdentityName, Noun: "an identity", Magic: "BALSAID1", BodyBytes: identityBytes, Mirror: MirrorDir,
+}
 
 const identityBytes = 3 * 8
 

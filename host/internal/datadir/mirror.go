@@ -1,0 +1,128 @@
+package datadir
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"syscall"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// A File with a Mirror is kept twice. The copy is durably removed before the original changes, and written after it. So
+// a valid copy always equals the original, and can stand in for one that is corrupt or missing.
+
+// MirrorDir is the subdirectory of a data directory that has the copies.
+const MirrorDir = "mirror"
+
+func (f *File) mirrorDir(dir string) string { return path.Join(dir, f.Mirror) }
+
+// isValid reports whether content ends with its checksum. A file of a later version is valid too.
+func isValid(content []byte) bool {
+	n := len(content) - 4
+	return n > 0 && bytes.Equal(new(File).Encode(content[:n]), content)
+}
+
+// ioError returns err, unless it says that a file is missing.
+func ioError(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// ReadContent reads the file, or its copy if the file is corrupt or missing.
+func (f *File) ReadContent(fsys vfs.FS, dir string) ([]byte, error) {
+	content, err := f.readIn(fsys, dir)
+	if f.Mirror == "" || isValid(content) || ioError(err) != nil {
+		return content, err
+	}
+	switch copied, errCopy := f.readIn(fsys, f.mirrorDir(dir)); {
+	case isValid(copied):
+		return copied, nil
+	case ioError(errCopy) != nil:
+		return nil, errCopy // or a failed read would make a directory look new
+	}
+	return content, err
+}
+
+// Unmirror durably removes the file's copy. Call it before the file is renamed.
+func (f *File) Unmirror(fsys vfs.FS, dir string) error {
+	if f.Mirror == "" {
+		return nil
+	}
+	err := fsys.Remove(path.Join(f.mirrorDir(dir), f.Name))
+	if ioError(err) == nil { // a process may have been killed before its fsync
+		err = fsys.SyncDir(f.mirrorDir(dir))
+	}
+	return ioError(err)
+}
+
+// Remove durably removes the file and its copy.
+func (f *File) Remove(fsys vfs.FS, dir string) error {
+	if err := f.Unmirror(fsys, dir); err != nil {
+		return err
+	}
+	if err := fsys.Remove(path.Join(dir, f.Name)); ioError(err) != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+func (f *File) writeIn(fsys vfs.FS, dir string, content []byte) error {
+	if err := fsys.MkdirAll(dir); err != nil {
+		return err
+	}
+	return writeFile(fsys, dir, f.Name, content)
+}
+
+// writeCopy does not fail on a full disk, where the member must still start. Heal retries it.
+func (f *File) writeCopy(fsys vfs.FS, dir string, content []byte) error {
+	if err := f.writeIn(fsys, f.mirrorDir(dir), content); !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	return nil
+}
+
+// Heal restores the file from its copy, or the copy from the file, and reports which was corrupt. It does nothing if
+// neither is valid.
+func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
+	content, err := f.readIn(fsys, dir)
+	copied, errCopy := f.readIn(fsys, f.mirrorDir(dir))
+	switch failed := errors.Join(ioError(err), ioError(errCopy)); {
+	case failed != nil:
+		return failed
+	case isValid(content) && bytes.Equal(content, copied):
+	case isValid(content):
+		if errCopy == nil && !isValid(copied) { // one that is missing may just not have been written yet
+			report(fmt.Errorf("%s: %w", path.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
+		}
+		// A process may have been killed before the original was durable.
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		return f.writeCopy(fsys, dir, content)
+	case isValid(copied):
+		if err == nil {
+			err = fmt.Errorf("%s: %w", path.Join(dir, f.Name), ErrChecksum)
+		}
+		report(err)
+		return f.writeIn(fsys, dir, copied)
+	}
+	return nil
+}
+
+// Files returns the mirrored files of this package.
+func Files() []*File { return []*File{&manifestFile, &FoundersFile, &promiseFile, &epochFile} }
+
+// RanWithoutMirror reports whether 0.1.0 or 0.2.0 has started in dir after a later release. They update only originals.
+func RanWithoutMirror(fsys vfs.FS, dir string) (bool, error) {
+	content, err := epochFile.readIn(fsys, dir)
+	var copied []byte
+	if err == nil {
+		copied, err = epochFile.readIn(fsys, epochFile.mirrorDir(dir))
+	}
+	return isValid(content) && isValid(copied) && !bytes.Equal(content, copied), ioError(err)
+}

@@ -1,0 +1,268 @@
+package host
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// A member that has lost entries gets them from the leader. Without one, it asks every peer, and its own former WALs,
+// for the entries after its last one (raft/repair.go). A peer without a leader asks back, because it may be the only
+// one that can be elected, and lack entries that only the others have.
+//
+// A request is an InstallSnapshotReply, which 0.1.0 and 0.2.0 ignore. It has the last entry's term, its index plus
+// fetchIndex, and as its offset the core's epoch: zero in a request that asks back.
+const (
+	fetchIndex raft.Index = 1 << 63
+	// fetchNothing is the index in a request that needs only the leader's last entry.
+	fetchNothing = raft.UnknownIndex - 1
+	// fetchBytes is about the size of a response.
+	fetchBytes = 1 << 20
+	// stuckTimeouts is after how many election timeouts a member warns that its repair has not completed.
+	stuckTimeouts = 30
+)
+
+func isFetch(m raft.InstallSnapshotReply) bool {
+	return m.LastIncludedIndex-fetchIndex < raft.UnknownIndex
+}
+
+// fetch is the repair of a group that has started without entries that it had.
+type fetch struct {
+	err atomic.Pointer[error] // describes it, until the tombstone is gone
+
+	// Owned by the shard.
+	active bool
+	former raft.Former
+	epoch  uint64
+	ticks  int
+	target raft.Index // the log's last entry when it had caught up; zero until then
+}
+
+// beginFetch starts the repair of a group that is being joined.
+func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
+	lost := fmt.Errorf("the log of group %d ends with entry %d, but had entries up to %d",
+		publicID(g.id), s.Last, s.Former.LastIndex)
+	if s.Former.LastIndex == raft.UnknownIndex {
+		lost = fmt.Errorf("the log of group %d may have lost entries after %d", publicID(g.id), s.Last)
+	}
+	if !s.IsOutgrown() && len(s.Former.Members.Members) > 0 && g.host.isAlone(s.Former.Members) {
+		return errLastCopy(lost)
+	}
+	err := fmt.Errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
+	g.fetch.err.Store(&err)
+	g.fetch.active, g.fetch.former, g.fetch.epoch = true, s.Former, epoch
+	g.host.repairs.setPending(g.id, true)
+	return nil
+}
+
+// withFormerMembers adds the members of the former log, which what is left of the log may not know.
+func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
+	if !g.fetch.active || g.Err() != nil {
+		return members
+	}
+	all := slices.Clone(g.fetch.former.Members.Members)
+	for _, m := range members {
+		if _, known := g.fetch.former.Members.Member(m.ID); !known {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.
+func (g *Group) tickFetch() {
+	f, h := &g.fetch, g.host
+	if !f.active {
+		return
+	}
+	if g.raft.LacksFormer() {
+		g.askPeers()
+		return
+	}
+	s := g.raft.Status()
+	if f.target == 0 || f.target > s.LastIndex {
+		f.target = s.LastIndex
+	}
+	// The tombstone also has the term and vote, until the WAL has them.
+	if s.DurableIndex < f.target || h.log.Group(g.id).LastIndex < f.target {
+		return
+	}
+	f.active = false
+	h.followMembers(g, s.Configuration.Members)
+	h.repairs.mu.Lock()
+	h.repairs.caughtUp = append(h.repairs.caughtUp, g)
+	h.repairs.mu.Unlock()
+	h.preparer.poke()
+}
+
+func (g *Group) askPeers() {
+	f := &g.fetch
+	if f.ticks++; f.ticks%(stuckTimeouts*g.raft.ElectionTicks()) == 0 {
+		g.warnOfRepair()
+	}
+	switch leader := g.raft.Leader(); {
+	case f.ticks%(2*g.raft.HeartbeatTicks()) != 0:
+	case leader == 0:
+		g.askForEntries(g.host.config.ID)
+		for _, m := range g.withFormerMembers(g.raft.Configuration().Members) {
+			if m.ID != g.host.config.ID {
+				g.askForEntries(m.ID)
+			}
+		}
+	case f.former.LastIndex == raft.UnknownIndex:
+		g.askForEntries(leader)
+	}
+}
+
+func (g *Group) warnOfRepair() {
+	advice := `start the other members; if all are running, none has the lost entries: run "balsa recover plan"`
+	if g.raft.Leader() != 0 {
+		advice = "wait until it has caught up; if the leader runs 0.2.0 or older, then transfer leadership"
+	}
+	g.host.logger.Warn("repair has not completed yet", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
+}
+
+func (g *Group) askForEntries(peer raft.NodeID) {
+	s := g.raft.Status()
+	m := raft.InstallSnapshotReply{Term: s.LastTerm, LastIncludedIndex: fetchIndex + s.LastIndex}
+	if s.Leader != 0 {
+		m.Term, m.LastIncludedIndex = s.Term, fetchIndex+fetchNothing
+	}
+	if g.fetch.active {
+		m.Offset = g.fetch.epoch
+	}
+	if peer == s.ID {
+		g.serveFetch(peer, m)
+	} else {
+		g.host.shard.send(g, raft.Envelope{To: peer, Message: m})
+	}
+}
+
+// serveFetch passes a request on to the sender. Called by the shard, because only the core knows its last entry.
+func (g *Group) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
+	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
+	r.LedTerm, r.LedIndex = g.raft.Led()
+	g.host.sender.inbox.Put(sendWork{group: g, peer: peer, respond: &r}, messageBytes(m), receiveBytesMax)
+	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.status.LastIndex > 0 {
+		g.askForEntries(peer)
+	}
+}
+
+// fetched gives a response to the core, and asks the same peer for more if it was of use.
+func (s *Shard) fetched(g *Group, peer raft.NodeID, m raft.Repair) {
+	before := g.raft.Status().LastIndex
+	s.deliver(g, peer, m)
+	if g.raft.Status().LastIndex > before {
+		g.askForEntries(peer)
+	}
+}
+
+// respond completes a response with the entries that this member can read, and sends it.
+func (s *Sender) respond(g *Group, peer raft.NodeID, r raft.Repair) {
+	h := s.host
+	if h.Err() != nil || g.Err() != nil {
+		return
+	}
+	r.Entries = entriesAfter(h.log, h.log.Group(g.id), r)
+	for _, old := range s.oldLogs(g) {
+		if len(r.Entries) == 0 {
+			r.Entries = entriesAfter(old, old.Group(g.id).Recovered, r)
+		}
+	}
+	switch {
+	case len(r.Entries) == 0 && r.LedTerm == 0:
+	case peer == h.config.ID:
+		s.filterFetched(g, peer, r)
+	default:
+		h.transport.Send(peer, wire.Packet{Group: g.id, Message: r})
+	}
+}
+
+// entriesAfter returns the entries that follow the previous one of r, if a log contains that.
+func entriesAfter(source entrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
+	if term, ok := log.Term(r.PrevLogIndex); !ok || term != r.PrevLogTerm || r.PrevLogIndex == log.LastIndex {
+		return nil
+	}
+	r.Entries, _ = source.Entries(log.Group, r.PrevLogIndex+1, log.LastIndex, fetchBytes)
+	return agreeing(log, r) // the writer may have superseded them, and their predecessor, meanwhile
+}
+
+// agreeing returns the entries of r up to the first that log has with another term.
+func agreeing(log wal.Recovered, r raft.Repair) []raft.Entry {
+	for i, e := range r.Entries {
+		if term, ok := log.Term(e.Index); ok && term != e.Term {
+			return r.Entries[:i]
+		}
+	}
+	return r.Entries
+}
+
+// filterFetched passes a response to the shard, without entries that the former log had superseded. Only a leader could
+// truncate those again.
+func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
+	var best wal.Recovered
+	for _, old := range s.oldLogs(g) {
+		log := old.Group(g.id).Recovered
+		is, was := logState(log).LastTerm(), logState(best).LastTerm()
+		if is > was || is == was && log.LastIndex > best.LastIndex {
+			best = log
+		}
+	}
+	r.Entries = agreeing(best, r)
+	s.host.shard.inbox.Put(input{kind: inputMessage, group: g, from: peer, message: r}, messageBytes(r), inboxBytesMax)
+}
+
+// oldLogs returns the former WALs, the newest first, while a group is being repaired.
+func (s *Sender) oldLogs(g *Group) (logs []*wal.Salvaged) {
+	h := s.host
+	if g.fetch.err.Load() == nil || g.leader.Load() != 0 {
+		return nil
+	}
+	if s.salvaged == nil {
+		s.salvaged = map[string]*wal.Salvaged{}
+	}
+	dirs, _, _ := oldWALs(h.config.FS, h.config.Dir)
+	for _, dir := range slices.Backward(append(dirs, h.asideDir(g.id))) {
+		if s.salvaged[dir] == nil {
+			s.salvaged[dir], _ = wal.Salvage(h.config.FS, dir, h.oldWALOptions(dir)) // retried with the next request
+		}
+		if old := s.salvaged[dir]; old != nil && old.Summarized {
+			logs = append(logs, old)
+		}
+	}
+	return logs
+}
+
+// finishFetches drops the tombstones of groups that have caught up. Called by the preparer.
+func (h *Host) finishFetches() {
+	h.repairs.mu.Lock()
+	groups := h.repairs.caughtUp
+	h.repairs.caughtUp = nil
+	h.repairs.mu.Unlock()
+	for _, g := range groups {
+		h.repairs.files.Lock()
+		if g.Err() == nil { // otherwise Remove may have written another tombstone
+			h.dropTombstone(g.id)
+		}
+		h.repairs.files.Unlock()
+		g.fetch.err.Store(nil)
+		h.logger.Info("repaired the log from the other members", "group", uint64(g.id))
+		g.notify(NoticeRepair, 0, g.repairError())
+	}
+}
+
+// endRepair removes what was kept for the repair of a group.
+func (h *Host) endRepair(id raft.GroupID) {
+	if !h.repairs.isPending(id) {
+		return
+	}
+	h.removeEvidence(h.asideDir(id))
+	if h.repairs.setPending(id, false) == 0 {
+		h.pruneOldWALs()
+		h.sender.inbox.Put(sendWork{repaired: true}, 0, 0)
+	}
+}

@@ -1,0 +1,134 @@
+package host
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+
+	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// A running member has its state, and the terms of its log, in memory. So it needs no peer to repair its files: it
+// writes a new snapshot, compacts the entries that it cannot read, and lets the WAL evacuate the rest.
+//
+// That fails only for unreadable entries that it has not applied. Then the host stops, and the next start repairs it.
+
+// foundOnline starts the repair of a corrupt file. Any part may call it.
+func (h *Host) foundOnline(err error) {
+	if h.isWiped() {
+		return
+	}
+	h.reportCorruption(err)
+	err = datadir.Corrupt(err)
+	h.repairs.online.Store(&err)
+	for _, g := range h.registry.all() {
+		g.notify(NoticeRepair, 0, err)
+		if raft.NodeID(g.leader.Load()) == h.config.ID {
+			g.Transfer(0) // more of this disk may be corrupt, and peers catch up from the leader's
+		}
+	}
+	h.preparer.poke()
+}
+
+// isWiped stops the host if its directory was emptied. A repair would leave files without an identity, on which no
+// member can start.
+func (h *Host) isWiped() bool {
+	_, err := datadir.ReadManifest(h.config.FS, h.config.Dir)
+	wiped := errors.Is(err, fs.ErrNotExist)
+	if wiped {
+		h.halt("stopped this member: its data directory was deleted", promisesLostError{err})
+	}
+	return wiped
+}
+
+// foundSnapshot is foundOnline for a snapshot. Join repairs those of a group that is not running.
+func (h *Host) foundSnapshot(id raft.GroupID, err error) {
+	if h.Group(id) != nil {
+		h.foundOnline(err)
+	}
+}
+
+// repairOnline advances the repair, and ends it when no corrupt file is left.
+func (p *Preparer) repairOnline() {
+	h := p.host
+	cause := h.repairs.online.Load()
+	if cause == nil {
+		return
+	}
+	unreadable, pending := h.log.Evacuating()
+	for _, r := range unreadable {
+		p.dropUnreadable(r, *cause)
+	}
+	for _, g := range h.registry.all() {
+		pending = p.replaceSnapshots(g) || pending
+	}
+	if pending || !h.repairs.online.CompareAndSwap(cause, nil) {
+		return
+	}
+	p.snapshotting = nil
+	h.logger.Info("repaired the data directory")
+	for _, g := range h.registry.all() {
+		g.notify(NoticeRepair, 0, g.repairError())
+	}
+}
+
+// maySnapshot limits a repair to one snapshot of a group between two calls of Rest. On a full disk each one fails.
+func (p *Preparer) maySnapshot(g *Group) bool {
+	if p.snapshotting[g.id] || g.compaction.busy.Load() {
+		return false
+	}
+	if p.snapshotting == nil {
+		p.snapshotting = map[raft.GroupID]bool{}
+	}
+	p.snapshotting[g.id] = true
+	p.host.config.FS.MkdirAll(path.Join(p.host.config.Dir, "snapshots")) // if that fails, so does the snapshot
+	return true
+}
+
+// dropUnreadable has unreadable entries compacted.
+func (p *Preparer) dropUnreadable(r wal.Range, cause error) {
+	h := p.host
+	switch g, found := h.Group(r.Group), h.log.Group(r.Group); {
+	case found.FirstIndex == 0 || found.FirstIndex > r.Last:
+	case isFounders(found):
+		h.dropFounders(r.Group)
+	case g == nil && h.registry.isClaimed(r.Group): // it is being joined, or is leaving
+	case g == nil || g.Err() != nil:
+		h.fail(cause)
+	case g.Status().AppliedIndex >= r.Last && p.maySnapshot(g):
+		gain{group: g, snapshot: true}.request(1)
+	}
+}
+
+// dropFounders removes an unreadable record of a group's initial members. The group's log has them too, from its first
+// leader on.
+func (h *Host) dropFounders(record raft.GroupID) {
+	h.checkLog(h.log.Remove(record))
+	h.preparer.poke()
+}
+
+// replaceSnapshots replaces a group's corrupt snapshots, and reports whether that is still in progress.
+func (p *Preparer) replaceSnapshots(g *Group) (pending bool) {
+	h := p.host
+	corrupt, _ := h.snapshots.Corrupt(g.id)
+	if len(corrupt) == 0 || g.Err() != nil {
+		return false
+	}
+	if _, _, err := h.snapshots.Latest(g.id); err == nil {
+		return h.removeCorrupt(corrupt) != nil
+	}
+	if p.maySnapshot(g) {
+		h.applier.put(applyWork{group: g, damaged: corrupt[len(corrupt)-1].Index})
+	}
+	return true
+}
+
+// isRepairable reports whether the host can continue after it has failed to read entries: they are committed, and were
+// for a peer, which gets a snapshot instead.
+func (w loadWork) isRepairable(err error) bool {
+	var corrupt *wal.CorruptError
+	return w.load.For != 0 && !errors.Is(err, wal.ErrFailed) && errors.As(err, &corrupt) &&
+		corrupt.Lost[0].Last <= w.group.Status().CommitIndex
+}

@@ -1,0 +1,112 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// repairSnapshots deals with a group's corrupt and missing snapshots before it is recovered. An older snapshot will do
+// if the log reaches back to it. Otherwise the log cannot be applied, and the member starts over without it.
+func (g *Group) repairSnapshots(founders raft.Configuration) error {
+	h := g.host
+	had := h.log.Summary(g.id)
+	log := logState(had.Recovered)
+	usable, err := g.verifySnapshots(log.First - 1)
+	if err != nil {
+		return err
+	}
+	corrupt, cause := h.snapshots.Corrupt(g.id)
+	newest, ok, err := h.snapshots.Latest(g.id)
+	if errors.Is(err, snapshot.ErrUnsupported) || cause == nil && usable {
+		return nil
+	}
+	cause = cmp.Or(cause, checkGap(h.config.Dir, log, newest, ok))
+	former := h.promisesOf(had)
+	members := former.Members
+	if len(members.Members) == 0 {
+		members = founders
+	}
+	// A snapshot that was received counts as acknowledged before the log is reset to it.
+	loses := !usable || err != nil && !holds(log, corrupt[len(corrupt)-1])
+	if loses && h.isAlone(members) {
+		return errLastCopy(cause)
+	}
+	h.reportCorruption(cause)
+	if loses {
+		if err := h.markRepairing(g.id, former); err != nil {
+			return err
+		}
+	}
+	if !usable {
+		return h.setLogAside(had.Recovered)
+	}
+	return h.removeCorrupt(corrupt)
+}
+
+// verifySnapshots reads the snapshots that a log can follow which starts after base, and reports whether there is an
+// intact one, or none is needed. To find corruption during the restore would leave the state machine half restored.
+func (g *Group) verifySnapshots(base raft.Index) (usable bool, _ error) {
+	g.recovering = true
+	defer func() { g.recovering = false }()
+	for _, m := range slices.Backward(g.host.snapshots.List(g.id)) {
+		if m.Index < base {
+			break
+		}
+		switch err := g.verify(g.host.snapshots, m); {
+		case errors.Is(err, snapshot.ErrCorrupt):
+		case err != nil || !m.Small: // chooseSnapshot goes back no further than to a full one
+			return true, err
+		default:
+			usable = true
+		}
+	}
+	return usable || base == 0, nil
+}
+
+func (h *Host) removeCorrupt(corrupt []snapshot.Meta) (err error) {
+	for _, m := range corrupt {
+		err = errors.Join(err, h.snapshots.Remove(m))
+	}
+	return err
+}
+
+// asideDir has the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be the
+// only copies.
+func (h *Host) asideDir(id raft.GroupID) string {
+	return path.Join(h.config.Dir, evidenceDir, "group-"+removedName(id))
+}
+
+// setLogAside moves a group's log to asideDir, and deletes its snapshots. Its tombstone is durable.
+func (h *Host) setLogAside(had wal.Recovered) error {
+	fsys, dir := h.config.FS, h.asideDir(had.Group)
+	if err := errors.Join(h.beginRepair(), removeSnapshots(fsys, dir)); err != nil {
+		return err
+	}
+	aside, err := wal.Open(fsys, dir, h.oldWALOptions(dir))
+	if err == nil {
+		err = errors.Join(copyLogs(aside, h.log, []wal.Recovered{had}), aside.Close())
+	}
+	// The snapshots go first: a start would take an outdated one without a log for the whole state.
+	if err == nil {
+		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, "snapshots")))
+	}
+	if err == nil {
+		err = h.log.Remove(had.Group)
+	}
+	if err != nil {
+		return fmt.Errorf("balsa: move the log of group %d to %s: %w", publicID(had.Group), dir, err)
+	}
+	return nil
+}
+
+func (h *Host) oldWALOptions(dir string) wal.Options {
+	id := cmp.Or(h.config.Log.ID, h.identity.Incarnation)
+	return wal.Options{ID: id, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, whenRebuilt)}
+}

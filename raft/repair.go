@@ -1,0 +1,66 @@
+package raft
+
+import "fmt"
+
+// Repair of a corrupt log (ADR 24). The server starts with what it can read, and votes as if it had the rest
+// (former.go). A leader then sends that again. Two cases need more, and Repair serves both.
+//
+// There may be no leader, because every server lacks something. So a server without one extends its log from any other
+// log that contains its last entry. The result is a prefix of a leader's log, so Log Matching holds. Nothing is
+// truncated, acknowledged or committed, so the argument for Leader Completeness (§3.6.3) is unchanged.
+//
+// And the server may not know where its log ended. It knows its term, so the former log ended no later than the last
+// entry of that term: UnknownIndex. Any entry of a later term outgrows that. Or the leader of the term names its last
+// entry, after this server has started: it had sent none beyond that one.
+
+// UnknownIndex is the LastIndex of a former log that may have had any entry up to its LastTerm.
+const UnknownIndex Index = 1 << 62
+
+// Repair is the response to a server that has asked its peers for the entries after its last one. Hosts send it.
+type Repair struct {
+	Epoch        uint64 // Config.Epoch of the server that has asked, or zero
+	LedTerm      Term   // these two are the result of the sender's Led
+	LedIndex     Index
+	PrevLogIndex Index
+	PrevLogTerm  Term
+	Entries      []Entry // none if the sender cannot read them
+}
+
+func (Repair) isMessage() {}
+
+func (m Repair) validate() string {
+	if (m.LedTerm == 0) != (m.LedIndex == 0) || m.LedIndex >= UnknownIndex {
+		return fmt.Sprintf("no entry has index %d and term %d", m.LedIndex, m.LedTerm)
+	}
+	as := AppendEntries{Term: ^Term(0), PrevLogIndex: m.PrevLogIndex, PrevLogTerm: m.PrevLogTerm, Entries: m.Entries}
+	return as.validate(0)
+}
+
+// Led returns the last entry of the log if this server has created it, as leader and since its start. No log has a
+// later entry of that term. Otherwise it returns zeros.
+func (r *Raft) Led() (Term, Index) {
+	if r.ledTerm == 0 || r.ledTerm != r.log.lastTerm() {
+		return 0, 0
+	}
+	return r.ledTerm, r.log.last
+}
+
+// LacksFormer reports whether this server's log ends before LogState.Former.
+func (r *Raft) LacksFormer() bool { return r.lacksFormer() }
+
+func (r *Raft) onRepair(m Repair) {
+	// A response to an earlier start may predate entries that this server has acknowledged since.
+	if r.former.LastIndex == UnknownIndex && m.LedTerm == r.former.LastTerm && m.Epoch == r.config.Epoch {
+		r.former.LastIndex = m.LedIndex
+		r.outgrowFormer()
+	}
+	n := len(m.Entries)
+	follows := n > 0 && m.PrevLogIndex == r.log.last && m.PrevLogTerm == r.log.lastTerm()
+	// A candidate's votes are for the configuration that it had when it asked for them.
+	if follows && r.leader == 0 && r.role != Candidate && m.Entries[n-1].Term <= r.currentTerm {
+		if r.role == PreCandidate {
+			r.becomeFollower(0)
+		}
+		r.append(m.Entries...)
+	}
+}
