@@ -2,6 +2,7 @@ package balsatest
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -10,11 +11,12 @@ import (
 	"iter"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa"
@@ -82,8 +84,41 @@ func cmpOr(a, b int) int {
 // process is shared by mistake by all machines of one process.
 var process int
 
+// mapOrder returns a deterministic substitute for iteration over a map. As with a map of two keys, which is the hardest
+// case to detect, only one call in 8 has a different order.
+func mapOrder() func(map[string]int) []string {
+	calls := 0
+	return func(m map[string]int) []string {
+		keys := slices.Sorted(maps.Keys(m))
+		if calls++; calls%8 == 0 {
+			slices.Reverse(keys)
+		}
+		return keys
+	}
+}
+
+// mutex is a lock for synctest, whose clock does not advance while a goroutine waits for a sync.Mutex.
+type mutex struct {
+	held chan struct{}
+	done <-chan struct{} // ends the goroutines that still wait, which synctest would report as a deadlock
+}
+
+func newMutex(ctx context.Context) mutex { return mutex{make(chan struct{}, 1), ctx.Done()} }
+
+func (m mutex) Lock() {
+	select {
+	case m.held <- struct{}{}:
+	case <-m.done:
+		runtime.Goexit()
+	}
+}
+
+func (m mutex) Unlock() { <-m.held }
+
 // TestPlanted: each check fails on a machine that has one planted mistake.
 func TestPlanted(t *testing.T) {
+	var ctx context.Context // of the running subtest
+	keysOf := mapOrder()
 	for _, test := range []struct {
 		name  string
 		check string
@@ -95,15 +130,14 @@ func TestPlanted(t *testing.T) {
 				if o.Op != "keys" {
 					return t.execute(o)
 				}
-				var keys []string
-				for k := range t.values {
-					keys = append(keys, k)
-				}
-				return fmt.Sprint(keys)
+				return fmt.Sprint(keysOf(t.values))
 			}
 		}},
 		{"the clock in an answer", "batches", "Members would diverge", func(p *planted) {
-			p.execute = func(t *table, o order) string { return fmt.Sprint(t.execute(o), time.Now().UnixNano()) }
+			p.execute = func(t *table, o order) string {
+				time.Sleep(time.Microsecond) // or synctest's clock would not advance
+				return fmt.Sprint(t.execute(o), time.Now().UnixNano())
+			}
 		}},
 		{"an address in an answer", "batches", "Members would diverge", func(p *planted) {
 			p.execute = func(t *table, o order) string { return fmt.Sprintf("%s %p", t.execute(o), t) }
@@ -229,7 +263,7 @@ func TestPlanted(t *testing.T) {
 			}},
 		{"a lock while a snapshot is written", "snapshots",
 			"Apply, while a snapshot is being written, has not returned", func(p *planted) {
-				var mu sync.Mutex
+				mu := newMutex(ctx)
 				p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 					mu.Lock()
 					defer mu.Unlock()
@@ -259,7 +293,7 @@ func TestPlanted(t *testing.T) {
 		}},
 		{"a lock that is kept after a writer's error", "writers",
 			"Apply, after a snapshot that could not be written, has not returned", func(p *planted) {
-				var mu sync.Mutex
+				mu := newMutex(ctx)
 				p.apply = func(t *table, batch iter.Seq[balsa.Entry[order, string]]) error {
 					mu.Lock()
 					defer mu.Unlock()
@@ -356,16 +390,15 @@ func TestPlanted(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if strings.Contains(test.name, "a lock") {
-				defer func(was time.Duration) { patience = was }(patience)
-				patience = 50 * time.Millisecond
-			}
-			want := strings.Replace(test.want, "io.ErrUnexpectedEOF is not the end", "Members would diverge", 1)
-			expectFailure(t, test.check, want, func() balsa.StateMachine[order, string] {
-				p := &planted{table: newTable()}
-				test.plant(p)
-				return p
-			}, randomOrder, Options[order, string]{})
+			synctest.Test(t, func(t *testing.T) {
+				ctx = t.Context()
+				want := strings.Replace(test.want, "io.ErrUnexpectedEOF is not the end", "Members would diverge", 1)
+				expectFailure(t, test.check, want, func() balsa.StateMachine[order, string] {
+					p := &planted{table: newTable()}
+					test.plant(p)
+					return p
+				}, randomOrder, Options[order, string]{})
+			})
 		})
 	}
 }
@@ -448,12 +481,13 @@ func TestPlantedOptions(t *testing.T) {
 	})
 	unsorted := create(func(p *planted) {
 		p.restore = func(t *table, r io.Reader) error { return readLines(t, r, false) }
+		keysOf := mapOrder()
 		p.snapshot = func(t *table) (func(io.Writer) error, error) {
-			values, count := maps.Clone(t.values), t.count
+			keys, values, count := keysOf(t.values), maps.Clone(t.values), t.count
 			return func(w io.Writer) error {
 				text := fmt.Sprintln("count", count)
-				for k, v := range values {
-					text += fmt.Sprintln(k, v)
+				for _, k := range keys {
+					text += fmt.Sprintln(k, values[k])
 				}
 				_, err := io.WriteString(w, text)
 				return err
@@ -534,17 +568,17 @@ func (c closing) Close() error { *c.open--; return nil }
 // TestCloseThatHangs: a machine whose lock is held for ever fails the test, and its Close does not keep the test from
 // its end. So it is with a database whose read transaction stays open.
 func TestCloseThatHangs(t *testing.T) {
-	defer func(was time.Duration) { patience = was }(patience)
-	patience = 50 * time.Millisecond
-	expectFailure(t, "snapshots", "set Options.InitialMmapSize", func() balsa.StateMachine[order, string] {
-		return &locked{table: newTable()}
-	}, randomOrder, Options[order, string]{})
+	synctest.Test(t, func(t *testing.T) {
+		expectFailure(t, "snapshots", "set Options.InitialMmapSize", func() balsa.StateMachine[order, string] {
+			return &locked{newTable(), newMutex(t.Context())}
+		}, randomOrder, Options[order, string]{})
+	})
 }
 
 // locked is a table that nobody can change or close from Snapshot on until its function has ended.
 type locked struct {
 	*table
-	mu sync.Mutex
+	mu mutex
 }
 
 func (l *locked) Apply(batch iter.Seq[balsa.Entry[order, string]]) error {

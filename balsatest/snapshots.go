@@ -8,6 +8,10 @@ import (
 	"runtime"
 )
 
+// sameBytesSamples is how many more snapshots of one state are compared. Go iterates over a small map in the same order
+// up to 7 times in 8, so a single comparison often misses a snapshot that is written in map order.
+const sameBytesSamples = 32
+
 // checkSnapshots: a snapshot is the whole state at the moment when it was taken, whatever the machine executes
 // before and while it is written. Taking it does not change the machine.
 func (s *subject[C, R]) checkSnapshots(uint64) {
@@ -25,6 +29,11 @@ func (s *subject[C, R]) checkSnapshots(uint64) {
 			"with Apply"
 		restored := s.player(whileWritten, at).restore(readerOf(b), at)
 		again := restored.snapshot()
+		if s.options.SameBytes {
+			for range sameBytesSamples {
+				restored.snapshot()
+			}
+		}
 		restored.end()
 		s.player("a state machine restored from the snapshot of one that was itself restored, after %d commands", at).
 			restore(readerOf(again), at).end()

@@ -213,7 +213,7 @@ func (s *subject[C, R]) position() int {
 }
 
 // patience is how long a step may take that nothing should hold up.
-var patience = 10 * time.Second
+const patience = 10 * time.Second
 
 // await calls f, and fails if f does not return in time. f consists of so many steps, and must not depend on
 // anything else that goes on.
