@@ -202,6 +202,8 @@ const ofReference = " does not hold: the state machine that applies all commands
 // TestPlanted: each of these breaks one rule.
 func TestPlanted(t *testing.T) {
 	long.Test(t)
+	// Like the order of a map, it differs between members and between runs of one seed. But the test is repeatable.
+	mapOrder := rand.New(rand.NewPCG(1, 2))
 	for _, test := range []struct {
 		name, want string
 		plant      func(p *planted)
@@ -213,9 +215,9 @@ func TestPlanted(t *testing.T) {
 				}
 				l.Index, l.Term = e.Index, e.Term
 				l.Count++
-				poorest := ""
-				for k, v := range l.Values {
-					if poorest == "" || v < l.Values[poorest] {
+				poorest, keys := "", slices.Sorted(maps.Keys(l.Values))
+				for _, i := range mapOrder.Perm(len(keys)) {
+					if k := keys[i]; poorest == "" || l.Values[k] < l.Values[poorest] {
 						poorest = k
 					}
 				}
