@@ -177,6 +177,10 @@ func votesOf(members map[uint64]status) map[uint64]vote {
 
 // tryToFound brings the prepared store up to date, and campaigns.
 func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
+	// A poll can be seconds old. If its member runs etcd again, the others must remain able to do the same.
+	if _, quorum := m.bestLog(m.askSwapped(ctx, opStatus, ballot{})); !quorum {
+		return false, nil
+	}
 	fenced := m.askSwapped(ctx, opPromise, ballot{})
 	best, quorum := m.bestLog(fenced)
 	if _, self := fenced[m.log.Member]; !self || !quorum {

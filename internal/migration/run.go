@@ -112,6 +112,10 @@ func Run(ctx context.Context, c Config) error {
 			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
 		}
 		if err := convert(ctx, c, files); err != nil {
+			if fatal := (*Error)(nil); errors.As(err, &fatal) && !fatal.Removed && files.isFenced() {
+				return fmt.Errorf("%w; before you start etcd on this directory, follow \"Roll back to etcd\" in "+
+					"docs/operate/migrate-from-etcd.md", err)
+			}
 			return err
 		}
 	}

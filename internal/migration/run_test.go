@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
@@ -115,6 +116,35 @@ func TestResume(t *testing.T) {
 			}
 			expectConverted(t, c, want)
 		})
+	}
+}
+
+// TestStalePollDoesNotFence: the member that completed the majority has stopped since it was polled.
+func TestStalePollDoesNotFence(t *testing.T) {
+	dir := t.TempDir()
+	gone := etcddata.Member{ID: 2, PeerURLs: []string{"unix://" + filepath.Join(dir, "gone")}}
+	m := &member{
+		files: layout{dir: dir}, etcd: &etcddata.Dir{DB: &etcddata.DB{}},
+		log:   etcddata.Log{Member: 1, Voters: [][]uint64{{1, 2, 3}}},
+		peers: peers{all: map[uint64]peer{2: {Member: gone, swapped: &status{}}}},
+	}
+	if done, err := m.tryToFound(t.Context()); done || err != nil || m.files.isFenced() {
+		t.Errorf("done: %v, error: %v, fenced: %v", done, err, m.files.isFenced())
+	}
+}
+
+// TestErrorAfterFence: several errors advise to run etcd, which needs a rollback once the member is fenced.
+func TestErrorAfterFence(t *testing.T) {
+	c := killedEtcd(t, "3.7.3")
+	c.Check = func() error { return errCorruptAlarm }
+	for _, fenced := range []bool{false, true} {
+		err := Run(t.Context(), c)
+		if !errors.Is(err, errCorruptAlarm) || strings.Contains(err.Error(), "Roll back to etcd") != fenced {
+			t.Errorf("fenced: %v, error: %v", fenced, err)
+		}
+		if err := (layout{dir: c.Dir}).fence(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
