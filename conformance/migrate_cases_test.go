@@ -207,6 +207,55 @@ func TestMigrateMembership(t *testing.T) {
 	}
 }
 
+// TestMigrateWithUnknownMember completes the majority with a member that was added while the first one waited. If its
+// WAL is purged, that member also becomes the founder.
+func TestMigrateWithUnknownMember(t *testing.T) {
+	for _, purged := range []bool{false, true} {
+		t.Run(fmt.Sprint("purged=", purged), func(t *testing.T) {
+			s := newSwapping(t, "3.7", 3, false, "--strict-reconfig-check=false")
+			leader, waiting, removed := s.members[0], s.members[1], s.members[2]
+			admin, port := pb.NewClusterClient(leader.conn), freePorts(t, 1)
+			id := removed.await(t, s.cluster).Header.MemberId
+			s.restart(t, waiting, false, balsaServer()...)
+			s.awaitLog(t, waiting, "converted etcd's db")
+			// As a voter, it would cost the leader its quorum until it has started.
+			r, err := admin.MemberAdd(t.Context(), &pb.MemberAddRequest{
+				PeerURLs: []string{loopback(port + 1)}, IsLearner: true,
+			})
+			noError(t, err)
+			name := fmt.Sprint("swap", port)
+			initial := s.flag(leader, "--initial-cluster") + "," + name + "=" + loopback(port+1)
+			s.awaitLog(t, removed, loopback(port+1)) // or it could give the new member an outdated member list
+			flags := append(joining(memberFlags(name, port, initial)), "--snapshot-count=100")
+			added := s.add(t, port, flags, etcdOf(t, "3.7"))
+			s.awaitLog(t, added, "ready to serve client requests")
+			s.eventually(t, "member promote", func(ctx context.Context) error {
+				_, err := admin.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: r.Member.ID})
+				return err
+			})
+			s.fill(t, 1) // etcd drops a membership change that follows another too closely
+			_, err = admin.MemberRemove(t.Context(), &pb.MemberRemoveRequest{ID: id})
+			noError(t, err)
+			s.running[removed].kill()
+			s.exitCode(t, removed)
+			keys := 10
+			if purged {
+				keys = 1200
+			}
+			revision := s.fill(t, keys)
+			s.running[leader].kill()
+			s.exitCode(t, leader)
+			if s.running[added].kill(); purged {
+				wal := filepath.Join(s.flag(added, "--data-dir"), "member", "wal")
+				noError(t, os.Remove(filepath.Join(wal, "0000000000000000-0000000000000000.wal")))
+			}
+			s.restart(t, added, true, balsaServer()...)
+			s.holds(t, waiting, keys, revision)
+			waiting.await(t, s.cluster)
+		})
+	}
+}
+
 func TestMigrateForceNewCluster(t *testing.T) {
 	s := newSwapping(t, "3.5", 3, false)
 	revision, m := s.fill(t, 10), s.members[0]

@@ -17,6 +17,8 @@ const (
 	pollSlow = 3 * time.Second
 	// pollFast is the interval for swapped peers while writes are paused.
 	pollFast = 50 * time.Millisecond
+	// peersMax is the number of polled members at which further unknown callers are answered, but not polled.
+	peersMax = 64
 )
 
 // peer is the result of the latest poll of another member.
@@ -78,11 +80,14 @@ func (ps *peers) awaitFirstPolls(ctx context.Context) {
 }
 
 // calledBy polls a member at once if it has just been swapped.
-func (ps *peers) calledBy(id uint64) {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	if p, ok := ps.all[id]; ok && p.swapped == nil {
+func (m *member) calledBy(ctx context.Context, r request) {
+	view := m.peers.view()
+	switch p, known := view[r.From]; {
+	case known && p.swapped == nil:
 		signal(p.wake)
+	case !known && r.PeerURL != "" && len(view) < peersMax:
+		// Otherwise the caller would wait for this member to become the founder, and this member for a quorum.
+		m.watch(ctx, []etcddata.Member{{ID: r.From, PeerURLs: []string{r.PeerURL}}})
 	}
 }
 

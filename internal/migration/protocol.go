@@ -41,6 +41,7 @@ type request struct {
 	Cluster, From, To uint64
 	Ballot            ballot
 	After             uint64 // of opEntries
+	PeerURL           string // of From, for a member whose log ends before From was added
 }
 
 // status is what a swapped member reports. Log and DB do not change while it runs.
@@ -79,12 +80,12 @@ func (m *member) serve(ctx context.Context, l net.Listener) {
 			defer func() { <-slots }()
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			_ = m.answer(conn) // the caller reports it, and tries again
+			_ = m.answer(ctx, conn) // the caller reports it, and tries again
 		})
 	}
 }
 
-func (m *member) answer(conn net.Conn) (err error) {
+func (m *member) answer(ctx context.Context, conn net.Conn) (err error) {
 	conn.SetDeadline(time.Now().Add(callTimeout))
 	if m.TLS != nil {
 		if conn, err = m.TLS.Greet(conn); err != nil {
@@ -95,7 +96,7 @@ func (m *member) answer(conn net.Conn) (err error) {
 	if err != nil || r.Cluster != m.log.Cluster || r.To != m.log.Member {
 		return err
 	}
-	m.peers.calledBy(r.From)
+	m.calledBy(ctx, r)
 	s, err := m.handle(r)
 	if err != nil {
 		return err
@@ -141,6 +142,11 @@ func (m *member) sendEntries(after uint64, send func(batch) error) error {
 // call sends a request to the member at an address. If the request is opEntries, visit gets the entries.
 func (m *member) call(ctx context.Context, at string, r request, visit func(etcddata.Entry) error) (status, error) {
 	r.Cluster, r.From = m.log.Cluster, m.log.Member
+	for _, o := range m.log.Members {
+		if o.ID == r.From && len(o.PeerURLs) > 0 {
+			r.PeerURL = o.PeerURLs[0]
+		}
+	}
 	dialing, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	conn, err := transport.Config{TLS: m.TLS}.Connect(dialing, at)

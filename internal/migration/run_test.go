@@ -2,6 +2,7 @@ package migration
 
 import (
 	"bytes"
+	"context"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -158,4 +159,17 @@ func FuzzReadRequest(f *testing.F) {
 			t.Errorf("%q is accepted", b)
 		}
 	})
+}
+
+func TestUnknownCallersArePolled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // so that nothing is dialed
+	m := &member{peers: peers{all: map[uint64]peer{}}}
+	defer m.tasks.Wait()
+	for id := range uint64(2 * peersMax) {
+		m.calledBy(ctx, request{From: id + 1, PeerURL: "http://localhost:0"})
+	}
+	if got := len(m.peers.view()); got != peersMax {
+		t.Errorf("%d members are polled, want %d", got, peersMax)
+	}
 }
