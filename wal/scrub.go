@@ -155,8 +155,11 @@ func (l *Log) scrubSummary(read bool) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	w, name := &l.summary, l.options.Summary
-	if w.file == nil || l.failure() != nil {
+	if l.failure() != nil {
 		return nil
+	}
+	if w.file == nil { // the disk was full, and an idle log starts no segment
+		return l.restoreSummary()
 	}
 	err := l.checkFile(name, w.size)
 	if err == nil && read {
@@ -169,6 +172,10 @@ func (l *Log) scrubSummary(read bool) error {
 		return err
 	}
 	l.options.Corrupt(err)
+	return l.restoreSummary()
+}
+
+func (l *Log) restoreSummary() error {
 	if err := l.rewriteSummary(); err != nil {
 		return l.fail(err)
 	}
