@@ -44,4 +44,5 @@ const (
 	OfHands
 	OfEmbeddedErrors
 	OfGroups
+	OfRepairs
 )

@@ -31,6 +31,7 @@ type Checker struct {
 	Leaders    map[raft.Term]leadership
 	candidates map[raft.Term]raft.NodeID // the last candidate of each term
 	votes      map[ballot]raft.NodeID
+	campaigns  map[ballot]place         // the last entry of each candidate
 	handed     map[ballot]bool          // elections that a leader has asked for
 	asked      map[askedBy]uint64       // the data folder with which a candidate last asked for a vote
 	folders    map[raft.NodeID][]uint64 // incarnations of the data folders with which a member has voted
@@ -76,6 +77,7 @@ func BeginChecks(w *cluster.World) {
 		Leaders:    make(map[raft.Term]leadership),
 		candidates: make(map[raft.Term]raft.NodeID),
 		votes:      make(map[ballot]raft.NodeID),
+		campaigns:  make(map[ballot]place),
 		handed:     make(map[ballot]bool),
 		asked:      make(map[askedBy]uint64),
 		folders:    make(map[raft.NodeID][]uint64),
@@ -125,6 +127,7 @@ func Sent(m *cluster.Member, to raft.NodeID, msg raft.Message) {
 	switch msg := msg.(type) {
 	case raft.RequestVote:
 		if !msg.PreVote {
+			c.campaigns[ballot{member: m.ID, term: msg.Term}] = place{msg.LastLogIndex, msg.LastLogTerm}
 			c.vote(m, msg.Term, m.ID, "asks for votes in term")
 			c.keepsPromise(m, msg.Term, m.ID, msg.Transfer)
 		}

@@ -206,6 +206,7 @@ func Hoards(m *cluster.Member) string {
 // Rests takes in that a member's log was let settle. If nothing was written since the last time, the end of the
 // log is looked at, once.
 func Rests(m *cluster.Member) {
+	checkHealed(m)
 	if appends := m.Host.LogStats().Appends; appends != tidies.Of(m).appends {
 		tidies.Of(m).appends, tidies.Of(m).looked = appends, false
 	} else if !tidies.Of(m).looked {
@@ -235,7 +236,7 @@ func checkVouched(m *cluster.Member, log string) {
 	fs := m.Disk.FS.KillClone()
 	fs.SetCapacity(0)
 	const headersCRC, framesCRC = 60, 44
-	if name, at := lastFrame(fs); name != "" {
+	if name, at := LastFrame(fs); name != "" {
 		checkNoticed(m, fs.KillClone(), log, name, at+framesCRC)
 		checkNoticed(m, fs, log, name, headersCRC)
 	}
@@ -258,10 +259,10 @@ func checkNoticed(m *cluster.Member, fs *memfs.FS, log, name string, at int64) {
 	}
 }
 
-// lastFrame finds the last frame of a log that has records. docs/internals/formats.md describes the bytes. The frame is
+// LastFrame finds the last frame of a log that has records. docs/internals/formats.md describes the bytes. The frame is
 // in the last segment that has such a frame, because each segment begins with one. The segment before may have a
 // frame with a later number: what a crash has left of an interrupted write.
-func lastFrame(fs *memfs.FS) (name string, at int64) {
+func LastFrame(fs *memfs.FS) (name string, at int64) {
 	names, _ := fs.List(cluster.LogDir)
 	slices.Sort(names)
 	for _, segment := range slices.Backward(names) {

@@ -137,6 +137,9 @@ func (c *Checker) Saved(m *cluster.Member, batch []wal.Save) {
 			c.see(m, e, previous)
 		}
 		Add(g, c, batch[i:i+1])
+		if !c.LacksFormer(m) { // a leader may truncate the log again
+			m.Disk.Outgrown = len(m.Disk.Former)
+		}
 	}
 }
 
@@ -161,15 +164,15 @@ func Add(g *cluster.Image, c *Checker, batch []wal.Save) {
 // written when it died, as a whole.
 func Recovered(m *cluster.Member) {
 	c := CheckerOf(m.W)
-	if m.Disk.Refuses {
-		c.W.Fail("Rot", "n%d starts, and what it has read is damaged", m.ID)
-	}
 	c.rejoins(m)
 	d := &m.Disk
 	has, err := imageOf(m)
 	if err != nil {
 		c.W.Fail("Recovery", "what n%d has on disk after it has started cannot be read: %v", m.ID, err)
 		return
+	}
+	if d.Rotten {
+		c.recoveredCorrupt(m, &has)
 	}
 	d.Kept.Stale = true
 	newest := c.SnapshotOf(m)
@@ -181,19 +184,13 @@ func Recovered(m *cluster.Member) {
 	case has.Equal(&without):
 	case len(d.Saving) > 0 && has.Equal(&with):
 		c.Saved(m, d.Saving)
-		d.Wrote(d.Saving)
 	default:
 		c.W.Fail("Recovery", "n%d starts with %v on disk; durable was %v, under way %s",
 			m.ID, &has, &d.Durable, record.DescribeSaves(d.Saving))
 		return
 	}
 	d.Saving = nil
-	first := d.Durable.First
-	if resume(&d.Durable, c, newest); d.Durable.First != first { // the start has written the log's new beginning
-		d.Wrote([]wal.Save{
-			{HardState: d.Durable.HardState, First: newest.Index + 1, BaseTerm: newest.Term, Reset: true},
-		})
-	}
+	resume(&d.Durable, c, newest)
 	s := m.Group.Status()
 	c.started(m, s, newest)
 	h := raft.HardState{CurrentTerm: s.Term, VotedFor: s.VotedFor}
@@ -229,28 +226,4 @@ func (c *Checker) Audit(m *cluster.Member) {
 			c.W.Fail("Compaction", "a crash would leave n%d with %v, and a snapshot at %d", m.ID, &has, s.Index)
 		}
 	}
-}
-
-// LacksLast reports whether a log equals want but for its last frame, or, if two is set, for its last two. Rot in
-// the last frame cannot be told from an interrupted write before anything was written after it, so a log may be
-// opened without that frame. A log that lacks more must not open.
-func (c *Checker) LacksLast(d *cluster.Disk, has, want *cluster.Image, two bool) bool {
-	g := has.Clone()
-	if c.lacks(&g, d.LastBatches[0]) && g.Equal(want) {
-		return true
-	}
-	g = has.Clone()
-	return two && c.lacks(&g, d.LastBatches[1]) && c.lacks(&g, d.LastBatches[0]) && g.Equal(want)
-}
-
-// lacks adds to the image what a write had, if that can follow what is there.
-func (c *Checker) lacks(g *cluster.Image, batch []wal.Save) bool {
-	for i := range batch {
-		s := &batch[i]
-		if len(s.Entries) > 0 && s.Entries[0].Index > g.Last()+1 && !s.Reset {
-			return false
-		}
-		Add(g, c, batch[i:i+1])
-	}
-	return true
 }

@@ -42,9 +42,14 @@ func Removes(m *cluster.Member) {
 func Removed(m *cluster.Member) {
 	c, d := CheckerOf(m.W), &m.Disk
 	d.Durable = cluster.Image{HardState: d.Promised, First: 1}
+	c.forgetFilled(m)
+}
+
+// forgetFilled allows a leader to send a member another snapshot.
+func (c *Checker) forgetFilled(m *cluster.Member) {
 	for b := range c.filled {
 		if b.member == m.ID {
-			delete(c.filled, b) // it is sent a snapshot once more
+			delete(c.filled, b)
 		}
 	}
 }
@@ -58,7 +63,7 @@ func (c *Checker) rejoins(m *cluster.Member) {
 	}
 }
 
-// LacksFormer reports whether a member has less than it had when its host removed the group.
+// LacksFormer reports whether a member has less than it had before a removal of the group, or before corruption.
 func (c *Checker) LacksFormer(m *cluster.Member) bool {
 	_, lacks := c.lacksFormer(m)
 	return lacks
@@ -66,11 +71,11 @@ func (c *Checker) LacksFormer(m *cluster.Member) bool {
 
 // lacksFormer returns the first folder of which that is true.
 func (c *Checker) lacksFormer(m *cluster.Member) (f cluster.Folder, lacks bool) {
-	if len(m.Disk.Former) == 0 {
+	if len(m.Disk.Former) == m.Disk.Outgrown {
 		return f, false
 	}
 	term, last := c.endOf(cluster.Folder{Snapshot: c.SnapshotOf(m), Log: m.Disk.Durable})
-	for _, f := range m.Disk.Former {
+	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
 		if t, i := c.endOf(f); t > term || t == term && i > last {
 			return f, true
 		}

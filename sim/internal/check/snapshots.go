@@ -41,8 +41,7 @@ func (c *Checker) SnapshotOf(m *cluster.Member) snapshot.Meta {
 
 // readSnapshot returns the newest snapshot on a disk, after checking it.
 func (c *Checker) readSnapshot(m *cluster.Member, fs *memfs.FS) snapshot.Meta {
-	fs.SetCapacity(0)
-	store, err := snapshot.Open(fs, cluster.SnapshotsDir, snapshot.Options{ClusterID: cluster.ClusterID})
+	store, err := OpenSnapshots(fs)
 	if err != nil {
 		c.W.Fail("Snapshot Durable", "n%d's snapshots cannot be read after a crash: %v", m.ID, err)
 		return snapshot.Meta{}
@@ -267,6 +266,9 @@ func extent(msg *raft.InstallSnapshot) (size, end uint64) {
 func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 	k := &c.W.Knobs
 	i, ok := c.filled[ballot{to.ID, to.Identity.Incarnation, t}]
+	if m.Disk.MayReport { // a repair compacts unreadable entries
+		return
+	}
 	if !ok || cluster.HadRot(to) || k.Compaction.SharedTimes > 0 { // the bound of a shared WAL comes first
 		return
 	}
@@ -279,7 +281,7 @@ func (c *Checker) checkSpared(m, to *cluster.Member, t raft.Term) {
 
 // received takes in how much of a snapshot a member says to have.
 func (c *Checker) received(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnapshotReply) {
-	if msg.LastIncludedIndex == checkpoint.ProbeIndex {
+	if msg.LastIncludedIndex > raft.UnknownIndex { // a probe for checkpoints, or a request for lost entries
 		return
 	}
 	tidies.Of(m).received = true

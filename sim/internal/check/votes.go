@@ -76,6 +76,7 @@ func (c *Checker) vote(m *cluster.Member, term raft.Term, candidate raft.NodeID,
 		c.folders[m.ID] = append(c.folders[m.ID], b.folder)
 	}
 	c.checkPart(m, term, how)
+	c.checkFormer(m, term, candidate)
 	c.checkVote(m, term, candidate, how)
 	c.W.ReachIf(record.VotesWithoutLog, c.LacksFormer(m))
 }

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +17,9 @@ const (
 	DataDir      = "data"
 	LogDir       = "data/wal"
 	SnapshotsDir = "data/snapshots"
+	SummaryFile  = "data/wal-summary"
+	MirrorDir    = "data/mirror"
+	EvidenceDir  = "data/corrupt"
 
 	Group      = raft.GroupID(1) // the first group; only the workload "groups" has further ones
 	BlockBytes = 4096            // each frame of the log takes a multiple of it
@@ -33,36 +38,34 @@ type Disk struct {
 	Told  time.Duration // the longest promise that the member has given a leader
 	Bound time.Duration // the longest one that earlier incarnations had given
 
-	Rotten        bool // synced bytes are damaged
+	Rotten        bool // a file was corrupted, and the member has not healed yet (check/repair.go)
+	RottenLog     bool // one of those files is a WAL segment
+	MayReport     bool // a file was corrupted or a read has failed, at any time
 	RottenJournal bool // bytes of the register's own journal are damaged
 	JournalHadRot bool // they were, or a sync of it failed, and the register was not restored since
-	Refuses       bool // a file that is read at each start is damaged: no start may succeed
-	LacksFile     bool // a file that the log needs is gone
+	Refuses       bool // the corruption is beyond repair
 
 	IsFull  bool // its room is limited
 	NoNames bool // there is no room for the name of another file
 	Full    int  // how often its room was limited
 	WasFull int  // the last incarnation that was given room
 
-	// What stays when the host removes the group. Package check compares.
+	// What stays when the host removes the group, or repairs its log. Package check compares.
 	Removing bool           // it has begun to, and has not joined the group again; what is on disk may be gone or not
 	Promised raft.HardState // the member's, when the group was last removed
-	Former   []Folder       // what there was before each removal
+	Former   []Folder       // what there was before each removal or repair
+	Outgrown int            // how many of those the log has caught up with
 
 	// What its log must hold. Package check compares.
-	Durable     Image
-	Kept        kept
-	Saving      []wal.Save    // given to the log and not known to be durable: a crash may or may not leave it there
-	LastBatches [2][]wal.Save // of the last two writes to the log, the last one first; not what the log adds by itself
-	Writes      int           // to the log, since a save began
-	Tail        string        // the segment that was written to last
-	Rolls       []raft.Index  // the first entry of each segment, if the save that began the segment had any
+	Durable Image
+	Kept    kept
+	Saving  []wal.Save   // given to the log and not known to be durable: a crash may or may not leave it there
+	Writes  int          // to the log, since a save began
+	Tail    string       // the segment that was written to last
+	Rolls   []raft.Index // the first entry of each segment, if the save that began the segment had any
 }
 
 func NewDisk() Disk { return Disk{FS: memfs.New(), Durable: Image{First: 1}} }
-
-// Wrote takes in what the last write to the log had.
-func (d *Disk) Wrote(batch []wal.Save) { d.LastBatches = [2][]wal.Save{batch, d.LastBatches[0]} }
 
 // Folder is what a data folder holds.
 type Folder struct {
@@ -103,4 +106,44 @@ func Contents(fs *memfs.FS, name string) []byte {
 		return nil
 	}
 	return b
+}
+
+// Files returns the paths of all files under a directory that are not empty.
+func Files(fs *memfs.FS, dir string) (files []string) {
+	names, _ := fs.List(dir)
+	for _, name := range names {
+		name = path.Join(dir, name)
+		if f, err := fs.Open(name); err != nil {
+			files = append(files, Files(fs, name)...)
+		} else if size, _ := f.Size(); f.Close() == nil && size > 0 {
+			files = append(files, name)
+		}
+	}
+	return files
+}
+
+// Twin returns the other copy of a metadata file, or "" if the file is not kept twice.
+func Twin(name string) string {
+	if strings.HasSuffix(name, ".new") {
+		return ""
+	}
+	if rest, ok := strings.CutPrefix(name, MirrorDir); ok {
+		return DataDir + rest
+	}
+	rest := strings.TrimPrefix(name, DataDir)
+	if slices.Contains([]string{"/identity", "/epoch", "/promise"}, rest) || path.Dir(rest) == "/removed" {
+		return MirrorDir + rest
+	}
+	return ""
+}
+
+// Tamper gives f the member's disk, without the hooks and faults of its process.
+func (m *Member) Tamper(f func(fs *memfs.FS) error) {
+	m.Disk.FS.SetHook(nil)
+	if err := f(m.Disk.FS); err != nil {
+		m.W.Fail("Assertion", "n%d's disk cannot be corrupted: %v", m.ID, err)
+	}
+	if m.Disk.Kept.Stale = true; m.Up {
+		m.Disk.FS.SetHook(m.hook)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
@@ -24,6 +25,10 @@ func (m *Member) config() host.Config {
 	k := &m.W.Knobs
 	promise, lease := k.Promises(m.W.Rand)
 	m.Promise = promise
+	scrub := time.Duration(-1)
+	if k.Drawn.Has(plan.FaultRot) || len(m.W.Options.Add) > 0 {
+		scrub = time.Second
+	}
 	return host.Config{
 		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0,
 		FS: m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
@@ -31,7 +36,7 @@ func (m *Member) config() host.Config {
 		Epoch: m.wallClock(),
 		Tick:  plan.Tick, PendingBytesMax: k.PendingBytes, Compaction: k.Compaction,
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
-		Logger: newLogger(m), Observer: m,
+		Logger: newLogger(m), Observer: m, ScrubInterval: scrub,
 	}
 }
 
@@ -99,9 +104,6 @@ func (m *Member) Saved(batch []wal.Save) {
 		line := record.TraceLine{Kind: record.TraceSaved, Node: m.ID, Text: record.DescribeSaves(batch)}
 		m.W.RecordAll(record.Happening{TraceLine: line, Saves: record.SavedOf(batch)})
 	}
-	if m.Disk.Writes > 0 {
-		m.Disk.Wrote(m.Disk.Saving)
-	}
 	for _, f := range m.W.Hooks.Saved { // last: if one fails the run because of this batch, the story has the batch
 		f(m, batch)
 	}
@@ -142,6 +144,9 @@ func (l logger) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	l.m.Tell("logs: %s", &text)
+	if strings.HasPrefix(r.Message, "found corruption") && !l.m.Disk.MayReport {
+		l.m.W.Fail("Rot", "n%d's disk is intact: %s", l.m.ID, &text)
+	}
 	if strings.HasPrefix(r.Message, "ignored an invalid message") {
 		l.m.W.Fail("Assertion", "n%d: %s", l.m.ID, &text)
 	}

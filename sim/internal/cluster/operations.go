@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"syscall"
 
 	"github.com/balsa-raft/balsa/host"
@@ -21,7 +22,7 @@ func (m *Member) hook(op memfs.Op, name string) error {
 		return m.tellOf(m.W.Hooks.Reads, op, name)
 	}
 	m.W.Mix(uint64(op))
-	if op == memfs.OpWriteAt && m.Part == host.PartWriter {
+	if op == memfs.OpWriteAt && m.Part == host.PartWriter && strings.HasPrefix(name, LogDir+"/") {
 		m.Disk.Writes++
 	}
 	if OfSnapshots(name) {

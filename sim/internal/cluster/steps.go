@@ -27,10 +27,13 @@ func (m *Member) scheduleTick() {
 	})
 }
 
-// scheduleRest lets the log settle now and then (host.PartRest).
+// scheduleRest lets the log settle and the scrubber read now and then (host.PartRest).
 func (m *Member) scheduleRest() {
-	incarnation := m.Incarnation
-	m.W.After(loop.Between(m.rand, 0, 20*time.Second), func() {
+	incarnation, pause := m.Incarnation, 20*time.Second
+	if m.Disk.Rotten {
+		pause = 4 * time.Second // or few repairs would end while faults last
+	}
+	m.W.After(loop.Between(m.rand, 0, pause), func() {
 		if m.Up && m.Incarnation == incarnation {
 			if !m.Paused() && !m.stuck(host.PartRest) {
 				m.Step(host.PartRest)

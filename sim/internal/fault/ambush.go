@@ -165,7 +165,7 @@ func AmbushSave(m *cluster.Member, batch []wal.Save) {
 // or get others, and the folder is not synced; and in a start, which makes a file of its own. Each is a few
 // operations among thousands.
 func AmbushLog(m *cluster.Member, op memfs.Op, name string) error {
-	if op == memfs.OpWriteAt && m.Part == host.PartWriter {
+	if op == memfs.OpWriteAt && m.Part == host.PartWriter && isSegment(name) {
 		ambushHeader(m, name)
 		ambushFrame(m, m.Disk.Writes)
 	}

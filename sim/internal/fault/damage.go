@@ -4,92 +4,118 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"path"
+	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/operator"
+	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
-	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs/memfs"
-	"github.com/balsa-raft/balsa/wal"
 )
 
-// damage is what rot comes to, as far as that can be said at once.
-type damage uint8
+// The ways to corrupt a file, and the errors that corruption excuses.
 
-const (
-	harmless        damage = iota // nobody will ever read it, or it can be read all the same
-	damagedLog                    // a log that is opened says so
-	damagedSnapshot               // a snapshot that is read says so
-	damagedFile                   // one of the files with which a member starts
-	damagedEnd                    // of what was written last, which cannot be told from an interrupted write
-)
+func isSegment(name string) bool { return path.Dir(name) == cluster.LogDir }
 
-func (d damage) String() string {
-	return [...]string{
-		harmless:        "where nothing is",
-		damagedLog:      "in the log",
-		damagedSnapshot: "in a snapshot",
-		damagedFile:     "in what is read at each start",
-		damagedEnd:      "in the end of the log",
-	}[d]
+// corrupt changes a file of a member, and records that.
+func corrupt(m *cluster.Member, name, how string, change func(fs *memfs.FS) error) {
+	w := m.W
+	check.Corrupts(m, name)
+	m.Disk.JournalHadRot = m.Disk.JournalHadRot || isOfCheckpoint(name) // it may be the only copy of the state
+	w.Report.Rots++
+	w.Strikes(plan.FaultRot, m)
+	m.Tell("has rot in %s: %s", name, how)
+	before := m.Disk.FS.KillClone()
+	m.Tamper(change)
+	switch {
+	case isSegment(name):
+		w.Reach(record.RotInLog)
+	case cluster.OfSnapshots(name):
+		w.Reach(record.RotInSnapshot)
+		readDamaged(check.CheckerOf(w), m, name, before, m.Disk.FS.KillClone())
+	case cluster.Twin(name) != "" || name == cluster.SummaryFile:
+		w.Reach(record.RotInFile)
+	default:
+		w.Reach(record.RotHarmless)
+	}
 }
 
-var damageReached = [...]record.State{
-	harmless:        record.RotHarmless,
-	damagedLog:      record.RotInLog,
-	damagedSnapshot: record.RotInSnapshot,
-	damagedFile:     record.RotInFile,
+// flip corrupts n bytes of a file. If that is a segment, the member must be running.
+//
+// The last frame looks like a torn write if a power loss also takes its record in the summary. No WAL can tell the two
+// apart, so the kernel has written that record back by then.
+func flip(m *cluster.Member, name string, at int64, n int) {
+	corrupt(m, name, fmt.Sprintf("%d bytes at %d", n, at), func(fs *memfs.FS) error {
+		tail, last := check.LastFrame(fs)
+		if flipBytes(m.W, fs, name, at, n); name != tail || at+int64(n) <= last {
+			return nil
+		}
+		f, err := fs.Open(cluster.SummaryFile)
+		if err != nil {
+			return err
+		}
+		return errors.Join(f.Sync(), f.Close())
+	})
 }
 
-// damageOf says what the damage to a file comes to. It opens a copy of the disk, and checks that its reader
-// notices the damage. two says that two blocks are damaged, and so perhaps two frames. before is the disk as it
-// was.
-func damageOf(c *check.Checker, m *cluster.Member, name string, two bool, before *memfs.FS) damage {
-	switch path.Dir(name) {
-	case cluster.DataDir:
-		if strings.HasSuffix(name, ".new") {
-			return harmless // this file was not finished
+func truncate(m *cluster.Member, name string, size int64) {
+	corrupt(m, name, fmt.Sprintf("truncated to %d bytes", size), func(fs *memfs.FS) error {
+		f, err := fs.Open(name)
+		if err != nil {
+			return err
 		}
-		if path.Base(name) == "history" {
-			return harmless // a member starts without it
+		return errors.Join(f.Truncate(size), f.Sync(), f.Close())
+	})
+}
+
+func remove(m *cluster.Member, names ...string) {
+	for _, name := range names {
+		m.W.Reach(record.LostFile)
+		corrupt(m, name, "deleted", func(fs *memfs.FS) error {
+			return errors.Join(fs.Remove(name), fs.SyncDir(path.Dir(name)))
+		})
+	}
+}
+
+// CorruptEntry flips a bit of an entry in the WAL of a running member. It reports whether it has found the entry.
+func CorruptEntry(m *cluster.Member, i raft.Index) bool {
+	name, at, n := findEntry(m, i)
+	if n > 0 {
+		flip(m, name, at+m.W.Rand.Int64N(int64(n)), 1)
+	}
+	return n > 0
+}
+
+// CorruptLastFrame flips a bit in the last frame of a running member's WAL.
+func CorruptLastFrame(m *cluster.Member) {
+	name, at := check.LastFrame(m.Disk.FS.KillClone())
+	flip(m, name, at+m.W.Rand.Int64N(50), 1)
+}
+
+// LoseTail truncates a member's WAL before its last frame, or deletes that segment, or all segments.
+func LoseTail(m *cluster.Member) {
+	switch name, at := check.LastFrame(m.Disk.FS.KillClone()); m.W.Rand.IntN(3) {
+	case 0:
+		truncate(m, name, at)
+	case 1:
+		remove(m, name)
+	default:
+		remove(m, cluster.Files(m.Disk.FS.KillClone(), cluster.LogDir)...)
+	}
+}
+
+// LoseSnapshots corrupts or deletes each snapshot of a member.
+func LoseSnapshots(m *cluster.Member) {
+	for _, name := range cluster.Files(m.Disk.FS.KillClone(), cluster.SnapshotsDir) {
+		if strings.HasPrefix(path.Base(name), "snap-") && path.Ext(name) == "" {
+			rotFile(m, name)
 		}
-		return damagedFile
-	case cluster.SnapshotsDir:
-		if isOfCheckpoint(name) {
-			return damagedSnapshot // it is verified again only at a start
-		}
-		if strings.Contains(path.Base(name), ".") {
-			return harmless // this snapshot is not whole yet
-		}
-		// The disks as they are, and not as they would be after a loss of power: a snapshot that is not synced yet
-		// would be gone.
-		readDamaged(c, m, name, before.KillClone(), m.Disk.FS.KillClone())
-		return damagedSnapshot
 	}
-	has, err := cluster.ReadImage(m.Disk.FS.CrashClone(memfs.CrashConfig{}), m.LogOptions())
-	if errors.Is(err, wal.ErrCorrupt) {
-		if !strings.Contains(err.Error(), path.Base(name)) && !strings.Contains(err.Error(), "wal-") {
-			c.W.Fail("Rot", "n%d's log is damaged in %s, and it is not said where: %v", m.ID, name, err)
-		}
-		return damagedLog
-	}
-	if err != nil {
-		c.W.Fail("Rot", "n%d's log is damaged in %s, and is refused for another reason: %v", m.ID, name, err)
-		return damagedEnd
-	}
-	isWhole, lacksEnd := compareLog(c, m, &has, two)
-	if isWhole {
-		return harmless
-	}
-	if !lacksEnd {
-		c.W.Fail("Rot", "n%d's log is damaged in %s, and is opened with %v as if it were not; durable is %v",
-			m.ID, name, &has, &m.Disk.Durable)
-	}
-	return damagedEnd
 }
 
 // isOfCheckpoint reports whether a file is a complete one of a received checkpoint.
@@ -97,69 +123,23 @@ func isOfCheckpoint(name string) bool {
 	return strings.HasPrefix(path.Base(name), "ckpt-") && !strings.HasSuffix(name, ".part")
 }
 
-// compareLog compares a log that was opened with what is durable, and with that and what is being saved. Either it
-// is the same, or it may lack the end: the last frame, or the last two. A log that lacks more, and is opened, is a
-// failure.
-func compareLog(c *check.Checker, m *cluster.Member, has *cluster.Image, two bool) (isWhole, lacksEnd bool) {
-	d := &m.Disk
-	with := d.Durable.Clone()
-	check.Add(&with, c, d.Saving)
-	if has.Equal(&d.Durable) || has.Equal(&with) {
-		return true, false
-	}
-	return false, c.LacksLast(d, has, &d.Durable, two) || c.LacksLast(d, has, &with, two)
-}
-
-// damageWithout says what a file is needed for that is gone, and checks that a log that is opened without it lacks
-// nothing. fs is the disk without the file.
-func damageWithout(c *check.Checker, m *cluster.Member, name string, fs *memfs.FS) damage {
-	has, err := cluster.ReadImage(fs.KillClone(), m.LogOptions())
-	if path.Dir(name) == cluster.SnapshotsDir {
-		store, other := openSnapshots(fs.KillClone())
-		if err != nil || other != nil {
-			return harmless // another file says what is wrong
-		}
-		for _, meta := range store.List(cluster.Group) {
-			if meta.Index+1 >= has.First {
-				return harmless // with this snapshot and the log the member has all
-			}
-		}
-		if has.First <= 1 {
-			return harmless
-		}
-		return damagedSnapshot
-	}
-	if errors.Is(err, wal.ErrCorrupt) {
-		return damagedLog
-	}
-	if err != nil {
-		c.W.Fail("Rot", "n%d's log lacks %s, and is refused for another reason: %v", m.ID, name, err)
-		return harmless
-	}
-	if isWhole, lacksEnd := compareLog(c, m, &has, true); !isWhole && !lacksEnd {
-		c.W.Fail("Rot", "n%d's log lacks %s, and is opened with %v as if it did not; durable is %v",
-			m.ID, name, &has, &m.Disk.Durable)
-	}
-	return harmless
-}
-
 // readDamaged checks that the reader of a damaged snapshot is given a beginning of what it was, and then an error.
 // No other byte may come, because a machine may act on what it reads before it reads the end.
 func readDamaged(c *check.Checker, m *cluster.Member, name string, before, now *memfs.FS) {
-	sound, err := openSnapshots(before)
+	sound, err := check.OpenSnapshots(before)
 	if err != nil {
 		return
 	}
-	damaged, err := openSnapshots(now)
+	damaged, err := check.OpenSnapshots(now)
 	if err != nil {
 		return // this says that something is damaged
 	}
 	for _, meta := range sound.List(cluster.Group) {
-		want, err := readSnapshot(sound, meta)
+		want, err := check.ReadSnapshot(sound, meta)
 		if err != nil {
 			continue
 		}
-		got, err := readSnapshot(damaged, meta)
+		got, err := check.ReadSnapshot(damaged, meta)
 		file := fmt.Sprintf("snap-%016x-%016x-%016x", meta.Group, meta.Index, meta.Term)
 		switch {
 		case !bytes.HasPrefix(want, got):
@@ -171,25 +151,18 @@ func readDamaged(c *check.Checker, m *cluster.Member, name string, before, now *
 	}
 }
 
-func openSnapshots(fs *memfs.FS) (*snapshot.Store, error) {
-	fs.SetCapacity(0)
-	return snapshot.Open(fs, cluster.SnapshotsDir, snapshot.Options{ClusterID: cluster.ClusterID})
-}
-
-// readSnapshot returns a snapshot's content up to its end, or up to what cannot be read.
-func readSnapshot(store *snapshot.Store, meta snapshot.Meta) ([]byte, error) {
-	r, err := store.Read(meta)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return io.ReadAll(r)
-}
-
-// StartsDamaged reports whether a process cannot start because its folder is damaged. Then its operator leaves it
-// down.
+// StartsDamaged reports whether a member rightly cannot repair its files: it has no peer, or has lost both its WAL and
+// the summary. Then its operator leaves it down.
 func StartsDamaged(m *cluster.Member, err error) bool {
-	if m.Host != nil || !saysDamaged(m, err) {
+	if m.Host != nil || !m.Disk.Rotten || !errors.Is(err, host.ErrCorrupt) {
+		return false
+	}
+	_, cfg := check.CheckerOf(m.W).ConfigurationOnDisk(m)
+	isAlone := func(c raft.Configuration) bool { return len(c.Members) == 1 && c.Members[0].ID == m.ID }
+	lastCopy := strings.Contains(err.Error(), "no other member") &&
+		(isAlone(cfg) || slices.ContainsFunc(check.CheckerOf(m.W).MayBeInForce(), isAlone))
+	lostDisk := errors.Is(err, host.ErrReplaced) && m.Disk.RottenLog && !check.HasSummary(m)
+	if !lastCopy && !lostDisk {
 		return false
 	}
 	m.W.Reach(record.RotRefused)
@@ -198,22 +171,13 @@ func StartsDamaged(m *cluster.Member, err error) bool {
 	return true
 }
 
-// ExcusedByRot reports whether a process has stopped because its folder is damaged.
+// ExcusedByRot reports whether a process has stopped because it needs data that is corrupt. It must heal at its next
+// start.
 func ExcusedByRot(m *cluster.Member, err error) bool {
-	if m.Host == nil || !saysDamaged(m, err) {
+	if m.Host == nil || !m.Disk.Rotten || !errors.Is(err, host.ErrCorrupt) {
 		return false
 	}
 	m.DiskFailed = true
 	m.W.Reach(record.RotStops)
 	return true
-}
-
-// saysDamaged reports whether an error says that something is damaged, and whether the member has rot.
-func saysDamaged(m *cluster.Member, err error) bool {
-	if !m.Disk.Rotten {
-		return false
-	}
-	return errors.Is(err, wal.ErrCorrupt) || errors.Is(err, snapshot.ErrCorrupt) ||
-		strings.Contains(err.Error(), "corrupt") || strings.Contains(err.Error(), "damaged") ||
-		m.Disk.LacksFile && strings.Contains(err.Error(), "the log starts at entry")
 }

@@ -68,9 +68,12 @@ func FailReads(m *cluster.Member, op memfs.Op, name string) error {
 	w.Report.ReadErrors++
 	w.Strikes(plan.FaultReadError, m)
 	m.Tell("the disk fails to %v %s", op, name)
+	m.Disk.MayReport = true
 	switch {
 	case m.Host == nil:
 		w.Reach(record.ReadRefused)
+	case m.Part == host.PartRest: // the scrubber must not stop the member
+		return syscall.EIO
 	case cluster.OfSnapshots(name) && m.Part != host.PartApplier:
 		w.Reach(record.ReadOfSnapshot) // the stream ends, and the member goes on
 		return syscall.EIO

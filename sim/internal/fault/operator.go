@@ -17,7 +17,7 @@ func harmMembers(w *cluster.World, m *cluster.Member) {
 		return
 	}
 	want := operator.DrawMembers(w, m)
-	operator.Wish(m, want, w.Chance(100) && len(operator.Lost(w)) == 0)
+	operator.Wish(m, want, w.Chance(100) && len(operator.Impaired(w)) == 0)
 	if w.Chance(200) {
 		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() {
 			if m.Up && w.Chaos && len(m.Group.Status().Configuration.Members) > 0 {

@@ -2,7 +2,6 @@ package fault
 
 import (
 	"bytes"
-	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -19,16 +18,11 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Rot is bytes that were synced, and are others when they are read back. The member that reads them must notice,
-// and say which file is damaged. It stops, or does not start, or gives up a snapshot's stream; its operator leaves
-// it down and replaces it.
+// Rot flips bits in a member's files, truncates them or deletes them, also while it is repairing others. The member must
+// heal, through its scrubber or at its next start: see check/repair.go.
 //
-// In most runs with rot one member at a time has it, of at least three voters, so nothing that was acknowledged
-// may be lost. In one run of eight (Knobs.Ruin) there is no such bound. Then the members that are left may be too
-// few to go on, and it is only demanded that nobody lies: see ruin.go.
-//
-// What no log can tell from an interrupted write is left out: damage to the last frame of all, or to all from some
-// frame on (package wal has the argument). What damage comes to is found out as soon as it is done: see damage.go.
+// In most runs one member at a time is corrupt, of at least three voters. In one run of eight (Knobs.Ruin) there is no
+// such bound, so the last copy of an entry may be lost: see ruin.go.
 
 // rotting is how far the rot of a run has come.
 type rotting struct {
@@ -56,97 +50,107 @@ func BeginRot(w *cluster.World) {
 		sometime(w, plan.FaultRot, func() { rotSoon(w, victim(w), 60) })
 	}
 	sometime(w, plan.FaultRot, func() { rottings.Of(w).readsDue = 60 })
-	sometime(w, plan.FaultRot, func() { loseFileSoon(w, 60) })
+	sometime(w, plan.FaultRot, func() { losePromises(victim(w)) })
 }
 
 // rotSoon damages a member's files; or tries again each second with another victim, if this one may not lose them.
 func rotSoon(w *cluster.World, m *cluster.Member, tries int) {
 	switch {
 	case !w.Chaos || tries == 0:
-	case w.Knobs.Ruin && !m.Disk.Rotten && m.Standing == cluster.IsMember || MayLose(w, m):
+	case mayRot(m):
 		rot(w, m)
 	default:
 		w.After(time.Second, func() { rotSoon(w, victim(w), tries-1) })
 	}
 }
 
-// rot damages some bytes of a member's files. It takes damage back that cannot be told from an interrupted write,
-// and most of what nobody would ever read.
+// mayRot reports whether a member's files may be corrupted now.
+func mayRot(m *cluster.Member) bool {
+	w := m.W
+	if m.DiskFailed || m.Shelf != nil || m.Wiped || m.Standing != cluster.IsMember || m.Identity == (host.Identity{}) {
+		return false
+	}
+	return w.Knobs.Ruin || m.Disk.Rotten || MayLose(w, m)
+}
+
+// rot corrupts one of a member's files, or deletes all in a directory.
 func rot(w *cluster.World, m *cluster.Member) {
-	const tries = 8
-	if m.DiskFailed || m.Shelf != nil {
+	dirs := []string{cluster.LogDir, cluster.LogDir, cluster.SnapshotsDir, cluster.DataDir}
+	dir := loop.Pick(w.Rand, dirs...)
+	if m.Disk.Rotten && w.Chance(300) {
+		dir = loop.Pick(w.Rand, cluster.EvidenceDir, cluster.MirrorDir, cluster.DataDir+"/removed")
+	}
+	names := corruptible(m, dir)
+	switch {
+	case len(names) == 0:
 		return
+	case dir != cluster.DataDir && w.Chance(100):
+		remove(m, names...)
+	default:
+		rotFile(m, loop.Pick(w.Rand, names...))
 	}
-	check.CheckerOf(w).SnapshotOf(m) // what is durable is known as that before it is damaged
-	before := m.Disk.FS.KillClone()
-	for range tries {
-		name, at, n := drawRot(w, m)
-		if name == "" || w.Failure != nil {
-			return
-		}
-		is, undo := rotAt(m, name, at, n, before)
-		if is == damagedEnd || is == harmless && w.Chance(700) {
-			undo()
-			continue
-		}
-		hasRot(m, is, name, at, n)
-		if m.Up && w.Chance(300) {
-			kill(w, m, cluster.Death{Power: w.Chance(500), Keep: 1})
-		}
-		return
+	if m.Up && w.Chance(500) {
+		kill(w, m, cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
+	}
+	if w.Chance(400) {
+		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { rotSoon(w, m, 1) })
 	}
 }
 
-// rotAt damages n bytes, and says what that comes to. before is the disk as it was.
-func rotAt(m *cluster.Member, name string, at int64, n int, before *memfs.FS) (is damage, undo func()) {
-	undo = flipBytes(m.W, m.Disk.FS, name, at, n)
-	two := at/cluster.BlockBytes != (at+int64(n)-1)/cluster.BlockBytes
-	return damageOf(check.CheckerOf(m.W), m, name, two, before), undo
-}
-
-// hasRot takes in that bytes of a member's files are damaged, and stay so.
-func hasRot(m *cluster.Member, is damage, name string, at int64, n int) {
-	m.W.Report.Rots++
-	m.W.Strikes(plan.FaultRot, m)
-	m.Disk.Rotten = true
-	m.Disk.JournalHadRot = m.Disk.JournalHadRot || isOfCheckpoint(name) // it may be the only copy of the state
-	m.Disk.Refuses = m.Disk.Refuses || is == damagedFile
-	m.Tell("has rot in %s: %d bytes at %d, %v", name, n, at, is)
-	m.W.Reach(damageReached[is])
-}
-
-// drawRot chooses what is damaged: in most cases bytes that are not zero.
-func drawRot(w *cluster.World, m *cluster.Member) (name string, at int64, n int) {
-	if m.Identity == (host.Identity{}) {
-		return "", 0, 0 // its first start has not come to its end, and nobody was told whose log that is
-	}
-	dir := loop.Pick(w.Rand, cluster.LogDir, cluster.LogDir, cluster.LogDir,
-		cluster.SnapshotsDir, cluster.SnapshotsDir, cluster.DataDir)
-	names, _ := m.Disk.FS.KillClone().List(dir)
-	for i := range names {
-		names[i] = path.Join(dir, names[i])
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return name == cluster.LogDir || name == cluster.SnapshotsDir || strings.HasSuffix(name, "lock") ||
-			len(cluster.Contents(m.Disk.FS.KillClone(), name)) == 0
+// corruptible returns the files under a directory, except the last record of something that no peer can restore.
+func corruptible(m *cluster.Member, dir string) []string {
+	now, durable := m.Disk.FS.KillClone(), m.Disk.FS.CrashClone(memfs.CrashConfig{})
+	summarized := check.HasSummary(m)
+	return slices.DeleteFunc(cluster.Files(now, dir), func(name string) bool {
+		switch {
+		case isSegment(name):
+			return !summarized
+		case name == cluster.SummaryFile:
+			return m.Disk.RottenLog
+		case cluster.Twin(name) != "":
+			return !check.HasTwin(now, name) || !check.HasTwin(durable, name)
+		case isOfCheckpoint(name):
+			return !MayLose(m.W, m)
+		}
+		return strings.HasPrefix(path.Base(name), "summary") && !m.Up // that of a WAL that is being rebuilt
 	})
-	if len(names) == 0 {
-		return "", 0, 0
-	}
-	name = names[w.Rand.IntN(len(names))]
-	b := cluster.Contents(m.Disk.FS.KillClone(), name)
-	for range 20 {
-		if at = w.Rand.Int64N(int64(len(b))); b[at] != 0 {
-			break
+}
+
+// rotFile deletes a file, or truncates it or flips bits, mostly where it is not zero.
+func rotFile(m *cluster.Member, name string) {
+	w, b := m.W, cluster.Contents(m.Disk.FS.KillClone(), name)
+	at := w.Rand.IntN(len(b))
+	if w.Chance(900) {
+		for tries := 0; b[at] == 0 && tries < 1000; tries++ {
+			at = w.Rand.IntN(len(b))
 		}
 	}
-	return name, at, min(len(b)-int(at), loop.Pick(w.Rand, 1, 1, 4, 512, 4096))
+	switch {
+	case w.Chance(200):
+		remove(m, name)
+	case w.Chance(250) || isSegment(name) && !m.Up:
+		truncate(m, name, int64(loop.Pick(w.Rand, 0, at, at, at-at%cluster.BlockBytes)))
+	default:
+		flip(m, name, int64(at), min(len(b)-at, loop.Pick(w.Rand, 1, 1, 4, 512, 4096)))
+	}
+}
+
+// losePromises sometimes corrupts both the WAL and its summary. The member must then ask to be replaced.
+func losePromises(m *cluster.Member) {
+	w := m.W
+	if !w.Chaos || !m.Up || w.Knobs.Groups > 0 || !mayRot(m) || !MayLose(w, m) || !check.HasSummary(m) || w.Chance(700) {
+		return
+	}
+	m.Die(cluster.Death{})
+	name, at := check.LastFrame(m.Disk.FS.KillClone())
+	truncate(m, name, at)
+	flip(m, cluster.SummaryFile, 0, 1)
 }
 
 // flipBytes damages n bytes. Many bytes are turned into zeros in half of the cases.
-func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) (undo func()) {
-	masks := make([]byte, n)
+func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) {
 	b, zero := cluster.Contents(fs.KillClone(), name), n > 4 && w.Chance(500)
+	zero = zero && b[at] != 0
 	for i := at; i < at+int64(n); i++ {
 		mask := byte(1 << w.Rand.IntN(8))
 		if n > 4 {
@@ -155,17 +159,10 @@ func flipBytes(w *cluster.World, fs *memfs.FS, name string, at int64, n int) (un
 		if zero {
 			mask = b[i]
 		}
-		masks[i-at] = mask
-	}
-	flip := func() {
-		for i, mask := range masks {
-			if err := fs.Flip(name, at+int64(i), mask); err != nil {
-				w.Fail("Assertion", "%s cannot be damaged: %v", name, err)
-			}
+		if err := fs.Flip(name, i, mask); err != nil {
+			w.Fail("Assertion", "%s cannot be damaged: %v", name, err)
 		}
 	}
-	flip()
-	return flip // once more, and they are what they were
 }
 
 // rotJournal perhaps damages the journal of a machine that keeps its state itself, and has its member start again.
@@ -207,30 +204,16 @@ func rotRead(m *cluster.Member) {
 		return
 	}
 	run.readsDue--
-	if m.DiskFailed || m.Shelf != nil || !MayLose(w, m) {
+	if m.Host == nil || !mayRot(m) || !check.HasSummary(m) {
 		return
 	}
 	run.reads++
 	w.With(w.Stream(plan.OfRotRead, run.reads, 0), func() {
 		from, to := readsNext(m)
-		if from > to {
-			return
+		if from <= to && CorruptEntry(m, from+raft.Index(w.Rand.Uint64N(uint64(min(to-from, 3)+1)))) {
+			run.readsDue = 0
+			w.Reach(record.RotRead)
 		}
-		check.CheckerOf(w).SnapshotOf(m) // what is durable is known as that before it is damaged
-		before := m.Disk.FS.KillClone()
-		name, at, n := findEntry(m, from+raft.Index(w.Rand.Uint64N(uint64(min(to-from, 3)+1))))
-		if n == 0 {
-			return
-		}
-		at, n = at+w.Rand.Int64N(int64(n)), 1
-		is, undo := rotAt(m, name, at, n, before)
-		if w.Failure != nil || is != damagedLog {
-			undo()
-			return
-		}
-		run.readsDue = 0
-		hasRot(m, is, name, at, n)
-		w.Reach(record.RotRead)
 	})
 }
 
@@ -293,73 +276,4 @@ func rotPart(m *cluster.Member, name string) {
 		m.Tell("has rot in %s, at %d of %d bytes", name, at, len(b))
 		m.W.Reach(record.RotInPart)
 	})
-}
-
-// loseFileSoon has some member lose a file that it needs, as soon as there is a member that may.
-//
-// Files are lost when a machine repairs its file system after a loss of power, and puts elsewhere what it finds
-// without a name; or when somebody makes room. A member that needs the file must say so at its next start, and
-// must not take what is left for everything. That the last segment of a log is gone nobody can see (package wal
-// says so), so it stays.
-func loseFileSoon(w *cluster.World, tries int) {
-	if !w.Chaos || tries == 0 {
-		return
-	}
-	if m := victim(w); w.Now >= Nemeses.Of(w).undisturbedUntil && m.Shelf == nil && MayLose(w, m) && loseFile(w, m) {
-		return
-	}
-	w.After(time.Second, func() { loseFileSoon(w, tries-1) })
-}
-
-// loseFile ends a member's process and takes files from it. It reports false, and does nothing, if the member
-// needs none of those that it has drawn.
-func loseFile(w *cluster.World, m *cluster.Member) bool {
-	c := check.CheckerOf(w)
-	c.SnapshotOf(m) // what is durable is known as that before it is gone
-	after := m.Disk.FS.CrashClone(memfs.CrashConfig{Probability: 1})
-	names := drawLost(w, after)
-	if len(names) == 0 {
-		return false
-	}
-	last := names[len(names)-1]
-	size := len(cluster.Contents(after, last))
-	for _, name := range names {
-		if err := errors.Join(after.Remove(name), after.SyncDir(path.Dir(name))); err != nil {
-			w.Fail("Assertion", "%s cannot be taken away: %v", name, err)
-			return false
-		}
-	}
-	is := damageWithout(c, m, last, after)
-	if w.Failure != nil || is == harmless {
-		return false
-	}
-	if m.Up {
-		m.Die(cluster.Death{Power: true, Keep: 1})
-	}
-	m.Disk.FS = after
-	m.Disk.LacksFile, m.Disk.Refuses = true, true
-	m.Tell("has lost %v", names)
-	hasRot(m, is, last, 0, size)
-	w.Reach(record.LostFile)
-	return true
-}
-
-// drawLost chooses a segment or a snapshot that is lost, or all segments or snapshots up to that.
-func drawLost(w *cluster.World, fs *memfs.FS) []string {
-	dir := loop.Pick(w.Rand, cluster.LogDir, cluster.SnapshotsDir)
-	names, _ := fs.List(dir)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return strings.Contains(name, ".") || !strings.Contains(name, "-")
-	})
-	if dir == cluster.LogDir && len(names) > 0 {
-		names = names[:len(names)-1]
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	for i := range names {
-		names[i] = path.Join(dir, names[i])
-	}
-	last := w.Rand.IntN(len(names))
-	return names[loop.Pick(w.Rand, 0, last) : last+1]
 }

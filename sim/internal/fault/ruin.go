@@ -2,6 +2,7 @@ package fault
 
 import (
 	"slices"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
@@ -27,7 +28,7 @@ func mayBeLost(w *cluster.World, m *cluster.Member, forgiven []*cluster.Member) 
 	c := check.CheckerOf(w)
 	at, cfg := c.CommittedConfiguration(c.CommittedTo())
 	known, ok := cfg.Member(m.ID)
-	if len(operator.Lost(w)) > 0 || !ok || m.Standing != cluster.IsMember || lacksState(w, m) {
+	if len(operator.Impaired(w)) > 0 || !ok || m.Standing != cluster.IsMember || lacksState(w, m) {
 		return false
 	}
 	if len(cfg.Voters()) < 3 || !cfg.AtRest() || !c.ConfigurationsSettled(at) {
@@ -54,11 +55,29 @@ func lacksState(w *cluster.World, m *cluster.Member) bool {
 	})
 }
 
-// IsRuined reports whether more is damaged than a majority of the voters can do without: either rot has no bound
-// in this run, or the members have become fewer since.
+// IsAtRisk reports whether the intact members are no quorum: either rot has no bound in this run, or the members have
+// become fewer since.
+func IsAtRisk(w *cluster.World) bool { return !soundSuffice(w) }
+
+// IsRuined waits until a quorum of a mended cluster has healed, and reports whether it does not. That is excused only if
+// no member can get the next entry that it lacks.
 func IsRuined(w *cluster.World) bool {
-	isRotten := func(m *cluster.Member) bool { return m.Disk.Rotten }
-	return w.Knobs.Ruin && slices.ContainsFunc(w.Members, isRotten) || !soundSuffice(w)
+	repairs := func(m *cluster.Member) bool { return m.Disk.Rotten && m.Standing == cluster.IsMember }
+	for end := w.Now + w.Patience()/2; w.Now < end && w.Failure == nil && IsAtRisk(w); {
+		if !slices.ContainsFunc(w.Members, repairs) {
+			break
+		}
+		w.Run(w.Now+time.Second, nil)
+	}
+	if !IsAtRisk(w) {
+		return false
+	}
+	for _, m := range check.Cluster(w) {
+		if repairs(m) && m.Up && check.CanHeal(m) {
+			w.Fail("Liveness", "everything is mended, and n%d does not heal: %v; %v", m.ID, check.Unhealed(m), m)
+		}
+	}
+	return true
 }
 
 // soundSuffice reports whether the servers whose folders are neither lost nor damaged are a majority by each
@@ -66,9 +85,9 @@ func IsRuined(w *cluster.World) bool {
 // to become, and what an operator has asked for.
 //
 // They may not suffice although rot has a bound. One voter of three may have rot. If a change was under way, it
-// may leave two voters, one of them that one, and nobody can go on without it.
+// may leave two voters, one of them that one, and what it has lost may have no other copy.
 func soundSuffice(w *cluster.World) bool {
-	lost := operator.Lost(w)
+	lost := operator.Impaired(w)
 	if len(lost) == 0 {
 		return true
 	}

@@ -47,38 +47,48 @@ func mendEmbedded(m *cluster.Member) {
 	}
 }
 
-// hasRot reports whether a member's own data folder is damaged, whether it is in use or not.
-func hasRot(m *cluster.Member) bool { return m.Disk.Rotten || m.Shelf != nil && m.Shelf.Disk.Rotten }
-
-// LeaveDown takes in that a member's data folder is damaged. Its operator does not start it any more.
+// LeaveDown takes in that a member's data folder cannot be repaired. Its operator does not start it any more.
 func LeaveDown(m *cluster.Member) {
-	m.Standing = cluster.IsRefused
+	m.Standing, m.Disk.Refuses = cluster.IsRefused, true
 	m.Tell("is left down, because its folder is damaged")
 	if m.Up {
 		m.Die(cluster.Death{})
 	}
 }
 
-// MendRot leaves all members down whose data folders are damaged, whether they have noticed or not.
-func MendRot(w *cluster.World) {
-	for _, m := range w.Members {
-		if hasRot(m) {
-			EndOld(m)
-		}
-		if m.Disk.Rotten && m.Standing != cluster.IsRefused {
-			LeaveDown(m)
-		}
-	}
-}
-
-// Lost returns the members whose data folders are lost or damaged, and which are not replaced yet.
+// Lost returns the members whose data folders are lost or beyond repair, and which are not replaced yet.
 func Lost(w *cluster.World) (ids []raft.NodeID) {
 	for _, m := range w.Members {
-		if (m.Wiped || hasRot(m)) && !Replaced(m) {
+		if (m.Wiped || m.Disk.Refuses) && !Replaced(m) {
 			ids = append(ids, m.ID)
 		}
 	}
 	return ids
+}
+
+// Impaired returns the members that are lost, or have yet to heal.
+func Impaired(w *cluster.World) (ids []raft.NodeID) {
+	for _, m := range w.Members {
+		if (m.Wiped || m.Disk.Rotten || m.Shelf != nil && m.Shelf.Disk.Rotten) && !Replaced(m) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// DemandHealed waits until all members have healed.
+func DemandHealed(w *cluster.World) {
+	w.Run(w.Now+w.Patience(), func() bool { return len(Impaired(w)) == 0 })
+	failUnhealed(w)
+}
+
+func failUnhealed(w *cluster.World) {
+	for _, m := range check.Cluster(w) {
+		if m.Disk.Rotten && !m.Disk.Refuses && w.Failure == nil {
+			w.Fail("Liveness", "everything is mended for %v, and n%d does not heal: %v; %v",
+				cluster.RecoveryMax, m.ID, check.Unhealed(m), m)
+		}
+	}
 }
 
 // Replaced reports whether the cluster has gone on without m, by its last configuration.
@@ -94,12 +104,18 @@ func SettleMembers(w *cluster.World) {
 	settled := func() bool { return areSettled(w) }
 	for end := w.Now + w.Patience(); w.Failure == nil && !settled(); {
 		if w.Now >= end {
+			failUnhealed(w)
 			w.Fail("Liveness", "everything is mended for %v, and the members are not settled: %v, lost %v",
 				cluster.RecoveryMax, w.Leader(), Lost(w))
 			return
 		}
 		repairMembers(w)
 		w.Run(w.Now+time.Second, settled)
+	}
+	for _, m := range w.Members {
+		if m.Disk.Rotten && !m.Disk.Refuses && w.Failure == nil { // it was removed, and has no peers any more
+			LeaveDown(m)
+		}
 	}
 	EndWishes(w, w.Now) // they may wait at a leader that has handed over since
 }

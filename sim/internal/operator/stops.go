@@ -50,9 +50,6 @@ func wasRemoved(m *cluster.Member) {
 			m.ID, at, m.Commit)
 	}
 	m.Standing = cluster.IsSpare
-	if m.Disk.Rotten {
-		m.Standing = cluster.IsRefused
-	}
 	if !w.Chaos {
 		w.After(w.Knobs.ElectionTimeout(), func() { startMember(m) })
 	}

@@ -48,7 +48,7 @@ func LoseMajority(w *cluster.World) {
 	r := w.Stream(plan.OfSurvivors, 0, 0)
 	m := w.Members[r.IntN(len(w.Members))]
 	d := &m.Disk
-	if d.Rotten || d.LacksFile || d.Refuses || d.IsFull || d.NoNames {
+	if d.Rotten || d.IsFull || d.NoNames {
 		return
 	}
 	isMember := m.Standing == cluster.IsMember && !m.Wiped && m.Shelf == nil && m.Identity != (host.Identity{})

@@ -127,7 +127,6 @@ func Mend(w *cluster.World) {
 	w.Network.Mend()
 	w.Tell("everything is mended")
 	w.Record(record.TraceLine{Kind: record.TraceMended})
-	operator.MendRot(w)
 	for _, m := range w.Members {
 		if operator.Mend(m); w.Failure != nil {
 			return

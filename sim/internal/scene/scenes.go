@@ -84,6 +84,19 @@ var acts = []act{
 	{purpose: plan.OfReplaced, number: 26, scenes: []scene{
 		{name: "reverted", chance: 150, atLeast: 3, when: copiesDisks, play: demandReverted},
 	}},
+	{purpose: plan.OfRepairs, scenes: []scene{ // these leave three members
+		repairScene("lost-vote", demandLostVote),
+		repairScene("lost-superseding", demandLostSuperseding),
+		repairScene("lost-promotion", demandLostPromotion),
+		repairScene("lost-last-entry", demandLostLastEntry),
+		repairScene("last-copy-away", demandLastCopyAway),
+		repairScene("different-holes", demandDifferentHoles),
+		repairScene("stale-source", demandStaleSource),
+		repairScene("lost-snapshots", demandLostSnapshots),
+		repairScene("lost-tails", demandLostTails),
+		repairScene("interrupted-repair", demandInterruptedRepair),
+		repairScene("failing-source", demandFailingSource),
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.

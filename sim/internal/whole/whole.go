@@ -88,12 +88,13 @@ func live(w *cluster.World) {
 	if w.Failure == nil && alone {
 		client.BeginWithBackup(w)
 	}
-	if w.Failure == nil && fault.IsRuined(w) {
-		fault.EndRuined(w)
-		checkHistory(w)
-		return
-	}
-	if w.Failure == nil {
+	if w.Failure == nil && fault.IsAtRisk(w) {
+		if scene.Mend(w); fault.IsRuined(w) {
+			fault.EndRuined(w)
+			checkHistory(w)
+			return
+		}
+	} else if w.Failure == nil {
 		switch {
 		case !alone:
 		case accompanied(w): // companions keep the cluster busy, so members that lag might never catch up
@@ -133,6 +134,9 @@ func live(w *cluster.World) {
 		check.CheckFolders(w)
 	}
 	lookAtEmbedder(w)
+	if w.Failure == nil && alone {
+		scene.PlayLast(w)
+	}
 	checkHistory(w)
 }
 

@@ -1,0 +1,205 @@
+package check
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// A member with corrupt files may start with fewer entries than it had, but with no other entries, term or vote. It
+// must report the repair, vote as if it had lost nothing, and heal.
+
+// unscrubbed is what the scrubber of a process needs before it has seen all that was corrupted while it ran.
+type unscrubbed struct {
+	steps int
+	until time.Duration
+}
+
+var unscrubbeds = cluster.NewProcessNote[unscrubbed]()
+
+// Corrupts is called before a file of a member is corrupted.
+func Corrupts(m *cluster.Member, name string) {
+	CheckerOf(m.W).SnapshotOf(m) // while it can be read
+	d := &m.Disk
+	d.Rotten, d.MayReport, d.RottenLog = true, true, d.RottenLog || path.Dir(name) == cluster.LogDir
+	*unscrubbeds.Of(m) = unscrubbed{steps: 5, until: m.W.Now + 10*time.Second}
+}
+
+// before reports whether a log that ends at p is less up to date than one that ends at o.
+func (p place) before(o place) bool { return p.term < o.term || p.term == o.term && p.index < o.index }
+
+func lastOf(g *cluster.Image) place { return place{g.Last(), g.At(g.Last()).Term} }
+
+// recoveredCorrupt checks the log with which a corrupt member has started, and makes it the durable one.
+func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
+	d, s := &m.Disk, m.Group.Status()
+	if has.Last() == 0 { // only the tombstone may have these
+		has.HardState = raft.HardState{CurrentTerm: s.Term, VotedFor: s.VotedFor}
+	}
+	snapshotTerm := max(c.SnapshotOf(m).Term, has.Base)
+	if !isPartOf(has, &d.Durable, snapshotTerm) {
+		c.Saved(m, d.Saving)
+		d.Saving = nil
+	}
+	if !isPartOf(has, &d.Durable, snapshotTerm) {
+		c.W.Fail("Rot", "n%d starts with %v after corruption; durable was %v", m.ID, has, &d.Durable)
+	}
+	had := d.Durable.Clone()
+	if Add(&had, c, d.Saving); lastOf(&d.Durable).before(lastOf(&had)) {
+		had = d.Durable // it has promised only what it has with and without the interrupted write
+	}
+	d.Durable, d.Saving, d.Promised = has.Clone(), nil, has.HardState
+	for i := range has.First - 1 {
+		d.Durable.Entries[i] = c.CommittedEntry(i + 1)
+	}
+	d.Kept.Stale, d.Kept.Newest = true, snapshot.Meta{}
+	replaced := has.First > 1 && had.At(has.First-1).Term != has.Base // by a snapshot that it had received
+	if lastOf(has).before(lastOf(&had)) && !replaced {
+		d.Former = append(d.Former, cluster.Folder{Log: had})
+	}
+	if c.LacksFormer(m) && s.Repair == nil {
+		c.W.Fail("Rot", "n%d starts with %v, has lost entries, and reports no repair", m.ID, has)
+	}
+	c.forgetFilled(m)
+}
+
+// isPartOf reports whether a log has the term and vote of another, and only entries of it. A snapshot raises the term.
+func isPartOf(g, of *cluster.Image, snapshotTerm raft.Term) bool {
+	for i := g.First; i <= g.Last(); i++ {
+		if g.At(i) != of.At(i) {
+			return false
+		}
+	}
+	raised := snapshotTerm > of.HardState.CurrentTerm && g.HardState == raft.HardState{CurrentTerm: snapshotTerm}
+	return g.HardState == of.HardState || raised
+}
+
+// checkFormer checks that a member does not vote for a log that is behind one that it has lost.
+func (c *Checker) checkFormer(m *cluster.Member, term raft.Term, candidate raft.NodeID) {
+	is := c.campaigns[ballot{member: candidate, term: term}]
+	for _, f := range m.Disk.Former[m.Disk.Outgrown:] {
+		if t, i := c.endOf(f); is.before(place{i, t}) {
+			c.W.Fail("Leader Completeness", "n%d had entry %d of term %d, and votes in term %d for n%d, whose log "+
+				"ends with entry %d of term %d", m.ID, i, t, term, candidate, is.index, is.term)
+		}
+	}
+}
+
+// checkHealed is called after each step of the scrubber. A member that has healed is checked like any other again.
+func checkHealed(m *cluster.Member) {
+	if d := &m.Disk; d.Rotten {
+		if unscrubbeds.Of(m).steps--; Unhealed(m) == nil {
+			m.Tell("has healed")
+			d.Rotten, d.RottenLog, d.Kept.Stale = false, false, true
+			CheckerOf(m.W).Audit(m)
+		}
+	}
+}
+
+// Unhealed returns why a member that was corrupted does not count as healed, or nil.
+func Unhealed(m *cluster.Member) error {
+	if !m.Up {
+		return errors.New("it is down")
+	}
+	if err := cmp.Or(m.Host.Err(), m.Group.Err(), m.Group.Status().Repair); err != nil {
+		return err
+	}
+	if u := unscrubbeds.Of(m); u.steps > 0 || m.W.Now < u.until {
+		return errors.New("its scrubber has not read all files")
+	}
+	if CheckerOf(m.W).LacksFormer(m) {
+		return errors.New("it lacks entries, and reports no repair")
+	}
+	return verifyFiles(m, m.Disk.FS.CrashClone(memfs.CrashConfig{}))
+}
+
+// CanHeal reports whether a running member has a leader, or lacks no entry, or has a peer with the next one it lacks.
+func CanHeal(m *cluster.Member) bool {
+	c, s := CheckerOf(m.W), m.Group.Status()
+	if s.Leader != 0 || s.Repair == nil {
+		return true
+	}
+	f, lacks := c.lacksFormer(m)
+	if !lacks || s.LastIndex >= f.Log.Last() || f.Log.At(s.LastIndex).Term != s.LastTerm {
+		return false
+	}
+	next := s.LastIndex + 1
+	_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return f.Log.At(i).Term }, f.Log.Last())
+	return slices.ContainsFunc(cfg.Members, func(known raft.Member) bool {
+		o := m.W.Member(known.ID)
+		return o.Up && !o.Recycled && !m.Recycled && o.Disk.Durable.First <= next &&
+			o.Disk.Durable.At(next) == f.Log.At(next)
+	})
+}
+
+func verifyFiles(m *cluster.Member, fs *memfs.FS) error {
+	fs.SetCapacity(0)
+	for _, name := range cluster.Files(fs, cluster.DataDir) {
+		if cluster.Twin(name) != "" && !HasTwin(fs, name) {
+			return fmt.Errorf("%s differs from its copy", name)
+		}
+	}
+	if !HasSummary(m) {
+		return errors.New("the summary of its WAL is corrupt or missing")
+	}
+	dir, err := host.ReadFolder(fs, cluster.DataDir)
+	if err != nil {
+		return err
+	}
+	store, err := OpenSnapshots(fs)
+	for _, g := range dir.Groups {
+		if g.Log.Former.LastIndex > 0 {
+			return fmt.Errorf("group %d has the tombstone of a repair", g.ID)
+		}
+		if err == nil && g.Snapshot.Index > 0 {
+			_, err = ReadSnapshot(store, g.Snapshot)
+		}
+	}
+	return err
+}
+
+// HasTwin reports whether a metadata file equals its other copy.
+func HasTwin(fs *memfs.FS, name string) bool {
+	b := cluster.Contents(fs, name)
+	return b != nil && bytes.Equal(b, cluster.Contents(fs, cluster.Twin(name)))
+}
+
+// HasSummary reports whether the summary of a member's WAL is intact, and would be after a power loss.
+func HasSummary(m *cluster.Member) bool {
+	o := m.LogOptions()
+	o.Summary = cluster.SummaryFile
+	for _, fs := range []*memfs.FS{m.Disk.FS.KillClone(), m.Disk.FS.CrashClone(memfs.CrashConfig{})} {
+		if s, err := wal.Salvage(fs, "no-segments", o); err != nil || !s.Summarized {
+			return false
+		}
+	}
+	return true
+}
+
+// OpenSnapshots opens the snapshots on a copy of a disk.
+func OpenSnapshots(fs *memfs.FS) (*snapshot.Store, error) {
+	fs.SetCapacity(0)
+	return snapshot.Open(fs, cluster.SnapshotsDir, snapshot.Options{ClusterID: cluster.ClusterID})
+}
+
+// ReadSnapshot returns a snapshot's content up to its end, or up to what cannot be read.
+func ReadSnapshot(store *snapshot.Store, meta snapshot.Meta) ([]byte, error) {
+	r, err := store.Read(meta)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(r)
+}
