@@ -53,7 +53,7 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 		Summarized: known.intact, folder: folder{fs: fsys, dir: dir, id: o.ID}, summary: known,
 		extents: map[raft.GroupID][]extent{},
 	}
-	scan := scanner{Salvaged: s, seed: logSeed(o.ID)}
+	scan := scanner{Salvaged: s, seed: logSeed(o.ID), unsure: map[raft.GroupID]bool{}}
 	var b []byte
 	for _, name := range names {
 		if seq, ok := parseSegmentName(name); ok {
@@ -63,7 +63,7 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 			scan.segment(seq, b)
 		}
 	}
-	s.Complete = known.intact && !scan.gap && (known.sealed || scan.ends)
+	s.Complete = known.intact && len(scan.unsure) == 0 && (known.sealed || scan.ends)
 	for id := range s.extents {
 		s.trimExtents(id)
 	}
@@ -73,9 +73,9 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 // scanner indexes frames, and brings the summary up to date with those that a power loss has kept out of it.
 type scanner struct {
 	*Salvaged
-	seed uint32
-	gap  bool // a frame after the summary's last one is lost
-	ends bool // nothing durable followed the last frame so far
+	seed   uint32
+	unsure map[raft.GroupID]bool // groups whose logs a lost frame after the summary's last one may have changed
+	ends   bool                  // nothing durable followed the last frame so far
 }
 
 func (s *scanner) segment(seq uint64, b []byte) {
@@ -104,15 +104,17 @@ func (s *scanner) segment(seq uint64, b []byte) {
 }
 
 func (s *scanner) frame(f frame, payload []byte, at int64) {
-	s.gap = s.gap || f.lsn > s.summary.position+1
-	isNew := f.lsn > s.summary.position && !(s.gap && s.Summarized)
+	if f.lsn > s.summary.position+1 {
+		s.loseFrame()
+	}
+	isNew := f.lsn > s.summary.position
 	if isNew {
 		s.summary.position = f.lsn
 	}
 	for rest := payload; len(rest) > 0; {
 		rec, left, err := wire.DecodeRecord(rest)
 		if err != nil {
-			s.gap = s.gap || isNew
+			s.loseFrame()
 			return
 		}
 		record := rest[:len(rest)-len(left)]
@@ -120,11 +122,36 @@ func (s *scanner) frame(f frame, payload []byte, at int64) {
 			offset: uint32(at + frameHeaderBytes + int64(len(payload)-len(rest))),
 			length: uint32(len(record)), crc: crc32.Checksum(record, castagnoli),
 		})
-		if isNew {
+		if isNew && s.bridges(&rec) {
 			s.summary.replay(&rec)
 		}
 		rest = left
 	}
+}
+
+func (s *scanner) loseFrame() {
+	for id := range s.summary.groups {
+		s.unsure[id] = true
+	}
+}
+
+// bridges reports whether a record can be replayed. After a lost frame that needs an entry of the same term as the last
+// known one: all entries in between are then of that term too.
+func (s *scanner) bridges(rec *wire.Record) bool {
+	if !s.unsure[rec.Group] || !s.Summarized {
+		return true
+	}
+	g := s.summary.group(rec.Group)
+	term, _ := g.Term(g.LastIndex)
+	if rec.Kind != wire.RecordEntries || rec.Entries[0].Term != term || rec.Entries[0].Index <= g.LastIndex {
+		return false
+	}
+	if len(g.Terms) == 0 {
+		g.Terms = []raft.TermRun{{First: g.FirstIndex, Term: term}}
+	}
+	g.LastIndex = rec.Entries[0].Index - 1
+	delete(s.unsure, rec.Group)
+	return true
 }
 
 func (s *scanner) index(rec *wire.Record, segment uint64, record span) {

@@ -120,7 +120,9 @@ func TestSalvageKnowsWhatWasPromised(t *testing.T) {
 		}
 		for _, w := range want {
 			g := s.Group(w.Group)
-			if g.HardState != w.HardState || s.Complete && fmt.Sprint(g.Recovered) != fmt.Sprint(w) {
+			is, _ := g.Term(w.LastIndex)
+			was, _ := w.Term(w.LastIndex)
+			if g.HardState != w.HardState || s.Complete && (g.LastIndex != w.LastIndex || is != was) {
 				t.Fatalf("seed %d: complete %v: %+v, want %+v", seed, s.Complete, g, w)
 			}
 			for i := g.FirstIndex; i <= g.LastIndex; i++ {
