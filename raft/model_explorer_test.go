@@ -313,6 +313,7 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 	if r.durable.n > 0 {
 		can(inputRemove, 0)
 	}
+	x.expandRepair(s, r, can)
 	if !leads {
 		can(inputPatience, 0)
 	}

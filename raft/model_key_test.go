@@ -173,6 +173,14 @@ func (e *encoder) message(m Message) {
 	case InstallSnapshot:
 		e.b = append(e.b, 's')
 		e.index(m.LastIncludedIndex) // the rest is the snapshot's: see explorer.post
+	case Repair:
+		e.b = append(e.b, 'f')
+		e.number(m.Epoch)
+		e.term(m.LedTerm)
+		e.index(m.LedIndex)
+		e.index(m.PrevLogIndex)
+		e.term(m.PrevLogTerm)
+		e.entries(m.Entries)
 	case TimeoutNow:
 		e.b = append(e.b, 't')
 		e.index(m.LastLogIndex)
@@ -215,6 +223,7 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.number(uint64(r.heartbeatElapsed))
 	e.flags(r.founded)
 	e.former(&r.former)
+	e.term(r.ledTerm)
 	e.flags(r.votesGranted != nil, r.votesRefused != nil, r.leaderUnreachable, r.applyLoading,
 		r.electionElapsed >= r.config.ElectionTicks)
 	e.peers(r)

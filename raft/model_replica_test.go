@@ -68,6 +68,9 @@ const (
 	inputChange                       // a leader is told to make change arg-1 of the model, with id arg
 	inputCompact                      // it takes a snapshot of all that is applied, and forgets the log before it
 	inputRemove                       // a restart, before which its host removes the group: its log is gone
+	inputHole                         // a restart with the first arg entries, and the knowledge of where the log ended
+	inputLoseTail                     // the same without that knowledge
+	inputFetch                        // it responds to a request for entries
 
 	inputKinds = iota // how many there are
 )
@@ -124,6 +127,7 @@ func (m *model) act(from *replica, in input, message *mail, tell func(string, ..
 	}()
 	s.input(in, message)
 	s.settle()
+	s.endRepair()
 	s.check()
 	next.memory, next.durable = m.chain(next.log), m.chain(next.disk.recovered())
 	return out
@@ -156,6 +160,10 @@ func (s *step) input(in input, message *mail) {
 		s.disk.forget()
 		s.say("n%d: its host removes the group and joins it again", s.id)
 		s.crash(0)
+	case inputHole, inputLoseTail:
+		s.corrupt(int(in.arg), in.kind == inputLoseTail)
+	case inputFetch:
+		s.serveFetch(in.arg)
 	case inputCampaign:
 		s.say("n%d stands for election", s.id)
 		r.startElection(true)
@@ -354,7 +362,7 @@ func (m *model) start(id NodeID, d *disk, epoch uint64) *Raft {
 	if m.folders {
 		config.Incarnation = uint64(id)
 	}
-	if m.reads > 0 {
+	if m.reads > 0 || m.max[inputLoseTail] > 0 {
 		config.Epoch = epoch
 	}
 	state := d.state()

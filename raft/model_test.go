@@ -19,7 +19,7 @@ var inputNames = map[string]inputKind{
 	"crash": inputCrash, "campaign": inputCampaign, "timeout": inputTimeout, "patience": inputPatience,
 	"heartbeat": inputHeartbeat, "quorumlost": inputQuorumLost, "propose": inputPropose, "read": inputRead,
 	"transfer": inputTransfer, "transferend": inputTransferEnd, "change": inputChange, "compact": inputCompact,
-	"remove": inputRemove,
+	"remove": inputRemove, "hole": inputHole, "tail": inputLoseTail, "fetch": inputFetch,
 }
 
 // bounded returns m with other bounds.
@@ -111,6 +111,10 @@ var models = []struct {
 	{model: three, name: "compaction", bounds: "disk=0,terms=2,campaign=1,compact=2,propose=1,crash=1,depth=8",
 		prelude: elected},
 	{model: three, name: "removed", bounds: "disk=1,terms=3,campaign=2,propose=1,remove=2,depth=9", prelude: elected},
+	{model: three, name: "holes", bounds: "disk=1,terms=2,campaign=1,propose=1,hole=2,fetch=1,depth=8",
+		prelude: elected},
+	{model: three, name: "tails", bounds: "disk=1,terms=2,campaign=1,propose=1,tail=2,fetch=1,depth=8",
+		prelude: elected},
 	{model: removal, name: "removal", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
 	{model: replaced, name: "replaced", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
 	{model: replacement, name: "replacement", bounds: "disk=1,terms=2,campaign=1,change=1,depth=11", prelude: elected},
