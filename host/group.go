@@ -88,6 +88,7 @@ type shardSide struct {
 
 	savedFirst raft.Index // First of the last Save
 	known      knownCommit
+	prints     fingerprinter
 
 	applied raft.Index
 	told    raft.Index // the Tracer knows that all entries up to here are committed

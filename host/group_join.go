@@ -87,6 +87,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g.cameBack = !former.isEmpty()
 	g.recallCommit(state)
+	g.recallFingerprint(state.Last)
 	if err := g.raft.Init(config, state); err != nil {
 		return nil, err
 	}

@@ -38,6 +38,10 @@ type history struct {
 	mu      sync.Mutex // never held during I/O
 	peers   []datadir.PeerStamp
 	commits []datadir.Commit
+	prints  []stamp.Fingerprint
+	forks   []fork
+	forked  atomic.Bool // forks may not be empty
+	theirs  []peerPrints
 	dirty   bool
 
 	marking sync.Mutex // guards stopped, and its file
@@ -77,7 +81,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 		return err
 	}
 	stored.Starts = withStart(stored.Starts, datadir.Start{Position: h.log.RecoveredPosition(), ID: startID})
-	y.starts, y.peers, y.commits = stored.Starts, stored.Peers, stored.Commits
+	y.starts, y.peers, y.commits, y.prints = stored.Starts, stored.Peers, stored.Commits, stored.Fingerprints
 	return stored.Write(fsys, dir, id)
 }
 
@@ -205,6 +209,7 @@ func (y *history) flush() {
 		return
 	}
 	stored := datadir.History{Starts: y.starts, Peers: slices.Clone(y.peers), Commits: slices.Clone(y.commits)}
+	stored.Fingerprints = slices.Clone(y.prints)
 	y.dirty = false
 	y.mu.Unlock()
 	h := y.host

@@ -130,6 +130,11 @@ func (y *history) forget(id raft.GroupID) {
 	if i, ok := y.findCommit(id); ok {
 		y.commits, y.dirty = slices.Delete(y.commits, i, i+1), true
 	}
+	y.prints = withoutGroup(y.prints, id)
+	for i := range y.theirs {
+		y.theirs[i].prints = withoutGroup(y.theirs[i].prints, id)
+	}
+	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == id })
 	y.mu.Unlock()
 	y.marking.Lock()
 	defer y.marking.Unlock()

@@ -47,9 +47,10 @@ func TestHistoryBounds(t *testing.T) {
 	}
 	for i := range raft.GroupID(commitsMax + 1) {
 		y.storeCommit(datadir.Commit{Group: i})
+		y.storeFingerprint(stamp.Fingerprint{Group: i % 1000}, false)
 	}
-	if len(y.commits) != commitsMax {
-		t.Errorf("%d commit indexes", len(y.commits))
+	if len(y.commits) != commitsMax || len(y.prints) != stamp.FingerprintsMax/2 {
+		t.Errorf("%d commit indexes, %d fingerprints", len(y.commits), len(y.prints))
 	}
 }
 

@@ -176,6 +176,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.dropFinished()
 	g.tickWaiters()
 	g.followCommitted()
+	g.dropForks()
 	g.recordCommit()
 	g.checkRemoval()
 	g.askForState()
@@ -348,7 +349,7 @@ func (s *Shard) receive(g *Group, in *input) {
 }
 
 func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
-	if g.known.contradicts(m) {
+	if g.known.contradicts(m) || g.leadsFork(from, m) {
 		g.keepLostWrite(from)
 		return
 	}
@@ -421,6 +422,7 @@ func (s *Shard) carryOut(g *Group) {
 		s.host.sender.inbox.Put(sendWork{group: g, peer: peer}, 0, 0)
 	}
 	if len(e.Apply) > 0 {
+		g.fingerprint(e.Apply)
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
 	}
 	if e.Save != nil { // after the applier: Go runs the goroutine first that was woken last

@@ -17,8 +17,8 @@ import (
 //
 //	0 u32 | position u64 | start ID u64
 //
-// After the handshake each side sends what it has recorded of the other, and verifies what it receives, before any
-// packet. Then the dialer appends its latest stamp to each write, if that has changed.
+// After the handshake each side sends what it has recorded of the other, and its fingerprints, and verifies what it
+// receives, before any packet. Then the dialer appends its latest stamp to each write, if that has changed.
 const stampFrameBytes = frameHeadBytes + packetHeadBytes + 16
 
 // stampBoot is the upper half of the boot ID of a member that supports stamps. The handshake has no other field in
@@ -49,11 +49,42 @@ func decodeStamp(frame []byte) (stamp.Stamp, bool) {
 	return stamp.Stamp{Position: le.Uint64(fields), Start: le.Uint64(fields[8:])}, true
 }
 
+const fingerprintBytes = 32
+
+// appendFingerprints appends a frame without its checksum.
+func appendFingerprints(b []byte, prints []stamp.Fingerprint) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(len(prints)*fingerprintBytes))
+	b, _ = binary.Append(b, binary.LittleEndian, prints) // fails only for types without a fixed size
+	return b
+}
+
+// readFingerprints reads their frame, and nothing after it.
+func readFingerprints(r io.Reader) ([]stamp.Fingerprint, error) {
+	frame := make([]byte, frameHeadBytes)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return nil, wire.NoEOF(err)
+	}
+	n := binary.LittleEndian.Uint32(frame)
+	if n > stamp.FingerprintsMax*fingerprintBytes || n%fingerprintBytes != 0 {
+		return nil, fmt.Errorf("%w: fingerprints of %d bytes", wire.ErrMalformed, n)
+	}
+	frame = append(frame, make([]byte, n)...)
+	if _, err := io.ReadFull(r, frame[frameHeadBytes:]); err != nil {
+		return nil, wire.NoEOF(err)
+	}
+	if binary.LittleEndian.Uint32(frame[4:]) != frameSum(frame) {
+		return nil, fmt.Errorf("%w: fingerprints with a checksum mismatch", wire.ErrMalformed)
+	}
+	prints := make([]stamp.Fingerprint, n/fingerprintBytes)
+	_, err := binary.Decode(frame[frameHeadBytes:], binary.LittleEndian, prints)
+	return prints, err
+}
+
 var errReverted = errors.New("this member's data directory was reverted")
 
-// sendRecorded sends the peer the highest stamp that came from it.
+// sendRecorded sends the peer the highest stamp that came from it, and this member's fingerprints.
 func (p *peer) sendRecorded(conn net.Conn, incarnation uint64) error {
-	frame := appendStamp(nil, p.t.tracker.Recorded(p.id, incarnation))
+	frame := appendFingerprints(appendStamp(nil, p.t.tracker.Recorded(p.id, incarnation)), p.t.tracker.Fingerprints())
 	seal(frame)
 	_, err := conn.Write(frame)
 	return err
@@ -72,7 +103,11 @@ func (p *peer) verifyRecorded(conn net.Conn) error {
 	if p.t.tracker.Verify(p.id, s) != nil {
 		return errReverted // the host has logged the details
 	}
-	return nil
+	prints, err := readFingerprints(conn)
+	if err == nil {
+		p.t.tracker.Compare(p.id, prints)
+	}
+	return err
 }
 
 // dialStamps completes the dialer's handshake.
@@ -92,6 +127,9 @@ func (l *lane) dialStamps(conn net.Conn, a wire.Answer) error {
 // acceptStamps completes the acceptor's handshake.
 func (p *peer) acceptStamps(in *inbound, h wire.Hello) error {
 	if !p.t.exchangesStamps(h.Boot) {
+		if p.t.tracker != nil {
+			p.t.tracker.Compare(p.id, nil) // what its predecessor has sent no longer holds
+		}
 		return nil
 	}
 	in.stamped = func(s stamp.Stamp) { p.t.tracker.Record(p.id, h.Incarnation, s) }

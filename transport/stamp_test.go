@@ -21,6 +21,8 @@ type tracking struct {
 func (tracking) Latest() stamp.Stamp                      { return stamp.Stamp{Position: 1, Start: 2} }
 func (tracking) Record(raft.NodeID, uint64, stamp.Stamp)  {}
 func (tracking) Recorded(raft.NodeID, uint64) stamp.Stamp { return stamp.Stamp{} }
+func (tracking) Fingerprints() []stamp.Fingerprint        { return nil }
+func (tracking) Compare(raft.NodeID, []stamp.Fingerprint) {}
 func (h tracking) Verify(raft.NodeID, stamp.Stamp) error  { return h.verdict }
 
 func init() {
@@ -82,7 +84,16 @@ func FuzzStamp(f *testing.F) {
 		f.Errorf("the frame is %x, want the payload %x", frame, want)
 	}
 	f.Add(frame)
+	frame = appendFingerprints(nil, []stamp.Fingerprint{{Group: 1, Term: 2, Index: 3, Sum: 4}})
+	seal(frame)
+	f.Add(frame)
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if prints, err := readFingerprints(bytes.NewReader(b)); err == nil {
+			again := appendFingerprints(nil, prints)
+			if seal(again); !bytes.HasPrefix(b, again) {
+				t.Errorf("%x is read as %v", b, prints)
+			}
+		}
 		if s, ok := decodeStamp(b); ok && !bytes.Equal(encode(s), b) {
 			t.Errorf("%x is read as %v", b, s)
 		}

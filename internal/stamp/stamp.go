@@ -10,6 +10,17 @@ type Stamp struct {
 	Start    uint64 // the random ID of the start that wrote it
 }
 
+// Fingerprint identifies a committed entry: see host/revert_fork.go.
+type Fingerprint struct {
+	Group raft.GroupID
+	Term  raft.Term
+	Index raft.Index
+	Sum   uint64
+}
+
+// FingerprintsMax bounds a member's fingerprints. The oldest is dropped, and its term is no longer compared.
+const FingerprintsMax = 512
+
 // Tracker is a host's side of the protocol. It is safe for concurrent use.
 type Tracker interface {
 	// Latest returns a stamp that covers all votes and acknowledgements of this start. It takes no lock.
@@ -21,6 +32,10 @@ type Tracker interface {
 	// Verify checks what a peer has recorded of this member. If the data directory lacks that batch, it stops the host
 	// and returns an error. No packet may pass a connection before both ends have called it.
 	Verify(peer raft.NodeID, s Stamp) error
+	// Fingerprints returns those of this member.
+	Fingerprints() []Fingerprint
+	// Compare is called with a peer's fingerprints in each handshake.
+	Compare(peer raft.NodeID, theirs []Fingerprint)
 }
 
 // TrackerOf returns the Tracker of a *host.Host, and nil for any other value. Package host sets it in its init.

@@ -136,7 +136,6 @@ func TestNotReverted(t *testing.T) {
 	})
 	withRevertible(t, "a corrupt history", func(t *testing.T, c *revertible) {
 		c.stop(1)
-		c.disk(1).Remove("data/mirror/history")
 		if err := c.disk(1).Flip("data/history", 40, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +153,7 @@ func TestLostWrite(t *testing.T) {
 			c.stop(0)
 			c.configs[0].SnapshotLogBytes, c.configs[0].LogTailBytes = 500, 1
 			c.start(0)
-			for range 100 {
+			for range 60 {
 				c.members[0].add(c.t, 0, 11)
 			}
 			time.Sleep(time.Second)
@@ -168,7 +167,7 @@ func TestLostWrite(t *testing.T) {
 			stop(c)
 			c.stop(1)
 			c.configs[1].FS = old
-			for range 3 { // until its WAL is longer than member 0 has seen it, and its term higher
+			for range 6 { // until its WAL is longer than member 0 has seen it, and its term higher
 				c.stop(1, 2)
 				c.start(1, 2)
 				c.members[1].add(t, 0, 1)
@@ -179,4 +178,51 @@ func TestLostWrite(t *testing.T) {
 			c.expectForced(0, 11)
 		})
 	}
+}
+
+// TestLostWriteInRepeatedTerm: member 1 votes twice in one term, so both histories have the same indexes and terms.
+func TestLostWriteInRepeatedTerm(t *testing.T) {
+	for _, name := range []string{"before the handshake", "after it", "power loss", "previous term", "snapshot"} {
+		withRevertible(t, name, func(t *testing.T, c *revertible) {
+			c.configs[1].HeartbeatInterval, c.configs[1].ElectionTimeout = 20*time.Second, 200*time.Second
+			c.stop(2)
+			old := c.disk(1).KillClone()
+			if name == "previous term" || name == "snapshot" {
+				c.members[0].add(t, 10, 11)
+			}
+			if name != "snapshot" {
+				c.elect(0)
+			}
+			if c.members[0].machine.value() == 1 {
+				c.members[0].add(t, 10, 11)
+			}
+			if name == "power loss" {
+				c.cutPower(0)
+			}
+			c.stop(0, 1)
+			c.configs[1].FS = old
+			if name == "snapshot" {
+				c.configs[2].SnapshotLogBytes, c.configs[2].LogTailBytes = 500, 1
+			}
+			c.elect(2)
+			if name != "after it" {
+				for range 60 {
+					c.members[2].add(t, 0, 1)
+				}
+				c.elect(2) // or it would send these entries to member 0
+			}
+			c.start(0)
+			time.Sleep(time.Second)
+			c.members[2].Propose(shortly(t), 20)
+			c.expectStopped(0, balsa.ErrLostWrite, balsa.ErrReplaced, "Keep the data directory")
+		})
+	}
+}
+
+// elect restarts members i and 1, so that i leads the next term. Member 1 must have long timeouts.
+func (c *revertible) elect(i int) {
+	c.stop(i, 1)
+	c.start(1)
+	c.start(i)
+	orFatal(c.members[i].Read(shortly(c.t), balsa.Linearizable))(c.t)
 }

@@ -15,7 +15,9 @@ import (
 
 var (
 	historyFile = File{Name: "history", Noun: "a history", Magic: "BALSAHI1", BodyBytes: 4 << 20, Varies: true}
-	stoppedFile = File{Name: "stopped", Noun: "a stop marker", Magic: "BALSAST1", BodyBytes: 4 << 20, Varies: true}
+	stoppedFile = File{
+		Name: "stopped", Noun: "a stop marker", Magic: "BALSAST1", BodyBytes: 4 << 20, Varies: true, Mirror: MirrorDir,
+	}
 )
 
 // History is what a member remembers beyond its WAL. Losing it only weakens the detection.
@@ -23,6 +25,8 @@ type History struct {
 	Starts  []Start     // oldest first
 	Peers   []PeerStamp // in the order of their first stamps
 	Commits []Commit    // ascending by group
+
+	Fingerprints []stamp.Fingerprint // oldest first
 }
 
 // Start is a start of the member. It wrote the WAL batches after Position, up to the Position of the next one.
@@ -67,7 +71,7 @@ func ReadHistory(fsys vfs.FS, dir string, id Identity) (History, error) {
 }
 
 func decodeHistory(r *listReader) History {
-	return History{nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r)}
+	return History{nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r), nextList[stamp.Fingerprint](r)}
 }
 
 // Write durably replaces the history in dir.
@@ -76,7 +80,8 @@ func (h History) Write(fsys vfs.FS, dir string, id Identity) error {
 }
 
 func (h History) appendTo(b []byte) []byte {
-	return appendList(appendList(appendList(b, h.Starts), h.Peers), h.Commits)
+	b = appendList(appendList(b, h.Starts), h.Peers)
+	return appendList(appendList(b, h.Commits), h.Fingerprints)
 }
 
 // ReadStopped returns the stop marker in dir. It is empty if there is none, and with an error.

@@ -15,6 +15,7 @@ func (m *Member) latestStamp() stamp.Stamp {
 // verifies reports whether m's data directory has the batch that peer has recorded of it.
 func (m *Member) verifies(peer *Member) (ok bool) {
 	recorded := stamp.TrackerOf(peer.Host).Recorded(m.ID, m.Identity.Incarnation)
+	stamp.TrackerOf(m.Host).Compare(peer.ID, stamp.TrackerOf(peer.Host).Fingerprints())
 	m.Guard(func() { ok = stamp.TrackerOf(m.Host).Verify(peer.ID, recorded) == nil })
 	return ok
 }
