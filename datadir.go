@@ -23,6 +23,10 @@ import (
 // process first.
 var ErrLocked = vfs.ErrLocked
 
+// ErrFenced is wrapped by the errors of Open and Node.Err if "balsa recover apply" has replaced this member's cluster.
+// Move the data directory aside, and join the new cluster with an empty one.
+var ErrFenced = host.ErrFenced
+
 // Folder describes the contents of a data directory. After a loss of quorum, an operator uses it to choose the
 // surviving member for ForceNewCluster.
 type Folder struct {

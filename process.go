@@ -104,6 +104,7 @@ func (p *process) connect(members *host.Group) (err error) {
 		t.Network = p.bound
 	}
 	t.Vet = p.vet
+	t.MeetCluster = p.host.MeetCluster
 	listening := make(chan struct{})
 	t.Find = func(about string) (NodeID, uint64, Index) {
 		// A question may come before Listen has returned.

@@ -220,6 +220,9 @@ func (h *Host) openMetadata(incarnation uint64) error {
 	if err != nil {
 		return err
 	}
+	if err := CheckFence(fsys, dir, identity.ClusterID); err != nil {
+		return err
+	}
 	h.identity, h.former = Identity(identity.Identity), identity.Former
 	// This also syncs the data directory, and with it the name of the identity file. A process that made that file
 	// may have been killed before it did so. The log will be durable, and is of no use without the identity.

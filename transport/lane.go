@@ -210,6 +210,7 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	}
 	if err := l.greet(ctx, conn, address, moves); err != nil {
 		conn.Close()
+		p.t.identifyCluster(ctx, address, err)
 		return nil, plain(err)
 	}
 	p.t.config.Logger.Info("connected to peer", "member-id", p.id.Hex(), "address", address,

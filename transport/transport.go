@@ -66,6 +66,9 @@ type Config struct {
 	// Vet, if it is set, is called before this member says hello to a peer, and before it accepts a peer's hello. It
 	// can ask the peer questions. After an error there is no connection. It is called from several goroutines.
 	Vet func(Meeting) error
+	// MeetCluster, if it is set, is called with the cluster ID of a server that has rejected this member at a peer's
+	// address, because it belongs to another cluster. It is called from several goroutines.
+	MeetCluster func(id uint64)
 	// Find, if it is set, answers those that ask this member (see Ask). It returns the member that others reach at
 	// address, or zero; the incarnation of its data folder, or zero if it has not shown one; and the place in the
 	// log of the configuration that says so. It is called from several goroutines.

@@ -46,3 +46,14 @@ func (t *Transport) vetCaller(h wire.Hello) error {
 	}
 	return t.vet(t.ctx, h.From, h.Address, true)
 }
+
+// identifyCluster calls Config.MeetCluster if a handshake has failed for the cluster ID. A rejection lacks the ID.
+func (t *Transport) identifyCluster(ctx context.Context, address string, cause error) {
+	var r *refusal
+	if t.config.MeetCluster == nil || !errors.As(cause, &r) || r.verdict != wire.WrongCluster {
+		return
+	}
+	if a, err := t.Ask(ctx, address, ""); err == nil { // else the next dial asks again
+		t.config.MeetCluster(a.ClusterID)
+	}
+}

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lineage"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -109,6 +112,9 @@ func (s *starter) checkJoined(ctx context.Context, folder, id uint64) error {
 	case s.wasOf(all.Cluster):
 		s.log.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
 			"one; starting from the data directory")
+	case lineage.Replaces(all.Cluster, folder):
+		return errors.Join(host.Fence(vfs.OS(), s.Server.Dir, all.Cluster),
+			host.CheckFence(vfs.OS(), s.Server.Dir, folder))
 	case all.Cluster != folder:
 		return invalid("%s belongs to cluster %x, but --join names cluster %x: choose another directory with "+
 			"--data-dir, or delete this one if its data is not needed",

@@ -28,6 +28,12 @@ import (
 // records that it was not. It must run before anything reads the cluster ID from the directory or compares it with
 // other servers'.
 func forceNewCluster(ctx context.Context, c *settings.Server, log *slog.Logger) error {
+	// Before the store is opened: an interrupted "balsa recover apply" may have moved it.
+	if id, err := host.ReadIdentity(vfs.OS(), c.Config.Dir); err == nil && !c.ForceNew {
+		if err := host.CheckFence(vfs.OS(), c.Config.Dir, id.ClusterID); errors.Is(err, host.ErrFenced) {
+			return settings.BootstrapError(err)
+		}
+	}
 	if err := dryRun(ctx, c); err != nil {
 		return settings.BootstrapError(c.ExplainStore(err))
 	}

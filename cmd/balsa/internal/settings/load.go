@@ -267,6 +267,9 @@ func BootstrapError(err error) error {
 	if errors.Is(err, balsa.ErrLostWrite) {
 		return &cli.ExitError{Code: cli.ExitCorrupt, Err: err}
 	}
+	if errors.Is(err, balsa.ErrFenced) {
+		return &cli.ExitError{Code: cli.ExitRemoved, Err: err}
+	}
 	var known *bootstrap.Error
 	if !errors.As(err, &known) {
 		return err

@@ -1,0 +1,39 @@
+// Package lineage derives the ID of a recovered cluster from the ID of the cluster that it replaces (ADR 29). So a
+// member of the old cluster can tell from any member of the new one, by its cluster ID alone, that it must stop.
+//
+// A derived ID has these fields, from the highest bit:
+//
+//	0xba 8 | hash of the first cluster's ID 32 | generation 4 | nonce 20
+package lineage
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+const (
+	marker         = 0xba
+	nonceBits      = 20
+	generationBits = 4
+	lastGeneration = 1<<generationBits - 1
+)
+
+// next returns the ID of a successor, without its nonce.
+func next(cluster uint64) uint64 {
+	if high := cluster >> nonceBits; cluster>>56 == marker && high&lastGeneration < lastGeneration {
+		return high + 1
+	}
+	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(nil, cluster))
+	return (marker<<32 | uint64(binary.LittleEndian.Uint32(sum[:]))) << generationBits
+}
+
+// Successor returns an ID for the cluster that replaces another. The nonce tells two recoveries of one cluster apart.
+func Successor(cluster, nonce uint64) uint64 {
+	return next(cluster)<<nonceBits | nonce&(1<<nonceBits-1)
+}
+
+// Replaces reports whether the cluster newer was recovered from older, directly or through other recoveries.
+func Replaces(newer, older uint64) bool {
+	first, high := next(older), newer>>nonceBits
+	return high>>generationBits == first>>generationBits && high >= first
+}
