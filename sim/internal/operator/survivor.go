@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -25,6 +27,8 @@ type survivor struct {
 	had  cluster.Image // its log when the others were lost
 	data host.Folder   // what its folder said then
 
+	plan *recovery.Plan
+
 	applied raft.Index // the last command that its machine has executed
 	clock   uint64     // the epoch of its last start
 
@@ -33,9 +37,6 @@ type survivor struct {
 	kept     raft.Index
 	keptTerm raft.Term
 }
-
-// survivorCluster is the id of the new cluster. It differs from cluster.ClusterID.
-const survivorCluster = 0x5
 
 // LoseMajority asks for one member: what if all others were lost now, with their disks?
 //
@@ -74,6 +75,14 @@ func (s *survivor) goOn() (err error) {
 	log := wal.Options{ID: s.data.Incarnation}
 	if s.had, err = cluster.ReadImage(s.fs.KillClone(), log); err != nil {
 		return err
+	}
+	if err := s.makePlan(); err != nil {
+		return fmt.Errorf("there is no plan: %w", err)
+	}
+	if s.rand.IntN(8) == 0 {
+		if err := s.returnOldCluster(); err != nil {
+			return err
+		}
 	}
 	for range s.rand.IntN(4) {
 		s.crash()
@@ -117,8 +126,7 @@ func (s *survivor) findKept() error {
 }
 
 func (s *survivor) forceNewCluster() error {
-	_, err := host.ForceNewCluster(s.fs, cluster.DataDir, survivorCluster, func(host.Folder) error { return nil })
-	return err
+	return s.plan.Apply(recovery.Locked{FS: s.fs}, cluster.DataDir)
 }
 
 // crash lets the copy become a new cluster, or start, up to some operation of its disk.
@@ -152,30 +160,17 @@ func (s *survivor) lead() error {
 		return fmt.Errorf("it does not start: %w", err)
 	}
 	defer h.Close()
-	if id := h.Identity().ClusterID; id != survivorCluster {
+	if id := h.Identity().ClusterID; id != uint64(s.plan.NewCluster) {
 		return fmt.Errorf("it is of cluster %x", id)
 	}
-	var machine host.Machine = s
-	if s.keeps {
-		machine = keptSurvivor{s}
-	}
-	g, err := h.Join(cluster.Group, s.m.W.Knobs.Raft, machine)
+	g, err := h.Join(cluster.Group, s.m.W.Knobs.Raft, s.machine())
 	if err != nil {
 		return fmt.Errorf("it does not start: %w", err)
 	}
 	h.Connect(nobody{})
 	now := 0 * plan.Tick
 	for ; now < cluster.RecoveryMax; now += plan.Tick {
-		h.Step(host.PartShard, now)
-		for again := true; again; {
-			again = false
-			for p := host.PartShard; p < host.PartCount; p++ {
-				if !h.Idle(p) { // the rest is always idle
-					h.Step(p, now)
-					again = true
-				}
-			}
-		}
+		stepUntilIdle(h, now)
 		if err := errors.Join(h.Err(), g.Err()); err != nil {
 			return fmt.Errorf("it stops: %w", err)
 		}
@@ -187,6 +182,26 @@ func (s *survivor) lead() error {
 		}
 	}
 	return fmt.Errorf("after %v it is %v", now, g.Status())
+}
+
+func stepUntilIdle(h *host.Host, now time.Duration) {
+	h.Step(host.PartShard, now)
+	for again := true; again; {
+		again = false
+		for p := host.PartShard; p < host.PartCount; p++ {
+			if !h.Idle(p) { // the rest is always idle
+				h.Step(p, now)
+				again = true
+			}
+		}
+	}
+}
+
+func (s *survivor) machine() host.Machine {
+	if s.keeps {
+		return keptSurvivor{s}
+	}
+	return s
 }
 
 // compare returns an error if the log has lost something. Entries that a newer snapshot has replaced are not lost.

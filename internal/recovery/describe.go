@@ -1,0 +1,99 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+)
+
+// String describes the plan: what happens to each member, and what is lost or uncertain.
+func (p *Plan) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Cluster %v is replaced by cluster %v, with the data of %s.\n\n",
+		p.Chosen().Cluster, p.NewCluster, p.label(p.Survivor))
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "MEMBER\tADDRESS\tACTION\tDATA")
+	for _, r := range p.Reports {
+		action := "fence"
+		if r.Member == p.Survivor {
+			action = "keep"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%v\n", p.label(r.Member), p.Member(r.Member).Address, action, r)
+	}
+	for _, id := range p.Dead {
+		fmt.Fprintf(table, "%s\t%s\tremove\tdeclared dead\n", p.label(id), p.Member(id).Address)
+	}
+	table.Flush()
+	section := func(title string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(&b, "\n%s:\n  %s\n", title, strings.Join(lines, "\n  "))
+		}
+	}
+	section("Lost", p.lost())
+	section("Uncertain", p.uncertain())
+	if s := p.Chosen().Store; s != nil {
+		fmt.Fprintf(&b, "\nThe revision is bumped from %d to %d, and the history is compacted.\n",
+			s.Revision, p.Revision)
+	}
+	return b.String()
+}
+
+// prefix names a host's group at the start of a line. The low 48 bits of its number are the application's ID.
+func (g Group) prefix() string {
+	switch {
+	case g.ID == ^ID(0):
+		return "List of hosts: "
+	case g.ID>>48 == 0:
+		return ""
+	}
+	return fmt.Sprintf("Group %d: ", uint64(g.ID)&(1<<48-1))
+}
+
+func (p *Plan) lost() []string {
+	chosen := p.Chosen()
+	lines := slices.Clone(chosen.unreadable())
+	for _, id := range p.Foreign {
+		lines = append(lines, fmt.Sprintf("All writes that only %s has: its directory is from another bootstrap.",
+			p.label(id)))
+	}
+	for _, r := range p.history() {
+		for _, g := range r.Groups {
+			switch kept := chosen.group(g.ID).Last; {
+			case g.Last.Compare(kept) > 0 && kept.Index == 0:
+				lines = append(lines, fmt.Sprintf("%sAll of its state. %s has a replica.",
+					g.prefix(), p.label(r.Member)))
+			case g.Last.Compare(kept) > 0:
+				lines = append(lines, fmt.Sprintf("%sThe newer entries of %s, up to %v.",
+					g.prefix(), p.label(r.Member), g.Last))
+			case g.Promised.Compare(kept) > 0:
+				lines = append(lines, fmt.Sprintf("%sThe entries after index %d, which %s has lost to corruption.",
+					g.prefix(), kept.Index, p.label(r.Member)))
+			}
+		}
+	}
+	return lines
+}
+
+func (p *Plan) uncertain() (lines []string) {
+	history := p.history()
+	unknown := func(id ID) bool {
+		return !slices.ContainsFunc(history, func(r Report) bool {
+			return r.Member == id && !r.Corrupt && !r.contradicts(p.Chosen(), id)
+		})
+	}
+	for _, g := range p.Chosen().Groups {
+		if g.isQuorum(unknown) {
+			lines = append(lines, fmt.Sprintf("%sThe lost members were a quorum. Any writes that they committed after "+
+				"index %d are lost.", g.prefix(), g.Last.Index))
+		}
+		if g.Committed < g.Last.Index {
+			lines = append(lines, fmt.Sprintf("%sEntries %d to %d are kept. The last of them may be writes that were "+
+				"never acknowledged.", g.prefix(), g.Committed+1, g.Last.Index))
+		}
+	}
+	if slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Fenced }) {
+		lines = append(lines, "An earlier plan was applied. If its cluster exists, it has newer data: join it instead.")
+	}
+	return lines
+}

@@ -1,0 +1,217 @@
+// Package recovery plans the recovery from a permanent loss of quorum (ADR 29). Each survivor's data directory is
+// described in a Report. NewPlan chooses one of them to become a new cluster, and Plan.Apply carries that out on each
+// directory. Package offline adds what only the server needs: its keys and its revision.
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// ID is a cluster, member, group or incarnation. It is hexadecimal in JSON, where tools would round a 64-bit number.
+type ID uint64
+
+func (id ID) String() string { return strconv.FormatUint(uint64(id), 16) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *ID) UnmarshalText(b []byte) error {
+	n, err := strconv.ParseUint(string(b), 16, 64)
+	*id = ID(n)
+	return err
+}
+
+// Position identifies a log entry.
+type Position struct {
+	Term  raft.Term  `json:"term"`
+	Index raft.Index `json:"index"`
+}
+
+// Compare orders two logs by their last entries, as an election does.
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+}
+
+func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
+
+// Report describes the data directory of a stopped member.
+type Report struct {
+	Dir         string `json:"dir"`
+	Cluster     ID     `json:"cluster"`
+	Member      ID     `json:"member"`
+	Incarnation ID     `json:"incarnation"`
+	Fenced      bool   `json:"fenced,omitempty"`
+	Diverged    bool   `json:"diverged,omitempty"`
+	// Stopped means that the directory was reverted, or has a write that the cluster has lost.
+	Stopped bool `json:"stopped,omitempty"`
+	// Corrupt means that the member needs a repair from its peers.
+	Corrupt bool `json:"corrupt,omitempty"`
+	// Groups ascend by ID. The last one lists the cluster's members: the only one, or a host's group of all hosts.
+	Groups []Group `json:"groups"`
+	Store  *Store  `json:"store,omitempty"` // nil unless it is a server's directory
+}
+
+// Group is a member's log of one group.
+type Group struct {
+	ID        ID         `json:"id"`
+	Last      Position   `json:"last"`
+	Committed raft.Index `json:"committed"` // as far as the directory shows
+	// Promised is where the log ended before corruption shortened it.
+	Promised Position `json:"promised,omitzero"`
+	// Reconfigured means that the membership has changed since the bootstrap.
+	Reconfigured bool     `json:"reconfigured,omitempty"`
+	Members      []Member `json:"members,omitempty"`
+}
+
+// Member is a member in the last configuration of a log.
+type Member struct {
+	ID          ID     `json:"id"`
+	Incarnation ID     `json:"incarnation,omitempty"`
+	Address     string `json:"address,omitempty"`
+	Voter       bool   `json:"voter,omitempty"`
+	OldVoter    bool   `json:"old_voter,omitempty"` // in a joint configuration
+
+	// What a server has published.
+	Name       string   `json:"name,omitempty"`
+	ClientURLs []string `json:"client_urls,omitempty"`
+	PeerURLs   []string `json:"peer_urls,omitempty"`
+}
+
+// Label returns the member's name, or its ID if it has none.
+func (m Member) Label() string { return cmp.Or(m.Name, m.ID.String()) }
+
+// Store describes a server's keys after all of its log.
+type Store struct {
+	Revision int64 `json:"revision"`
+	Keys     int64 `json:"keys"`
+	Auth     bool  `json:"auth,omitempty"`
+	// Unreadable describes what corruption has destroyed.
+	Unreadable []string `json:"unreadable,omitempty"`
+}
+
+// Inspect reports on a data directory, without its state machine.
+func Inspect(fsys vfs.FS, dir string) (Report, error) {
+	f, err := host.ReadFolder(fsys, dir)
+	if err != nil {
+		return Report{}, err
+	}
+	r := NewReport(fsys, dir, f.Identity)
+	for _, d := range f.Groups {
+		g := Group{ID: ID(d.ID), Last: Position{d.LastTerm(), d.Log.Last}, Committed: d.Snapshot.Index}
+		g.Configure(d.Configuration.Configuration)
+		if former := d.Log.Former; !d.Log.IsOutgrown() {
+			g.Promised, r.Corrupt = Position{former.LastTerm, former.LastIndex}, true
+			g.Configure(former.Members)
+		}
+		r.Groups = append(r.Groups, g)
+	}
+	return r, nil
+}
+
+// NewReport returns a report without groups.
+func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
+	names, _ := fsys.List(dir) // the identity was just read from it
+	return Report{
+		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
+		Fenced:   errors.Is(host.CheckFence(fsys, dir, id.ClusterID), host.ErrFenced),
+		Stopped:  slices.Contains(names, "stopped"),
+		Diverged: slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "diverged-") }),
+	}
+}
+
+// Configure sets the members, unless c is empty.
+func (g *Group) Configure(c raft.Configuration) {
+	if len(c.Members) > 0 {
+		g.Members, g.Reconfigured = nil, c.Change != 0
+	}
+	for _, m := range c.Members {
+		g.Members = append(g.Members, Member{
+			ID: ID(m.ID), Incarnation: ID(m.Incarnation), Address: m.Address,
+			Voter: m.Suffrage == raft.Voter, OldVoter: m.Old == raft.Voter,
+		})
+	}
+}
+
+func (r Report) main() Group {
+	if len(r.Groups) == 0 {
+		return Group{}
+	}
+	return r.Groups[len(r.Groups)-1]
+}
+
+func (r Report) group(id ID) Group {
+	if i, ok := slices.BinarySearchFunc(r.Groups, id, func(g Group, id ID) int { return cmp.Compare(g.ID, id) }); ok {
+		return r.Groups[i]
+	}
+	return Group{}
+}
+
+// member returns what this directory records of a member.
+func (r Report) member(id ID) (m Member) {
+	all := r.main().Members
+	if i := slices.IndexFunc(all, func(m Member) bool { return m.ID == id }); i >= 0 {
+		m = all[i]
+	}
+	if id == r.Member {
+		m.Incarnation = cmp.Or(m.Incarnation, r.Incarnation)
+	}
+	return m
+}
+
+// contradicts reports whether two survivors record different data directories for a member.
+func (r Report) contradicts(o Report, member ID) bool {
+	a, b := r.member(member).Incarnation, o.member(member).Incarnation
+	return a != 0 && b != 0 && a != b
+}
+
+func (r Report) isEmpty() bool {
+	return !slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Last.Index > 0 })
+}
+
+func (r Report) unreadable() []string {
+	if r.Store == nil {
+		return nil
+	}
+	return r.Store.Unreadable
+}
+
+// String summarizes the directory's contents in a line.
+func (r Report) String() string {
+	s := "log ends at " + r.main().Last.String()
+	switch {
+	case r.isEmpty():
+		s = "empty log"
+	case len(r.Groups) > 1:
+		s = fmt.Sprintf("groups: %d", len(r.Groups)-1)
+	case r.Store != nil:
+		s += fmt.Sprintf("; revision %d; keys: %d", r.Store.Revision, r.Store.Keys)
+	}
+	if self := r.member(r.Member); self.ID != 0 && !self.Voter {
+		s += "; learner"
+	}
+	if len(r.unreadable()) > 0 {
+		s += "; partly unreadable"
+	} else if r.Corrupt {
+		s += "; has corrupt files"
+	}
+	if r.Diverged {
+		s += "; diverged"
+	}
+	if r.Stopped {
+		s += "; stopped after a revert"
+	}
+	if r.Fenced {
+		s += "; fenced by an earlier plan"
+	}
+	return s
+}
