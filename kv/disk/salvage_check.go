@@ -1,0 +1,75 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/internal/checkpoint"
+)
+
+// CheckFiles verifies the checksums of all files in use in the directory of a closed disk, and calls visit with each
+// file and its error, if any. It only reads.
+func CheckFiles(dir string, visit func(name string, err error)) {
+	stores, _ := fs.Glob(os.DirFS(dir), storePrefix+"*")
+	name := filepath.Join(dir, currentFile)
+	b, err := os.ReadFile(name)
+	hasTables := func(store string) bool { return len(fileNumbers(filepath.Join(dir, store), tableSuffix)) > 0 }
+	if errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(stores, hasTables) {
+		return
+	}
+	if err == nil {
+		var number uint64
+		if number, err = parseCurrent(b); err == nil {
+			stores = []string{storePrefix + strconv.FormatUint(number, 10)}
+		}
+	}
+	visit(name, err)
+	for _, store := range stores {
+		checkStoreFiles(filepath.Join(dir, store), visit)
+	}
+}
+
+func checkStoreFiles(dir string, visit func(name string, err error)) {
+	manifest, scan, err := readManifest(pebblevfs.Default, dir)
+	if d := (*damage)(nil); errors.As(err, &d) {
+		manifest, err = d.where, errors.New(d.what)
+	}
+	content := newestManifest(dir)
+	original := slices.Clone(content)
+	c := readCatalog(content)
+	// A torn last record is normal after a crash, unless a single bit corrects it.
+	if err == nil && (scan.corrupt || scan.records == 0 || !slices.Equal(content, original)) {
+		err = fmt.Errorf("no valid record at offset %d", scan.end)
+	}
+	visit(manifest, err)
+	var names []string
+	for number := range c.tables {
+		if !c.obsolete[number] {
+			names = append(names, numberedFile(dir, number, tableSuffix))
+		}
+	}
+	for _, number := range c.blobs {
+		names = append(names, numberedFile(dir, number, blobSuffix))
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		f, err := os.Open(name)
+		if err != nil {
+			visit(name, fmt.Errorf("it is listed in %s: %w", filepath.Base(manifest), errors.Unwrap(err)))
+			continue
+		}
+		info, err := f.Stat()
+		if err == nil {
+			err = new(store).VerifyFile(checkpoint.File{Name: info.Name(), Size: info.Size()}, f)
+		}
+		f.Close()
+		visit(name, err)
+	}
+}
