@@ -40,6 +40,7 @@ var commandImports = []string{grpc, etcdAPI, cobra, pflag, "github.com/dustin/go
 var layers = []layer{
 	{path: "internal/endpoint", only: []string{}},
 	{path: "internal/latency", only: []string{}},
+	{path: "internal/lineage", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
 	{path: "internal/must", only: []string{}},
 	{path: "internal/rawsock", only: []string{}},
@@ -79,6 +80,7 @@ var layers = []layer{
 	// transport satisfies host's interface without importing it.
 	{path: "transport", only: []string{"internal/endpoint", "internal/must", "internal/ratelog", "internal/rawsock",
 		"raft", "wire", "internal/batchsend", "internal/stamp"}, tests: []string{"certs", "transport/memnet"}},
+	{path: "internal/recovery", only: []string{"internal/lineage", "vfs", "raft", "host"}},
 	{path: "internal/arena", only: []string{}},
 	{path: "internal/codec", only: []string{}},
 	{path: root},
@@ -151,6 +153,7 @@ var layers = []layer{
 	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
 		"internal/nosyncfs"}, thirdParty: []string{pebble}},
 	{path: "internal/migration"},
+	{path: "internal/offline"},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},

@@ -1,0 +1,151 @@
+package offline
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// serverLog is what is readable of a server's log.
+type serverLog struct {
+	wals    []walReader // the current one, and during a repair the former ones, newest first
+	last    raft.Index  // as far as the member had entries, readable or not
+	openEnd bool        // it may have had more
+	members raft.Configuration
+	close   func() error
+}
+
+// walReader reads the server's group in one WAL.
+type walReader struct {
+	wal.Summary
+	entries func(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+}
+
+func (d *Dir) walOptions() wal.Options {
+	o := wal.Options{ID: d.incarnation(), Summary: d.join("wal-summary")}
+	// 0.1.0 and 0.2.0 update neither the mirror nor the summary, which would hide the entries that they have written.
+	epoch, _ := os.ReadFile(d.join("epoch"))
+	mirror, _ := os.ReadFile(d.join("mirror/epoch"))
+	if endsWithChecksum(epoch) && endsWithChecksum(mirror) && !slices.Equal(epoch, mirror) {
+		o.Summary = ""
+	}
+	return o
+}
+
+func (d *Dir) readLog() (*serverLog, error) {
+	o := d.walOptions()
+	current, err := wal.Salvage(readOnly, d.join("wal"), o)
+	if err != nil {
+		return nil, err
+	}
+	l := &serverLog{openEnd: !current.Complete, close: func() error { return nil }}
+	w := walReader{current.Group(serverGroup), current.Entries}
+	if intact, err := wal.Read(readOnly, d.join("wal"), o); err == nil {
+		l.openEnd = len(d.glob("wal/wal-*")) == 0 && exists(d.join("epoch")) // it has run, so it had a WAL
+		w.Recovered, w.entries, l.close = intact.Group(serverGroup), intact.Entries, intact.Close
+	}
+	l.add(w)
+	for _, summary := range slices.Backward(d.glob("corrupt/wal-*/summary*")) {
+		old, err := wal.Salvage(readOnly, filepath.Dir(summary), wal.Options{ID: o.ID, Summary: summary})
+		if err != nil {
+			return nil, errors.Join(err, l.close())
+		}
+		// A WAL that the current one has outgrown may have entries that were superseded since.
+		g, newest := old.Group(serverGroup), l.wals[len(l.wals)-1].Summary
+		if endOf(g).Compare(endOf(newest)) > 0 || strings.HasSuffix(summary, ".moving") {
+			l.add(walReader{g, old.Entries})
+		}
+	}
+	f, _ := host.ReadFolder(readOnly, d.path)
+	for _, g := range f.Groups {
+		if g.Log.Former.LastIndex == raft.UnknownIndex {
+			l.openEnd = true
+		} else {
+			l.last = max(l.last, g.Log.Former.LastIndex)
+		}
+	}
+	return l, nil
+}
+
+func (l *serverLog) add(w walReader) {
+	l.wals, l.last = append(l.wals, w), max(l.last, w.LastIndex)
+	if c, err := raft.DecodeConfiguration(w.Members.Data); err == nil && len(c.Members) > 0 {
+		l.members = c
+	}
+}
+
+// next returns the first readable entries from an index on, or none.
+func (l *serverLog) next(from raft.Index) ([]raft.Entry, error) {
+	first := l.last + 1
+	for _, w := range l.wals {
+		if w.LastIndex >= from {
+			first = min(first, w.FirstIndex)
+		}
+	}
+	for from = max(from, first); from <= l.last; from++ {
+		for _, w := range l.wals {
+			if from < w.FirstIndex || from > w.LastIndex {
+				continue
+			}
+			if es, err := w.entries(serverGroup, from, w.LastIndex, pageBytes); !errors.Is(err, wal.ErrNotFound) {
+				return es, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// commandOf decodes an entry. Entries without an origin are the host's own: a server uses no sessions.
+func commandOf(e raft.Entry) (c kv.Command, ok bool, err error) {
+	if e.Type != raft.EntryCommand || len(e.Data) < host.HeaderBytes || binary.LittleEndian.Uint64(e.Data) == 0 {
+		return c, false, nil
+	}
+	err = c.UnmarshalBinary(e.Data[host.HeaderBytes:])
+	return c, err == nil, err
+}
+
+// isServer reports whether the directory's state machine is the server's store.
+func (d *Dir) isServer() bool {
+	if len(d.glob("store/store-*/MANIFEST-*", "store/store-*/*.sst")) > 0 {
+		return true
+	}
+	if snapshots, err := d.snapshots(); err == nil {
+		for _, m := range snapshots.List(serverGroup) {
+			magic := make([]byte, 4)
+			if r, err := openState(snapshots, m); err == nil {
+				r.Read(magic)
+				r.Close()
+			}
+			if string(magic) == "BLSk" {
+				return true
+			}
+		}
+	}
+	l, err := d.readLog()
+	if err != nil {
+		return false
+	}
+	defer l.close()
+	es, _ := l.next(1)
+	// A few commands of another application may happen to decode, but not many, and not as a Publish.
+	const many = 16
+	commands := 0
+	for _, e := range es {
+		c, ok, err := commandOf(e)
+		if ok {
+			commands++
+		}
+		if err != nil || commands == many || c.Publish != nil && len(c.Publish.ClientURLs) > 0 {
+			return err == nil
+		}
+	}
+	return false
+}

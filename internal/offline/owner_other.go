@@ -1,0 +1,5 @@
+//go:build !unix
+
+package offline
+
+func (*Dir) restoreOwner() error { return nil }
