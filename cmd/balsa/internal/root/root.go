@@ -94,6 +94,7 @@ To try it, run "balsa dev".`,
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),
 		cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a), keys.CompactCommand(a),
 		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.FolderCommand(a))
+	group("Recover from failures", snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
 	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),
 		recorder.ReplayCommand(a))

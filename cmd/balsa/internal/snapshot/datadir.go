@@ -23,9 +23,8 @@ func FolderCommand(a *cli.App) *cobra.Command {
 		Short: "Inspect the data directory of a stopped server",
 		Long: `Show what the data directory of a stopped server contains, without changing it.
 
-After a permanent loss of quorum, one survivor can start a new cluster with
-"balsa server --force-new-cluster". Run this command on each survivor first, and
-choose the one whose last entry has the highest term, then the highest index.`,
+After a permanent loss of quorum, use "balsa recover". To verify all files, use
+"balsa data check".`,
 		Args: cli.ArgCount(1, 1, "folder DIR [flags]"),
 		RunE: func(_ *cobra.Command, args []string) error { return showDataDir(a, args[0], write) },
 	}

@@ -1,4 +1,5 @@
-// Package snapshot implements "balsa snapshot" and "balsa folder": backup, restore and offline inspection.
+// Package snapshot implements "balsa snapshot", "balsa folder", "balsa data" and "balsa recover": backup, restore, and
+// the inspection and recovery of stopped members.
 package snapshot
 
 import (

@@ -1,0 +1,72 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// TestRecover follows docs/operate/disaster-recovery.md. The two members that were declared dead then come back.
+func TestRecover(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := startClusterIn(t, dir, binary(t))
+	survivor, old := c.processes[0], c.processes[1:]
+	data, report, plan := filepath.Join(dir, "m0"), filepath.Join(dir, "m0.json"), filepath.Join(dir, "plan.json")
+	expect := func(code int, text string, args ...string) string {
+		t.Helper()
+		got := try(t, "", args...)
+		if got.code != code || !strings.Contains(got.out+got.err, text) {
+			t.Fatalf("%v: exit code %d, want %d and %q:\n%s%s", args, got.code, code, text, got.out, got.err)
+		}
+		return got.out
+	}
+	eventually := func(p *process, text string, args ...string) {
+		t.Helper()
+		await(t, text, func() bool {
+			got := try(t, "", append(args, "--endpoints", p.client)...)
+			return strings.Contains(got.out+got.err, text)
+		})
+	}
+	(&testCluster{t: t, c: c}).awaitVoters(3)
+	eventually(survivor, "OK", "put", "key", "precious")
+	expect(cli.ExitInput, "in use", "data", "check", data)
+	survivor.kill()
+	expect(cli.ExitOK, `"problems":[]`, "data", "check", data, "-w", "json")
+	expect(cli.ExitOK, "has 1 key", "data", "salvage", data, filepath.Join(dir, "salvaged.db"))
+	expect(cli.ExitOK, "keys: 1", "recover", "report", data, report)
+	expect(cli.ExitInput, "--dead m2", "recover", "plan", report, "--dead", "m1", "-o", plan)
+	expect(cli.ExitOK, "data of m0", "recover", "plan", report, "--dead", "m1,m2", "-o", plan)
+	expect(cli.ExitFailure, "stop it", "recover", "apply", plan, data)
+	for _, p := range old {
+		p.kill()
+	}
+	next := expect(cli.ExitOK, "only member", "recover", "apply", plan, data)
+	survivor.start(t)
+	eventually(survivor, "has been compacted", "get", "key", "--rev", "1000000")
+	for _, p := range old {
+		p.start(t)
+	}
+	for _, p := range old {
+		if code := p.wait(); code != cli.ExitRemoved {
+			t.Fatalf("%s returned, and ended with %d:\n%s", p.name, code, p.log)
+		}
+	}
+	survivor.kill()
+	if code := old[0].end(t); code != cli.ExitRemoved {
+		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].log)
+	}
+	survivor.start(t)
+	if err := os.RemoveAll(filepath.Join(dir, "m1")); err != nil {
+		t.Fatal(err)
+	}
+	printed, _, _ := strings.Cut(next[strings.Index(next, "server --name m1"):], "\n")
+	old[0].args = strings.Fields(printed)
+	old[0].start(t)
+	eventually(old[0], "precious", "get", "key")
+}

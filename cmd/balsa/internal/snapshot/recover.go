@@ -1,0 +1,292 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lineage"
+	"github.com/balsa-raft/balsa/internal/offline"
+	"github.com/balsa-raft/balsa/internal/recovery"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/spf13/cobra"
+)
+
+// RecoverCommand returns "balsa recover".
+func RecoverCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Recover a cluster that has permanently lost its quorum",
+		Long: `Recover a cluster that has permanently lost its quorum. Stop all members first.
+
+  1. On each survivor:  balsa recover report DIR n1.json
+  2. On any host:       balsa recover plan n1.json --dead n2,n3
+  3. On each survivor:  balsa recover apply plan.json DIR
+
+Only the last step changes data. See docs/operate/disaster-recovery.md.`,
+		Args: cli.UnknownCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(recoverReportCommand(a), recoverPlanCommand(a), recoverApplyCommand(a))
+	return cmd
+}
+
+func recoverReportCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "report DIR FILE",
+		Short: "Describe a survivor's data directory for a recovery plan",
+		Long: `Read and verify the data directory of a stopped member, and describe it in FILE,
+or on standard output if FILE is "-". The report has no keys or credentials.`,
+		Args: cli.ArgCount(2, 2, "recover report DIR FILE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := reportOn(cmd.Context(), a, args[0])
+			if err != nil {
+				return err
+			}
+			if args[1] == "-" {
+				_, err = a.Stdout.Write(recovery.File{Report: r}.Encode())
+			} else if err = writeRecoveryFile(args[1], recovery.File{Report: r}); err == nil {
+				fmt.Fprintf(a.Stdout, "Member %v of cluster %v: %v.\nCopy the reports of all survivors to one host, "+
+					"and pass them to\n  %s recover plan %s\n", r.Member, r.Cluster, r, a.Program, cli.Quote(args[1]))
+			}
+			return err
+		},
+	}
+}
+
+func reportOn(ctx context.Context, a *cli.App, dir string) (*recovery.Report, error) {
+	r := &recovery.Report{}
+	return r, withDataDir(ctx, a, dir, dir, func(d *offline.Dir) (err error) {
+		*r, err = d.Report()
+		return err
+	})
+}
+
+// recoveryFileBytesMax bounds what is read of a report or plan. A longer file is rejected as incomplete.
+const recoveryFileBytesMax = 1 << 30
+
+func readRecoveryFile(path string) (f recovery.File, _ error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return f, cli.InputError("%w", err)
+	}
+	defer file.Close()
+	b, err := io.ReadAll(io.LimitReader(file, recoveryFileBytesMax))
+	if err == nil {
+		f, err = recovery.Decode(b)
+	}
+	if err != nil {
+		return f, cli.InputError("%s: %w", path, err)
+	}
+	return f, nil
+}
+
+// writeRecoveryFile overwrites only a file of the same kind.
+func writeRecoveryFile(path string, f recovery.File) error {
+	if info, err := os.Stat(path); err == nil && info.Size() > 0 {
+		if old, err := readRecoveryFile(path); err != nil || (old.Plan == nil) != (f.Plan == nil) {
+			return cli.InputError("%s already exists: choose another name", path)
+		}
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(f.Encode())
+	_ = file.Sync() // an apply needs its plan again after a power loss; a pipe cannot be synced
+	return errors.Join(err, file.Close())
+}
+
+func recoverPlanCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "plan REPORT|DIR...",
+		Short: "Choose the survivor, and show what is lost",
+		Long: `Compare the survivors, choose the one that becomes the new cluster, show what is
+lost or uncertain, and write the plan to a file. Each argument is a file of
+"balsa recover report", or a data directory on this host. Every member,
+including learners, must either have one or be listed in --dead.`,
+		Args: cli.ArgCount(1, 1<<20, "recover plan REPORT|DIR... [--dead NAME,...] [flags]"),
+	}
+	o, fs := recovery.Options{Nonce: rand.Uint64()}, cmd.Flags()
+	fs.StringSliceVar(&o.Dead, "dead", nil, "names or IDs of the members whose data is permanently lost")
+	fs.StringVar(&o.Survivor, "survivor", "", "name or ID of the member to keep (default: the newest log)")
+	fs.BoolVar(&o.Force, "force", false, "make a plan even if the survivors are a quorum")
+	fs.Int64Var(&o.Bump, "bump-revision", backup.RaiseDefault, "amount to add to the revision")
+	out := fs.StringP("out", "o", "plan.json", "file to write the plan to")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if o.Bump < 1 || o.Bump > 1<<60 {
+			return cli.InputError("--bump-revision %d must be between 1 and 2^60", o.Bump)
+		}
+		reports, err := readReports(cmd.Context(), a, args)
+		if err != nil {
+			return err
+		}
+		p, err := recovery.NewPlan(reports, o)
+		if err != nil {
+			return cli.InputError("%w", err)
+		}
+		if err := writeRecoveryFile(*out, recovery.File{Plan: p}); err != nil {
+			return err
+		}
+		fmt.Fprintf(a.Stdout, "%v\nNothing has changed yet. Copy %s to each survivor, and run in order:\n", p, *out)
+		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
+		for _, r := range append(others, p.Chosen()) {
+			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s  # on %s\n",
+				a.Program, cli.Quote(*out), cli.Quote(r.Dir), p.Member(r.Member).Label())
+		}
+		return nil
+	}
+	return cmd
+}
+
+func readReports(ctx context.Context, a *cli.App, paths []string) (reports []recovery.Report, _ error) {
+	for _, path := range paths {
+		var f recovery.File
+		info, err := os.Stat(path)
+		if err == nil && info.IsDir() {
+			f.Report, err = reportOn(ctx, a, path)
+		} else {
+			f, err = readRecoveryFile(path)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if f.Report == nil {
+			return nil, cli.InputError("%s is a plan, not a report: leave it out", path)
+		}
+		reports = append(reports, *f.Report)
+	}
+	return reports, nil
+}
+
+func recoverApplyCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "apply PLAN DIR",
+		Short: "Carry out a recovery plan on a survivor",
+		Long: `Turn the chosen survivor's data directory into a new cluster, or fence that of
+any other survivor. The plan is rejected if DIR has changed since its report, or
+if a member of the old cluster is running. If the command is interrupted, run it
+again.`,
+		Args: cli.ArgCount(2, 2, "recover apply PLAN DIR [flags]"),
+	}
+	skip := cmd.Flags().Bool("skip-peer-check", false, "do not check that the other members are stopped")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f, err := readRecoveryFile(args[0])
+		if err != nil {
+			return err
+		}
+		if f.Plan == nil {
+			return cli.InputError(`%s is a report, not a plan: pass it to "%s recover plan"`, args[0], a.Program)
+		}
+		var member recovery.ID
+		err = withDataDir(cmd.Context(), a, args[1], args[1], func(d *offline.Dir) (err error) {
+			member, err = d.Apply(f.Plan, func(self recovery.ID) error {
+				if *skip {
+					return nil
+				}
+				return checkStopped(cmd.Context(), f.Plan, self)
+			})
+			return err
+		})
+		if errors.Is(err, recovery.ErrStale) {
+			return cli.InputError("%w", err)
+		}
+		if err == nil {
+			printApplied(a, f.Plan, member, args[1])
+		}
+		return err
+	}
+	return cmd
+}
+
+const peerCheckTimeout = 3 * time.Second
+
+// checkStopped returns an error if another old member is running: its report is stale, or it is not dead.
+func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error {
+	probing, cancel := context.WithTimeout(ctx, peerCheckTimeout)
+	defer cancel()
+	others, old := p.Others(), uint64(p.Chosen().Cluster)
+	errs := make([]error, len(others))
+	var probes sync.WaitGroup
+	for i, m := range others {
+		probes.Go(func() {
+			conn, err := transport.Config{}.Connect(probing, m.Address)
+			if err != nil {
+				return
+			}
+			conn.Close()
+			switch answer, err := transport.Ask(probing, m.Address, ""); {
+			case err != nil: // with TLS, only a member could ask
+				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: stop it or, if it is not a "+
+					"member of the old cluster, add --skip-peer-check", m.Label(), m.Address)
+			case answer.ClusterID == old:
+				errs[i] = fmt.Errorf("%s is running at %s: stop it and, if it has data, make a new plan with its "+
+					"report", m.Label(), m.Address)
+			case lineage.Replaces(answer.ClusterID, old) && self == p.Survivor:
+				errs[i] = fmt.Errorf("the cluster was already recovered, as cluster %x at %s: join that one",
+					answer.ClusterID, m.Address)
+			}
+		})
+	}
+	probes.Wait()
+	return cmp.Or(ctx.Err(), errors.Join(errs...))
+}
+
+func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) {
+	self, store := p.Member(p.Survivor), p.Chosen().Store
+	if member != p.Survivor {
+		fmt.Fprintf(a.Stdout, "%s is fenced: it keeps its data, but no longer starts.\nApply the plan on the other "+
+			"survivors, and last on %s, which prints how to rejoin.\n", dir, self.Label())
+		return
+	}
+	fmt.Fprintf(a.Stdout, "%s is now the only member of cluster %v.\n", self.Label(), p.NewCluster)
+	if store == nil {
+		fmt.Fprintf(a.Stdout, "Start the application as before. Then add the other members, with empty data "+
+			"directories and Config.Join = 0x%v.\n", p.NewCluster)
+		return
+	}
+	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n"+
+		"1. Start it with its usual configuration, or with\n  %s\n", counted(store.Keys, "key"), p.Revision,
+		filepath.Join(dir, offline.OldFiles(p)), serverCommand(a, self, dir))
+	join := cli.Quote(cmp.Or(strings.Join(self.ClientURLs, ","), "CLIENT-URL"))
+	fmt.Fprintln(a.Stdout, "2. Start each other member with an empty data directory, and with --join in place of "+
+		"--initial-cluster:")
+	for _, m := range p.Others() {
+		// Where a dead member had its directory is unknown. Most clusters use one path, or one with the member's name.
+		own := p.Chosen().Dir
+		other := filepath.Join(filepath.Dir(own), strings.Replace(filepath.Base(own), self.Label(), m.Label(), 1))
+		if i := slices.IndexFunc(p.Reports, func(r recovery.Report) bool { return r.Member == m.ID }); i >= 0 {
+			other = p.Reports[i].Dir
+			fmt.Fprintf(a.Stdout, "  mv %s %s  # on %s\n", cli.Quote(other), cli.Quote(other+".old"), m.Label())
+		}
+		fmt.Fprintf(a.Stdout, "  %s --join %s\n", serverCommand(a, m, other), join)
+	}
+	if store.Auth {
+		fmt.Fprintln(a.Stdout, "  Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with role root.")
+	}
+	fmt.Fprintf(a.Stdout, "3. Check the cluster, and take a backup:\n  %s status --endpoints %s\n"+
+		"  %[1]s snapshot save recovered.db --endpoints %[2]s\n", a.Program, join)
+	if strings.Contains(serverCommand(a, self, ""), "https://") {
+		fmt.Fprintln(a.Stdout, "Add your TLS flags to these commands.")
+	}
+}
+
+func serverCommand(a *cli.App, m recovery.Member, dir string) string {
+	words := []string{a.Program, "server", "--name", cli.Quote(m.Label()), "--data-dir", cli.Quote(dir)}
+	if client := cli.Quote(strings.Join(m.ClientURLs, ",")); len(m.ClientURLs) > 0 {
+		words = append(words, "--listen-client-urls", client, "--advertise-client-urls", client)
+	}
+	peer := cli.Quote(cmp.Or(strings.Join(m.PeerURLs, ","), transport.URLOf(m.Address, false)))
+	return strings.Join(append(words, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer), " ")
+}
