@@ -123,6 +123,13 @@ func (k *checks) follows(c *cluster, s *server, at ConfigurationAt) {
 	}
 	switch {
 	case len(wasOld) == 0 && len(old) == 0:
+		replaced := was.ids(func(m Member) bool {
+			is, ok := at.Member(m.ID)
+			return ok && m.Suffrage == Voter && is.Suffrage == Learner && is.Incarnation != m.Incarnation
+		})
+		if len(replaced) == 1 && committed >= max(1, was.Index) { // see replace.go
+			wasVoters = was.ids(func(m Member) bool { return m.Suffrage == Voter && m.ID != replaced[0] })
+		}
 		if !slices.Equal(voters, wasVoters) {
 			fail("the voters change in one step")
 		}

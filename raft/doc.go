@@ -290,10 +290,10 @@
 // presents ([Raft.Introduce]), and the leader records it in the configuration. From then on hosts reject that member
 // with any other data directory.
 //
-// Such a member has to be removed, and can rejoin under its ID like a new server. The leader then discards what it knew
-// of the member. While the member catches up, its log has configurations in which it was a voter, but with another data
-// directory. So it neither votes nor campaigns until its log has the configuration that names its current directory. It
-// becomes a voter only when its log has that one.
+// Such a member can rejoin under its ID like a new server, after [Raft.Replace] or after a removal. The leader then
+// discards what it knew of the member. While the member catches up, its log has configurations in which it was a voter,
+// but with another data directory. So it neither votes nor campaigns until its log has the configuration that names its
+// current directory. It becomes a voter only when its log has that one.
 //
 // This differs from §4.2.1. There a server votes whatever its configuration says, so that a new voter that does
 // not know yet that it is one can be counted on. It can be counted on here, too: learners vote, and it knows

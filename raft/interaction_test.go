@@ -30,6 +30,7 @@ import (
 //	                                             1 is told what the members are to be; id is the next number
 //	members [1 2] [all=true]                     the configuration in force, and what a change waits for
 //	introduce 1 4 [folder=402]                   4 shows 1 its data folder; hosts do that by themselves
+//	replace 1 4 [folder=402] [lost=true]         1 is asked to replace the data directory of 4
 //	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data folder
 //	forget 4 [joins=false]                       the host of 4, which is down, removes the group and joins it again
 //	machine 1 [lost=true] [version=2] [in-use=2] 1's host reports on its state machine
@@ -106,7 +107,7 @@ func (i *interpreter) execute(cmd script.Command) {
 		i.network(cmd)
 	case "cut", "isolate", "heal":
 		i.links(cmd)
-	case "members", "change", "introduce", "wipe", "forget":
+	case "members", "change", "introduce", "wipe", "forget", "replace":
 		i.members(cmd)
 	default:
 		i.server(cmd)

@@ -171,6 +171,10 @@ func (i *interpreter) members(cmd script.Command) {
 			s.raft.Introduce(other, cmd.Uint("folder", c.server(other).folder))
 		}
 		c.settle(s)
+	case "replace":
+		s, other := i.up(cmd), c.server(NodeID(cmd.ArgUint(1)))
+		i.answer(s, s.raft.Replace(other.id, cmd.Uint("folder", other.folder), cmd.Bool("lost", false)))
+		c.settle(s)
 	case "wipe":
 		s := i.one(cmd)
 		if s.raft != nil {

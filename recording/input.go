@@ -37,6 +37,12 @@ type (
 	MaySleep           struct{ After uint64 }
 	Wake               struct{}
 	ReportMachine      struct{ Report raft.MachineReport }
+	AwaitReplacement   struct{}
+	Replace            struct {
+		Member      raft.NodeID
+		Incarnation uint64
+		Lost        bool
+	}
 )
 
 // inputs and messages are recorded by their positions in these lists. Append new ones at the end.
@@ -44,7 +50,7 @@ var (
 	inputs = []any{
 		Clock{}, Tick{}, Effects{}, Receive{}, Propose{}, Persisted{}, Applied{}, Loaded{}, ReadIndex{}, ReadLease{},
 		Unreachable{}, ChangeMembers{}, Introduce{}, TransferLeadership{}, Compact{}, SnapshotSent{},
-		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{}, ReportMachine{},
+		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{}, ReportMachine{}, AwaitReplacement{}, Replace{},
 	}
 	messages = []any{
 		raft.RequestVote{}, raft.RequestVoteReply{}, raft.AppendEntries{}, raft.AppendEntriesReply{},
@@ -112,6 +118,10 @@ func give(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
 		r.Wake(silence)
 	case ReportMachine:
 		r.ReportMachine(in.Report)
+	case AwaitReplacement:
+		r.AwaitReplacement()
+	case Replace:
+		o.Err = r.Replace(in.Member, in.Incarnation, in.Lost)
 	default:
 		panic("recording: an input has no method")
 	}
@@ -300,4 +310,21 @@ func (c *Core) ReportMachine(report raft.MachineReport) {
 		return
 	}
 	c.record(ReportMachine{report}, nil)
+}
+
+// AwaitReplacement is [raft.Raft.AwaitReplacement].
+func (c *Core) AwaitReplacement() {
+	if c.tapes == nil {
+		c.Raft.AwaitReplacement()
+		return
+	}
+	c.record(AwaitReplacement{}, nil)
+}
+
+// Replace is [raft.Raft.Replace].
+func (c *Core) Replace(member raft.NodeID, incarnation uint64, lost bool) error {
+	if c.tapes == nil {
+		return c.Raft.Replace(member, incarnation, lost)
+	}
+	return c.record(Replace{member, incarnation, lost}, nil).Err
 }

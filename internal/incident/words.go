@@ -54,6 +54,10 @@ func Given(s recording.Step) string {
 		return fmt.Sprintf("Member %x is unreachable.", in.Peer)
 	case recording.ChangeMembers:
 		return fmt.Sprintf("It is asked to change the membership to %s.", members(in.Change.Members))
+	case recording.Replace:
+		return fmt.Sprintf("It is asked to replace the data directory of member %x.", in.Member)
+	case recording.AwaitReplacement:
+		return "It learns that the cluster knows it with another data directory."
 	case recording.Introduce:
 		return fmt.Sprintf("Member %x identifies its data directory.", in.Peer)
 	case recording.TransferLeadership:

@@ -1,0 +1,72 @@
+package raft
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Replacing a member's data directory in place (docs/adr/0025).
+//
+// One configuration entry makes the member a learner with the new incarnation, and keeps its target. So any later
+// leader promotes it, and no crash can leave it removed. The entry takes at most one voter away, which needs no joint
+// configuration: every quorum without it overlaps every quorum with it (§4.1).
+
+// lostTimeouts is for how many election timeouts a member must be silent before another data directory replaces it.
+const lostTimeouts = 3
+
+// Replace makes the member id a learner with a new, empty data directory. If it was a voter, it is promoted once it has
+// caught up. Call it on the leader. lost says that the old directory is known to be out of use. Otherwise the member
+// must have been silent for three election timeouts.
+//
+// Without an error the configuration in force has the incarnation, but may not be committed. An error is a
+// *ChangeError.
+func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
+	r.rouse()
+	reject := func(reason ChangeReason, format string, args ...any) error {
+		return &ChangeError{Reason: reason, Detail: fmt.Sprintf(format, args...)}
+	}
+	healthy := func(o NodeID) bool { return o == r.config.ID || o != id && r.hears(r.peer(o)) }
+	c := r.members.inForce()
+	i, member := slices.BinarySearchFunc(c.Members, Member{ID: id}, byID)
+	switch {
+	case r.role != Leader:
+		return reject(ChangeNotLeader, "the server that was asked is not the leader")
+	case !member || id == r.config.ID || incarnation == 0:
+		return reject(ChangeInvalid, "member %x cannot be replaced", id)
+	case c.Members[i].Incarnation == incarnation:
+		return nil
+	case c.Joint() || r.commitIndex < max(c.Index, r.proposals.termFirst) || r.transfer.to != 0:
+		// Two uncommitted changes of the voters, of this term or an earlier one, could have disjoint quorums.
+		return reject(ChangeBusy, "an election or another change is in progress")
+	case !lost && r.peer(id).heardWithin(r.ticks, lostTimeouts*r.config.ElectionTicks):
+		return reject(ChangeBusy, "member %x may still be running", id)
+	case !r.members.quorum.has(healthy):
+		return reject(ChangeUnreachable, "the other voters have no quorum")
+	}
+	if c.AtRest() {
+		c.Apart, c.Forced = true, false // one replacement that never starts must not block another
+	}
+	c.Members = slices.Clone(c.Members)
+	c.Members[i].Suffrage, c.Members[i].Incarnation = Learner, incarnation
+	// Responses of the old directory may still be queued. Only those that have seen the new round count.
+	r.reads.round++
+	p := r.peer(id)
+	*p = *newPeer(id, r.log.last+1, r.ticks)
+	p.since = r.reads.round
+	r.appendConfiguration(c.Configuration)
+	return nil
+}
+
+// AwaitReplacement reports that the cluster knows this server with another data directory, so it is not the initial
+// member with its ID. From now on it neither votes nor campaigns until a configuration records its incarnation. A
+// leader ignores the call.
+func (r *Raft) AwaitReplacement() {
+	r.rouse()
+	if r.role == Leader {
+		return
+	}
+	r.config.Configuration = Configuration{} // see isMe
+	if r.role != Follower {
+		r.becomeFollower(0)
+	}
+}
