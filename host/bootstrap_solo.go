@@ -29,7 +29,8 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 	body, err := aloneFile.Read(h.config.FS, h.config.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if voters := founders.Voters(); len(voters) != 1 || voters[0] != h.config.ID || len(h.Stored()) > 0 {
+		voters := founders.Voters()
+		if len(voters) != 1 || voters[0] != h.config.ID || len(h.Stored()) > 0 || h.Replacing() {
 			return false, nil
 		}
 		return true, h.writeAlone(0)
@@ -67,10 +68,10 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 }
 
 func (h *Host) errBegunTwice(witness raft.NodeID) error {
-	return fmt.Errorf("%w: this server bootstrapped alone in the empty directory %s, but member %x has the same "+
-		"cluster from another bootstrap. The writes that this server acknowledged are only in that directory: move "+
-		"it aside. Then replace this member in the cluster of member %[3]x, and let the server join with an empty "+
-		"directory",
+	return fmt.Errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
+		"the original one: keep that member's data. The writes that were acknowledged here are not in the original "+
+		"cluster: move this directory aside. Then replace this member, and let it join with an empty directory. If "+
+		"the original cluster has lost its quorum, run \"balsa recover plan\" on its survivors first",
 		ErrBegunTwice, h.config.Dir, uint64(witness))
 }
 
@@ -82,7 +83,7 @@ func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 		return false
 	}
 	self, id := c.Members[0], g.host.identity
-	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.began) {
+	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isFounder()) {
 		return false // this member is catching up with a log that another incarnation started
 	}
 	g.fail(fmt.Errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+

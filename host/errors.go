@@ -57,7 +57,7 @@ var (
 	ErrReplaced = errors.New("balsa: this member's data directory is empty, and the cluster knows it with another one")
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file of the data directory.
 	ErrCorrupt = datadir.ErrCorrupt
-	// ErrBegunTwice is wrapped, with ErrFailed, if this member has begun a cluster alone that existed already.
+	// ErrBegunTwice is wrapped, with ErrFailed, if this member has bootstrapped a cluster that existed already.
 	ErrBegunTwice = errors.New("balsa: the cluster was bootstrapped twice")
 	// ErrSuperseded is wrapped by the error of a change of the members that was begun, and that another change
 	// replaced before it was complete.

@@ -124,6 +124,7 @@ type shared struct {
 	configuration atomic.Pointer[raft.ConfigurationAt] // in force
 	vouch         vouch
 	introductions introductions
+	replacement   atomic.Bool  // see awaitReplacement
 	rounds        atomic.Int32 // of reads, that are under way
 	catchUp       catchUp
 	lag           lag

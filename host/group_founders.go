@@ -46,6 +46,8 @@ func (h *Host) groupFounders(id raft.GroupID, given raft.Configuration) (c raft.
 	}
 	kept, found, err := keptFounders(h.log, id)
 	switch {
+	case kept.Change == bootstrapped.Change && len(kept.Members) == 0:
+		return raft.Configuration{}, nil, err
 	case err != nil || found && len(given.Members) == 0:
 		return kept, nil, err
 	case h.hasEntries(id):

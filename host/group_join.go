@@ -94,6 +94,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err := h.saveFounders(id, record); err != nil { // last, so that a Join that fails leaves no group
 		return nil, err
 	}
+	if h.Replacing() {
+		g.awaitReplacement()
+	}
 	g.startReports()
 	g.taken = state.Applied
 	g.awaitExecution(state)

@@ -68,6 +68,9 @@ type Config struct {
 	KeepFounders bool
 	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
 	ScrubInterval time.Duration
+	// AutoReplace keeps a member with an empty log running if a peer knows it with another data directory: Replacing
+	// becomes true, and the caller has the leader call Group.Replace. By default the member stops with ErrReplaced.
+	AutoReplace bool
 
 	Log        wal.Options
 	Compaction CompactionOptions
@@ -132,6 +135,9 @@ type Host struct {
 	repairs  repairs
 	scrubber scrubber
 
+	replacing atomic.Bool
+	replaced  replacedHosts
+
 	shard    *Shard
 	writer   *Writer
 	applier  *Applier
@@ -180,7 +186,12 @@ func Open(config Config) (_ *Host, err error) {
 			lock.Close()
 		}
 	}()
+	replacing, err := readReplacing(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
 	h := &Host{config: config, logger: config.Logger, lock: lock}
+	h.replacing.Store(replacing)
 	h.makeParts()
 	drawn := config.Rand.Uint64()
 	if err := h.openMetadata(drawn); err != nil {
@@ -342,7 +353,7 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 	if h.config.Tracer != nil {
 		h.hopMessage(g.id, from, m, trace.Received, trace.Heard)
 	}
-	if g.leadsOnly(from) && !isLeaders(m) {
+	if g.leadsOnly(from) && !isLeaders(m) || g.isFenced(from) {
 		return false
 	}
 	switch m := m.(type) {

@@ -11,7 +11,7 @@ import (
 // calls it for every connection, in both directions.
 //
 // A peer is rejected if the local configuration records another incarnation for it: the peer has lost its disk, and
-// with it its votes and acknowledgements. Three cases are still accepted:
+// with it its votes and acknowledgements. Four cases are still accepted:
 //
 //   - The peer is not in the local configuration. That may be older than the one that adds the peer, or newer than the
 //     last one that the peer knows.
@@ -19,32 +19,50 @@ import (
 //     votes. The old configurations in its log may record a former incarnation of the leader, which has left and come
 //     back since.
 //   - A voter has vouched for the peer as leader, under its new incarnation: see vouch.
+//   - The group of all hosts has replaced the peer, or added it again: see replacedHosts.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 	h.shown.note(peer, incarnation)
+	listed := h.listedHost(peer)
+	current := listed.ID != 0 && listed.Incarnation == incarnation
+	added := listed.Suffrage == raft.Learner && listed.Incarnation == 0
+	if current && h.replaced.of(peer) != 0 {
+		h.replaced.set(peer, incarnation)
+	}
 	for _, g := range h.registry.all() {
 		c := g.configuration.Load()
 		m, ok := c.Member(peer)
 		if !ok {
 			continue
 		}
-		self, member := c.Member(h.config.ID)
-		// An entry with this member's ID may be from before it was removed and added again. It means this member only
-		// if it has the same incarnation, or has none while this member is an initial one (raft's isMe).
-		isMe := self.Incarnation == h.identity.Incarnation || self.Incarnation == 0 && g.began
-		// A member that leaves counts votes until it knows that this is committed: it may be the only one that
-		// knows of it.
-		takesPart := member && isMe || g.takesPart.Load()
-		m.Incarnation = g.vouch.folder(m)
-		if m.Incarnation != 0 && m.Incarnation != incarnation && takesPart {
-			return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member that "+
-				"has lost its directory has forgotten what it acknowledged, and must not come back under its old ID. "+
-				"Remove it, and add a new member with a new ID", uint64(peer))
+		if g.rejects(c, peer, incarnation) {
+			if g.id == allHosts || !current && !added {
+				return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member "+
+					"that has lost its directory has forgotten what it acknowledged. Remove it, and add a new member, "+
+					"or start it with an empty directory and --auto-replace (Config.AutoReplace)", uint64(peer))
+			}
+			h.replaced.set(peer, incarnation)
 		}
 		if m.Incarnation == 0 && g.introductions.isNew(c, peer, incarnation) {
 			h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: peer, incarnation: incarnation}, 0, 0)
 		}
 	}
 	return nil
+}
+
+// rejects reports whether the group, whose configuration is c, must ignore a peer with this incarnation.
+func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation uint64) bool {
+	m, _ := c.Member(peer)
+	if known := g.vouch.folder(m); known == 0 || known == incarnation {
+		return false
+	}
+	h := g.host
+	self, member := c.Member(h.config.ID)
+	// An entry with this member's ID may be from before it was removed and added again. It means this member only
+	// if it has the same incarnation, or has none while this member is an initial one (raft's isMe).
+	isMe := self.Incarnation == h.identity.Incarnation || self.Incarnation == 0 && g.isFounder()
+	// A member that leaves counts votes until it knows that this is committed: it may be the only one that
+	// knows of it.
+	return member && isMe || g.takesPart.Load()
 }
 
 // Refused is called when a peer has rejected this member's connection, with its reason. The transport repeats the
@@ -61,10 +79,16 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 }
 
 // refusedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
-// because it would wait for its peers forever. One with a log keeps running: an operator must decide which data
-// directory is the right one.
+// because it would wait for its peers forever, unless the member is to be replaced. One with a log keeps running: an
+// operator must decide which data directory is the right one.
 func (g *Group) refusedByPeer(err error) {
-	if g.raft.Status().LastIndex == 0 {
+	h := g.host
+	switch hosts := h.Group(allHosts); {
+	case g.raft.Status().LastIndex > 0:
+	case h.Replacing() || h.config.AutoReplace && g == h.registry.first():
+		g.awaitReplacement()
+		h.replacing.Store(true)
+	case hosts == nil || hosts.raft.Status().LastIndex == 0: // otherwise the peer has missed this host's replacement
 		g.fail(err)
 	}
 }

@@ -155,6 +155,7 @@ func (s *Shard) passTime(now time.Duration) {
 	s.ticks++
 	s.onlyApplied = false
 	s.host.dropPeers()
+	s.followReplacedHosts()
 	s.watch()
 	for _, g := range s.awakeGroups() {
 		if g.Err() == nil {

@@ -15,6 +15,9 @@ type unflushed struct {
 
 // send passes a message to the transport. It leaves by the end of the step: see flush.
 func (s *Shard) send(g *Group, m raft.Envelope) {
+	if g.isFenced(m.To) {
+		return
+	}
 	p := wire.Packet{Group: g.id, Message: m.Message}
 	if s.flusher == nil {
 		s.host.transport.Send(m.To, p)
