@@ -47,8 +47,9 @@ func (p *process) awaitVoter() {
 // dialled, it takes this server for one of its members, and this server stops. If it was dialled, the address may just
 // be wrong.
 func (p *process) vet(m transport.Meeting) error {
+	p.replacer.noteCaller(m)
 	if !p.alone.still.Load() {
-		return nil
+		return p.vetFounder(m)
 	}
 	if err := p.host.Err(); err != nil {
 		return err

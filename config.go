@@ -63,6 +63,12 @@ type Config struct {
 	// For an existing data directory, FolderOwner returns the same number. The member can start before it is added with
 	// Node.ChangeMembers, and waits until then. Join requires Listen.
 	Join uint64
+	// AutoReplace makes a member that has lost its data directory replace itself, instead of stopping with ErrReplaced.
+	// It keeps its ID, catches up as a learner, and is promoted. That needs a quorum of the other members, and waits
+	// while a server runs with the old directory. With an empty directory Open first queries the peers, for up to two
+	// seconds. With an unusable one it calls Replace, which blocks, unless the state machine is Durable. If Node.Err
+	// wraps ErrReplaced, close the node and open it again. See docs/embed/membership.md.
+	AutoReplace bool
 	// Listen is the address, host:port, on which this member accepts peer connections. The default is its Address in
 	// Members. ListenAlso are additional addresses. Unless Network is set, any member address can be a Unix socket,
 	// unix://PATH.
@@ -302,7 +308,7 @@ func (c Config) host() host.Config {
 		lease = time.Duration(float64(promise) / (1 + c.ClockDrift))
 	}
 	h := host.Config{
-		Promise: promise, Lease: lease,
+		Promise: promise, Lease: lease, AutoReplace: c.AutoReplace,
 		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
 		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,

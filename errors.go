@@ -70,8 +70,8 @@ var (
 	// Read the members again before you retry.
 	ErrSuperseded = host.ErrSuperseded
 	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member started with an empty
-	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: remove it,
-	// and add a new member with a new ID.
+	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: call
+	// Replace, set Config.AutoReplace, or swap it for a member with a new ID.
 	ErrReplaced = host.ErrReplaced
 	// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks, because
 	// another member's data directory was reverted. Keep this member's directory: it may have the only copy. Open
@@ -82,8 +82,8 @@ var (
 	// starts the repair. If the error of Open wraps it, no repair is possible, and the error says what to do.
 	ErrCorrupt = host.ErrCorrupt
 	// ErrBegunTwice reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this server bootstrapped a
-	// single-member cluster in an empty data directory, and was then contacted by a member of the existing cluster with
-	// the same ID. Open rejects the directory from then on. Writes that were acknowledged here are not in the existing
-	// cluster. Move the directory aside, replace the member, and start it with Config.Join.
+	// cluster in an empty data directory, alone or with other empty members, and then met a member of the existing
+	// cluster with the same ID. Open rejects the directory from then on. Writes that were acknowledged here are not in
+	// the existing cluster. Move the directory aside, replace the member, and start it with Config.Join.
 	ErrBegunTwice = host.ErrBegunTwice
 )

@@ -89,6 +89,9 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return nil, err
 	}
+	if err := h.awaitReplaced(ctx); err != nil {
+		return nil, err
+	}
 	release, err := h.claim(config.ID)
 	if err != nil {
 		return nil, err

@@ -47,9 +47,12 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 //
 // OpenHost returns as soon as the host is running, which may be before any other host is. The host runs until Close,
 // regardless of ctx. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
+//
+// If the host replaces a lost data directory (Config.AutoReplace, Replace), OpenHost waits for that, so that Host.Groups
+// lists the groups to join again.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
-	hosts, err := open(ctx, config, hostsGroup, nothing{})
+	hosts, err := openOrReplace(ctx, config, hostsGroup, nothing{})
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +67,10 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	}
 	stray := h.stray
 	hosts.stray.Store(&stray)
+	hosts.running.Go(func() { hosts.replaceSelf(h.discoverGroups) })
+	if err := h.awaitReplaced(ctx); err != nil {
+		return nil, errors.Join(err, h.Abort())
+	}
 	return h, nil
 }
 

@@ -55,7 +55,11 @@ const soleGroup = 1
 // The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
 // a host's data directory.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
-	return open(ctx, config, soleGroup, user)
+	n, err := openOrReplace(ctx, config, soleGroup, user)
+	if err == nil {
+		n.running.Go(func() { n.replaceSelf(func() error { return nil }) })
+	}
+	return n, err
 }
 
 // open starts a process with the group whose members are the members of the cluster.
@@ -112,6 +116,9 @@ func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
 	if err := n.checkKind(); err != nil {
 		return err
 	}
+	if err := n.checkLost(ctx); err != nil {
+		return err
+	}
 	config := n.config.raft()
 	if config.Configuration, err = n.founders(config.Configuration); err != nil {
 		return err
@@ -129,6 +136,7 @@ func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
 	}
 	n.machine.group.Store(n.group)
 	n.group.OnStop(n.end)
+	n.listUnmet(n.group.Configuration().Configuration)
 	if err := n.connect(n.group); err != nil {
 		return err
 	}

@@ -34,6 +34,9 @@ type process struct {
 	// it is the address that it has.
 	wasAt string
 	alone soloBootstrap
+	unmet unmetFounders
+
+	replacer *replacer
 
 	ctx     context.Context // ends when close begins
 	cancel  context.CancelFunc

@@ -70,7 +70,7 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 		// It listens on all interfaces, and has no advertised address.
 		return
 	}
-	if n.wasAt == here {
+	if n.wasAt == here && !n.host.Replacing() {
 		// It has not moved. If it is listed elsewhere by now, it is about to move.
 		return
 	}
@@ -214,6 +214,12 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 	}
 	if group, is := strings.CutPrefix(about, anyEntries); is {
 		return p.answerEntries(group)
+	}
+	if q, is := parseReplaceQuery(about); is {
+		return p.answerReplace(q)
+	}
+	if id, after, is := parseNextGroup(about); is {
+		return p.answerNextGroup(id, after)
 	}
 	if id, is := strings.CutPrefix(about, byID); is {
 		wanted, _ := strconv.ParseUint(id, 16, 64)

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -81,6 +84,14 @@ var errAnswered = errors.New("query served")
 
 // answer answers a question.
 func (t *Transport) answer(conn net.Conn, h wire.Hello) error {
+	if rest, ok := strings.CutPrefix(h.Address, wire.AsMember); ok {
+		digits, _, _ := strings.Cut(rest, ".")
+		member, _ := strconv.ParseUint(digits, 16, 64)
+		if err := t.verify(conn, raft.NodeID(member)); err != nil {
+			t.refuse(conn, wire.UnknownSender, err)
+			return err
+		}
+	}
 	a := wire.Answer{Verdict: wire.Told, ClusterID: t.config.ClusterID}
 	if t.config.Find != nil {
 		a.Member, a.Incarnation, a.At = t.config.Find(h.Address)

@@ -13,6 +13,8 @@ type Meeting struct {
 	Peer raft.NodeID
 	// Called: the peer has dialled this member, and not the other way round.
 	Called bool
+	// Address is where the peer is said to be. It is empty if the peer has dialled and advertises none.
+	Address string
 	// Ask asks a question where the peer is said to be: see the function Ask. Somebody else may answer there.
 	Ask func(about string) (wire.Answer, error)
 }
@@ -24,12 +26,13 @@ func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, c
 	if t.config.Vet == nil {
 		return nil
 	}
-	return t.config.Vet(Meeting{Peer: peer, Called: called, Ask: func(about string) (wire.Answer, error) {
+	ask := func(about string) (wire.Answer, error) {
 		if address == "" {
 			return wire.Answer{}, errNoAddress
 		}
 		return t.Ask(ctx, address, about)
-	}})
+	}
+	return t.config.Vet(Meeting{Peer: peer, Called: called, Address: address, Ask: ask})
 }
 
 // vetCaller asks Config.Vet about the sender of h. A process to which there is a connection has passed already. It may

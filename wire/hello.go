@@ -69,6 +69,10 @@ const Conversation Class = 2
 // question. A member that knows conversations answers with its own id, and reads the hello on the same connection.
 const AboutConversations = "+conversation"
 
+// AsMember starts the Address of a question that only one member may ask. That member's ID follows, in hexadecimal, and
+// then a dot. The acceptor verifies the certificate as it does for that member's hello.
+const AsMember = "="
+
 func (c Class) String() string {
 	switch c {
 	case Main:

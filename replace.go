@@ -1,0 +1,360 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Replace replaces the lost or unusable data directory of a stopped member or host with an empty one. Call it on that
+// server, with the Config for Open or OpenHost, and then open the member with empty state machines. It keeps its ID,
+// catches up as a learner, and becomes a voter again if it was one. A host is replaced in all of its groups.
+// Config.AutoReplace does the same without a call.
+//
+// Replace blocks until a quorum of the other members has committed the replacement, or ctx ends. They wait while the old
+// directory is still in use. Only then does Replace move everything in config.Dir to its subdirectory corrupt/replaced,
+// whose earlier contents it deletes. The error wraps ErrNoLeader if no peer is configured and none connects.
+func Replace(ctx context.Context, config Config) error {
+	config = config.withDefaults()
+	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
+		return err
+	}
+	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID, Incarnation: newRand().Uint64() | 1}
+	if former, _ := host.ReadFormer(config.FS, config.Dir); slices.Contains(former, id.ClusterID) {
+		return fmt.Errorf("balsa: the cluster of %s was restored or forced, and has a new ID: to replace this member, "+
+			"set Config.Join instead of Config.Members", config.Dir)
+	}
+	r := newReplacer(config, id)
+	err := host.Discard(config.FS, config.Dir, id, func() error { return r.awaitQuorum(ctx) })
+	if err == nil {
+		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",
+			"data-dir", config.Dir)
+	}
+	return err
+}
+
+// openOrReplace is open with Config.AutoReplace for a directory that is not empty.
+func openOrReplace[C, R any](
+	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
+) (*Node[C, R], error) {
+	n, err := open(ctx, config, id, user)
+	if !config.AutoReplace || !errors.Is(err, ErrReplaced) {
+		return n, err
+	}
+	if _, durable := user.(Durable); durable { // its files are open, and would be ahead of the empty log
+		return nil, fmt.Errorf("%w; close the state machine, call balsa.Replace, and open the member with an empty "+
+			"state machine", err)
+	}
+	config.withDefaults().Logger.Error("the data directory is unusable; replacing it", "error", err)
+	if failed := Replace(ctx, config); failed != nil {
+		return nil, errors.Join(err, failed)
+	}
+	return open(ctx, config, id, user)
+}
+
+// replacer asks the peers to replace this member's former data directory with the one that has the identity self.
+type replacer struct {
+	config Config
+	self   host.Identity
+	done   chan struct{} // closed when process.replaceSelf returns
+	lost   atomic.Bool   // this process has been Replacing
+
+	waitsFor string // why the last request has failed
+	loggedAt time.Time
+
+	mu      sync.Mutex
+	callers map[NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
+}
+
+func newReplacer(config Config, self host.Identity) *replacer {
+	return &replacer{config: config, self: self, done: make(chan struct{}), callers: map[NodeID]string{}}
+}
+
+func (r *replacer) noteCaller(m transport.Meeting) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if m.Called && m.Address != "" && (len(r.callers) < raft.MembersMax || r.callers[m.Peer] != "") {
+		r.callers[m.Peer] = m.Address
+	}
+}
+
+// seekTimeout bounds a call of Config.Seek.
+const seekTimeout = 2 * time.Second
+
+// peers returns the addresses at which other members may be.
+func (r *replacer) peers(ctx context.Context) []string {
+	r.mu.Lock()
+	all := slices.Collect(maps.Values(r.callers))
+	r.mu.Unlock()
+	all = slices.AppendSeq(all, maps.Values(r.config.Addresses))
+	for _, addresses := range r.config.places() {
+		all = append(all, addresses...)
+	}
+	if r.config.Seek != nil {
+		ctx, cancel := context.WithTimeout(ctx, seekTimeout)
+		defer cancel()
+		found := r.config.Seek(ctx)
+		all = append(all, found[:min(len(found), raft.MembersMax)]...)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(address string) bool {
+		return address == r.config.Advertise || address == r.config.Listen || transport.AnyPort(address)
+	})
+}
+
+// ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
+func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]wire.Answer {
+	via := transport.Config{Network: r.config.Network, TLS: r.config.TLS.transport()}
+	answers := map[string]wire.Answer{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, peer := range peers {
+		asking.Go(func() {
+			a, err := via.Ask(ctx, peer, query)
+			if err == nil && a.ClusterID == r.self.ClusterID && a.Member == r.self.Member {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[peer] = a
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+func (r *replacer) isOther(incarnation uint64) bool {
+	return incarnation != 0 && incarnation != r.self.Incarnation
+}
+
+// isLost reports whether a peer knows this member with another data directory.
+func (r *replacer) isLost(ctx context.Context) bool {
+	for _, a := range r.ask(ctx, r.peers(ctx), byID+r.self.Member.Hex()) {
+		if r.isOther(a.Incarnation) {
+			return true
+		}
+	}
+	return false
+}
+
+// Why a replacement waits.
+const (
+	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
+		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\", or call " +
+		"balsa.ForceNewCluster"
+	waitsForExit = "another server runs as this member, with its data directory. Stop that server, or give this one " +
+		"its own ID and address"
+	waitsForLeader = "the leader has not committed the replacement yet. It waits three election timeouts for the old " +
+		"data directory, and must run a release after 0.2.0"
+)
+
+// request makes one attempt, and reports whether the replacement is committed.
+func (r *replacer) request(ctx context.Context, peers []string) bool {
+	query, waits := replaceQuery{member: r.self.Member, cluster: r.self.ClusterID}, waitsForQuorum
+	answers := r.ask(ctx, peers, query.String())
+	for _, a := range answers {
+		switch {
+		case a.At == replaceConnected && r.isOther(a.Incarnation): // it may be partitioned from the leader only
+			waits = waitsForExit
+		case a.At != replaceNoLeader && waits == waitsForQuorum:
+			waits = waitsForLeader
+		}
+	}
+	if query.incarnation = r.self.Incarnation; waits == waitsForLeader {
+		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(answers)), query.String()) {
+			if a.At == replaceCommitted {
+				return true
+			}
+		}
+	}
+	if ctx.Err() == nil && (waits != r.waitsFor || time.Since(r.loggedAt) >= time.Minute) {
+		r.waitsFor, r.loggedAt = waits, time.Now()
+		r.config.Logger.Warn("waiting to replace this member's lost data directory", "cause", waits)
+	}
+	return false
+}
+
+// pause waits until the next attempt. It returns false if ctx ends first.
+func (r *replacer) pause(ctx context.Context) bool {
+	select {
+	case <-time.After(min(r.config.ElectionTimeout/2, time.Second)):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// callerPatience is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.
+const callerPatience = 5 * time.Second
+
+// awaitQuorum has the replacement committed while the member is not running. It listens only to learn where its peers
+// are.
+func (r *replacer) awaitQuorum(ctx context.Context) error {
+	c := r.config
+	t, err := transport.Listen(transport.Config{
+		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
+		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS.transport(),
+		Vet: func(m transport.Meeting) error {
+			r.noteCaller(m)
+			return errors.New("it has lost its data directory, and waits to be replaced")
+		},
+	}, noHandler{})
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	for start := time.Now(); ; {
+		switch peers := r.peers(ctx); {
+		case len(peers) == 0 && time.Since(start) > callerPatience:
+			return fmt.Errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
+		case len(peers) > 0 && r.request(ctx, peers):
+			return nil
+		case !r.pause(ctx):
+			return fmt.Errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
+				cmp.Or(r.waitsFor, waitsForQuorum))
+		}
+	}
+}
+
+// noHandler is the transport.Handler of a transport that accepts no peer.
+type noHandler struct{}
+
+func (noHandler) Receive(NodeID, []wire.Packet)        {}
+func (noHandler) Unreachable(NodeID)                   {}
+func (noHandler) Refused(NodeID, wire.Verdict, string) {}
+
+// checkLost asks the peers about an empty directory before the member starts. Otherwise a majority of empty members
+// could elect a leader before the survivor has rejected them.
+func (p *process) checkLost(ctx context.Context) error {
+	p.replacer = newReplacer(p.config, p.host.Identity())
+	if p.config.AutoReplace && !p.host.Replacing() && len(p.host.Stored()) == 0 && p.replacer.isLost(ctx) {
+		return p.host.SetReplacing(true)
+	}
+	return nil
+}
+
+// replaceSelf completes the replacement of a running member, if it needs one. admitted is its last step.
+func (p *process) replaceSelf(admitted func() error) {
+	r := p.replacer
+	defer close(r.done)
+	if !p.awaitLost() {
+		return
+	}
+	r.lost.Store(true)
+	err := p.host.SetReplacing(true)
+	if err == nil {
+		if !p.awaitRecorded() {
+			return
+		}
+		err = admitted()
+	}
+	if p.ctx.Err() != nil {
+		return
+	}
+	if err == nil {
+		err = p.host.SetReplacing(false)
+	}
+	if err != nil {
+		p.members.Fail(err)
+		return
+	}
+	p.config.Logger.Info("rejoined the cluster with a new data directory", "data-dir", p.config.Dir)
+}
+
+// awaitLost returns true once this member is known to have lost its data directory, and false once it has a log.
+func (p *process) awaitLost() bool {
+	for {
+		empty := p.members.Status().LastIndex == 0 // first: Replacing becomes true only while the log is empty
+		switch {
+		case p.host.Replacing():
+			return true
+		case !empty || !p.config.AutoReplace || !p.replacer.pause(p.ctx) || p.members.Err() != nil:
+			return false
+		case p.members.Status().LastIndex == 0 && p.replacer.isLost(p.ctx): // with Config.Join it dials no peer
+			p.host.Refused(0, wire.WrongIncarnation, "a peer lists another data directory")
+		}
+	}
+}
+
+// awaitRecorded requests the replacement until the local log has committed it. It returns false if the member stops.
+func (p *process) awaitRecorded() bool {
+	for r := p.replacer; ; {
+		s := p.members.Status()
+		self, _ := s.Configuration.Member(p.config.ID)
+		if self.Incarnation == r.self.Incarnation && s.Configuration.Index <= min(s.CommitIndex, s.DurableIndex) {
+			return true
+		}
+		if s.Leader == 0 {
+			r.request(p.ctx, r.peers(p.ctx))
+		}
+		if !r.pause(p.ctx) || p.members.Err() != nil {
+			return false
+		}
+	}
+}
+
+// awaitReplaced waits until a host that has lost its data directory knows its groups again.
+func (h *Host) awaitReplaced(ctx context.Context) error {
+	if !h.hosts.host.Replacing() {
+		return nil
+	}
+	select {
+	case <-h.hosts.replacer.done:
+		if !h.hosts.host.Replacing() {
+			return nil
+		}
+		<-h.Done()
+		return h.Err()
+	case <-ctx.Done():
+		return fmt.Errorf("balsa: this host has lost its data directory, and a quorum of the hosts has not replaced it "+
+			"yet: %w", ctx.Err())
+	}
+}
+
+// discoverGroups records the groups that list this host, according to the hosts that respond.
+func (h *Host) discoverGroups() error {
+	p := h.hosts.process
+	for _, m := range p.members.Configuration().Members {
+		for after, failures := raft.GroupID(0), 0; m.ID != p.config.ID && failures < 2; {
+			address := cmp.Or(p.transport.ConnectedAt()[m.ID], m.Address)
+			a, err := p.transport.Ask(p.ctx, address, fmt.Sprintf(nextGroupFormat, uint64(p.config.ID), uint64(after)))
+			if err != nil {
+				failures++
+				continue
+			}
+			if a.ClusterID != p.replacer.self.ClusterID || a.Member != p.config.ID || raft.GroupID(a.At) <= after {
+				break
+			}
+			after, failures = raft.GroupID(a.At), 0
+			if err := h.expect(after); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// expect adds a group to Groups, unless this host has another one with its ID.
+func (h *Host) expect(number raft.GroupID) error {
+	if has := h.stored(idOf(number)); has != 0 && has != number {
+		return nil
+	}
+	if err := h.hosts.host.Expect(number); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.numbers[idOf(number)] = number
+	return nil
+}
