@@ -287,6 +287,7 @@ func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, lea
 	case before.Joint() && slices.Equal(cfg.Voters(), oldVoters(before)):
 	case before.Joint() && (!known || !slices.Equal(cfg.Voters(), before.Voters())):
 		return "a joint configuration is left for its new half, and when it is committed"
+	case known && replacesOne(before, cfg):
 	case !before.Joint() && !slices.Equal(old, before.Voters()):
 		return "other voters come by a joint configuration alone"
 	}
@@ -296,6 +297,18 @@ func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, lea
 		}
 	}
 	return ""
+}
+
+// replacesOne reports whether cfg differs from before only in one member, which is a learner with a new data directory.
+func replacesOne(before, cfg raft.Configuration) bool {
+	for i, m := range before.Members {
+		if is, _ := cfg.Member(m.ID); is.Incarnation != m.Incarnation {
+			want := slices.Clone(before.Members)
+			want[i].Suffrage, want[i].Incarnation = raft.Learner, is.Incarnation
+			return !before.Joint() && slices.Equal(want, cfg.Members)
+		}
+	}
+	return false
 }
 
 // oldVoters returns the voters of the old half of a joint configuration.

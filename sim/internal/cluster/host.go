@@ -30,7 +30,7 @@ func (m *Member) config() host.Config {
 		scrub = time.Second
 	}
 	return host.Config{
-		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0,
+		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0, AutoReplace: m.AutoReplace,
 		FS: m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
 		Rand:  rand.New(rand.NewPCG(m.W.Rand.Uint64(), m.W.Rand.Uint64())),
 		Epoch: m.wallClock(),

@@ -31,6 +31,8 @@ type Member struct {
 	Recycled bool     // it was removed, and comes back with another folder
 	Removes  bool     // its next start removes the group, and joins it again
 
+	AutoReplace bool // host.Config.AutoReplace
+
 	Old   *OldFolder // the folder that it had before it was emptied; nil: none
 	Shelf *OldFolder // the folder that it should have, while it runs in the old one; nil: it runs in the right one
 

@@ -84,6 +84,10 @@ var acts = []act{
 	{purpose: plan.OfReplaced, number: 26, scenes: []scene{
 		{name: "reverted", chance: 150, atLeast: 3, when: copiesDisks, play: demandReverted},
 	}},
+	{purpose: plan.OfReplaced, number: 1, scenes: []scene{
+		{name: "not-evicted", chance: 100, atLeast: 3, play: demandNotEvicted},
+		{name: "wiped", chance: 150, atLeast: 3, play: demandWiped},
+	}},
 	{purpose: plan.OfRepairs, scenes: []scene{ // these leave three members
 		repairScene("lost-vote", demandLostVote),
 		repairScene("lost-superseding", demandLostSuperseding),
