@@ -77,6 +77,8 @@ type Config struct {
 	ClusterID uint64
 	// Join is set instead of Members to join an existing cluster. It is the cluster ID that clients see.
 	Join uint64
+	// AutoReplace is balsa.Config.AutoReplace. Only package bootstrap replaces a directory that is not empty.
+	AutoReplace bool
 
 	// Moved makes this member dial the addresses in Members instead of those that the cluster has recorded.
 	Moved bool

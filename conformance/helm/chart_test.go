@@ -119,7 +119,7 @@ func checkPodCertificate(t *testing.T, k *kubelet) {
 }
 
 // loseVolumes starts a majority on empty volumes while the last member is down. Then it returns one volume, and
-// replaces the member of the other.
+// the member of the other replaces itself. So does the first pod after it.
 func loseVolumes(t *testing.T, k *kubelet) {
 	k.hold(0, 1, 2)
 	volume := k.volume(podName(1))
@@ -132,9 +132,22 @@ func loseVolumes(t *testing.T, k *kubelet) {
 	k.hold(0, 1)
 	check(t, errors.Join(os.RemoveAll(volume), os.Rename(volume+".away", volume)))
 	k.hold()
-	k.awaitFailure(2, skip2, "exit status 21")
-	k.mustExec(0, "members", "replace", "balsa-2", "https://balsa-2.balsa-peers."+k.namespace+".svc.cluster.local:2380")
-	k.mustExec(2, "endpoint", "health")
+	k.awaitReady(2)
+
+	k.hold(0)
+	check(t, os.RemoveAll(k.volume(podName(0))))
+	k.hold()
+	k.awaitReady(0)
+}
+
+func (k *kubelet) awaitReady(i int) {
+	k.t.Helper()
+	await(k.t, podName(i), func() error {
+		if !k.ready[i].Load() {
+			return errors.New("it is not ready")
+		}
+		return nil
+	})
 }
 
 // testExistingSecrets uses the user's certificates and passwords, with mTLS, and grows from a single member.

@@ -31,6 +31,9 @@
 // directory, and with it what it acknowledged. The other tries to bootstrap a cluster that already exists and does not
 // include it.
 //
+// With Server.AutoReplace the first kind is not rejected: Open waits until the cluster has replaced the directory (see
+// balsa.Replace), and does the same for an unusable one. If the error of Wait wraps balsa.ErrReplaced, call Open again.
+//
 // Ports and the data directory are checked first, and the membership is changed last. So a failed start does not leave
 // behind a member that never runs.
 package bootstrap

@@ -20,12 +20,16 @@ const (
 type Error struct {
 	Reason Reason
 	text   string
+	cause  error
 }
 
 func (e *Error) Error() string { return e.text }
 
+// Unwrap returns the error of package balsa that this one explains, or nil.
+func (e *Error) Unwrap() error { return e.cause }
+
 func failure(r Reason, format string, args ...any) *Error {
-	return &Error{r, fmt.Sprintf(format, args...)}
+	return &Error{Reason: r, text: fmt.Sprintf(format, args...)}
 }
 
 func invalid(format string, args ...any) *Error { return failure(Invalid, format, args...) }

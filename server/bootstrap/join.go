@@ -43,7 +43,9 @@ func (s *starter) patiently(ctx context.Context, try func(context.Context) error
 		if !errors.As(err, &wait) {
 			return err
 		}
-		if time.Since(begin) > wait.patience {
+		if s.Server.AutoReplace && wait.patience == joinPatience { // it waits for a quorum, however long that takes
+			err = fmt.Errorf("%w; if a majority of the members has lost its data, run \"balsa recover plan\"", err)
+		} else if time.Since(begin) > wait.patience {
 			return wait.error
 		}
 		if said != err.Error() {
@@ -71,7 +73,7 @@ func (s *starter) joinByClient(ctx context.Context) error {
 	}
 	if m := all.at(s.PeerURLs); m != nil {
 		if m.Name != "" {
-			return s.lostFolder(m.ID)
+			return s.lostIn(all.Cluster, m.ID)
 		}
 		s.log.Info("this server is already a member; starting it for the first time", "member-id", hex(m.ID))
 		s.belongTo(all.Cluster, m.ID)
@@ -165,7 +167,7 @@ func (s *starter) joinByPeers(ctx context.Context) error {
 			best.place.Cluster, strings.Join(s.PeerURLs, ","))
 		return &waitError{missing, strangerPatience}
 	case best.place.Incarnation != 0:
-		return s.lostFolder(uint64(best.place.Member))
+		return s.lostIn(best.place.Cluster, uint64(best.place.Member))
 	}
 	s.log.Info("this server is already a member; starting it for the first time",
 		"member-id", hex(uint64(best.place.Member)), "cluster-id", hex(best.place.Cluster))
@@ -179,11 +181,14 @@ func (s *starter) lostFolder(id uint64) *Error {
 	if len(s.Join) > 0 {
 		again = "with the same flags"
 	}
-	return failure(FolderLost, "the data directory %s is empty, but the cluster knows the member at %s, %s (%x), "+
+	lost := failure(FolderLost, "the data directory %s is empty, but the cluster knows the member at %s, %s (%x), "+
 		"with a different one.\nIf that directory was lost, replace the member:\n  balsa members replace %x %s "+
 		"--endpoints %s\nthen delete %s, and start this server again %s.\nOtherwise point --data-dir at it. If "+
-		"another server uses this URL, give this one its own with --initial-advertise-peer-urls",
+		"another server uses this URL, give this one its own with --initial-advertise-peer-urls.\nWith "+
+		"--auto-replace, a server replaces a lost directory by itself",
 		s.Server.Dir, s.firstURL(), s.Server.Name, id, id, s.firstURL(), s.endpoints(nil), s.Server.Dir, again)
+	lost.cause = balsa.ErrReplaced
+	return lost
 }
 
 // firstURL is where the other members reach this one, as far as the configuration says.

@@ -53,7 +53,7 @@ func (m *Member) Wait(ctx context.Context) error {
 	case errors.Is(err, balsa.ErrReplaced):
 		return m.start.lostFolder(m.start.Server.ID)
 	}
-	return fmt.Errorf("this member has stopped: %w", err)
+	return m.start.explain(fmt.Errorf("this member has stopped: %w", err))
 }
 
 // Close stops the member: see server.Server.Close.

@@ -31,12 +31,13 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	if c.Server.Logger == nil {
 		c.Server.Logger = slog.Default()
 	}
-	s := &starter{Config: c, log: c.Server.Logger}
-	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
-	if err := s.findPlace(ctx); err != nil {
-		return nil, err
+	var s *starter
+	var running *server.Server
+	for err = errRetry; err == errRetry; {
+		s = &starter{Config: c, log: c.Server.Logger}
+		s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
+		running, err = s.open(ctx)
 	}
-	running, err := server.Open(ctx, s.Server)
 	if err != nil {
 		return nil, s.explainRevert(err)
 	}
@@ -54,6 +55,8 @@ func (s *starter) findPlace(ctx context.Context) error {
 	switch {
 	case err == nil:
 		return s.goOn(ctx, folder, uint64(id))
+	case s.Server.AutoReplace && errors.Is(err, balsa.ErrReplaced) && len(s.PeerURLs) > 0:
+		s.log.Error("failed to read this member's identity; asking its peers", "error", err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case len(s.PeerURLs) == 0:
@@ -148,7 +151,9 @@ func (s *starter) begin(ctx context.Context) error {
 	case !ok: // most likely they have not started yet
 		return nil
 	case known.place.Cluster == s.Server.ClusterID && known.place.Incarnation != 0: // see isOwnCluster
-		return s.lostFolder(uint64(known.place.Member))
+		return s.lostIn(known.place.Cluster, uint64(known.place.Member))
+	case s.Server.AutoReplace && uint64(known.place.Member) == self && known.place.Incarnation != 0:
+		return s.lostIn(known.place.Cluster, self) // a restored cluster has another ID, but the same members
 	case known.place.Cluster != s.Server.Cluster() && known.place.Version == 0:
 		return invalid("the member at %s was started with a different member list or token, and its cluster has not "+
 			"bootstrapped: give all initial members exactly the same --initial-cluster and --initial-cluster-token",
@@ -161,7 +166,7 @@ func (s *starter) begin(ctx context.Context) error {
 			"directories",
 			known.peer, known.place.Cluster)
 	case known.place.Incarnation != 0:
-		return s.lostFolder(uint64(known.place.Member))
+		return s.lostIn(known.place.Cluster, uint64(known.place.Member))
 	case known.place.Version > 0 && uint64(known.place.Member) != self:
 		return s.notAMember(uint64(known.place.Member))
 	}

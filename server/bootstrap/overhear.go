@@ -73,7 +73,7 @@ func (s *starter) overhear(ctx context.Context) error {
 				continue
 			}
 			if s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
-				return s.lostFolder(s.Server.ID)
+				return s.lostIn(h.ClusterID, s.Server.ID)
 			}
 		case <-step.C:
 			if wait -= overhearStep; wait == 0 {

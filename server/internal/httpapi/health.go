@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -64,11 +65,22 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 	return nil
 }
 
+// checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the next
+// member while the quorum still depends on that one.
 func (s *endpoints) checkVoter(context.Context) error {
-	if s.View.Learner() {
-		return errors.New("not supported for learner")
+	for deadline := time.Now().Add(s.Timeout); ; time.Sleep(member.ViewAgeMax) {
+		st := s.Node.Status()
+		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
+		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
+		switch {
+		case slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Learner }):
+			return errors.New("not supported for learner")
+		case st.MembersPending == "" || waits:
+			return nil
+		case st.Leader == 0 || time.Now().After(deadline):
+			return errors.New("a promotion is in progress")
+		}
 	}
-	return nil
 }
 
 // probeContext is the context of a health check. net/http cancels the request's own when the client half-closes the

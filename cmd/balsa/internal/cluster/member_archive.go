@@ -41,6 +41,10 @@ func archiveIfRemoved(ctx context.Context, a *cli.App, c *client.Client, dir str
 		fmt.Fprintf(a.Stdout, "Nothing to archive: %s is not a data directory.\n", dir)
 		return nil
 	}
+	if errors.Is(err, balsa.ErrCorrupt) || errors.Is(err, balsa.ErrReplaced) { // the server repairs or replaces it
+		fmt.Fprintf(a.Stdout, "Kept %s: %v\n", dir, err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

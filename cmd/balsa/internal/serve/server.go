@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
@@ -98,6 +99,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	full := diskFullWaiter{settings: c, notifier: notifier}
 	for {
 		err := runMember(ctx, c, notifier)
+		if errors.Is(err, errReplace) {
+			continue
+		}
 		if !server.IsDiskFull(err) || ctx.Err() != nil {
 			return err
 		}
@@ -106,6 +110,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		}
 	}
 }
+
+// errReplace restarts a member whose data directory has become unusable. The next start replaces the directory.
+var errReplace = errors.New("the data directory must be replaced")
 
 // runMember runs the member once.
 func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifier) error {
@@ -119,6 +126,10 @@ func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifi
 	}
 	notifier.Follow(member)
 	err = settings.BootstrapError(member.Wait(ctx))
+	if c.Config.AutoReplace && errors.Is(err, balsa.ErrReplaced) {
+		notifier.Stopping(err, true)
+		return errors.Join(errReplace, member.Close())
+	}
 	notifier.Stopping(err, server.IsDiskFull(err))
 	if err == nil {
 		c.Config.Logger.Info("stopping")

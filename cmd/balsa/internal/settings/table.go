@@ -95,6 +95,8 @@ var groups = []group{
 			[]string{"new", "existing"}, func(c *Server) *string { return &c.state }),
 		{"join", "", "client URLs of a cluster to join; adds this server unless it is already a member",
 			kindURLs, nil, applyJoin},
+		boolSetting("auto-replace", "replace this member automatically if its data directory is lost or unusable",
+			func(c *Server) *bool { return &c.Config.AutoReplace }),
 		boolSetting("force-new-cluster", "turn this data directory into a new one-member cluster, after a permanent "+
 			"loss of quorum", func(c *Server) *bool { return &c.ForceNew }),
 	}},

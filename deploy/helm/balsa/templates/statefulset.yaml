@@ -53,6 +53,7 @@ spec:
             - server
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/balsa/data
+            - --auto-replace
             - --listen-client-urls={{ include "balsa.scheme" . }}://0.0.0.0:2379
             - --listen-peer-urls={{ include "balsa.scheme" . }}://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381

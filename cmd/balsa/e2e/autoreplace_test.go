@@ -1,0 +1,68 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// TestAutoReplace wipes each member as soon as the one before is ready, and then two at once.
+func TestAutoReplace(t *testing.T) {
+	long.Test(t)
+	dir := t.TempDir()
+	c := startClusterIn(t, dir, binary(t), "--auto-replace", "--heartbeat-interval=50", "--election-timeout=500")
+	wipe := func(all ...*process) {
+		for _, p := range all {
+			p.kill()
+			if err := os.RemoveAll(filepath.Join(dir, p.name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, p := range all {
+			p.start(t)
+		}
+	}
+	awaitReadyz := func(p *process) {
+		await(t, p.name+" to pass /readyz", func() bool {
+			r, err := http.Get("http://" + p.client + "/readyz")
+			return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
+		})
+	}
+	awaitOutput := func(p *process, want string, args ...string) {
+		await(t, want, func() bool {
+			return strings.Contains(try(t, "", append(args, "--endpoints", p.client)...).out, want)
+		})
+	}
+	survivor, others := c.processes[0], c.processes[1:]
+	awaitOutput(survivor, "OK", "put", "key", "kept")
+	for _, p := range c.processes {
+		awaitOutput(p, "kept", "get", "key")
+	}
+	for _, p := range c.processes {
+		wipe(p)
+		awaitReadyz(p)
+	}
+	awaitOutput(survivor, "kept", "get", "key")
+
+	survivor.kill()
+	wipe(others...)
+	for _, p := range others {
+		awaitReadyz(p)
+	}
+	survivor.start(t)
+	for _, p := range others {
+		if p.wait() != cli.ExitReplaced || p.end(t) != cli.ExitReplaced ||
+			!strings.Contains(p.log.String(), "balsa recover plan") {
+			t.Fatalf("%s has bootstrapped a second cluster, and logs:\n%s", p.name, p.log)
+		}
+	}
+	for _, p := range others {
+		wipe(p)
+		await(t, "the advice", func() bool { return strings.Contains(p.log.String(), "balsa recover plan") })
+	}
+}
