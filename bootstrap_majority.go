@@ -12,8 +12,8 @@ import (
 // cluster with the same ID. So an initial member queries each other one before their first connection. If that peer has
 // a log that does not list this data directory, the log is from the first cluster (docs/adr/0025).
 
-// unmetFounders is the set of the initial voters that had no recorded incarnation at this start, and have not passed the
-// check since. The current configuration cannot serve: the leader records a survivor as soon as it dials.
+// unmetFounders is the set of the initial voters that had no recorded incarnation at this start, and have not passed
+// the check since. The current configuration cannot serve: the leader records a survivor as soon as it dials.
 type unmetFounders struct{ sync.Map }
 
 func (p *process) listUnmet(members raft.Configuration) {

@@ -48,8 +48,8 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // OpenHost returns as soon as the host is running, which may be before any other host is. The host runs until Close,
 // regardless of ctx. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
 //
-// If the host replaces a lost data directory (Config.AutoReplace, Replace), OpenHost waits for that, so that Host.Groups
-// lists the groups to join again.
+// If the host replaces a lost data directory (Config.AutoReplace, Replace), OpenHost waits for that, so that
+// Host.Groups lists the groups to join again.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
 	hosts, err := openOrReplace(ctx, config, hostsGroup, nothing{})

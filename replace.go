@@ -23,9 +23,10 @@ import (
 // catches up as a learner, and becomes a voter again if it was one. A host is replaced in all of its groups.
 // Config.AutoReplace does the same without a call.
 //
-// Replace blocks until a quorum of the other members has committed the replacement, or ctx ends. They wait while the old
-// directory is still in use. Only then does Replace move everything in config.Dir to its subdirectory corrupt/replaced,
-// whose earlier contents it deletes. The error wraps ErrNoLeader if no peer is configured and none connects.
+// Replace blocks until a quorum of the other members has committed the replacement, or ctx ends. They wait while the
+// old directory is still in use. Only then does Replace move everything in config.Dir to its subdirectory
+// corrupt/replaced, whose earlier contents it deletes. The error wraps ErrNoLeader if no peer is configured and none
+// connects.
 func Replace(ctx context.Context, config Config) error {
 	config = config.withDefaults()
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
@@ -115,15 +116,14 @@ func (r *replacer) peers(ctx context.Context) []string {
 }
 
 // ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
-func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]wire.Answer {
-	via := transport.Config{Network: r.config.Network, TLS: r.config.TLS.transport()}
-	answers := map[string]wire.Answer{}
+func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]Place {
+	answers := map[string]Place{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, peer := range peers {
 		asking.Go(func() {
-			a, err := via.Ask(ctx, peer, query)
-			if err == nil && a.ClusterID == r.self.ClusterID && a.Member == r.self.Member {
+			a, err := r.config.FindPlace(ctx, peer, query)
+			if err == nil && a.Cluster == r.self.ClusterID && a.Member == r.self.Member {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[peer] = a
@@ -165,15 +165,15 @@ func (r *replacer) request(ctx context.Context, peers []string) bool {
 	answers := r.ask(ctx, peers, query.String())
 	for _, a := range answers {
 		switch {
-		case a.At == replaceConnected && r.isOther(a.Incarnation): // it may be partitioned from the leader only
+		case a.Version == replaceConnected && r.isOther(a.Incarnation): // it may be partitioned from the leader only
 			waits = waitsForExit
-		case a.At != replaceNoLeader && waits == waitsForQuorum:
+		case a.Version != replaceNoLeader && waits == waitsForQuorum:
 			waits = waitsForLeader
 		}
 	}
 	if query.incarnation = r.self.Incarnation; waits == waitsForLeader {
 		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(answers)), query.String()) {
-			if a.At == replaceCommitted {
+			if a.Version == replaceCommitted {
 				return true
 			}
 		}
@@ -317,8 +317,8 @@ func (h *Host) awaitReplaced(ctx context.Context) error {
 		<-h.Done()
 		return h.Err()
 	case <-ctx.Done():
-		return fmt.Errorf("balsa: this host has lost its data directory, and a quorum of the hosts has not replaced it "+
-			"yet: %w", ctx.Err())
+		return fmt.Errorf("balsa: this host has lost its data directory, and a quorum of the hosts has not replaced "+
+			"it yet: %w", ctx.Err())
 	}
 }
 

@@ -85,8 +85,8 @@ func (h *Host) Expect(id raft.GroupID) error {
 }
 
 // Discard makes dir an empty data directory with the identity id, for which Replacing is true. It locks dir, calls
-// await, and changes nothing if that fails. The former contents replace those of the subdirectory corrupt/replaced. After
-// a crash the directory is unchanged, complete, or rejected with ErrReplaced.
+// await, and changes nothing if that fails. The former contents replace those of the subdirectory corrupt/replaced.
+// After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
 func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return fmt.Errorf("balsa: create the data directory: %w", err)

@@ -62,13 +62,13 @@ func (g *Group) replace(member raft.NodeID, incarnation uint64, lost bool) error
 	return err
 }
 
-// allHosts is the group of all hosts of balsa.OpenHost. It decides which data directory a host has, and the other groups
-// follow it.
+// allHosts is the group of all hosts of balsa.OpenHost. It decides which data directory a host has, and the other
+// groups follow it.
 const allHosts raft.GroupID = math.MaxUint64
 
 // replacedHosts has the incarnations of the hosts that were admitted although some group rejects them. Such a group
-// exchanges no messages with the host. If it rejected the connection, one group without a quorum would keep the host out
-// of all others.
+// exchanges no messages with the host. If it rejected the connection, one group without a quorum would keep the host
+// out of all others.
 type replacedHosts struct {
 	mu    sync.Mutex
 	hosts atomic.Pointer[map[raft.NodeID]uint64] // copy-on-write; nil: none
@@ -111,8 +111,8 @@ func (g *Group) isFenced(peer raft.NodeID) bool {
 	return incarnation != 0 && g.id != allHosts && g.rejects(g.configuration.Load(), peer, incarnation)
 }
 
-// followReplacedHosts repeats the replacements of the group of all hosts in the groups that this host leads. It needs no
-// request, so it also reaches a group that was closed or had no leader at the time. It is called with each tick.
+// followReplacedHosts repeats the replacements of the group of all hosts in the groups that this host leads. It needs
+// no request, so it also reaches a group that was closed or had no leader at the time. It is called with each tick.
 func (s *Shard) followReplacedHosts() {
 	h := s.host
 	if h.replaced.hosts.Load() == nil {

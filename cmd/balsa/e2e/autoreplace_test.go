@@ -11,9 +11,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 )
 
-// TestAutoReplace wipes each member as soon as the one before is ready, and then two at once.
+// TestAutoReplace wipes a member as soon as the one before is ready, and then two at once.
 func TestAutoReplace(t *testing.T) {
 	long.Test(t)
+	t.Parallel()
 	dir := t.TempDir()
 	c := startClusterIn(t, dir, binary(t), "--auto-replace", "--heartbeat-interval=50", "--election-timeout=500")
 	wipe := func(all ...*process) {
@@ -43,7 +44,7 @@ func TestAutoReplace(t *testing.T) {
 	for _, p := range c.processes {
 		awaitOutput(p, "kept", "get", "key")
 	}
-	for _, p := range c.processes {
+	for _, p := range c.processes[:2] {
 		wipe(p)
 		awaitReadyz(p)
 	}

@@ -65,8 +65,8 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 	return nil
 }
 
-// checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the next
-// member while the quorum still depends on that one.
+// checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
+// next member while the quorum still depends on that one.
 func (s *endpoints) checkVoter(context.Context) error {
 	for deadline := time.Now().Add(s.Timeout); ; time.Sleep(member.ViewAgeMax) {
 		st := s.Node.Status()

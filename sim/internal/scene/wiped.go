@@ -47,7 +47,8 @@ func allRecorded(w *cluster.World) bool {
 	return w.Leader() != nil
 }
 
-// delayVotes causes an election, and withholds the votes and acknowledgements of some members. The result delivers them.
+// delayVotes causes an election, and withholds the votes and acknowledgements of some members. The result delivers
+// them.
 func delayVotes(w *cluster.World, of []*cluster.Member) (late []func()) {
 	const lateMax = 32
 	withholding(w, func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
