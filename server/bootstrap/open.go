@@ -55,7 +55,7 @@ func (s *starter) findPlace(ctx context.Context) error {
 	switch {
 	case err == nil:
 		return s.goOn(ctx, folder, uint64(id))
-	case s.Server.AutoReplace && errors.Is(err, balsa.ErrReplaced) && len(s.PeerURLs) > 0:
+	case s.Server.AutoReplace && errors.Is(err, balsa.ErrCorrupt) && len(s.PeerURLs) > 0:
 		s.log.Error("failed to read this member's identity; asking its peers", "error", err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
