@@ -148,6 +148,14 @@ type ForwardChangeReply struct {
 // sender hears the leader. See sleep.go.
 type Awake struct{ Term Term }
 
+// Digests carries a member's digests of the entries that it has applied, from host to host. No core sees it.
+type Digests struct {
+	Group  GroupID
+	Report []byte // encoded by package host
+}
+
+func (Digests) isMessage() {}
+
 // Beat is a sign of life from host to host, while groups that both have are asleep or about to fall asleep. It is of
 // no group, and no core sees it. A host names a moment by a number that rises with each of its ticks, and that no
 // other start of it has.

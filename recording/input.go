@@ -56,7 +56,7 @@ var (
 		raft.RequestVote{}, raft.RequestVoteReply{}, raft.AppendEntries{}, raft.AppendEntriesReply{},
 		raft.TimeoutNow{}, raft.InstallSnapshot{}, raft.InstallSnapshotReply{}, raft.ForwardProposals{},
 		raft.ForwardReply{}, raft.ReadIndex{}, raft.ReadIndexReply{}, raft.ForwardChange{}, raft.ForwardChangeReply{},
-		raft.Awake{}, raft.Beat{}, raft.Repair{},
+		raft.Awake{}, raft.Beat{}, raft.Repair{}, raft.Digests{},
 	}
 )
 

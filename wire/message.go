@@ -97,6 +97,8 @@ func AppendPacket(b []byte, p Packet) []byte {
 			b = uvarints(b, uint64(m.Promise))
 		}
 		return b
+	case raft.Digests:
+		return appendDigests(b, p.Group, m)
 	case raft.ForwardProposals:
 		b = head(b, kindForwardProposals, p.Group)
 		b = uvarints(b, uint64(m.Term), m.Stream, m.Seq)
@@ -159,6 +161,8 @@ func PacketSizeMax(p Packet) int {
 		for i := range m.Commands {
 			n += binary.MaxVarintLen64 + len(m.Commands[i])
 		}
+	case raft.Digests:
+		n += len(m.Report)
 	case raft.InstallSnapshot:
 		n += len(m.Configuration) + len(m.Data)
 	case raft.ForwardChange:
@@ -189,6 +193,7 @@ func DecodePacket(b []byte) (Packet, error) {
 		p.Message = r.appendEntriesReply()
 	case kindForwardProposals:
 		p.Message = r.forwardProposals()
+		p.Message = unwrapDigests(p)
 	case kindForwardReply:
 		if p.Message = r.forwardReply(); p.Group == 0 {
 			p.Message = r.beat(p.Message.(raft.ForwardReply))

@@ -76,6 +76,7 @@ var packets = []struct {
 		Entries: []raft.Entry{{Index: 5, Term: 7, Data: []byte("x")}},
 	}}},
 	{"Awake", Packet{2, raft.Awake{Term: 7}}},
+	{"Digests", Packet{0, raft.Digests{Group: 7, Report: []byte{1, 2, 3}}}},
 	{"Beat", Packet{0, raft.Beat{Boot: 1 << 60, At: 1<<60 + 300, Heard: 1<<59 + 7}}},
 	{"Beat wants", Packet{0, raft.Beat{Boot: 1 << 60, At: 1<<60 + 300, Wants: true}}},
 	{"AppendEntriesReply success",
@@ -190,7 +191,7 @@ func TestPacketRoundTrip(t *testing.T) {
 		switch p.Message.(type) {
 		case raft.Beat:
 			p.Group = 0
-		case raft.ForwardReply:
+		case raft.ForwardReply, raft.ForwardProposals:
 			p.Group = max(p.Group, 1)
 		}
 		front := []byte("front")

@@ -11,7 +11,7 @@ import (
 var messageSwitches = []string{"Receive", "validate", "termOf"}
 
 // hostsOnly are the messages that hosts send each other, and that no core sees.
-var hostsOnly = []string{"InstallSnapshotReply", "Beat"}
+var hostsOnly = []string{"InstallSnapshotReply", "Beat", "Digests"}
 
 func TestMessages(t *testing.T) { expectNone(t, checkMessages(loadModule(t))) }
 
