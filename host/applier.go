@@ -96,7 +96,9 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	g.tellExecuted(es[0].Index-1, 0)
 	again, err := g.prepare(es)
 	if lacking := g.lacking(); err == nil && len(lacking) > 0 {
-		err = g.machine.Apply(lacking)
+		if err = g.machine.Apply(lacking); err == nil {
+			g.digests.add(lacking)
+		}
 		last := &lacking[len(lacking)-1]
 		g.place, g.placed = place{last.Index, last.Term}, true
 	}
@@ -206,6 +208,7 @@ func (a *Applier) snapshotNow(g *Group, least raft.Index) {
 
 // restore has the state machine continue from a snapshot, which is on disk.
 func (a *Applier) restore(g *Group, s raft.Restore) {
+	g.digests.reset()
 	m := snapshot.Meta{Group: g.id, Index: s.Index, Term: s.Term}
 	if err := g.restore(m); err != nil {
 		a.fail(g, err)

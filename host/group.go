@@ -132,6 +132,8 @@ type shared struct {
 	refill        refill
 	fetch         fetch
 
+	digests digests
+
 	copies atomic.Int32 // that callers have: see snapshot_request.go
 
 	openRead       openRead
@@ -193,6 +195,8 @@ type Status struct {
 	LacksState    bool   // the machine has lost its state, and waits for a snapshot
 	SnapshotBytes int64  // size of the last snapshot that was written or restored since the start; or zero
 	Outcomes      Outcomes
+	// Divergence describes a mismatch with another member's digests that no majority has decided, or is nil.
+	Divergence error
 	// What is wrong though the member goes on, if somebody is notified of it: see NoticeDisk and NoticeLag.
 	Disk, Lag error
 
@@ -212,6 +216,7 @@ func (g *Group) Status() Status {
 	return Status{
 		Status: core, LeaderChanges: g.leaderChanges, Pending: pending, Reads: int(g.readsWaiting.Load()),
 		Sessions: int(g.sessionsKnown.Load()), LacksState: g.refill.lacks.Load(),
+		Divergence:    valueOf(g.digests.unresolved.Load()),
 		SnapshotBytes: g.compaction.snapshotSize.Load(), Outcomes: outcomes,
 		Disk: valueOf(g.diskError()), Lag: g.lagError(),
 		Repair: g.repairError(), Corruptions: g.host.repairs.found.Load(),

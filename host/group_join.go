@@ -75,6 +75,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		return nil, err
 	}
+	if err := h.history.checkDiverged(id); err != nil {
+		return nil, err
+	}
 	var record []byte
 	if config.Configuration, record, err = h.groupFounders(id, config.Configuration); err != nil {
 		return nil, err

@@ -84,6 +84,7 @@ func (h *Host) delete(id raft.GroupID) error {
 		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
 	h.preparer.poke() // some WAL segments may be obsolete now
+	h.history.forgetDiverged(id)
 	return nil
 }
 

@@ -334,6 +334,10 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 			}
 			continue
 		}
+		if m, ok := batch[i].Message.(raft.Digests); ok {
+			h.queueDigests(from, m)
+			continue
+		}
 		g := h.Group(batch[i].Group)
 		if g == nil { // this host is no member of that group
 			if h.config.Stray != nil {
@@ -394,6 +398,8 @@ func messageBytes(m raft.Message) int {
 		for i := range m.Change.Members {
 			size += uint64(len(m.Change.Members[i].Address)) + 64
 		}
+	case raft.Digests:
+		size += uint64(len(m.Report))
 	case raft.ForwardChangeReply:
 		size += uint64(len(m.Detail) + 8*len(m.Unreachable))
 	case raft.InstallSnapshot:

@@ -37,6 +37,7 @@ const (
 	inputBeat   // another host gives a sign of life
 
 	inputVersion // a learner was asked for its command version
+	inputDigests // another member has sent its digests
 )
 
 // input is one thing that has come in for a group. Its kind says which of the fields after the first two are set.
@@ -73,6 +74,8 @@ type Shard struct {
 
 	awake    []*Group // those that are ticked: see awakeGroups
 	detector failureDetector
+
+	digestSchedule digestSchedule
 
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
@@ -157,6 +160,7 @@ func (s *Shard) passTime(now time.Duration) {
 	s.host.dropPeers()
 	s.followReplacedHosts()
 	s.watch()
+	s.checkDigests()
 	for _, g := range s.awakeGroups() {
 		if g.Err() == nil {
 			s.tickGroup(g)
@@ -247,6 +251,9 @@ func (s *Shard) accept(in *input) {
 		return
 	case g.Err() != nil:
 		in.refuse(g.Err())
+		return
+	case in.kind == inputDigests: // before activate, which would wake a quiescent group
+		g.receiveDigests(in.from, in.message.(raft.Digests))
 		return
 	case g.staysQuiescent(in):
 		return

@@ -94,6 +94,7 @@ func (a *Applier) refill(g *Group, m snapshot.Meta) {
 	if !g.refill.lacks.Load() {
 		return // the core has reset the log to the snapshot meanwhile
 	}
+	g.digests.reset()
 	if err := g.restoreMachine(m); err != nil {
 		a.fail(g, err)
 		return

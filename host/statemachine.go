@@ -31,4 +31,6 @@ type Entry struct {
 	// Answer receives the response to a session's command, if it has one. Apply sets it alike on every member. It is
 	// nil for other commands.
 	Answer *Answer
+	// Digest may be set by Apply. Members compare digests to detect divergence.
+	Digest Digest
 }

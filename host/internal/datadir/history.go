@@ -48,8 +48,15 @@ type Commit struct {
 
 // Stopped says why the member, or some of its groups, must not start again.
 type Stopped struct {
-	Reverts    []Revert // at most one
-	LostWrites []LostWrite
+	Reverts     []Revert // at most one
+	LostWrites  []LostWrite
+	Divergences []Divergence
+}
+
+// Divergence is a group whose state machine applied the entries (After, Last] differently from a majority.
+type Divergence struct {
+	Group       raft.GroupID
+	After, Last raft.Index
 }
 
 // Revert records that Peer has seen the WAL at Position, and that the data directory lacks that batch.
@@ -90,7 +97,7 @@ func ReadStopped(fsys vfs.FS, dir string, id Identity) (Stopped, error) {
 }
 
 func decodeStopped(r *listReader) Stopped {
-	return Stopped{nextList[Revert](r), nextList[LostWrite](r)}
+	return Stopped{nextList[Revert](r), nextList[LostWrite](r), nextList[Divergence](r)}
 }
 
 // Write durably replaces the stop marker in dir.
@@ -98,7 +105,9 @@ func (s Stopped) Write(fsys vfs.FS, dir string, id Identity) error {
 	return stoppedFile.Write(fsys, dir, s.appendTo(id.body()))
 }
 
-func (s Stopped) appendTo(b []byte) []byte { return appendList(appendList(b, s.Reverts), s.LostWrites) }
+func (s Stopped) appendTo(b []byte) []byte {
+	return appendList(appendList(appendList(b, s.Reverts), s.LostWrites), s.Divergences)
+}
 
 var errMalformed = Corrupt(errors.New("the file is corrupt"))
 

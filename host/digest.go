@@ -1,0 +1,301 @@
+package host
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Divergence detection (docs/adr/0028). The applier sums the digests that the state machine reports. The shard
+// exchanges these sums with all other members, without the core, so a quiescent group is not woken. Each member decides
+// only about itself: it stops if a majority agrees on entries in which it differs.
+
+const (
+	// digestInterval is the minimum time between two checks of a group.
+	digestInterval = 2 * time.Second
+	// digestPass is the time in which a host with very many groups checks them all.
+	digestPass = 10 * time.Second
+	// After digestAttempts requests without a response, a member gets one per digestBackoff. It is down, or runs 0.1.0
+	// or 0.2.0.
+	digestAttempts = 3
+	digestBackoff  = 20 * time.Second
+	// digestGrace is how long a mismatch waits for a majority before it is reported. Without it, a member that lags or
+	// restarts would make the server reject all writes.
+	digestGrace = 30 * time.Second
+)
+
+// digests is a group's state of divergence detection.
+type digests struct {
+	mu      sync.Mutex
+	history digestHistory // written by the applier
+
+	unresolved atomic.Pointer[error] // see Status.Divergence
+
+	// Owned by the shard.
+	peers    []digestPeer
+	compared uint64 // the id of the history that peers refers to
+}
+
+// digestPeer is the state of the comparison with another member. Times are Shard.ticks, which skip a pause of the
+// process.
+type digestPeer struct {
+	id         raft.NodeID
+	acked      raft.Index // it has responded to the local history up to here
+	unanswered int
+	askedAt    uint64
+
+	history digestHistory // its last report; the sums are kept only while there is a mismatch with some member
+	// differing outlasts later reports of the same history, which may have no sums near these entries any more.
+	differing []entryRange
+	since     uint64 // of the mismatch
+	outvoted  bool   // a majority has decided against it
+}
+
+func (p *digestPeer) mismatch() bool { return len(p.differing) > 0 && !p.outvoted }
+
+// firstMismatch returns a member that differs from this one without a decision, or nil.
+func (d *digests) firstMismatch() *digestPeer {
+	for i := range d.peers {
+		if d.peers[i].mismatch() {
+			return &d.peers[i]
+		}
+	}
+	return nil
+}
+
+func (d *digests) peer(id raft.NodeID) *digestPeer {
+	for i := range d.peers {
+		if d.peers[i].id == id {
+			return &d.peers[i]
+		}
+	}
+	return nil
+}
+
+// add records a batch that the state machine has applied. Called by the applier.
+func (d *digests) add(batch []Entry) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range batch {
+		d.history.add(batch[i].Index, batch[i].Term, batch[i].Digest)
+	}
+}
+
+// reset is called by the applier before a restore. The skipped entries would otherwise count as changing nothing.
+func (d *digests) reset() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.history.reset()
+}
+
+// digestSchedule spreads the checks of a host's groups over ticks.
+type digestSchedule struct {
+	next    int    // in Shard.groups
+	started uint64 // Shard.ticks at the start of this pass
+}
+
+// checkDigests is called with each tick.
+func (s *Shard) checkDigests() {
+	d := &s.digestSchedule
+	if d.next >= len(s.groups) && s.elapsed(d.started) >= digestInterval {
+		d.next, d.started = 0, s.ticks
+	}
+	for n := 1 + time.Duration(len(s.groups))*s.tick/digestPass; n > 0 && d.next < len(s.groups); n-- {
+		s.groups[d.next].checkDigests()
+		d.next++
+	}
+}
+
+func (s *Shard) elapsed(tick uint64) time.Duration { return time.Duration(s.ticks-tick) * s.tick }
+
+// checkDigests sends the history to the members that have not seen its end, and to all while there is a mismatch.
+func (g *Group) checkDigests() {
+	d, s := &g.digests, g.host.shard
+	if g.Err() != nil {
+		return
+	}
+	var due []raft.NodeID
+	d.mu.Lock()
+	g.updateDigestPeers()
+	mismatch := d.firstMismatch()
+	for i := range d.peers {
+		p := &d.peers[i]
+		if mismatch != nil ||
+			p.acked < d.history.last() && (p.unanswered < digestAttempts || s.elapsed(p.askedAt) >= digestBackoff) {
+			p.unanswered, p.askedAt = p.unanswered+1, s.ticks
+			due = append(due, p.id)
+		}
+	}
+	d.mu.Unlock()
+	g.sendDigests(digestRequest, 0, due...)
+	g.reportUnresolved(mismatch)
+}
+
+// updateDigestPeers follows changes of the members, and resets of the history. The caller holds digests.mu.
+func (g *Group) updateDigestPeers() {
+	d, c := &g.digests, g.configuration.Load()
+	if d.compared != d.history.id {
+		d.compared, d.peers = d.history.id, nil
+	}
+	if d.history.version == 0 {
+		return
+	}
+	d.peers = slices.DeleteFunc(d.peers, func(p digestPeer) bool { _, ok := c.Member(p.id); return !ok })
+	for _, m := range c.Members {
+		if m.ID != g.host.config.ID && d.peer(m.ID) == nil {
+			d.peers = append(d.peers, digestPeer{id: m.ID})
+		}
+	}
+}
+
+func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
+	if len(to) == 0 {
+		return
+	}
+	d := &g.digests
+	d.mu.Lock()
+	d.history.thin()
+	r := digestReport{kind, acked, d.history}
+	r.id += g.origin // or peers could not tell the histories of two starts apart
+	m := raft.Digests{Group: g.id, Report: r.encode()}
+	d.mu.Unlock()
+	for _, id := range to {
+		g.host.transport.Send(id, wire.Packet{Message: m})
+	}
+}
+
+// queueDigests passes a report to the shard.
+func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
+	if g := h.Group(m.Group); g != nil && !g.leadsOnly(from) {
+		h.shard.inbox.Put(input{kind: inputDigests, group: g, from: from, message: m}, messageBytes(m), inboxBytesMax)
+	}
+}
+
+// receiveDigests handles another member's report. Called by the shard.
+func (g *Group) receiveDigests(from raft.NodeID, m raft.Digests) {
+	d := &g.digests
+	r, ok := decodeDigestReport(m.Report)
+	if _, member := g.configuration.Load().Member(from); !ok || !member {
+		return
+	}
+	if wrong := g.compareDigests(from, &r); wrong != nil {
+		for i := range d.peers {
+			g.sendDigests(digestStopping, 0, d.peers[i].id)
+		}
+		g.stopDiverged(*wrong)
+	} else if r.kind == digestRequest {
+		g.sendDigests(digestResponse, r.last(), from)
+	}
+}
+
+// compareDigests compares a report with the local history. If this member differs from a majority, it returns where.
+func (g *Group) compareDigests(from raft.NodeID, r *digestReport) (wrong *entryRange) {
+	d := &g.digests
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g.updateDigestPeers()
+	p := d.peer(from)
+	if p == nil {
+		return nil
+	}
+	if p.history.id != r.id {
+		*p = digestPeer{id: from}
+	}
+	p.history, p.unanswered = r.digestHistory, 0
+	if r.kind == digestResponse {
+		p.acked = r.acked
+	}
+	if _, differing := d.history.compare(&p.history); len(differing) > 0 {
+		if len(p.differing) == 0 {
+			p.since = g.host.shard.ticks
+		}
+		p.differing = differing
+	}
+	if r.kind == digestStopping {
+		g.outvote(p)
+	}
+	if wrong = g.decideMismatches(); d.firstMismatch() == nil {
+		for i := range d.peers {
+			d.peers[i].history.sums = nil
+		}
+	}
+	return wrong
+}
+
+// decideMismatches looks for a majority on either side of each mismatch. The caller holds digests.mu.
+func (g *Group) decideMismatches() (wrong *entryRange) {
+	d := &g.digests
+	for i := range d.peers {
+		p := &d.peers[i]
+		if !p.mismatch() {
+			continue
+		}
+		for _, r := range p.differing {
+			if g.majorityAgrees(&p.history, r) {
+				return &r
+			}
+		}
+		if slices.ContainsFunc(p.differing, func(r entryRange) bool { return g.majorityAgrees(&d.history, r) }) {
+			g.outvote(p)
+		}
+	}
+	return nil
+}
+
+// majorityAgrees reports whether the members that agree with h in r include a quorum. They must be at least two: a
+// single voter is no more likely to be right than its learner.
+func (g *Group) majorityAgrees(h *digestHistory, r entryRange) bool {
+	members := 0
+	var margin, oldMargin int // of the voters that agree over those that do not
+	c := g.configuration.Load()
+	for _, m := range c.Members {
+		other, vote := &g.digests.history, -1
+		if p := g.digests.peer(m.ID); p != nil {
+			other = &p.history
+		}
+		if h.agrees(other, r) {
+			members, vote = members+1, 1
+		}
+		if m.Suffrage == raft.Voter {
+			margin += vote
+		}
+		if m.Old == raft.Voter {
+			oldMargin += vote
+		}
+	}
+	return members >= 2 && margin > 0 && (!c.Joint() || oldMargin > 0)
+}
+
+func (g *Group) outvote(p *digestPeer) {
+	if !p.outvoted {
+		p.outvoted = true
+		g.host.logger.Error("another member has diverged from the majority: replace it",
+			"group", uint64(g.id), "member-id", p.id.Hex())
+	}
+}
+
+// reportUnresolved publishes a mismatch that no majority has decided in time. p is nil if there is no mismatch.
+func (g *Group) reportUnresolved(p *digestPeer) {
+	switch unresolved := &g.digests.unresolved; {
+	case p == nil:
+		unresolved.Store(nil)
+	case unresolved.Load() == nil && g.host.shard.elapsed(p.since) >= digestGrace:
+		err := fmt.Errorf("this member and member %s applied %v differently, and no majority agrees with either: "+
+			"stop all writers, start the members that are down, and see docs/operate/divergence.md",
+			p.id.Hex(), p.differing[0])
+		unresolved.Store(&err)
+		g.host.logger.Error("DATA CORRUPTION: members have diverged", "group", uint64(g.id), "error", err)
+	}
+}
+
+func (r entryRange) String() string {
+	if r.after+1 == r.last {
+		return fmt.Sprintf("entry %d", r.last)
+	}
+	return fmt.Sprintf("entries %d to %d", r.after+1, r.last)
+}
