@@ -66,6 +66,9 @@ var (
 	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster (Node.ChangeMembers). Its
 	// data directory is obsolete. Config.Dir explains how the server can become a member again.
 	ErrRemoved = host.ErrRemoved
+	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority: see
+	// Entry.SetDigest. Its data is kept as evidence, and Open or Join rejects it from then on. Replace the member.
+	ErrDiverged = host.ErrDiverged
 	// ErrSuperseded is wrapped by the error of ChangeMembers if another change replaced this one before it completed.
 	// Read the members again before you retry.
 	ErrSuperseded = host.ErrSuperseded

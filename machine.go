@@ -241,7 +241,7 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 		// Skipping it would make this member differ from those that can read it.
 		return Entry[C, R]{}, fmt.Errorf("this binary cannot decode the command in entry %d: %w", e.Index, err)
 	}
-	entry := Entry[C, R]{Index: e.Index, Term: e.Term, Command: c}
+	entry := Entry[C, R]{Index: e.Index, Term: e.Term, Command: c, digest: &e.Digest}
 	if e.Proposal != nil {
 		entry.waiter = e.Proposal.Owner.(*waiter[R])
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"iter"
+
+	"github.com/balsa-raft/balsa/host"
 )
 
 // StateMachine applies committed commands of type C, and replies to each with an R. Every member runs its own instance.
@@ -47,6 +49,7 @@ type Entry[C, R any] struct {
 
 	// waiter is nil if another member proposed the entry.
 	waiter *waiter[R]
+	digest *Digest // receives SetDigest; may be nil
 }
 
 // Reply sets the command's result. Propose returns it on the member that proposed the command. Call it before Apply
@@ -72,6 +75,29 @@ func (e Entry[C, R]) Awaited() (ctx context.Context, ok bool) {
 		return context.Background(), e.waiter != nil
 	}
 	return e.waiter.ctx, true
+}
+
+// Digest is a hash of what one entry has changed: see Entry.SetDigest. Sum is the hash. Version, from 1, identifies how
+// it is computed.
+type Digest = host.Digest
+
+// SetDigest reports what the entry has changed, which enables divergence detection. It is optional. Members compare
+// their digests every few seconds, and one that differs from a majority stops with ErrDiverged.
+//
+// Call it before Apply returns, for every entry that changes the state. The last call counts. The digest
+// must depend only on the commands so far: not on batching, Awaited, restarts or snapshots. Use one Digest.Version for
+// all entries, and raise it in a release that changes any digest. Members with different versions are not compared.
+func (e Entry[C, R]) SetDigest(d Digest) {
+	if e.digest != nil {
+		*e.digest = d
+	}
+}
+
+// CaptureDigest returns a copy of the entry whose SetDigest stores to d instead. It is for tests, and for a state
+// machine that wraps another one.
+func (e Entry[C, R]) CaptureDigest(d *Digest) Entry[C, R] {
+	e.digest = d
+	return e
 }
 
 // NewEntry returns an entry for unit tests of a state machine: see package balsatest. Entry.Reply calls reply. If reply

@@ -38,6 +38,10 @@ type Status struct {
 	// certificate.
 	Refused uint64
 
+	// Divergence is empty unless this member and another one have applied entries differently (Entry.SetDigest), and no
+	// majority has agreed with either for 30 seconds. Both keep running: the application should stop writing.
+	Divergence string
+
 	// Disk, Lag and Stopped describe this member's current problems, like the last EventDisk, EventLag and
 	// EventStopped. They are empty while it is healthy.
 	Disk, Lag, Stopped string
@@ -78,7 +82,7 @@ func (n *Node[C, R]) Status() Status {
 		Members:        n.located(membersOf(s.Configuration.Configuration)),
 		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: s.ChangeWaits,
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.transport.Refused(),
+		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: said(s.Divergence),
 		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
 		Repair: said(s.Repair), Corruptions: s.Corruptions,
 	}

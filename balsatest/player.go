@@ -82,7 +82,7 @@ func (p *player[C, R]) decode(i int) C {
 // give gives the machine the next n entries. command returns their commands. The error is that of Apply.
 func (p *player[C, R]) give(n int, command func(i int) C) error {
 	from := p.at
-	b := batch[C, R]{p: p, from: from, values: make([]R, n), command: command}
+	b := batch[C, R]{p: p, from: from, values: make([]R, n), digests: make([]balsa.Digest, n), command: command}
 	err := p.machine.Apply(b.each)
 	// A reply that comes too late waits for the lock, and is reported after a later batch.
 	b.mu.Lock()
@@ -101,6 +101,7 @@ func (p *player[C, R]) give(n int, command func(i int) C) error {
 	}
 	for k := range n {
 		p.compareAnswer(from+k, b.values[k], n)
+		p.compareDigest(from+k, b.digests[k], n)
 	}
 	p.look()
 	return nil
@@ -112,6 +113,7 @@ type batch[C, R any] struct {
 	from    int
 	command func(i int) C
 	next    int // the next one to give, counted from the batch's first
+	digests []balsa.Digest
 
 	mu     sync.Mutex
 	values []R
@@ -122,7 +124,8 @@ func (b *batch[C, R]) each(yield func(balsa.Entry[C, R]) bool) {
 	for k := range b.values {
 		e := b.p.s.entry(b.from + k)
 		b.next = k
-		if !yield(balsa.NewEntry(e.index, e.term, b.command(b.from+k), func(r R) { b.reply(k, r) })) {
+		entry := balsa.NewEntry(e.index, e.term, b.command(b.from+k), func(r R) { b.reply(k, r) })
+		if !yield(entry.CaptureDigest(&b.digests[k])) {
 			return
 		}
 	}
@@ -149,6 +152,20 @@ func (p *player[C, R]) compareAnswer(i int, r R, n int) {
 		was, is := showBoth(first.value, r)
 		failf("%s gets the reply %s from %s,\nand %s from %s\nMembers would diverge.",
 			p.s.describe(i), was, first.by, is, by)
+	}
+}
+
+// compareDigest is compareAnswer for the digest of entry i.
+func (p *player[C, R]) compareDigest(i int, d balsa.Digest, n int) {
+	if d.Version == 0 && d.Sum != 0 {
+		failf("%s gets a digest with version 0, which members ignore\nSet Digest.Version.", p.s.describe(i))
+	}
+	first, ok := p.s.digests[i]
+	if !ok {
+		p.s.digests[i] = seen[balsa.Digest]{d, fmt.Sprintf("%s, in a batch of %d", p.name, n)}
+	} else if first.value != d {
+		failf("%s gets the digest %+v from %s,\nand %+v from %s, in a batch of %d\nA member would stop as diverged.",
+			p.s.describe(i), first.value, first.by, d, p.name, n)
 	}
 }
 

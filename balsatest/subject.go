@@ -56,6 +56,7 @@ type subject[C, R any] struct {
 	answers map[int]seen[R]      // the answer to entry i
 	states  map[int]seen[any]    // the state before entry i
 	written map[int]seen[[]byte] // the snapshot before entry i
+	digests map[int]seen[balsa.Digest]
 }
 
 // logged is a command as the log has it.
@@ -83,6 +84,7 @@ func newSubject[C, R any](
 		length:  max(1, o.Commands>>(2*(rounds-1-round))),
 		rand:    rand.New(rand.NewPCG(o.Seed, 2*round)),
 		answers: map[int]seen[R]{}, states: map[int]seen[any]{}, written: map[int]seen[[]byte]{},
+		digests: map[int]seen[balsa.Digest]{},
 	}
 	s.commands = s.sameCommands(round)
 	return s
