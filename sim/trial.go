@@ -47,6 +47,7 @@ type trial[C, R any] struct {
 
 // executed is what is known of a command.
 type executed[R any] struct {
+	digest  balsa.Digest
 	term    raft.Term
 	command string // as a text for people
 	answer  R
@@ -189,15 +190,15 @@ func (t *trial[C, R]) judged(e *host.Entry) *executed[R] {
 	x := &executed[R]{term: e.Term, data: bytes.Clone(e.Command)}
 	t.executed[e.Index] = x
 	t.order = append(t.order, e.Index)
-	own := host.Entry{Index: e.Index, Term: e.Term, Command: bytes.Clone(e.Command)}
+	own := []host.Entry{{Index: e.Index, Term: e.Term, Command: bytes.Clone(e.Command)}}
 	if c, err := t.codec.Decode(bytes.Clone(e.Command)); err == nil {
 		x.command = show(c)
 	}
-	answers, err := t.judge.answers([]host.Entry{own})
+	answers, err := t.judge.answers(own)
 	if err != nil {
 		return x
 	}
-	x.answer, x.state = answers[0], t.judge.state()
+	x.answer, x.digest, x.state = answers[0], own[0].Digest, t.judge.state()
 	if t.model == nil {
 		return x
 	}

@@ -141,6 +141,11 @@ func (v *visitor[C, R]) apply(batch []host.Entry) error {
 				v.name, e.Index, x.command, show(a), v.rightly(), show(x.answer), v.history())
 			return errEnded
 		}
+		if e.Digest != x.digest {
+			v.w.Fail("Same Answers", "%s reports the digest %+v for entry %d, %s, and %s reports %+v (%s)",
+				v.name, e.Digest, e.Index, x.command, v.judge.name, x.digest, v.history())
+			return errEnded
+		}
 	}
 	v.look()
 	return nil
@@ -168,7 +173,7 @@ func (v *visitor[C, R]) answers(batch []host.Entry) ([]R, error) {
 					bad = fmt.Errorf("its %d bytes cannot be decoded: %w", len(e.Command), bad)
 					return
 				}
-				if !yield(balsa.NewEntry(e.Index, e.Term, c, func(r R) { given[i] = r })) {
+				if !yield(balsa.NewEntry(e.Index, e.Term, c, func(r R) { given[i] = r }).CaptureDigest(&e.Digest)) {
 					bad = errors.New("Apply returned before the end of its batch")
 					return
 				}

@@ -45,4 +45,5 @@ const (
 	OfEmbeddedErrors
 	OfGroups
 	OfRepairs
+	OfDigests
 )

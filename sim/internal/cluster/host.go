@@ -121,6 +121,10 @@ func (s sender) Recheck() { s.m.W.Network.recheck(s.m) }
 // Send gives a packet to the network. A Strike may end the process here.
 func (s sender) Send(to raft.NodeID, p wire.Packet) {
 	m := s.m
+	if _, ok := p.Message.(raft.Digests); ok {
+		m.sendDigests(to, p)
+		return
+	}
 	if m.Strike != nil && m.Strike.Death != nil {
 		m.struck()
 	}
@@ -147,6 +151,7 @@ func (l logger) Handle(_ context.Context, r slog.Record) error {
 	if strings.HasPrefix(r.Message, "found corruption") && !l.m.Disk.MayReport {
 		l.m.W.Fail("Rot", "n%d's disk is intact: %s", l.m.ID, &text)
 	}
+	l.m.checkDivergenceLog(r.Message)
 	if strings.HasPrefix(r.Message, "ignored an invalid message") {
 		l.m.W.Fail("Assertion", "n%d: %s", l.m.ID, &text)
 	}

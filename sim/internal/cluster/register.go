@@ -22,6 +22,8 @@ type Register struct {
 	RestoredTo raft.Index // the last command that came with a snapshot
 	Embedded   Embedded   // an embedder's machine, which gets a part of each command; nil: there is none
 	Journal    *Journal   // of the register's own state; nil: it keeps nothing
+
+	Misapplies bool // it reports another change for the next command than the other members do
 }
 
 // CommandBytes is the size of a command without its padding: value u64, key u8.
@@ -60,6 +62,7 @@ func (r *Register) Apply(batch []host.Entry) error {
 		r.Values[key] = value
 		r.Applied = e.Index
 		r.State = loop.MixBytes(loop.Mix(r.State, uint64(e.Index)), e.Command)
+		e.Digest = r.digest()
 		for _, f := range r.M.W.Hooks.Applied {
 			f(r, previous, e, value)
 		}

@@ -18,6 +18,7 @@ func (m *Member) scheduleTick() {
 		if m.Up && m.Incarnation == incarnation {
 			if !m.Paused() {
 				m.Ticks++
+				m.receiveDigests()
 				m.Step(host.PartShard)
 			}
 			if m.Up {

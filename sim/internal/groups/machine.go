@@ -82,6 +82,7 @@ func (m *machine) Apply(batch []host.Entry) error {
 	for i := range batch {
 		e := &batch[i]
 		m.state = state{m.count + 1, e.Index, e.Term}
+		e.Digest = host.Digest{Version: 1, Sum: uint64(m.count)}
 		m.checkApplied(m.state, decodeCommand(e.Command))
 		if e.Proposal != nil {
 			*e.Proposal.Owner.(*int) = m.count

@@ -101,6 +101,9 @@ var acts = []act{
 		repairScene("interrupted-repair", demandInterruptedRepair),
 		repairScene("failing-source", demandFailingSource),
 	}},
+	{purpose: plan.OfDigests, scenes: []scene{
+		{name: "diverges", chance: 150, atLeast: 3, play: demandDivergence},
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.

@@ -27,7 +27,7 @@ var wiring = cluster.Hooks{
 	Removed:  inOrder(check.Removed),
 	Opened:   inOrder(check.Recovered, check.CheckStarted),
 	Started:  inOrder(operator.ListSelf, client.AskAfterStart, companionStarts),
-	Stops:    inOrder(scene.StopsReverted, operator.Stops, fault.StartsDamaged),
+	Stops:    inOrder(scene.StopsReverted, scene.StopsDiverged, operator.Stops, fault.StartsDamaged),
 	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByRoom, fault.EmbeddedSaysDamaged),
 	Dies:     inOrder(check.CoverDeath, groups.Dies),
 	PowerCut: inOrder(check.CoverTorn),
