@@ -220,6 +220,7 @@ func (s *state) authRevision() uint64 {
 func (s *Store) changeAuth(c *auth.Change) error {
 	next, err := s.auth.Change(c)
 	if err == nil {
+		s.digester.auth(s.auth, next)
 		s.auth = next
 	}
 	return err

@@ -39,6 +39,8 @@
 // revision of the last CompactRequest in the log determines what is compacted. A command that cannot be decoded stops
 // the member (Command.UnmarshalBinary), because other members may understand it.
 //
+// Apply reports a digest of what each command has changed (digest.go), by which Balsa detects a member that diverges.
+//
 // # Concurrency
 //
 // Balsa calls Apply from one goroutine at a time. Reads may come from any goroutine. They share a lock that protects

@@ -103,6 +103,7 @@ func (s *Store) grantLease(r *LeaseGrantRequest) (*LeaseGrantResponse, error) {
 	s.leases.granted++
 	s.leases.add(Lease{ID: r.ID, TTL: r.TTL, Grant: s.leases.granted})
 	s.noteLease(s.leases.granted)
+	s.digester.lease(s.leases.byID[r.ID])
 	return &LeaseGrantResponse{Revision: s.current}, nil
 }
 
@@ -124,6 +125,7 @@ func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) 
 	})
 	v.s.counters.deletes.Add(uint64(deleted))
 	leases.remove(l)
+	v.s.digester.lease(l)
 	if v.disk != nil {
 		v.disk.shown.revoked(l)
 	}

@@ -26,6 +26,8 @@ type onDiskTest struct {
 	log    []Command // entry i+1 has command i
 	want   []Response
 
+	digests []balsa.Digest // of the store in memory, for entries without a caller
+
 	applied int // how many commands the store has applied
 	// The newest snapshot, and how many commands are in it. A member has it, too.
 	snapshot []byte
@@ -78,16 +80,17 @@ func (o *onDiskTest) add() {
 	}
 	o.log = append(o.log, throughBytes(o.T, c))
 	o.want = append(o.want, o.model.apply(c))
-	applyOne(o.memory, c)
+	o.digests = append(o.digests, digestOf(o.T, o.memory, c))
 }
 
 // apply has the store apply what it lacks, in one batch.
 func (o *onDiskTest) apply() {
 	o.Helper()
 	var batch []balsa.Entry[Command, Response]
-	got := make([]Response, len(o.log))
+	got, digests := make([]Response, len(o.log)), make([]balsa.Digest, len(o.log))
 	for i := o.applied; i < len(o.log); i++ {
-		batch = append(batch, balsa.NewEntry(balsa.Index(i+1), 1, o.log[i], func(r Response) { got[i] = r }))
+		e := balsa.NewEntry(balsa.Index(i+1), 1, o.log[i], func(r Response) { got[i] = r })
+		batch = append(batch, e.CaptureDigest(&digests[i]))
 	}
 	if err := o.store.Apply(slices.Values(batch)); err != nil {
 		o.Fatal(err)
@@ -95,6 +98,9 @@ func (o *onDiskTest) apply() {
 	for i := o.applied; i < len(o.log); i++ {
 		if !reflect.DeepEqual(got[i], o.want[i]) {
 			o.Fatalf("entry %d: %s\n got %s\nwant %s", i+1, show(o.log[i]), show(got[i]), show(o.want[i]))
+		}
+		if digests[i] != o.digests[i] {
+			o.Fatalf("entry %d: %s has another digest than in memory", i+1, show(o.log[i]))
 		}
 	}
 	o.applied = len(o.log)

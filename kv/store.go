@@ -29,6 +29,8 @@ type Store struct {
 	sub      int32 // how many changes the command being applied has made
 	work     int   // how many commands were applied since readers could have the lock
 
+	digester digester // of the command being applied
+
 	pins   pins // has a lock of its own
 	glance glance
 
@@ -136,6 +138,7 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 		}
 		ctx, awaited := entry.Awaited()
 		response, dropped := s.applyCommand(entry.Command, meter{ctx: ctx, unread: !awaited})
+		entry.SetDigest(s.takeDigest())
 		if s.observer != nil {
 			ended = s.observe(entry.Command, response.Err, began, ended)
 		}
@@ -247,6 +250,7 @@ func (v *view) command(c *Command) (r Response) {
 	case c.Alarm != nil:
 		if r.Err = c.Alarm.Check(); r.Err == nil {
 			r.Err = v.s.alarms.ask(c.Alarm)
+			v.s.digester.bytes(append(appendAlarm(nil, c.Alarm.Alarm), byte(v.s.alarms.on[c.Alarm.Alarm])))
 		}
 	case c.Auth != nil:
 		r.Err = v.s.changeAuth(c.Auth)

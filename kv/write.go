@@ -91,6 +91,7 @@ func (v *view) record(c *chain, next version) {
 	next.mod, next.sub = s.current+1, s.sub
 	s.sub++
 	v.current = next.mod
+	s.digester.version(c.key, &next)
 	s.keys.present += presence(&next) - presence(&c.latest)
 	if v.disk != nil {
 		v.disk.record(v, c, next)

@@ -48,11 +48,18 @@ func (s *testServer) put(t *testing.T) {
 	})
 }
 
-// corrupt changes a member's data without a command in the log.
+// corrupt flips a bit of a stored value. Digests cover only changes, so they do not stop the member meanwhile.
 func (s *testServer) corrupt(t *testing.T) {
 	t.Helper()
-	put := balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("never written")}}}
-	if err := s.Store.(*kv.Store).Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{put})); err != nil {
+	if _, err := s.Node.Read(t.Context(), balsa.Linearizable); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := s.Store.Range(kv.RangeRequest{Key: []byte("k")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	underLock := func(func(balsa.Entry[kv.Command, kv.Response]) bool) { stored.KVs[0].Value[0] ^= 1 }
+	if err := s.Store.(*kv.Store).Apply(underLock); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -121,8 +128,7 @@ func TestComparedAtCompactions(t *testing.T) {
 	all := startThree(t, func(c *Config) { c.CompactHashCheckInterval = 20 * time.Millisecond })
 	all[0].put(t)
 	all[1].corrupt(t)
-	all[0].put(t)
-	current, _ := all[0].Store.Revision()
+	current, _ := all[1].Store.Revision()
 	if _, err := pb.NewKVClient(all[0].conn).Compact(t.Context(),
 		&pb.CompactionRequest{Revision: current}); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,8 @@ const (
 	Removed
 	// FolderLost: the cluster knows this member with another data folder. The next start ends in the same way.
 	FolderLost
+	// Diverged: this member's state differs from the majority's. The next start ends in the same way.
+	Diverged
 )
 
 // Error says why a server did not start, or has stopped, and what people can do about it.

@@ -46,6 +46,8 @@ func (m *Member) Wait(ctx context.Context) error {
 	}
 	err := m.Err()
 	switch {
+	case errors.Is(err, balsa.ErrDiverged):
+		return m.start.adviseDiverged(err, m.Others())
 	case errors.Is(err, balsa.ErrRemoved):
 		return m.start.removed(m.start.Server.ID, m.Others())
 	case errors.As(err, new(*stamp.RevertedError)):

@@ -39,7 +39,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 		running, err = s.open(ctx)
 	}
 	if err != nil {
-		return nil, s.explainRevert(err)
+		return nil, s.adviseDiverged(s.explainRevert(err), nil)
 	}
 	if st := running.Status(); s.again && st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+

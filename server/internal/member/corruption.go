@@ -157,6 +157,33 @@ func (s *Member) watchCorruption(ctx context.Context) {
 	}
 }
 
+// watchDivergence raises the CORRUPT alarm if the digests of members differ and no majority agrees. It does so once for
+// each finding, or an operator could not disarm the alarm.
+func (s *Member) watchDivergence(ctx context.Context) {
+	ticks, stop := every(2 * time.Second)
+	defer stop()
+	var raised, failed string
+	for {
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+			return
+		}
+		finding := s.Node.Status().Divergence
+		if finding == "" || finding == raised {
+			raised = finding
+			continue
+		}
+		// Member 0 is etcd's way to say that no member is known to be right.
+		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmCorrupt}}); err == nil {
+			raised = finding
+		} else if failed != finding {
+			failed = finding
+			s.Config.Logger.Error("failed to raise CORRUPT alarm; will retry", "error", err)
+		}
+	}
+}
+
 // every returns a clock that ticks at the interval. With interval 0 it never ticks.
 func every(interval time.Duration) (<-chan time.Time, func()) {
 	if interval <= 0 {

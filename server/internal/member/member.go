@@ -125,6 +125,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { (&quotaMonitor{Member: s}).run(ctx) })
 	start(func() { s.compactOld(ctx) })
 	start(func() { s.watchCorruption(ctx) })
+	start(func() { s.watchDivergence(ctx) })
 	start(func() { s.SlowLog.Run(ctx) })
 	start(func() { s.Budget.Run(ctx, s.Config.Logger) })
 }

@@ -276,7 +276,7 @@ func BootstrapError(err error) error {
 	}
 	codes := map[bootstrap.Reason]int{
 		bootstrap.Invalid: cli.ExitInput, bootstrap.Unreachable: cli.ExitConnect, bootstrap.Removed: cli.ExitRemoved,
-		bootstrap.FolderLost: cli.ExitReplaced,
+		bootstrap.FolderLost: cli.ExitReplaced, bootstrap.Diverged: cli.ExitCorrupt,
 	}
 	return &cli.ExitError{Code: codes[known.Reason], Err: err}
 }
