@@ -36,7 +36,8 @@ func TestDigestGolden(t *testing.T) {
 			Command{Alarm: &AlarmRequest{Alarm: Alarm{Type: AlarmType(n)}}},
 			Command{Auth: &auth.Change{Op: auth.UserAdd, User: "u", Hash: []byte(name)}},
 			Command{Auth: &auth.Change{Op: auth.RoleDelete, Role: name}},
-			Command{Auth: &auth.Change{Op: auth.RoleGrantPermission, Role: "a", Permission: auth.Permission{Key: name}}})
+			Command{Auth: &auth.Change{Op: auth.RoleGrantPermission, Role: "a",
+				Permission: auth.Permission{Key: name}}})
 	}
 	seen, all := map[balsa.Digest]Command{}, balsa.Digest{Version: digestVersion}
 	for _, c := range changes {
