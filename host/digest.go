@@ -180,7 +180,7 @@ func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
 func (g *Group) receiveDigests(from raft.NodeID, m raft.Digests) {
 	d := &g.digests
 	r, ok := decodeDigestReport(m.Report)
-	if _, member := g.configuration.Load().Member(from); !ok || !member {
+	if _, member := g.configuration.Load().Member(from); !ok || !member || g.isForkedFrom(from) {
 		return
 	}
 	if wrong := g.compareDigests(from, &r); wrong != nil {
@@ -191,6 +191,15 @@ func (g *Group) receiveDigests(from raft.NodeID, m raft.Digests) {
 	} else if r.kind == digestRequest {
 		g.sendDigests(digestResponse, r.last(), from)
 	}
+}
+
+// isForkedFrom reports whether a peer has committed other entries. Its digests then differ although neither state
+// machine is faulty, and ErrDiverged would have the only copy of a lost write replaced.
+func (g *Group) isForkedFrom(peer raft.NodeID) bool {
+	y := &g.host.history
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	return slices.Contains(y.forks, fork{peer, g.id})
 }
 
 // compareDigests compares a report with the local history. If this member differs from a majority, it returns where.

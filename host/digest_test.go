@@ -149,6 +149,13 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 	for _, h := range c.hosts {
 		report(h.groups[0], 6, min(2, uint64(h.id)))
 	}
+	for _, forks := range [][]fork{{{2, 1}, {3, 1}}, nil} {
+		if odd.groups[0].Err() != nil {
+			t.Fatal("compared with members that have another log")
+		}
+		odd.host.history.forks = forks
+		c.pass(minute/6, never)
+	}
 	c.pass(minute, never)
 	running := c.count(func(g *Group) bool { return g.Err() == nil && g.Status().Divergence == nil })
 	if err := odd.groups[0].Err(); !errors.Is(err, ErrDiverged) || running != 8 {
