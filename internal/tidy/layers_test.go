@@ -150,7 +150,7 @@ var layers = []layer{
 	{path: "etcdtest", only: []string{"server"}, thirdParty: []string{grpc, etcdAPI}}, // for the tests of etcd clients
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
-	{path: "kv/disk", only: []string{"vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
+	{path: "kv/disk", only: []string{root, "vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
 		"internal/nosyncfs"}, thirdParty: []string{pebble}},
 	{path: "internal/migration"},
 	{path: "internal/offline"},

@@ -46,7 +46,9 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 	if c.memory, c.tables, err = s.pins.capture(func(dir string) error { return s.db.Checkpoint(dir) }); err == nil {
 		err = c.list()
 	}
-	if err != nil {
+	// A checkpoint of a truncated MANIFEST would be valid, and lack commands.
+	if err = cmp.Or(s.checkManifest(true), s.checkFiles(), err); err != nil {
+		s.report(err)
 		c.Close()
 		return nil, wrap(err)
 	}

@@ -53,7 +53,7 @@ func (s *store) VerifyFile(f checkpoint.File, content io.ReaderAt) (err error) {
 		return verifyTable(file)
 	case strings.HasSuffix(f.Name, blobSuffix):
 		return verifyBlob(file)
-	case strings.HasPrefix(f.Name, "MANIFEST-"):
+	case strings.HasPrefix(f.Name, manifestPrefix):
 		scan, err := scanManifest(content)
 		if err == nil && (scan.torn || scan.corrupt || scan.records == 0) {
 			err = fmt.Errorf("no valid record at offset %d", scan.end)

@@ -40,6 +40,11 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 	if !s.folder.Deterministic {
 		s.pace.rests.wrote(bytes)
 	}
+	if s.isPlaceholder() && s.startWriting() == nil { // the caller has its whole log, and replays it
+		if err := s.takeOver(false); err != nil {
+			s.fail(err)
+		}
+	}
 	if s.startWriting() == nil {
 		s.write(batch, bytes)
 	}

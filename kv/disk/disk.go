@@ -35,6 +35,11 @@ type Options struct {
 	// UnsafeNoFsync skips every fsync, so a crash of the host can corrupt the store. It has no effect if FS is set.
 	UnsafeNoFsync bool
 
+	// EvidenceDir, if set, makes Open return an empty disk instead of failing on a corrupt one, for a caller that can
+	// get its state back. The corrupt store stays as it is until the first Commit or Succeed. Then its corrupt file
+	// replaces the content of this directory, which must be on the same file system.
+	EvidenceDir string
+
 	// For tests with few keys. Zero: the constants of the same names, and half a memtable.
 	blockKeys, recentBytesMax, bulkBytes int64
 }
@@ -61,8 +66,11 @@ type store struct {
 	logger *slog.Logger
 
 	opened    atomic.Bool // pebble.Open has returned
+	readOnly  bool        // it is a corruptStore
 	diagnosis string      // see Diagnosis
 	pins      *pinningFS  // see checkpoint.go
+
+	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
 
 	written atomic.Int64 // the revision up to which Pebble has all changes
 
@@ -94,18 +102,26 @@ func Open(o Options) (kv.Disk, error) {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	f, err := openFolder(o)
+	opener := open
+	if o.EvidenceDir != "" {
+		opener = openOrReplace
+	}
+	s, err := opener(o)
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("disk: %s is in use: %w", o.Dir, vfs.ErrLocked)
 	}
 	if err != nil {
 		return nil, &openError{o.Dir, err}
 	}
-	s, err := f.openCurrent()
-	if err != nil {
-		return nil, &openError{o.Dir, err}
-	}
 	return s, nil
+}
+
+func open(o Options) (*store, error) {
+	f, err := openFolder(o)
+	if err != nil {
+		return nil, err
+	}
+	return f.openCurrent()
 }
 
 // memtableShare is the part of the disk that a memtable may take. All of them can be written at once, and a small disk
@@ -206,8 +222,9 @@ func (s *store) awaitWriting() error {
 
 func (s *store) options() *pebble.Options {
 	o := &s.folder.Options
+	files := checkingFS{s.folder.pebbleFS(), s.report}
 	p := &pebble.Options{
-		FS:                          &guard{s.folder.pebbleFS(), s.stopped, s.fail, s.awaitWriting, s.pace.rests},
+		FS:                          &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.rests, &s.manifestSynced},
 		Cache:                       s.folder.cache,
 		Comparer:                    comparer,
 		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one
@@ -367,7 +384,7 @@ func (s *store) Succeed() error {
 	if err := s.Sync(); err != nil {
 		return err
 	}
-	if err := s.folder.use(s.number); err != nil {
+	if err := s.takeOver(false); err != nil {
 		s.fail(err)
 		return s.stopped()
 	}

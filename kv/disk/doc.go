@@ -33,4 +33,9 @@
 //
 // The directory holds a store and possibly its successor, each in its own subdirectory, and a file that names the one
 // in use: see folder.go. Open verifies the store, and changes no file until the first write: see verify.go.
+//
+// # Corruption
+//
+// Errors about corrupt files wrap balsa.ErrCorrupt. Every read is verified (blockcheck.go), and a scrubber reads the
+// rest (scrub.go). A corrupt store is replaced (repair.go), or rebuilt with the help of other corrupt ones (rebuild.go).
 package disk

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/balsa-raft/balsa"
 )
 
 var (
@@ -18,14 +20,20 @@ var (
 // damage is an error for files that are not as they were written.
 type damage struct{ where, what string }
 
-func (d *damage) Unwrap() error { return errDamaged }
+// wholeStore is damage.where if no file is known.
+const wholeStore = "the store"
 
-func (d *damage) Error() string {
-	return fmt.Sprintf("disk: %s is corrupt: %s. %s", d.where, d.what, advice)
+func (d *damage) Unwrap() []error { return []error{errDamaged, balsa.ErrCorrupt} }
+
+func (d *damage) Error() string { return fmt.Sprintf("disk: %s is corrupt: %s", d.where, d.what) }
+
+// mediaError is an I/O error that counts as corruption.
+type mediaError struct {
+	*damage
+	cause error
 }
 
-const advice = "If the other members have a quorum, move the store's directory away and restart this member: it " +
-	"gets the keys from the leader. Otherwise keep the files, and restore a backup"
+func (e mediaError) Unwrap() []error { return []error{e.damage, e.cause} }
 
 // openError is an error of Open. It has the package's prefix once, even if the cause has it too.
 type openError struct {
@@ -51,25 +59,32 @@ func (e firstLine) Error() string {
 
 // unreadable takes an error at a start for corruption of a file or a directory, unless it is an I/O error.
 func unreadable(where string, err error) error {
+	if errors.Is(err, errDamaged) {
+		return wrap(err)
+	}
 	var path *fs.PathError
 	if errors.As(err, &path) && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return readError(where, err)
 	}
 	return &damage{where, firstLine{err}.Error()}
 }
 
-// wrap is for errors that leave the package. Of damage it says where it is, and what to do.
+// wrap is for errors that leave the package. Of damage it says where it is.
 func wrap(err error) error {
-	var d *damage
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
+	}
+	var d *damage
+	var media mediaError
+	switch {
+	case errors.As(err, &media):
+		return media
 	case errors.As(err, &d):
 		return d
 	case !pebble.IsCorruptionError(err):
 		return fmt.Errorf("disk: %w", err)
 	}
-	d = &damage{"a file", firstLine{err}.Error()} // which has the number of the file
+	d = &damage{wholeStore, firstLine{err}.Error()} // which has the number of the file
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
 		d.where = info.Path
 	}

@@ -26,6 +26,7 @@ import (
 const (
 	storePrefix = "store-" // and its number, from 1
 	currentFile = "current"
+	currentCopy = "current.copy" // read if currentFile is missing or corrupt
 	lockFile    = "lock"
 	newSuffix   = ".new"
 )
@@ -33,6 +34,10 @@ const (
 // folder is what the stores of a folder share.
 type folder struct {
 	Options
+	repair
+	scrubbed scrubStats
+
+	files vfs.FS // below the stage
 	// stage holds back all that opening does to files, here and in Pebble, until the store is first written to. The
 	// caller has accepted its state by then. Before that, files that look obsolete may be the only copy of the keys.
 	stage    *stagefs.FS
@@ -50,7 +55,9 @@ type folder struct {
 	open    map[uint64]*store // by number; with the last one the folder is closed
 }
 
-func openFolder(o Options) (*folder, error) {
+func openFolder(o Options) (*folder, error) { return openFolderWith(o, (*folder).findCurrent) }
+
+func openFolderWith(o Options, findCurrent func(*folder) error) (*folder, error) {
 	files := o.FS
 	switch {
 	case files != nil:
@@ -60,6 +67,7 @@ func openFolder(o Options) (*folder, error) {
 		files = vfs.OS()
 	}
 	f := &folder{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
+	f.files, f.foundSignal = files, make(chan struct{})
 	f.commit = sync.OnceValue(func() error {
 		err := f.stage.Commit()
 		if err == nil {
@@ -71,19 +79,27 @@ func openFolder(o Options) (*folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.current, err = f.readCurrent(); err == nil {
-		err = f.removeOthers()
-	}
-	if err != nil {
+	if err := findCurrent(f); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	f.fitDisk()
-	f.last = f.current
+	f.last = max(f.last, f.current)
 	f.cache = pebble.NewCache(f.pebbleCacheBytes())
 	if f.cachedFiles = cachedFiles(descriptorLimit()); f.Deterministic {
 		f.cachedFiles = descriptorsMax - descriptorsUncached
 	}
 	return f, nil
+}
+
+// findCurrent determines the store in use, and removes the others.
+func (f *folder) findCurrent() (err error) {
+	if f.current, err = f.readCurrent(); err != nil {
+		return err
+	}
+	if err := f.repairCurrent(); err != nil {
+		return err
+	}
+	return f.removeOthers()
 }
 
 // takeLock locks the directory, which it creates if need be.
@@ -154,6 +170,7 @@ func (f *folder) done(number uint64) (err error) {
 		err = f.remove(number)
 	}
 	if delete(f.open, number); len(f.open) == 0 {
+		f.closeCorrupt()
 		f.cache.Unref()
 		err = errors.Join(err, f.close())
 	}
@@ -161,8 +178,9 @@ func (f *folder) done(number uint64) (err error) {
 }
 
 // remove removes a store's files. Not all file systems remove folders: an empty one may stay.
-func (f *folder) remove(number uint64) error {
-	dir := f.store(number)
+func (f *folder) remove(number uint64) error { return f.removeDir(f.store(number)) }
+
+func (f *folder) removeDir(dir string) error {
 	names, err := f.stage.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -179,20 +197,31 @@ func (f *folder) remove(number uint64) error {
 	return nil
 }
 
+// stores returns the numbers of the stores in the directory.
+func (f *folder) stores() (numbers []uint64, err error) {
+	names, err := f.stage.List(f.Dir)
+	for _, name := range names {
+		digits, ok := strings.CutPrefix(name, storePrefix)
+		if number, err := strconv.ParseUint(digits, 10, 64); ok && err == nil {
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers, err
+}
+
 // removeOthers removes what crashes have left.
 func (f *folder) removeOthers() error {
-	names, err := f.stage.List(f.Dir)
+	numbers, err := f.stores()
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		digits, ok := strings.CutPrefix(name, storePrefix)
-		number, err := strconv.ParseUint(digits, 10, 64)
-		if !ok || err != nil || number == f.current {
+	for _, number := range numbers {
+		if number == f.current {
 			continue
 		}
 		if f.current == 0 && f.hasKeys(number) {
-			return &damage{f.Dir, fmt.Sprintf("%s has keys, but the file %q is missing", name, currentFile)}
+			return &damage{f.Dir, fmt.Sprintf("%s%d has keys, but the file %q is missing", storePrefix, number,
+				currentFile)}
 		}
 		if err := f.remove(number); err != nil {
 			return err
@@ -215,23 +244,54 @@ const (
 
 // readCurrent returns the number of the store in use, 0 if there is none.
 func (f *folder) readCurrent() (uint64, error) {
-	name := path.Join(f.Dir, currentFile)
-	file, err := f.stage.Open(name)
+	number, err := f.readCurrentFrom(currentFile)
+	if number != 0 || err != nil && !errors.Is(err, errDamaged) {
+		return number, err
+	}
+	// 0.2.0 does not update the copy. If it names a store that is gone, the one in use would be removed.
+	if number, _ := f.readCurrentFrom(currentCopy); number != 0 {
+		if names, _ := f.stage.List(f.store(number)); len(names) > 0 {
+			return number, nil
+		}
+	}
+	return 0, err
+}
+
+// repairCurrent rewrites each of the two files that does not name the store in use.
+func (f *folder) repairCurrent() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, file := range []string{currentFile, currentCopy} {
+		number, err := f.readCurrentFrom(file)
+		if f.current == 0 || number == f.current {
+			continue
+		}
+		if errors.As(err, new(*fs.PathError)) && !errors.Is(err, errDamaged) {
+			return err
+		}
+		if err := f.writeCurrent(file, f.current); err != nil {
+			return err
+		}
+		if err != nil || file == currentFile { // the copy is missing or stale after an upgrade or a crash
+			f.corruptions.Add(1)
+			f.Logger.Warn("restored a corrupt or missing file from its copy", "path", path.Join(f.Dir, file))
+		}
+	}
+	return nil
+}
+
+func (f *folder) readCurrentFrom(file string) (uint64, error) {
+	name := path.Join(f.Dir, file)
+	b, err := readFile(f.stage, name, currentBytes+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, err
+		return 0, readError(name, err)
 	}
-	defer file.Close()
-	b := make([]byte, currentBytes+1)
-	n, err := file.ReadAt(b, 0)
-	if err != nil && err != io.EOF {
-		return 0, err
-	}
-	number, err := parseCurrent(b[:n])
+	number, err := parseCurrent(b)
 	if errors.Is(err, errDamaged) {
-		return 0, &damage{name, fmt.Sprintf("invalid store identifier %x", b[:n])}
+		return 0, &damage{name, fmt.Sprintf("invalid store identifier %x", b)}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)
@@ -266,25 +326,41 @@ func (f *folder) use(number uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.current = 0 // until it is known: both stores stay
-	name := path.Join(f.Dir, currentFile)
-	if err := f.write(name+newSuffix, appendCurrent(nil, number)); err != nil {
-		return err
-	}
-	if err := f.stage.Rename(name+newSuffix, name); err != nil {
-		return err
-	}
-	if err := f.stage.SyncDir(f.Dir); err != nil {
-		return err
+	for _, file := range []string{currentFile, currentCopy} {
+		if err := f.writeCurrent(file, number); err != nil {
+			return err
+		}
 	}
 	f.current = number
 	return nil
 }
 
-func (f *folder) write(name string, b []byte) error {
-	if err := f.stage.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (f *folder) writeCurrent(file string, number uint64) error {
+	name := path.Join(f.Dir, file)
+	if err := writeFile(f.stage, name+newSuffix, appendCurrent(nil, number)); err != nil {
 		return err
 	}
-	file, err := f.stage.Create(name)
+	if err := f.stage.Rename(name+newSuffix, name); err != nil {
+		return err
+	}
+	return f.stage.SyncDir(f.Dir)
+}
+
+// readFile returns up to n bytes from the start of a file.
+func readFile(files vfs.FS, name string, n int) ([]byte, error) {
+	file, err := files.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return io.ReadAll(io.NewSectionReader(file, 0, int64(n)))
+}
+
+func writeFile(files vfs.FS, name string, b []byte) error {
+	if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	file, err := files.Create(name)
 	if err != nil {
 		return err
 	}

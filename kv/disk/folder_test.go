@@ -47,23 +47,24 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 	ok(next.Commit(put(&state, []byte("value"))))
 	ok(next.Succeed())
 	ok(d.Close())
-	if got := names(); got != "current lock store-2" {
+	if got := names(); got != "current current.copy lock store-2" {
 		t.Errorf("after the old one was closed, there are %s", got)
 	}
 	ok(next.Close())
 	ok(os.MkdirAll(dir+"/store-3", 0o700))
 	ok(os.WriteFile(dir+"/store-3/000004.sst", nil, 0o600))
 	d = open()
-	if got := names(); got != "current lock store-2 store-3" {
+	if got := names(); got != "current current.copy lock store-2 store-3" {
 		t.Errorf("before the first write there are %s", got)
 	}
 	ok(d.Commit(&kv.DiskBatch{State: state}))
-	if got := names(); got != "current lock store-2" || d.State() != state {
+	if got := names(); got != "current current.copy lock store-2" || d.State() != state {
 		t.Errorf("after a start there are %s, with %+v", got, d.State())
 	}
 	ok(d.Close())
 	// No crash loses the name of the store in use, but a copy may. The store can be the only one there is.
 	ok(os.Remove(dir + "/current"))
+	ok(os.Remove(dir + "/current.copy"))
 	if _, err := Open(Options{Dir: dir}); !errors.Is(err, errDamaged) || names() != "lock store-2" {
 		t.Errorf("without its name it opens with %v, and leaves %s", err, names())
 	}

@@ -1,15 +1,13 @@
 package disk
 
 import (
-	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"runtime"
 	"strings"
+	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/sstable/blob"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -22,6 +20,7 @@ type guard struct {
 	fail    func(error)
 	await   func() error // see store.awaitWriting
 	rests   *rests
+	synced  *atomic.Pointer[manifestEnd]
 }
 
 // do runs an operation that changes files, unless the store has stopped.
@@ -29,7 +28,10 @@ func (g *guard) do(f func() error) {
 	if g.stopped() != nil {
 		return
 	}
-	if err := f(); err != nil {
+	var missing *fs.PathError
+	if err := f(); errors.Is(err, fs.ErrNotExist) && errors.As(err, &missing) {
+		g.fail(&damage{g.PathDir(missing.Path), "it is missing"})
+	} else if err != nil {
 		g.fail(err)
 	}
 }
@@ -43,6 +45,9 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	}
 	g.syncBeforeMarker(name)
 	f := &guardedFile{g: g, category: category}
+	if strings.HasPrefix(g.PathBase(name), manifestPrefix) {
+		f.manifest = name
+	}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
 		return err
@@ -65,34 +70,14 @@ func (g *guard) syncBeforeMarker(name string) {
 	})
 }
 
-// Open looks at the end of a file of values before Pebble does, which panics if that is damaged.
+// Open returns an empty file for Pebble's WAL, which is disabled, and for its options. Both are rewritten at each
+// start, so their corruption or loss must fail neither a start nor a checkpoint.
 func (g *guard) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := g.FS.Open(name, opts...)
-	if err == nil && (strings.HasSuffix(name, ".log") || strings.HasPrefix(g.PathBase(name), "OPTIONS-")) {
-		return emptyFile{f}, nil
+	if strings.HasSuffix(name, ".log") || strings.HasPrefix(g.PathBase(name), "OPTIONS-") {
+		return vfs.NewMemFile(nil), nil
 	}
-	if err != nil || !strings.HasSuffix(name, blobSuffix) {
-		return f, err
-	}
-	r, err := sstable.NewSimpleReadable(f)
-	if err == nil {
-		_, err = blob.NewFileReader(context.Background(), r, blob.FileReaderOptions{})
-	}
-	if err == nil {
-		return f, nil
-	}
-	f.Close()
-	if pebble.IsCorruptionError(err) {
-		err = &damage{name, err.Error()}
-	}
-	return nil, err
+	return g.FS.Open(name, opts...)
 }
-
-// emptyFile hides the content of Pebble's WAL, which is disabled, and of its options. Both are rewritten at each
-// start, so their corruption must not fail one.
-type emptyFile struct{ vfs.File }
-
-func (emptyFile) Read([]byte) (int, error) { return 0, io.EOF }
 
 // Lock does nothing: the directory above is locked, and Pebble would truncate a file.
 func (g *guard) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
@@ -125,6 +110,8 @@ type guardedFile struct {
 	vfs.File
 	g        *guard
 	category vfs.DiskWriteCategory
+	manifest string // its path, if it is a MANIFEST
+	written  int64
 }
 
 // Write lets other goroutines go first. A compaction would keep a processor for ten milliseconds at a time, and the
@@ -134,6 +121,7 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 		_, err := f.File.Write(b)
 		return err
 	})
+	f.written += int64(len(b))
 	runtime.Gosched()
 	f.g.rests.after(f.category, len(b))
 	return len(b), nil
@@ -141,6 +129,9 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 
 func (f *guardedFile) Sync() error {
 	f.g.do(func() error { return f.File.Sync() })
+	if f.manifest != "" && f.g.stopped() == nil {
+		f.g.synced.Store(&manifestEnd{f.manifest, f.written})
+	}
 	return nil
 }
 

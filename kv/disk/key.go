@@ -229,7 +229,7 @@ func parseLeased(b []byte) (key []byte, err error) {
 
 // errKey is the error for bytes that this package cannot have written. Pebble has found their checksum right.
 func errKey(b []byte) error {
-	return &damage{"the store", fmt.Sprintf("invalid record %.100q", b)}
+	return &damage{wholeStore, fmt.Sprintf("invalid record %.100q", b)}
 }
 
 // split returns where the suffix begins. Pebble also calls it with what is left of a key whose beginning it has taken

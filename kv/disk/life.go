@@ -44,6 +44,9 @@ func (s *store) leave() error {
 // fail stops the store: nothing that follows would be known to be on the disk. Pebble calls it with locks that it
 // holds.
 func (s *store) fail(err error) {
+	if s.stopped() == nil {
+		s.report(wrap(err))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {

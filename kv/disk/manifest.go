@@ -14,6 +14,7 @@ import (
 // Pebble takes any invalid chunk for a torn write, ignores all that follows, and deletes the files that the rest has
 // added. But it fsyncs each record before it writes the next. So an invalid chunk with a record after it is corruption.
 const (
+	manifestPrefix     = "MANIFEST-"
 	manifestBlockBytes = 32 << 10
 	chunkHeaderBytes   = 7
 

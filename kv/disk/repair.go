@@ -1,0 +1,226 @@
+package disk
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// With Options.EvidenceDir, a corrupt store is replaced in three steps (ADR 27):
+//
+//  1. Whatever finds the corruption writes corruptFile into the store's directory. The caller closes the disk.
+//  2. Open returns an empty placeholder, and leaves the corrupt store as it is: it may be the last copy.
+//  3. The caller restores a snapshot into a successor, replays its whole log into the placeholder, or calls Rebuild.
+//     Only then is the corrupt store removed, except for the evidence.
+
+// corruptFile has two lines: the name of the corrupt file, and what is wrong with it.
+const corruptFile = "CORRUPT"
+
+// evidenceFileBytesMax is the size above which a corrupt file is deleted instead of kept.
+const evidenceFileBytesMax = 256 << 20
+
+// repair is what a directory knows about its corruption.
+type repair struct {
+	watching    atomic.Bool // Open has returned; a start that fails must not write corruptFile
+	reporting   sync.Once
+	found       atomic.Pointer[damage] // since Open
+	foundSignal chan struct{}          // closed when found is set
+	corruptions atomic.Uint64
+
+	replacing   atomic.Pointer[damage] // why there is a placeholder; nil once the corrupt store is replaced
+	placeholder uint64                 // its number
+
+	retiring sync.Mutex // held while the corrupt store is read or replaced
+	old      corruptStore
+	corrupt  []uint64 // the corrupt store, or all stores if it is unknown which was in use
+}
+
+// Corruption returns the corruption that is not repaired yet, or nil, and how often any was found, in Open or since.
+func (s *store) Corruption() (count uint64, err error) {
+	f := s.folder
+	if d := f.found.Load(); d != nil {
+		err = d
+	} else if d := f.replacing.Load(); d != nil {
+		err = d
+	}
+	return f.corruptions.Load(), err
+}
+
+// CorruptionFound returns a channel that is closed when corruption is found after Open. Reopening starts the repair.
+func (s *store) CorruptionFound() <-chan struct{} { return s.folder.foundSignal }
+
+// Stopped reports whether the store in use has failed, and serves no reads.
+func (s *store) Stopped() bool {
+	s = s.folder.inUse()
+	return s != nil && s.stopped() != nil
+}
+
+// report records an error if it is the first about corruption. Pebble calls it with locks that it holds.
+func (s *store) report(err error) {
+	f := s.folder
+	var d *damage
+	if !errors.As(err, &d) || !f.watching.Load() || s.readOnly {
+		return
+	}
+	f.reporting.Do(func() {
+		f.Logger.Error("found corruption in the store", "path", d.where, "error", d)
+		// Open finds corruption of the other files by itself.
+		if dir := f.store(s.number); isTable(d.where) || d.where == wholeStore {
+			if err := errors.Join(writeFile(f.files, path.Join(dir, corruptFile), d.mark()),
+				f.files.SyncDir(dir)); err != nil {
+				f.Logger.Warn("failed to mark the store as corrupt", "error", err)
+			}
+		}
+		f.corruptions.Add(1)
+		f.found.Store(d)
+		close(f.foundSignal)
+	})
+}
+
+// mark returns the content of corruptFile.
+func (d *damage) mark() []byte { return []byte(path.Base(d.where) + "\n" + d.what + "\n") }
+
+// readMark reads a store's corruptFile. It needs no checksum: corruption that is forgotten is found again.
+func (f *folder) readMark(number uint64) (name, what string, err error) {
+	b, err := readFile(f.stage, path.Join(f.store(number), corruptFile), 4096)
+	name, what, _ = strings.Cut(string(b), "\n")
+	return name, strings.TrimSpace(what), err
+}
+
+// checkMark returns the corruption that the store was marked with, if it is still there. An I/O error may have been
+// transient, and an operator may have put the file back.
+func (s *store) checkMark() error {
+	f, dir := s.folder, s.folder.store(s.number)
+	name, what, err := f.readMark(s.number)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case name == wholeStore:
+		return &damage{wholeStore, what}
+	}
+	live, err := s.liveFiles()
+	if size, ok := live[name]; ok {
+		if err = s.verifyStored(context.Background(), name, size, nil); err == nil {
+			err = s.verifyCached(name, size)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return f.stage.Remove(path.Join(dir, corruptFile))
+}
+
+// openOrReplace opens the store in use, or a placeholder if that is corrupt.
+func openOrReplace(o Options) (*store, error) {
+	s, err := open(o)
+	if err == nil {
+		if err = s.checkMark(); err == nil {
+			err = s.Notes(func(string, []byte) error { return nil }) // kv.Open would fail on them
+		}
+		if err != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}
+	var d *damage
+	if errors.As(err, &d) {
+		s, err = openPlaceholder(o, d)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.folder.watching.Store(true)
+	s.report(s.stopped()) // Pebble may have found something in the background
+	return s, nil
+}
+
+func openPlaceholder(o Options, d *damage) (*store, error) {
+	f, err := openFolderWith(o, (*folder).keepCorrupt)
+	if err != nil {
+		return nil, err
+	}
+	f.placeholder = f.next()
+	f.replacing.Store(d)
+	f.corruptions.Store(1)
+	s, err := f.openStore(f.placeholder, false)
+	if err != nil {
+		return nil, err
+	}
+	s.diagnosis = strings.TrimPrefix(d.Error(), "disk: ")
+	f.Logger.Error("the store is corrupt; its files are kept until an intact copy replaces them",
+		"path", d.where, "error", d)
+	return s, nil
+}
+
+// keepCorrupt is findCurrent for a directory that gets a placeholder.
+func (f *folder) keepCorrupt() (err error) {
+	if err := f.findCurrent(); err != nil && !errors.Is(err, errDamaged) {
+		return err
+	}
+	if f.corrupt = []uint64{f.current}; f.current == 0 {
+		f.corrupt, err = f.stores()
+	}
+	for _, number := range f.corrupt {
+		f.last = max(f.last, number)
+	}
+	return err
+}
+
+// isPlaceholder reports whether s stands in for a corrupt store that is still there.
+func (s *store) isPlaceholder() bool {
+	return s.number == s.folder.placeholder && s.folder.replacing.Load() != nil
+}
+
+var errReplaced = errors.New("the corrupt store has been replaced")
+
+// takeOver makes s the store in use, and removes the corrupt store that it replaces, if any. A rebuilt store must not
+// replace a restored one, which is newer.
+func (s *store) takeOver(rebuilt bool) error {
+	f := s.folder
+	f.retiring.Lock()
+	defer f.retiring.Unlock()
+	d := f.replacing.Load()
+	if d == nil && rebuilt {
+		return errReplaced
+	}
+	if err := f.use(s.number); err != nil || d == nil {
+		return err
+	}
+	f.closeCorrupt()
+	// A rebuilt store may turn out to be too old for the log. The files of the corrupt one are then the last copy.
+	err := f.keepEvidence(d, rebuilt)
+	for _, number := range f.corrupt {
+		err = errors.Join(err, f.remove(number))
+	}
+	if err != nil {
+		f.Logger.Warn("failed to move the corrupt store's files", "evidence", f.EvidenceDir, "error", err)
+	}
+	f.replacing.Store(nil)
+	f.Logger.Info("replaced the corrupt store", "evidence", f.EvidenceDir)
+	return nil
+}
+
+// keepEvidence replaces the content of EvidenceDir with the corrupt file and the MANIFEST, or with all files.
+func (f *folder) keepEvidence(d *damage, all bool) error {
+	if err := errors.Join(f.removeDir(f.EvidenceDir), f.stage.MkdirAll(f.EvidenceDir)); err != nil {
+		return err
+	}
+	for _, number := range f.corrupt {
+		names, _ := f.stage.List(f.store(number)) // it may be missing
+		for _, name := range names {
+			from := path.Join(f.store(number), name)
+			info, err := f.pebbleFS().Stat(from)
+			wanted := from == d.where || strings.HasPrefix(name, manifestPrefix)
+			if all || wanted && err == nil && info.Size() <= evidenceFileBytesMax {
+				if err := f.stage.Rename(from, path.Join(f.EvidenceDir, name)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return errors.Join(writeFile(f.stage, path.Join(f.EvidenceDir, corruptFile), d.mark()),
+		f.stage.SyncDir(f.EvidenceDir))
+}

@@ -1,0 +1,345 @@
+package disk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/balsa-raft/balsa/internal/checkpoint"
+)
+
+const (
+	// fileCheckInterval is how often the names and sizes of the files are checked.
+	fileCheckInterval = 2 * time.Second
+	// A scrub reads fast enough to take a quarter of its interval, within these bounds.
+	scrubBytesPerSecondMin, scrubBytesPerSecondMax = 4 << 20, 64 << 20
+	// scrubFile records the progress, or a process that restarts often would never finish a scrub.
+	scrubFile, scrubFormat = "scrub", "started %d\ncompleted %d\nstore %d\nfile %d\n"
+	// scrubSaveInterval is how often scrubFile is written during a scrub.
+	scrubSaveInterval = 10 * time.Second
+)
+
+// scrubStats is what ScrubStatus returns.
+type scrubStats struct{ bytes, completed atomic.Int64 }
+
+// scrubProgress is the content of scrubFile.
+type scrubProgress struct {
+	started, completed int64  // when the latest scrub, and the latest complete one, started: in Unix milliseconds
+	store, file        uint64 // the numbers of the last file that was verified
+}
+
+// parseScrubProgress returns zeros for invalid content, which makes a scrub due.
+func parseScrubProgress(b []byte, now time.Time) (p scrubProgress) {
+	_, err := fmt.Sscanf(string(b), scrubFormat, &p.started, &p.completed, &p.store, &p.file)
+	if err != nil || p.completed < 0 || p.completed > p.started || p.started > now.UnixMilli() {
+		return scrubProgress{}
+	}
+	return p
+}
+
+// ScrubStatus returns how much Scrub has read, and when the latest complete scrub started: the Unix epoch if none has.
+func (s *store) ScrubStatus() (bytes int64, completed time.Time) {
+	return s.folder.scrubbed.bytes.Load(), time.UnixMilli(s.folder.scrubbed.completed.Load())
+}
+
+// Scrub looks for corruption in whichever store is in use, until ctx ends. It verifies all checksums once per interval,
+// unless that is negative, and notices missing and truncated files within seconds. See CorruptionFound.
+func (s *store) Scrub(ctx context.Context, interval time.Duration) {
+	f, period := s.folder, fileCheckInterval
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if interval > 0 {
+		period = min(period, max(interval/4, time.Millisecond))
+		b, _ := readFile(f.files, path.Join(f.Dir, scrubFile), 256)
+		p := parseScrubProgress(b, time.Now())
+		f.scrubbed.completed.Store(p.completed)
+		wg.Go(func() { f.repeat(ctx, period, func(s *store) error { return s.scrub(ctx, interval, &p) }) })
+	}
+	f.repeat(ctx, period, (*store).checkFiles)
+}
+
+// repeat runs a check on the store in use periodically, until ctx ends or corruption is found.
+func (f *folder) repeat(ctx context.Context, period time.Duration, check func(*store) error) {
+	for pause := period; sleep(ctx, pause) == nil && f.found.Load() == nil; {
+		s := f.inUse()
+		if pause = period; s == nil {
+			continue
+		}
+		switch err := check(s); {
+		case err == nil, ctx.Err() != nil, s.stopped() != nil: // a store that was succeeded has no files
+		case errors.Is(err, errDamaged):
+			s.report(err)
+		default:
+			f.Logger.Warn("failed to verify the store's files; will retry", "error", err)
+			pause = time.Minute
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// scrub continues the scrub in progress, or runs the next if it is due.
+func (s *store) scrub(ctx context.Context, interval time.Duration, p *scrubProgress) error {
+	if p.started == p.completed && time.Since(time.UnixMilli(p.started)).Abs() < interval {
+		return nil
+	}
+	if p.started == p.completed || p.store != s.number {
+		p.started, p.store, p.file = time.Now().UnixMilli(), s.number, 0
+	}
+	live, err := s.liveFiles()
+	if err = cmp.Or(err, s.checkFiles(), s.checkManifest(true)); err != nil {
+		return err
+	}
+	defer s.saveProgress(p)
+	saved, pace := time.Now(), &scrubPace{rate: scrubRate(live, interval), total: &s.folder.scrubbed.bytes}
+	byNumber := func(a, b string) int { return cmp.Compare(numberOfTable(a), numberOfTable(b)) }
+	for _, name := range slices.SortedFunc(maps.Keys(live), byNumber) {
+		if numberOfTable(name) <= p.file {
+			continue
+		}
+		if err := cmp.Or(s.ifLive(name, s.verifyStored(ctx, name, live[name], pace)), ctx.Err()); err != nil {
+			return err
+		}
+		if p.file = numberOfTable(name); time.Since(saved) >= scrubSaveInterval {
+			s.saveProgress(p)
+			saved = time.Now()
+		}
+	}
+	p.completed = p.started
+	s.folder.scrubbed.completed.Store(p.completed)
+	return nil
+}
+
+func scrubRate(files map[string]int64, interval time.Duration) float64 {
+	var total float64
+	for _, size := range files {
+		total += float64(size)
+	}
+	return min(max(4*total/interval.Seconds(), scrubBytesPerSecondMin), scrubBytesPerSecondMax)
+}
+
+func numberOfTable(name string) uint64 {
+	n, _ := strconv.ParseUint(strings.TrimSuffix(name, path.Ext(name)), 10, 64)
+	return n
+}
+
+// saveProgress ignores errors: without the file, the next start scrubs early.
+func (s *store) saveProgress(p *scrubProgress) {
+	if s.enter() == nil {
+		defer s.leave()
+		_ = writeFile(s.folder.files, path.Join(s.folder.Dir, scrubFile),
+			fmt.Appendf(nil, scrubFormat, p.started, p.completed, p.store, p.file))
+	}
+}
+
+// liveFiles returns the sizes of the tables and blob files in use, by name.
+func (s *store) liveFiles() (map[string]int64, error) {
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	defer s.leave()
+	return listedFiles(s.db)
+}
+
+func listedFiles(db *pebble.DB) (map[string]int64, error) {
+	for {
+		// Pebble frees a version that nothing refers to. An iterator refers to the current one.
+		version := db.DebugCurrentVersion()
+		it, err := db.NewIter(nil)
+		if err != nil {
+			return nil, err
+		}
+		if version != db.DebugCurrentVersion() {
+			it.Close()
+			continue
+		}
+		live := map[string]int64{}
+		for blob := range version.BlobFiles.All() {
+			live[blob.Physical.FileNum.String()+blobSuffix] = int64(blob.Physical.Size)
+		}
+		for i := range version.Levels {
+			for table := range version.Levels[i].All() {
+				live[table.TableBacking.DiskFileNum.String()+tableSuffix] = int64(table.TableBacking.Size)
+			}
+		}
+		return live, it.Close()
+	}
+}
+
+// ifLive drops an error about a file that a compaction has made obsolete meanwhile.
+func (s *store) ifLive(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	live, stopped := s.liveFiles()
+	if _, ok := live[name]; ok {
+		return err
+	}
+	return stopped
+}
+
+// checkFiles looks for missing and truncated files. Pebble keeps files open, and would notice only at the next start.
+func (s *store) checkFiles() error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	live, err := listedFiles(s.db)
+	if err != nil {
+		return err
+	}
+	files, dir := s.folder.pebbleFS(), s.folder.store(s.number)
+	for name, size := range live {
+		at := path.Join(dir, name)
+		info, err := files.Stat(at)
+		if err == nil && info.Size() != size {
+			err = &damage{at, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), size)}
+		}
+		if err := s.ifLive(name, readError(at, err)); err != nil {
+			return err
+		}
+	}
+	if s.Untouched() { // the other files are staged, and reading them here would keep them open
+		return nil
+	}
+	if err := cmp.Or(s.checkManifest(false), s.checkMarker("marker.manifest."),
+		s.checkMarker("marker.format-version.")); err != nil {
+		return err
+	}
+	return s.folder.repairCurrent()
+}
+
+// checkMarker lists the directory twice if need be: one listing can miss a marker that Pebble is moving.
+func (s *store) checkMarker(prefix string) error {
+	dir := s.folder.store(s.number)
+	for range 2 {
+		names, err := s.folder.stage.List(dir)
+		if err != nil || slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, prefix) }) {
+			return readError(dir, err)
+		}
+	}
+	return &damage{dir, "the file " + prefix + "* is missing"}
+}
+
+// manifestEnd is how much of a MANIFEST is fsynced.
+type manifestEnd struct {
+	name string
+	size int64
+}
+
+// checkManifest verifies the MANIFEST: all of it, or from the end of the last check on. Its size alone would not show a
+// truncation that Pebble has appended to since.
+func (s *store) checkManifest(all bool) error {
+	checked, end := s.manifestChecked.Load(), s.manifestSynced.Load()
+	if end == nil || s.Untouched() {
+		return nil
+	}
+	var from int64
+	if !all && checked != nil && checked.name == end.name {
+		from = (checked.size - 1) / manifestBlockBytes * manifestBlockBytes
+	}
+	file, err := s.folder.openStored(end.name, all)
+	if err == nil {
+		defer file.Close()
+		var scan manifestScan
+		scan, err = scanManifest(io.NewSectionReader(file, from, end.size-from))
+		if err == nil && from+scan.end != end.size {
+			err = &damage{end.name, fmt.Sprintf("it has no valid record at offset %d", from+scan.end)}
+		}
+	}
+	if err != nil && s.manifestSynced.Load().name == end.name { // otherwise Pebble has replaced it meanwhile
+		return readError(end.name, err)
+	}
+	s.manifestChecked.Store(end)
+	return nil
+}
+
+// openStored opens a file for reading. If direct, that bypasses the page cache where the system allows it.
+func (f *folder) openStored(name string, direct bool) (checkpoint.Content, error) {
+	if direct && f.FS == nil {
+		if file, err := openDirect(name); err == nil {
+			return file, nil
+		}
+	}
+	return f.pebbleFS().Open(name)
+}
+
+// verifyStored verifies a table as the disk has it. pace may be nil.
+func (s *store) verifyStored(ctx context.Context, name string, size int64, pace *scrubPace) error {
+	return s.verifyThrough(&scrubReader{ctx: ctx, pace: pace}, name, size, true)
+}
+
+// verifyCached verifies a table as Pebble reads it, through the page cache.
+func (s *store) verifyCached(name string, size int64) error {
+	return s.verifyThrough(&scrubReader{}, name, size, false)
+}
+
+func (s *store) verifyThrough(r *scrubReader, name string, size int64, direct bool) error {
+	at := path.Join(s.folder.store(s.number), name)
+	file, err := s.folder.openStored(at, direct)
+	if err != nil {
+		return readError(at, err)
+	}
+	defer file.Close()
+	r.file = file
+	if err := s.VerifyFile(checkpoint.File{Name: name, Size: size}, r); err != nil && r.err == nil {
+		return &damage{at, err.Error()}
+	}
+	return readError(at, r.err)
+}
+
+// scrubReader limits the rate of reads. It keeps their error, to tell it from one about the content.
+type scrubReader struct {
+	ctx  context.Context
+	file io.ReaderAt
+	pace *scrubPace
+	err  error
+}
+
+func (r *scrubReader) ReadAt(b []byte, offset int64) (int, error) {
+	if r.err == nil && r.pace != nil {
+		r.err = r.pace.wait(r.ctx, len(b))
+	}
+	if r.err != nil {
+		return 0, r.err
+	}
+	n, err := r.file.ReadAt(b, offset)
+	if n < len(b) {
+		r.err = err
+	}
+	return n, err
+}
+
+// scrubPace is the rate limit of one scrub.
+type scrubPace struct {
+	rate  float64 // bytes per second
+	owed  time.Duration
+	total *atomic.Int64
+}
+
+func (p *scrubPace) wait(ctx context.Context, bytes int) error {
+	p.total.Add(int64(bytes))
+	if p.owed += time.Duration(float64(bytes) / p.rate * float64(time.Second)); p.owed < 5*time.Millisecond {
+		return ctx.Err()
+	}
+	defer func() { p.owed = 0 }()
+	return sleep(ctx, p.owed)
+}
