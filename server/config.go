@@ -163,6 +163,9 @@ type Config struct {
 	// CompactHashCheckInterval is how often it compares them at the last compacted revision. Both checks are off by
 	// default.
 	CorruptCheckInterval, CompactHashCheckInterval time.Duration
+	// ScrubInterval is how often the member verifies the checksums of all its files; 24 hours by default. A negative
+	// value disables the scrubber.
+	ScrubInterval time.Duration
 	// InitialCorruptCheck compares this member's data with the others' before it serves clients.
 	InitialCorruptCheck bool
 	// MaxConcurrentStreams is the maximum number of concurrent gRPC calls per connection; unlimited by default.
@@ -217,6 +220,7 @@ type Config struct {
 
 	metrics *metrics.Metrics // set by withDefaults, like disk and signer
 	disk    *resources.Disk
+	repair  *storeRepair
 	signer  authn.Signer      // for AuthToken
 	audit   *auditing.Auditor // set by Open; nil without an audit log
 }
@@ -230,6 +234,7 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.ElectionTimeout, time.Second)
 	setDefault(&c.ClockDrift, clockDriftDefault)
 	setDefault(&c.StoreCacheBytes, 64<<20)
+	setDefault(&c.ScrubInterval, 24*time.Hour)
 	setDefault(&c.MaxTxnOps, maxTxnOpsDefault)
 	setDefault(&c.MaxRequestBytes, maxRequestBytesDefault)
 	setDefault(&c.MaxLearners, maxLearnersDefault)
@@ -251,6 +256,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.disk = resources.NewDisk(c.Dir)
+	c.repair = &storeRepair{}
 	switch {
 	case c.InMemory && (c.Dir != "" || c.OpenStore != nil):
 		return c, errors.New("server: Config.InMemory excludes Config.Dir and Config.OpenStore: leave them unset")
@@ -432,6 +438,7 @@ func (c Config) memberConfig() member.Config {
 		Signer:                   c.signer,
 		Audit:                    c.audit,
 		InitialPeerURLs:          initial,
+		Scrubber:                 c.repair.disk,
 		OnDisk:                   c.OpenStore != nil,
 		MemoryBytes:              c.memory(),
 		GoMemoryBytes:            c.goMemory(),

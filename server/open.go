@@ -62,6 +62,9 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	if err != nil {
 		return nil, nil, err
 	}
+	if d, ok := machine.(diagnosedStore); ok {
+		config.repair.disk, _ = d.disk.(repairableDisk)
+	}
 	st.Observe(config.metrics.ObserveApply)
 	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(machine) }
 	if config.OpenStore != nil {
@@ -88,12 +91,12 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
 		AutoReplace: config.AutoReplace,
-		MaySnapshot: config.disk.MaySnapshot,
+		MaySnapshot: config.disk.MaySnapshot, ScrubInterval: config.ScrubInterval,
 	}, machine)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(machine))
 	}
-	return storedNode{n, machine}, st, nil
+	return storedNode{n, machine, config.repair}, st, nil
 }
 
 // files returns the file system and the directory of the WAL and the snapshots.
@@ -189,6 +192,7 @@ func nextSnapshot(machine balsa.StateMachine[kv.Command, kv.Response]) int64 {
 type storedNode struct {
 	*balsa.Node[kv.Command, kv.Response]
 	machine balsa.StateMachine[kv.Command, kv.Response]
+	repair  *storeRepair
 }
 
 func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.machine)) }

@@ -72,6 +72,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 		return nil, err
 	}
 	n, st, err := openNode(ctx, config)
+	if err != nil && config.repair.foundSinceOpen() { // the store is marked as corrupt now, and gets replaced
+		n, st, err = openNode(ctx, config)
+	}
 	if err != nil {
 		ds.Close()
 		return nil, err
@@ -109,6 +112,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
+	s.peerTransport.RegisterService(s.repairServiceDesc(), nil)
 	httpapi.ServePeerPort(s.member)
 	s.start(s.peerTransport.Serve)
 	return s
@@ -138,6 +142,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
+	s.startRepair(ctx)
 	return s
 }
 
@@ -213,7 +218,7 @@ func (s *Server) Others() (urls []string) {
 func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
 
 // Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
-// returns nil while the member runs.
+// returns nil while the member runs. If it wraps balsa.ErrCorrupt, Close and Open start the repair.
 func (s *Server) Err() error { return s.member.StopReason() }
 
 // Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close

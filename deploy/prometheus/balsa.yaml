@@ -59,3 +59,36 @@ groups:
           description: >-
             Cluster {{ $labels.job }}: {{ $labels.instance }} has rejected {{ $value | humanize }} connections in
             five minutes, for lack of TLS or of a valid certificate. Its log has the addresses and the reasons.
+      - alert: BalsaMemberCorrupt
+        expr: |
+          max by (job, instance) (balsa_corrupt) == 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member has corruption that is not repaired.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has been corrupt for 10 minutes. "balsa status" names the
+            file, and the member's log says what the repair is waiting for.
+      - alert: BalsaCorruptionRepaired
+        expr: |
+          time() - max by (job, instance) (balsa_corruption_evidence_timestamp_seconds > 0) < 3600
+          or max by (job, instance) (increase(balsa_corruptions_total[1h]) > 0 unless balsa_corrupt == 1)
+        labels:
+          severity: warning
+        annotations:
+          summary: A member has repaired a corrupt file.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has repaired corruption within the last hour. Its log
+            names the file. Test that host's disk and memory.
+      - alert: BalsaScrubOverdue
+        expr: |
+          time() - max by (job, instance) (balsa_store_scrub_timestamp_seconds > 0) > 3 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: A member's store has not been verified for three days.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has completed no scrub for three days. Check its log and
+            its --scrub-interval.

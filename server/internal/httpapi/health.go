@@ -50,6 +50,9 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	if !s.View.HasLeader() {
 		return rpctypes.ErrGRPCNoLeader
 	}
+	if err := s.Node.Behind(); err != nil && s.Node.Status().Repair != "" { // the read would wait for the repair
+		return err
+	}
 	waiting, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
@@ -61,6 +64,9 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 func (s *endpoints) checkCorrupt(context.Context) error {
 	if len(member.AlarmsOf(s.Store, pb.AlarmType_CORRUPT)) > 0 {
 		return errors.New("alarm activated: CORRUPT")
+	}
+	if repair := s.Node.Status().Repair; repair != "" {
+		return errors.New(repair)
 	}
 	return nil
 }
@@ -157,6 +163,9 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	}
 	if serializable {
 		return ""
+	}
+	if repair := s.Node.Status().Repair; repair != "" {
+		return "CORRUPT: " + repair
 	}
 	if !s.View.HasLeader() {
 		return "RAFT NO LEADER"

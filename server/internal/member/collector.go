@@ -2,6 +2,8 @@ package member
 
 import (
 	"crypto/x509"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
@@ -51,6 +53,26 @@ func (s *Member) state() *state {
 }
 
 func (s *state) leads() bool { return s.node.Leader == s.node.ID }
+
+func (s *state) scrubbed() (bytes, seconds float64) {
+	if s.Config.Scrubber == nil {
+		return 0, 0
+	}
+	n, at := s.Config.Scrubber.ScrubStatus()
+	return float64(n), float64(at.UnixMilli()) / 1000
+}
+
+// evidenceTime outlasts the restart that a repair involves, unlike a counter. The kernel caches what it looks up.
+func (s *state) evidenceTime() float64 {
+	if s.Config.Dir == "" {
+		return 0
+	}
+	info, err := os.Stat(filepath.Join(s.Config.Dir, "corrupt"))
+	if err != nil {
+		return 0
+	}
+	return float64(info.ModTime().Unix())
+}
 
 // read returns a metric with one value.
 func read(kind prometheus.ValueType, name, help string, value func(*state) float64) gaugeSpec {
@@ -233,6 +255,16 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return float64(s.Store.Level()) }),
 	gauge("balsa_catching_up", "1 if this member has not yet caught up since it started, 0 otherwise.",
 		func(s *state) float64 { return metrics.BoolValue(s.Member.Node.Behind() != nil) }),
+	gauge("balsa_corrupt", "1 while this member has corruption that is not repaired, 0 otherwise.",
+		func(s *state) float64 { return metrics.BoolValue(s.node.Repair != "") }),
+	counter("balsa_corruptions_total", "The number of times that this member has found corruption since it started.",
+		func(s *state) float64 { return float64(s.node.Corruptions) }),
+	gauge("balsa_corruption_evidence_timestamp_seconds",
+		"When a repair last saved a corrupt file in the data directory, or 0.", (*state).evidenceTime),
+	counter("balsa_store_scrub_bytes_total", "Bytes of the store that the scrubber has read.",
+		func(s *state) float64 { bytes, _ := s.scrubbed(); return bytes }),
+	gauge("balsa_store_scrub_timestamp_seconds", "When the latest complete scrub of the store started, or 0.",
+		func(s *state) float64 { _, at := s.scrubbed(); return at }),
 	gauge("balsa_memory_limit_bytes", "The memory limit of the Go runtime in this process, in bytes.",
 		func(s *state) float64 { return float64(s.Budget.Limit) }),
 	gauge("balsa_memory_held_bytes", "Bytes of memory held by in-flight requests and responses.",

@@ -50,4 +50,9 @@ type Config struct {
 	Disk    *resources.Disk
 	Signer  authn.Signer
 	Audit   *auditing.Auditor // nil without an audit log
+
+	// Scrubber is the store's, or nil.
+	Scrubber interface {
+		ScrubStatus() (bytes int64, completed time.Time)
+	}
 }

@@ -54,7 +54,7 @@ func (s *Member) Unsafe(n balsa.Status) string {
 
 // problems lists what is wrong with this member.
 func (s *Member) problems(n balsa.Status) (all []string) {
-	for _, text := range []string{n.Stopped, n.Disk, n.Lag, s.Unsafe(n)} {
+	for _, text := range []string{n.Stopped, n.Repair, n.Disk, n.Lag, s.Unsafe(n)} {
 		if text != "" {
 			all = append(all, text)
 		}

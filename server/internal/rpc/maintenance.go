@@ -80,6 +80,9 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
 		response.Errors = append(response.Errors, "balsa: "+r.String())
 	}
+	if st.Repair != "" {
+		response.Errors = append(response.Errors, "balsa: needs repair: "+st.Repair)
+	}
 	if unsafe := s.Unsafe(st); unsafe != "" {
 		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
 	}

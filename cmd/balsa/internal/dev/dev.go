@@ -312,6 +312,9 @@ func (r *running) awaitEnd(ctx context.Context) error {
 func (r *running) handleStop(i int) error {
 	r.left--
 	name, err := r.configs[i].Name, r.servers[i].Err()
+	if errors.Is(err, balsa.ErrCorrupt) {
+		return fmt.Errorf("member %s has stopped: %w; run this command again to repair it", name, err)
+	}
 	if !errors.Is(err, balsa.ErrRemoved) || r.left == 0 {
 		return fmt.Errorf("member %s has stopped: %w", name, err)
 	}

@@ -1,5 +1,5 @@
 // Package serve implements "balsa server" and "balsa version". It runs one member, notifies systemd, and restarts the
-// member after its disk was full.
+// member after its disk was full or to repair corruption.
 package serve
 
 import (
@@ -32,11 +32,13 @@ check" shows the effective settings; see also docs/reference/settings.md.
 --join adds this server to a running cluster. To restart a member, use the same
 flags: its identity is in the data directory.
 
-If the disk is full, the server waits and resumes when space is free.
+If the disk is full, the server waits and resumes when space is free. It repairs
+corrupt files from the other members.
 
 Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
-removed from the cluster, 21 data directory lost. After 20 or 21, a restart
-fails in the same way until you follow the advice in the error.`
+removed from the cluster, 21 data directory lost, 22 corrupt data that cannot be
+repaired. After 20, 21 or 22, a restart fails in the same way until you follow
+the advice in the error.`
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if showVersion {
 			PrintVersion(a)
@@ -94,13 +96,20 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		if ctx.Err() != nil {
 			return nil // stopped before it was open
 		}
-		return err
+		return explainCorrupt(c, err)
 	}
+	repair := repairRestarter{settings: c, notifier: notifier}
 	full := diskFullWaiter{settings: c, notifier: notifier}
 	for {
 		err := runMember(ctx, c, notifier)
 		if errors.Is(err, errReplace) {
 			continue
+		}
+		if needsRepair(err) {
+			if repair.await(ctx) {
+				continue
+			}
+			return nil
 		}
 		if !server.IsDiskFull(err) || ctx.Err() != nil {
 			return err
@@ -122,7 +131,7 @@ func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifi
 		if ctx.Err() != nil {
 			return nil // stopped before it was open
 		}
-		return settings.BootstrapError(c.ExplainStore(err))
+		return explainCorrupt(c, settings.BootstrapError(c.ExplainStore(err)))
 	}
 	notifier.Follow(member)
 	err = settings.BootstrapError(member.Wait(ctx))
@@ -130,7 +139,7 @@ func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifi
 		notifier.Stopping(err, true)
 		return errors.Join(errReplace, member.Close())
 	}
-	notifier.Stopping(err, server.IsDiskFull(err))
+	notifier.Stopping(err, server.IsDiskFull(err) || needsRepair(err))
 	if err == nil {
 		c.Config.Logger.Info("stopping")
 	}

@@ -21,6 +21,13 @@ var maintenance = group{"Compaction and corruption checks", []Setting{
 	{"auto-compaction-retention", "0", "history to retain: a duration (hours without a unit) or a number of " +
 		"revisions; 0: no automatic compaction",
 		kindRetention, nil, (*Server).setRetention},
+	{"scrub-interval", "24h0m0s", "interval at which the checksums of all files are verified; 0: never",
+		kindDuration, nil, func(c *Server, v string) (err error) {
+			if c.Config.ScrubInterval, err = time.ParseDuration(v); c.Config.ScrubInterval == 0 {
+				c.Config.ScrubInterval = -1
+			}
+			return err
+		}},
 	timeSetting("corrupt-check-time", "0s", "interval at which the leader compares the data of all members; 0: never",
 		kindDuration, func(c *Server) *time.Duration { return &c.Config.CorruptCheckInterval }),
 	timeSetting("compact-hash-check-time", "1m0s",

@@ -60,7 +60,7 @@ var overrideRisks = func() map[string]func(override) risk {
 	add(func(o override) risk { return unless(!o.inFile(o.name), redirects) }, `
 		initial-cluster initial-cluster-token initial-cluster-state join auto-tls peer-auto-tls
 		auto-compaction-mode auto-compaction-retention corrupt-check-time compact-hash-check-time feature-gates
-		audit-log audit-log-calls audit-log-bytes`)
+		audit-log audit-log-calls audit-log-bytes scrub-interval`)
 	add(override.advertiseRisk, "advertise-client-urls initial-advertise-peer-urls")
 	stricter := func(is func(override) bool, names string) {
 		add(func(o override) risk { return unless(is(o), weakens) }, names)

@@ -10,9 +10,12 @@ import (
 // WhileDiskFull calls wait, and feeds the watchdog during it and during the restart that follows.
 func (s *Notifier) WhileDiskFull(wait func() error) error {
 	s.Follow(waitingForSpace{})
-	defer s.Follow(reopening{notifier: s})
+	defer s.Reopening()
 	return wait()
 }
+
+// Reopening feeds the watchdog while a stopped member is opened again.
+func (s *Notifier) Reopening() { s.Follow(reopening{notifier: s}) }
 
 // waitingForSpace stands in for the stopped member, so that the systemd watchdog is still fed.
 type waitingForSpace struct{}

@@ -178,11 +178,11 @@ func statusText(m member) string {
 	return fmt.Sprintf("follower of %x, in a cluster of %d members", uint64(s.Leader), len(s.Members))
 }
 
-// Stopping reports that the server is stopping, or why it failed to start. A full disk does not stop the server: see
-// WhileDiskFull.
-func (s *Notifier) Stopping(cause error, diskFull bool) {
+// Stopping reports that the server is stopping, or why it failed to start. It reports nothing if the member restarts
+// in this process: see WhileDiskFull and Reopening.
+func (s *Notifier) Stopping(cause error, restarts bool) {
 	s.stop()
-	if diskFull {
+	if restarts {
 		return
 	}
 	text := "stopping"
