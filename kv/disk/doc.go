@@ -37,5 +37,5 @@
 // # Corruption
 //
 // Errors about corrupt files wrap balsa.ErrCorrupt. Every read is verified (blockcheck.go), and a scrubber reads the
-// rest (scrub.go). A corrupt store is replaced (repair.go), or rebuilt with the help of other corrupt ones (rebuild.go).
+// rest (scrub.go). A corrupt store is replaced (repair.go), or rebuilt from other corrupt ones (rebuild.go).
 package disk
