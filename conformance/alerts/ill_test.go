@@ -157,6 +157,19 @@ var faults = []fault{
 		}(),
 		fires: []string{"BalsaCertificateEndsSoon warning", "BalsaClientsNotLetIn warning"},
 	},
+	{
+		name: "a member is corrupt again, and its scrubber has stopped",
+		change: func(series labels.Labels, v float64) float64 {
+			switch series.Get("__name__") {
+			case "balsa_corrupt", "balsa_store_scrub_timestamp_seconds":
+				return 1
+			case "balsa_corruption_evidence_timestamp_seconds":
+				return float64(newHistory().began.Unix())
+			}
+			return v
+		},
+		fires: []string{"BalsaMemberCorrupt critical", "BalsaCorruptionRepaired warning", "BalsaScrubOverdue warning"},
+	},
 }
 
 // whenBusy are alerts that can fire at any time on a machine that is short of processors.

@@ -84,7 +84,7 @@ groups:
       - alert: BalsaScrubOverdue
         expr: |
           time() - max by (job, instance) (balsa_store_scrub_timestamp_seconds > 0) > 3 * 86400
-        for: 1h
+        for: 10m
         labels:
           severity: warning
         annotations:
