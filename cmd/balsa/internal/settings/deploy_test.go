@@ -80,7 +80,7 @@ func TestImageSettings(t *testing.T) {
 
 // TestUnitExitCodes: systemd does not restart a server that waits for a person.
 func TestUnitExitCodes(t *testing.T) {
-	want := fmt.Sprintf("%d %d", cli.ExitRemoved, cli.ExitReplaced)
+	want := fmt.Sprintf("%d %d %d", cli.ExitRemoved, cli.ExitReplaced, cli.ExitCorrupt)
 	if got := clitest.Find(t, "systemd/balsa.service", `^RestartPreventExitStatus=(.*)$`); got != want {
 		t.Errorf("RestartPreventExitStatus is %s, and the codes are %s", got, want)
 	}
