@@ -21,7 +21,7 @@
 //
 //	Shard        owns the Raft cores. It feeds them their inputs, and starts what their Effects ask for.
 //	Writer       owns the tail of the WAL. It makes the appends of all groups durable with one write and one fsync.
-//	Preparer     preallocates the next WAL segments, and recycles old ones.
+//	Preparer     preallocates the next WAL segments, recycles old ones, and drives repairs.
 //	Reader       reads old entries from the WAL for the local state machines.
 //	Applier      owns the state machines. It applies committed entries, and completes their proposals.
 //	Snapshotter  writes snapshots of the states that the applier has pinned.
@@ -55,7 +55,8 @@
 //
 // # Failures
 //
-// A failed write or fsync of the WAL is fatal, and so is a durable entry that cannot be read: the host stops
+// A failed write or fsync of the WAL is fatal, and so is an I/O error in reading it: the host stops
 // acknowledging, voting and serving, and reports the cause (docs/adr/0005). A state machine that returns an error stops
 // its group. A snapshot that cannot be written or received is not fatal: the log is kept, or the leader sends it again.
+// Nor is most corruption, which a scrubber looks for: see repair.go.
 package host

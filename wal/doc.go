@@ -72,7 +72,7 @@
 //     The log ends before it.
 //   - frame n was durable and is damaged, or its write was lost or went astray. To end the log before it would
 //     forget what was acknowledged: votes, and entries that may be committed (PAR, FAST '18). Open fails with a
-//     *CorruptError, and the member stays down.
+//     *CorruptError, and the host rebuilds the log with Salvage.
 //
 // Frame n was durable if anything says so that was written later: a valid frame n or higher anywhere after the
 // place, whose synced LSN is above n; a header in the same file whose synced LSN is above n; or a later segment
@@ -92,7 +92,7 @@
 // log, from an interrupted write. To make this window small, the next thing written vouches for a frame: the next
 // batch, a frame of no records by Vouch when the log is idle or by Close, or the header that Open writes. Nor is
 // it seen that the last segment is missing as a whole, unless the one after it was prepared; or that the folder is
-// an old copy.
+// an old copy. Options.Summary closes most of these gaps: see summary.go.
 //
 // # After recovery
 //
