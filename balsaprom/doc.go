@@ -19,6 +19,7 @@
 //
 //	balsa_groups_leaderless > 0                                   for 30 s: no quorum, or this member is partitioned
 //	balsa_groups_stopped > 0                                      the application's log says why
+//	balsa_corruptions_total > 0                                   test this member's disk
 //	balsa_groups_lagging > 0                                      for 5 min
 //	balsa_disk_trouble > 0                                        for 1 min: full, or stalled
 //	rate(balsa_proposals_total{outcome!="applied"}[5m]) > 1       callers get errors
