@@ -74,7 +74,8 @@ var (
 	ErrSuperseded = host.ErrSuperseded
 	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member started with an empty
 	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: call
-	// Replace, set Config.AutoReplace, or swap it for a member with a new ID.
+	// Replace, set Config.AutoReplace, or swap it for a member with a new ID. The same holds for a directory that a
+	// peer has proved to be an older copy, which Open rejects from then on.
 	ErrReplaced = host.ErrReplaced
 	// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks, because
 	// another member's data directory was reverted. Keep this member's directory: it may have the only copy. Open
