@@ -106,7 +106,7 @@ func (s *Salvaged) isBetter(o *Salvaged) bool {
 			lost += int64(r[1]-r[0]) + 1
 		}
 		if s.lacksStart() != o.lacksStart() { // after a restore, the first entry stands for any number of keys
-			lost = 0
+			return []int64{-keys, -int64(of.base)}
 		}
 		return []int64{lost, -keys, int64(len(l.Ranges)), int64(len(l.Uncertain)), int64(len(l.Summary()))}
 	}
