@@ -170,3 +170,10 @@ func (l *loading) execute(es []raft.Entry) error {
 	}
 	return nil
 }
+
+// ReadStopped reports why the member of a data directory has stopped permanently: because some member's directory was
+// reverted, or because its own state has diverged. Both are false if the marker is missing or unreadable.
+func ReadStopped(fsys vfs.FS, dir string, id Identity) (revert, diverged bool) {
+	s, _ := datadir.ReadStopped(fsys, dir, datadir.Identity(id))
+	return len(s.Reverts)+len(s.LostWrites) > 0, len(s.Divergences) > 0
+}

@@ -92,7 +92,7 @@ func (c *checker) problem(path string, err error) {
 
 // smallFiles are the patterns of the host's files that consist of a magic, a body and a checksum.
 var smallFiles = []string{
-	"identity", "epoch", "promise", "founders", "alone", "fenced", "history", "stopped", "diverged-*",
+	"identity", "epoch", "promise", "founders", "alone", "fenced", "history", "stopped",
 }
 
 func checkSmall(path string) error {
@@ -182,8 +182,8 @@ func (c *checker) consistency() {
 			c.problem(c.join("wal"), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
 		}
 	}
-	for _, marker := range c.glob("diverged-*") {
-		c.problem(marker, errors.New("this member's state has diverged from the cluster's"))
+	if _, diverged := host.ReadStopped(readOnly, c.path, f.Identity); diverged {
+		c.problem(c.path, errors.New("this member's state has diverged from the cluster's"))
 	}
 	if c.Server && len(c.Problems) == 0 {
 		c.problem(c.join("store"), c.store(own))

@@ -41,6 +41,7 @@ func (s swap) hasBegun() bool { return exists(s.ready()) || exists(s.installing(
 // it is, such as certificates and audit logs.
 var memberFiles = []string{
 	"wal-summary", "snapshots", "store", "mirror", "corrupt", "removed", "offers", "copies", "downgrade",
+	"replacing", "discarding",
 }
 
 func (s swap) begin() error {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
@@ -120,12 +119,11 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 
 // NewReport returns a report without groups.
 func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
-	names, _ := fsys.List(dir) // the identity was just read from it
+	stopped, diverged := host.ReadStopped(fsys, dir, id)
 	return Report{
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
-		Fenced:   errors.Is(host.CheckFence(fsys, dir, id.ClusterID), host.ErrFenced),
-		Stopped:  slices.Contains(names, "stopped"),
-		Diverged: slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "diverged-") }),
+		Fenced:  errors.Is(host.CheckFence(fsys, dir, id.ClusterID), host.ErrFenced),
+		Stopped: stopped, Diverged: diverged,
 	}
 }
 
