@@ -295,11 +295,14 @@ func (p *process) awaitRecorded() bool {
 		if self.Incarnation == r.self.Incarnation && s.Configuration.Index <= min(s.CommitIndex, s.DurableIndex) {
 			return true
 		}
-		if s.Leader == 0 {
-			r.request(p.ctx, r.peers(p.ctx))
-		}
 		if !r.pause(p.ctx) || p.members.Err() != nil {
 			return false
+		}
+		// After Replace the leader is about to dial, and a request to no peer would warn of a lost quorum.
+		if p.members.Status().Leader == 0 {
+			if peers := r.peers(p.ctx); len(peers) > 0 {
+				r.request(p.ctx, peers)
+			}
 		}
 	}
 }

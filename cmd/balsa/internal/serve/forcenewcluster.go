@@ -43,6 +43,9 @@ func forceNewCluster(ctx context.Context, c *settings.Server, log *slog.Logger) 
 		return cli.InputError("--force-new-cluster needs the data of a surviving member, and there is none in %s: "+
 			"set --data-dir to its data directory, or omit the flag", c.Config.Dir)
 	}
+	if errors.Is(err, balsa.ErrCorrupt) && c.Config.AutoReplace && !c.ForceNew {
+		return nil // the start replaces the directory, or fails with the same error
+	}
 	if err != nil && c.ForceNew {
 		return fmt.Errorf("--force-new-cluster: %w", err)
 	}
