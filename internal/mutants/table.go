@@ -48,7 +48,7 @@ var alsoIn = map[string][]string{
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
-var mutants = slices.Concat(ofCore, ofReverts, ofDigests,
+var mutants = slices.Concat(ofCore, ofReverts, ofRepairs, ofDigests,
 	ofSleep, ofRemovals, ofMachines, ofCheckpoints, ofTransport, ofBalsa, ofKV,
 	ofDisk, ofAuth, ofWatch, ofLease, ofRequests, ofBackup, ofAudit, ofServer, ofClients)
 

@@ -128,8 +128,8 @@ func (k *Knobs) drawGroups(o Options) {
 	k.Compaction.ChunkBytes = max(k.Compaction.ChunkBytes, 200)
 	k.SegmentBytes = max(k.SegmentBytes, 32<<10) // or most of a run's time goes into moving entries between segments
 	k.Compaction.SharedTimes = loop.Pick[int64](r, 2, 16)
-	k.Faults &^= FaultMembers | FaultWipe | FaultRecycle | FaultRot | FaultJump
-	k.Drawn = k.Faults
+	k.Faults &^= FaultMembers | FaultWipe | FaultRecycle | FaultJump
+	k.Drawn, k.Ruin = k.Faults, false
 }
 
 // drawAlone decides whether machines that keep their state want no copy of it, from a source of its own.

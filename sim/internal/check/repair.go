@@ -18,7 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// A member with corrupt files may start with fewer entries than it had, but with no other entries, term or vote. It
+// A member with corrupt files may start with less of its log than it had, but with no other term or vote. It
 // must report the repair, vote as if it had lost nothing, and heal.
 
 // unscrubbed is what the scrubber of a process needs before it has seen all that was corrupted while it ran.
@@ -49,15 +49,23 @@ func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 		has.HardState = raft.HardState{CurrentTerm: s.Term, VotedFor: s.VotedFor}
 	}
 	snapshotTerm := max(c.SnapshotOf(m).Term, has.Base)
-	if !isPartOf(has, &d.Durable, snapshotTerm) {
-		c.Saved(m, d.Saving)
-		d.Saving = nil
+	with := d.Durable.Clone()
+	Add(&with, c, d.Saving)
+	votesAs := func(g *cluster.Image) bool { // a snapshot raises the term
+		raised := snapshotTerm > g.HardState.CurrentTerm && has.HardState == raft.HardState{CurrentTerm: snapshotTerm}
+		return has.HardState == g.HardState || raised
 	}
-	if !isPartOf(has, &d.Durable, snapshotTerm) {
+	switch {
+	case votesAs(&d.Durable) && isPartOf(has, &d.Durable):
+	case votesAs(&with) && isPartOf(has, &with):
+		c.Saved(m, d.Saving)
+	case votesAs(&d.Durable) && c.isLeadersLog(has) && s.Repair != nil:
+	// The truncation is lost with the WAL's tail, and a power loss has kept it out of the summary.
+	default:
 		c.W.Fail("Rot", "n%d starts with %v after corruption; durable was %v", m.ID, has, &d.Durable)
 	}
-	had := d.Durable.Clone()
-	if Add(&had, c, d.Saving); lastOf(&d.Durable).before(lastOf(&had)) {
+	had := with
+	if lastOf(&d.Durable).before(lastOf(&had)) {
 		had = d.Durable // it has promised only what it has with and without the interrupted write
 	}
 	d.Durable, d.Saving, d.Promised = has.Clone(), nil, has.HardState
@@ -75,15 +83,24 @@ func (c *Checker) recoveredCorrupt(m *cluster.Member, has *cluster.Image) {
 	c.forgetFilled(m)
 }
 
-// isPartOf reports whether a log has the term and vote of another, and only entries of it. A snapshot raises the term.
-func isPartOf(g, of *cluster.Image, snapshotTerm raft.Term) bool {
+// isPartOf reports whether a log has only entries of another.
+func isPartOf(g, of *cluster.Image) bool {
 	for i := g.First; i <= g.Last(); i++ {
 		if g.At(i) != of.At(i) {
 			return false
 		}
 	}
-	raised := snapshotTerm > of.HardState.CurrentTerm && g.HardState == raft.HardState{CurrentTerm: snapshotTerm}
-	return g.HardState == of.HardState || raised
+	return true
+}
+
+// isLeadersLog reports whether a log is a prefix of some leader's.
+func (c *Checker) isLeadersLog(g *cluster.Image) bool {
+	for i := g.First; i <= g.Last(); i++ {
+		if c.entries[place{i, g.At(i).Term}] != (linked{g.At(i).Sum, g.At(i - 1).Term}) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkFormer checks that a member does not vote for a log that is behind one that it has lost.

@@ -137,6 +137,8 @@ type Hooks struct {
 
 	// Further groups, within a step. The hooks above see the events, saves and messages of the first group alone.
 
+	// GroupsTolerate reports whether all further groups can do without what a member has stored.
+	GroupsTolerate func(m *Member) bool
 	// GroupEvents: the core of a further group reports an event.
 	GroupEvents []func(m *Member, id raft.GroupID, e raft.Event)
 	// GroupSaves: the writer gives a save of a further group to the log, and later: that save is durable.

@@ -70,30 +70,39 @@ func mayRot(m *cluster.Member) bool {
 	if m.DiskFailed || m.Shelf != nil || m.Wiped || m.Standing != cluster.IsMember || m.Identity == (host.Identity{}) {
 		return false
 	}
-	return w.Knobs.Ruin || m.Disk.Rotten || MayLose(w, m)
+	return (w.Knobs.Ruin || m.Disk.Rotten || MayLose(w, m)) && w.Hooks.GroupsTolerate(m)
 }
 
-// rot corrupts one of a member's files, or deletes all in a directory.
+// RotOnce corrupts some files of a member after faults have ended, if the others can do without them.
+func RotOnce(m *cluster.Member) {
+	for n := 1 + m.W.Rand.IntN(3); n > 0 && mayRot(m); n-- {
+		rotFiles(m.W, m)
+	}
+}
+
+// rot corrupts a member's files, and may end its process and corrupt it again.
 func rot(w *cluster.World, m *cluster.Member) {
-	dirs := []string{cluster.LogDir, cluster.LogDir, cluster.SnapshotsDir, cluster.DataDir}
-	dir := loop.Pick(w.Rand, dirs...)
+	if rotFiles(w, m); m.Up && w.Chance(500) {
+		kill(w, m, cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
+	}
+	if w.Chance(500) {
+		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { rotSoon(w, m, 1) })
+	}
+}
+
+// rotFiles corrupts one of a member's files, or deletes all in a directory.
+func rotFiles(w *cluster.World, m *cluster.Member) {
+	dir := loop.Pick(w.Rand, cluster.LogDir, cluster.SnapshotsDir, cluster.DataDir)
 	if m.Disk.Rotten && w.Chance(300) {
 		dir = loop.Pick(w.Rand, cluster.EvidenceDir, cluster.MirrorDir, cluster.DataDir+"/removed")
 	}
 	names := corruptible(m, dir)
 	switch {
 	case len(names) == 0:
-		return
 	case dir != cluster.DataDir && w.Chance(100):
 		remove(m, names...)
 	default:
 		rotFile(m, loop.Pick(w.Rand, names...))
-	}
-	if m.Up && w.Chance(500) {
-		kill(w, m, cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
-	}
-	if w.Chance(400) {
-		w.After(loop.Between(w.Rand, 0, w.Knobs.ElectionTimeout()), func() { rotSoon(w, m, 1) })
 	}
 }
 

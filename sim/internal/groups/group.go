@@ -121,7 +121,7 @@ func (r *run) create() *group {
 	for _, m := range w.Members {
 		g.replicas = append(g.replicas, &replica{group: g, m: m, knows: loop.Pick[uint32](w.Rand, 1, 2, 2)})
 	}
-	size := min(loop.Pick(w.Rand, 1, 2, 3, 3, 3, 3, 3, 5), len(w.Members))
+	size := min(max(loop.Pick(w.Rand, 1, 2, 3, 3, 3, 3, 3, 5), votersMin(w)), len(w.Members))
 	for _, i := range w.Rand.Perm(len(w.Members))[:size] {
 		g.members = append(g.members, newMember(w, w.Members[i].ID, raft.Voter))
 		g.replicas[i].founder = true

@@ -26,9 +26,9 @@ const (
 const rounds = 8
 
 // Exercise checks liveness, once all faults have ended. First all groups must recover. Then, again and again, it
-// operates on some groups or stops one host. Each group that still has a quorum and a copy of its state must elect a
-// leader without being called, and serve. No other group may hold an election.
-func Exercise(w *cluster.World) {
+// operates on some groups, or stops or corrupts one host. Each group that still has a quorum and a copy of its state
+// must elect a leader without being called, and serve. No other group may hold an election.
+func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
 	r := runs.Of(w)
 	w.With(w.Stream(plan.OfGroups, 1, 0), func() {
 		w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message may start an election
@@ -39,6 +39,8 @@ func Exercise(w *cluster.World) {
 		for i := 0; i < rounds && w.Failure == nil; i++ {
 			if r.demandQuiescence(); w.Chance(250) {
 				r.stopHost()
+			} else if w.Knobs.Faults.Has(plan.FaultRot) && w.Chance(400) {
+				r.corruptHost(corrupt)
 			} else {
 				r.operateOnSome()
 			}
@@ -96,6 +98,9 @@ func (g *group) hasRecovered() bool {
 			return true
 		}
 		s, of := p.live.Status(), leader.live.Status()
+		if s.Repair != nil {
+			return true
+		}
 		return s.LacksState || s.Term != of.Term || s.AppliedIndex != of.LastIndex || p.machine.count != len(g.applied)
 	})
 }

@@ -174,7 +174,7 @@ func (p *replica) move() {
 		}
 	}
 	staysVoter := func(o *replica) bool { return o.suffrageIn(target) == raft.Voter }
-	if len(g.where(staysVoter)) == 0 {
+	if len(g.where(staysVoter)) < votersMin(w) {
 		return
 	}
 	allHaveState := len(g.where(func(o *replica) bool { return o.wanted() && !o.hasState() })) == 0

@@ -130,6 +130,7 @@ func (p *replica) checkStopped(err error) {
 	p.tell("fails: %v", err)
 	switch {
 	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, host.ErrCorrupt) && p.m.Disk.Rotten: // it must heal when it is joined again
 	case errors.Is(err, host.ErrRemoved) && p.wasOut:
 	case p.knows < p.version && strings.Contains(err.Error(), "with the newer binary"):
 		p.upgrade = p.w.Chance(300) // an operator needs a while to notice

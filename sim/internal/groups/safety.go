@@ -16,11 +16,12 @@ import (
 // history is what all replicas of a group have done. It outlives every crash: if a command is lost that was applied
 // anywhere, the next one takes its position, and checkApplied notices.
 type history struct {
-	applied  []appliedCommand
-	position map[uint64]int  // in applied, from 1, by the command's ID
-	rejected map[uint64]bool // commands that ended with host.ErrNotCommitted
-	leaders  map[raft.Term]*host.Group
-	ballots  map[ballot]raft.NodeID
+	applied   []appliedCommand
+	position  map[uint64]int  // in applied, from 1, by the command's ID
+	rejected  map[uint64]bool // commands that ended with host.ErrNotCommitted
+	leaders   map[raft.Term]*host.Group
+	ballots   map[ballot]raft.NodeID
+	campaigns map[ballot]logEnd // by candidate
 
 	compacted     raft.Index // the last entry that any replica has dropped from its log
 	versionIsUsed bool       // a command of version 2 has been applied
@@ -39,7 +40,7 @@ type ballot struct {
 func newHistory() history {
 	return history{
 		position: map[uint64]int{}, rejected: map[uint64]bool{},
-		leaders: map[raft.Term]*host.Group{}, ballots: map[ballot]raft.NodeID{},
+		leaders: map[raft.Term]*host.Group{}, ballots: map[ballot]raft.NodeID{}, campaigns: map[ballot]logEnd{},
 	}
 }
 
@@ -75,6 +76,7 @@ type replicaFacts struct {
 	mostCount int        // the most commands that its state machine has had since it was last removed
 	saved     logEnd     // durable in its WAL
 	saving    *logEnd    // given to the WAL, and not known to be durable; nil: nothing is
+	owed      logEnd     // what it has lost to corruption, until its log has caught up
 	offered   logEnd     // the most that it may have acknowledged, ever
 
 	joined      bool   // Host.Join has succeeded since the last removal
@@ -87,10 +89,12 @@ type replicaFacts struct {
 }
 
 // hasState reports whether the replica can reach the group's state without a snapshot from another one.
-func (p *replica) hasState() bool { return p.kind < soleKeeper || p.reached >= p.compacted }
+func (p *replica) hasState() bool {
+	return p.kind < soleKeeper || p.reached >= p.compacted && !p.m.Disk.Rotten
+}
 
-// lacksLog reports whether the replica may have less than before it was removed.
-func (p *replica) lacksLog() bool { return p.removedAt > 0 }
+// lacksLog reports whether the replica may have less than before it was removed or corrupted.
+func (p *replica) lacksLog() bool { return p.removedAt > 0 || p.m.Disk.Rotten }
 
 // hasReached records that the state machine has a number of commands.
 func (p *replica) hasReached(count int) {
@@ -188,6 +192,7 @@ func Sent(from *cluster.Member, to raft.NodeID, id raft.GroupID, msg raft.Messag
 	switch m := msg.(type) {
 	case raft.RequestVote:
 		if !m.PreVote {
+			g.campaigns[ballot{from.ID, m.Term}] = logEnd{m.LastLogTerm, m.LastLogIndex}
 			p.checkVote(m.Term, from.ID)
 		}
 	case raft.RequestVoteReply:
@@ -204,6 +209,9 @@ func (p *replica) checkVote(term raft.Term, candidate raft.NodeID) {
 	b := ballot{p.m.ID, term}
 	if was, voted := p.ballots[b]; voted && was != candidate {
 		p.violates("Vote Once", "it votes for n%d and for n%d in term %d", was, candidate, term)
+	}
+	if end := p.campaigns[ballot{candidate, term}]; end.before(p.owed) {
+		p.violates("Leader Completeness", "it had a log up to %+v, and votes for one up to %+v", p.owed, end)
 	}
 	p.ballots[b] = candidate
 }
@@ -226,6 +234,9 @@ func Saving(m *cluster.Member, s *wal.Save, durable bool) {
 		p.saved, p.saving = end, nil
 		p.countSave()
 		return
+	}
+	if !end.before(p.owed) {
+		p.owed = logEnd{}
 	}
 	p.saving, p.offered = &end, later(p.offered, end)
 	for i := range s.Entries {
@@ -280,6 +291,8 @@ func (p *replica) checkJoined() {
 	switch {
 	case p.mustBeEmpty && end.index > 0:
 		p.violates("Recovery", "it was removed, and starts with a log up to %+v", end)
+	case end.before(p.saved) && p.saving == nil && p.m.Disk.Rotten && p.live.Status().Repair != nil:
+		p.owed = later(p.owed, p.saved)
 	case end.before(p.saved) && p.saving == nil:
 		p.violates("Recovery", "it starts with a log up to %+v, and had synced up to %+v", end, p.saved)
 	}

@@ -125,7 +125,7 @@ func demandLostVote(t trio) {
 	t.await(3, nil)
 }
 
-// demandLostSuperseding corrupts the frame that has truncated a log. The superseded entries must not come back.
+// demandLostSuperseding corrupts the frame that has truncated a log.
 func demandLostSuperseding(t trio) {
 	i := t.diverge()
 	t.Network.Mend()

@@ -124,7 +124,7 @@ func live(w *cluster.World) {
 	}
 	if alone {
 		scene.PlayAll(w)
-	} else if groups.Exercise(w); w.Failure == nil {
+	} else if groups.Exercise(w, fault.RotOnce); w.Failure == nil {
 		scene.DemandProgress(w)
 	}
 	if w.Failure == nil {

@@ -74,9 +74,10 @@ var wiring = cluster.Hooks{
 	Commits: inOrder(fault.CommittedWithout),
 
 	// Further groups.
-	GroupEvents: inOrder(groups.Event),
-	GroupSaves:  inOrder(groups.Saving),
-	GroupSends:  inOrder(groups.Sent),
+	GroupsTolerate: groups.Tolerate,
+	GroupEvents:    inOrder(groups.Event),
+	GroupSaves:     inOrder(groups.Saving),
+	GroupSends:     inOrder(groups.Sent),
 }
 
 // inOrder is a list of functions that are called one after the other.
