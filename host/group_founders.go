@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -63,6 +64,12 @@ func foundersRecord(id raft.GroupID, c raft.Configuration) []byte {
 	return raft.AppendConfiguration(binary.LittleEndian.AppendUint64(nil, uint64(id)), c)
 }
 
+// foundersSave writes a record. As a configuration entry it is in the WAL's summary too.
+func foundersSave(at raft.GroupID, record []byte) wal.Save {
+	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfiguration, Data: record}
+	return wal.Save{Group: at, HardState: foundersState, Entries: []raft.Entry{entry}}
+}
+
 // joinQueue is group commit for the records of Join. It bypasses the writer, because a simulator calls Join between
 // two steps. It holds one record for each call that waits.
 type joinQueue struct {
@@ -84,8 +91,7 @@ func (h *Host) saveFounders(id raft.GroupID, record []byte) error {
 		return nil
 	}
 	q := &h.joins
-	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: record}
-	b := q.add(wal.Save{Group: foundersID(id), HardState: foundersState, Entries: []raft.Entry{entry}})
+	b := q.add(foundersSave(foundersID(id), record))
 	select {
 	case <-b.done:
 	case q.turn <- struct{}{}:
@@ -127,6 +133,9 @@ func readFoundersRecord(log recoveredLog, at raft.GroupID) (of raft.GroupID, fou
 		return 0, nil, nil
 	}
 	es, err := log.Entries(at, 1, 1, 0)
+	if open, ok := log.(*wal.Log); ok && errors.Is(err, wal.ErrCorrupt) && !errors.Is(err, wal.ErrFailed) {
+		es, err = []raft.Entry{open.Summary(at).Members}, nil // see rewriteFounders
+	}
 	if err != nil || len(es[0].Data) < 8 {
 		return 0, nil, err
 	}

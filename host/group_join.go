@@ -88,6 +88,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		return nil, err
 	}
+	if err := h.noteMembers(id); err != nil {
+		return nil, err
+	}
 	g.cameBack = !former.isEmpty()
 	g.recallCommit(state)
 	g.recallFingerprint(state.Last)

@@ -171,12 +171,12 @@ func (h *Host) dropTombstone(id raft.GroupID) {
 // finishRemovals deletes what a crash has left of groups that were removed.
 func (h *Host) finishRemovals() error {
 	removed, rejoined, err := readRemoved(h.config.FS, h.config.Dir)
-	if err != nil || len(removed)+len(rejoined) == 0 {
+	if err != nil {
 		return err
 	}
 	// The process that gave a file its name may have been killed before that was durable. If the group's data went
-	// first, a loss of power could bring the group back without its votes.
-	if err := h.config.FS.SyncDir(h.removedDir()); err != nil {
+	// first, a loss of power could bring the group back without its votes. Or it could restart a completed repair.
+	if err := h.config.FS.SyncDir(h.removedDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("balsa: finish the removal of groups: %w", err)
 	}
 	for _, id := range rejoined {

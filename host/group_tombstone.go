@@ -107,7 +107,20 @@ func (h *Host) promisesOf(had wal.Summary) (r tombstone) {
 	if r.CurrentTerm < r.LastTerm {       // see resetTo
 		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
 	}
-	members := had.Members
+	// Without them the member asks nobody, and waits for a leader.
+	r.Members, _ = raft.DecodeConfiguration(h.lastMembers(had).Data)
+	return r
+}
+
+// noteMembers gives the WAL's summary a configuration that only a snapshot has. A member that loses the snapshot would
+// otherwise vote by the initial members, and ask those for its entries.
+func (h *Host) noteMembers(id raft.GroupID) error {
+	return h.log.NoteMembers(id, h.lastMembers(h.log.Summary(id)))
+}
+
+// lastMembers returns the last configuration in a log and the group's snapshots.
+func (h *Host) lastMembers(had wal.Summary) raft.Entry {
+	members, log := had.Members, logState(had.Recovered)
 	if n := len(had.Configurations); n > 0 && members.Index == 0 { // a later one was truncated
 		if es, err := h.log.Entries(had.Group, had.Configurations[n-1], had.Configurations[n-1], 0); err == nil {
 			members = es[0]
@@ -115,10 +128,9 @@ func (h *Host) promisesOf(had wal.Summary) (r tombstone) {
 	}
 	m, ok, _ := h.snapshots.Latest(had.Group)
 	if ok && (m.Index >= members.Index || m.Index >= log.First && !holds(log, m)) {
-		members.Data = m.Configuration
+		return raft.Entry{Index: m.Index, Data: m.Configuration}
 	}
-	r.Members, _ = raft.DecodeConfiguration(members.Data) // without them the member asks nobody, and waits for a leader
-	return r
+	return members
 }
 
 // merge adds what the member has promised since.

@@ -50,6 +50,12 @@ func (r *repairs) setPending(id raft.GroupID, pending bool) (left int) {
 	return len(r.pending)
 }
 
+func (r *repairs) addCaughtUp(g *Group) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.caughtUp = append(r.caughtUp, g)
+}
+
 func (r *repairs) isPending(id raft.GroupID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,5 +171,5 @@ func (h *Host) dropStaleCopies() error {
 	if err := wal.RemoveSummary(fsys, path.Join(h.config.Dir, summaryName)); err != nil {
 		return err
 	}
-	return h.eachMirrored(true, func(f *datadir.File, dir string) error { return f.Unmirror(fsys, dir) })
+	return h.eachMirrored(true, func(f *datadir.File, dir string) error { return f.DropCopy(fsys, dir) })
 }

@@ -93,9 +93,7 @@ func (g *Group) tickFetch() {
 	}
 	f.active = false
 	h.followMembers(g, s.Configuration.Members)
-	h.repairs.mu.Lock()
-	h.repairs.caughtUp = append(h.repairs.caughtUp, g)
-	h.repairs.mu.Unlock()
+	h.repairs.addCaughtUp(g)
 	h.preparer.poke()
 }
 
@@ -249,6 +247,10 @@ func (h *Host) finishFetches() {
 			h.dropTombstone(g.id)
 		}
 		h.repairs.files.Unlock()
+		if g.Err() == nil && h.repairs.isPending(g.id) { // the disk has failed; Rest retries
+			h.repairs.addCaughtUp(g)
+			continue
+		}
 		g.fetch.err.Store(nil)
 		h.logger.Info("repaired the log from the other members", "group", uint64(g.id))
 		g.notify(NoticeRepair, 0, g.repairError())

@@ -93,7 +93,7 @@ func (p *Preparer) dropUnreadable(r wal.Range, cause error) {
 	switch g, found := h.Group(r.Group), h.log.Group(r.Group); {
 	case found.FirstIndex == 0 || found.FirstIndex > r.Last:
 	case isFounders(found):
-		h.dropFounders(r.Group)
+		h.rewriteFounders(r.Group)
 	case g == nil && h.registry.isClaimed(r.Group): // it is being joined, or is leaving
 	case g == nil || g.Err() != nil:
 		h.fail(cause)
@@ -102,10 +102,18 @@ func (p *Preparer) dropUnreadable(r wal.Range, cause error) {
 	}
 }
 
-// dropFounders removes an unreadable record of a group's initial members. The group's log has them too, from its first
-// leader on.
-func (h *Host) dropFounders(record raft.GroupID) {
-	h.checkLog(h.log.Remove(record))
+// rewriteFounders replaces an unreadable record of a group's initial members. One of 0.2.0 is not in the summary,
+// and is dropped: the group's log has the members too, from its first leader on.
+func (h *Host) rewriteFounders(at raft.GroupID) {
+	h.repairs.files.Lock() // excludes Remove
+	defer h.repairs.files.Unlock()
+	h.joins.turn <- struct{}{} // excludes Join
+	defer func() { <-h.joins.turn }()
+	if record := h.log.Summary(at).Members.Data; len(record) > 0 {
+		h.checkLog(h.log.Append([]wal.Save{foundersSave(at, record)}))
+	} else {
+		h.checkLog(h.log.Remove(at))
+	}
 	h.preparer.poke()
 }
 

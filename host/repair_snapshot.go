@@ -74,7 +74,7 @@ func (h *Host) removeCorrupt(corrupt []snapshot.Meta) (err error) {
 	for _, m := range corrupt {
 		err = errors.Join(err, h.snapshots.Remove(m))
 	}
-	return err
+	return errors.Join(err, h.config.FS.SyncDir(path.Join(h.config.Dir, "snapshots")))
 }
 
 // asideDir has the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be the

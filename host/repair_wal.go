@@ -146,7 +146,7 @@ func (h *Host) planRebuild(old *wal.Salvaged) (plans []rebuildPlan, _ error) {
 		case gone:
 		case !isFounders(had.Recovered):
 			plans = append(plans, h.planGroup(had, lost, old.Complete))
-		case len(lost) == 0:
+		case len(lost) == 0 || had.Members.Index == 1:
 			plans = append(plans, rebuildPlan{Recovered: had.Recovered})
 		}
 	}
@@ -265,7 +265,22 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(copyLogs(log, old, logs), log.Close())
+	err = copyLogs(log, withFounders{old}, logs)
+	for i := 0; i < len(logs) && err == nil; i++ {
+		err = log.NoteMembers(logs[i].Group, old.Group(logs[i].Group).Members)
+	}
+	return errors.Join(err, log.Close())
+}
+
+// withFounders reads the records of initial members from the summary. No peer has those.
+type withFounders struct{ *wal.Salvaged }
+
+// Entries implements entrySource.
+func (s withFounders) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
+	if had := s.Group(g); isFounders(had.Recovered) && had.Members.Index == 1 {
+		return foundersSave(g, had.Members.Data).Entries, nil
+	}
+	return s.Salvaged.Entries(g, from, to, bytesMax)
 }
 
 // entrySource is a WAL, intact or salvaged.

@@ -61,7 +61,7 @@ func (p *Preparer) Rest() {
 	p.appends = appends
 	p.relieveAtRest(idle)
 	defer p.host.history.rest(idle)
-	if p.snapshotting = nil; p.host.repairs.online.Load() != nil {
+	if p.snapshotting = nil; p.host.repairs.online.Load() != nil || len(p.host.repairs.pendingGroups()) > 0 {
 		p.poke()
 	}
 	if !idle || p.host.Err() != nil {

@@ -105,6 +105,11 @@ func (w *Writer) save() error {
 	if err == nil && observer != nil {
 		observer.Saved(w.saves)
 	}
+	for i := range w.batch {
+		if work := &w.batch[i]; err == nil && !work.barrier && !work.onlyAppends {
+			err = w.host.noteMembers(work.group.id)
+		}
+	}
 	return err
 }
 

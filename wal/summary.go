@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,6 +33,7 @@ type summaryWriter struct {
 	offset  int64  // of the next record
 	segment uint64 // the log's last segment at the last fsync, or at the last attempt to create the file
 	buf     []byte
+	noted   bool // NoteMembers has written a record since the last fsync
 }
 
 // summarized is what the summary has of a group, as far as needed to tell what has changed.
@@ -69,6 +71,33 @@ func (l *Log) Summary(id raft.GroupID) Summary {
 	return Summary{Recovered: Recovered{Group: id}}
 }
 
+// NoteMembers sets Summary.Members to a later configuration, such as that of a snapshot. It is durable with the next
+// batch.
+func (l *Log) NoteMembers(id raft.GroupID, members raft.Entry) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.mu.Lock()
+	g, w := l.groups[id], &l.summary
+	isNew := l.err == nil && g != nil && g.members.Index < members.Index && members.Index <= g.last &&
+		!bytes.Equal(g.members.Data, members.Data)
+	if isNew {
+		g.members = raft.Entry{Index: members.Index, Data: bytes.Clone(members.Data)}
+	}
+	l.mu.Unlock()
+	if !isNew || w.file == nil {
+		return nil
+	}
+	w.buf = appendSummary(beginSummaryRecord(w.buf[:0], l.Position(), l.tail.seq, false), g.state(), true)
+	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
+		return l.restoreSummary()
+	}
+	g.summarized.members, w.noted = members.Index, true
+	if err := l.writeSummaryRecord(false); err != nil {
+		return l.fail(err)
+	}
+	return nil
+}
+
 // Position identifies the last durable batch. It never decreases, also across restarts and repairs.
 func (l *Log) Position() uint64 { return l.position.Load() }
 
@@ -100,7 +129,7 @@ func (l *Log) summarize(changed []staged, sync bool) error {
 	if w.offset+int64(len(w.buf)) > w.size-sealBytes {
 		return l.rewriteSummary()
 	}
-	return l.writeSummaryRecord(sync || rotated)
+	return l.writeSummaryRecord(sync || rotated || w.noted)
 }
 
 // sealBytes is the space that is kept free for the record of sealSummary.
@@ -129,7 +158,7 @@ func (l *Log) writeSummaryRecord(sync bool) error {
 	if _, err := w.file.WriteAt(summaryHeader(l.id, w.offset), 0); err != nil {
 		return err
 	}
-	w.segment = l.tail.seq
+	w.segment, w.noted = l.tail.seq, false
 	return w.file.Sync()
 }
 

@@ -53,6 +53,16 @@ func (f *File) Unmirror(fsys vfs.FS, dir string) error {
 	if f.Mirror == "" {
 		return nil
 	}
+	if content, _ := f.readIn(fsys, dir); !isValid(content) { // the copy may be the only valid one
+		if err := f.Heal(fsys, dir, func(error) {}); err != nil {
+			return err
+		}
+	}
+	return f.DropCopy(fsys, dir)
+}
+
+// DropCopy is Unmirror for a copy that may be stale.
+func (f *File) DropCopy(fsys vfs.FS, dir string) error {
 	err := fsys.Remove(path.Join(f.mirrorDir(dir), f.Name))
 	if ioError(err) == nil { // a process may have been killed before its fsync
 		err = fsys.SyncDir(f.mirrorDir(dir))
