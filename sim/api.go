@@ -109,7 +109,7 @@ const (
 	// member stops, it is restarted later. The disk of an application's state machine fills up too, if it has a
 	// Disk.Room.
 	FaultFull = plan.FaultFull
-	// FaultRot corrupts synced bytes on a member's disk. The member must detect that, and is replaced. A few runs
+	// FaultRot flips bits in a member's files, truncates them or deletes them. The member must repair them. A few runs
 	// corrupt more members than the cluster can lose. The disk of an application's state machine that sets FindsRot is
 	// corrupted too, and is then replaced with an empty one.
 	FaultRot = plan.FaultRot

@@ -9,7 +9,7 @@ var ofRepairs = []mutant{
 		`if loses {`, `if false {`,
 		"a member that has lost its snapshot forgets its term and vote"},
 	{"repair-trusts-the-tail", "wal/salvage.go",
-		`known.intact && !scan.gap && (known.sealed || scan.ends)`, `known.intact`,
+		`known.intact && len(scan.unsure) == 0 && (known.sealed || scan.ends)`, `true`,
 		"entries that only a lost tail had are forgotten"},
 	{"repair-without-a-synced-vote", "wal/summary.go",
 		`sync || was.hardState != is.hardState ||`, `sync ||`,

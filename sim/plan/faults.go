@@ -80,7 +80,7 @@ const (
 	// FaultFull leaves a member's disk little room or none, for a while or until everything is mended. If the
 	// member stops, it is restarted later. The disk of an embedder's machine fills up too, if it has a Disk.Room.
 	FaultFull
-	// FaultRot damages bytes on a member's disk that were synced. The member must notice, and is replaced. In a
+	// FaultRot flips bits in a member's files, truncates them or deletes them. The member must repair them. In a
 	// few runs more members are damaged than a cluster can lose. The disk of an embedder's machine that has
 	// FindsRot is damaged too, and the machine is then given an empty one.
 	FaultRot
