@@ -74,12 +74,14 @@ func (l *Log) Summary(id raft.GroupID) Summary {
 // NoteMembers sets Summary.Members to a later configuration, such as that of a snapshot. It is durable with the next
 // batch.
 func (l *Log) NoteMembers(id raft.GroupID, members raft.Entry) error {
+	if known := l.Summary(id).Members; known.Index >= members.Index || bytes.Equal(known.Data, members.Data) {
+		return nil // without waiting for a batch
+	}
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.mu.Lock()
 	g, w := l.groups[id], &l.summary
-	isNew := l.err == nil && g != nil && g.members.Index < members.Index && members.Index <= g.last &&
-		!bytes.Equal(g.members.Data, members.Data)
+	isNew := l.err == nil && g != nil && g.members.Index < members.Index && members.Index <= g.last
 	if isNew {
 		g.members = raft.Entry{Index: members.Index, Data: bytes.Clone(members.Data)}
 	}

@@ -53,7 +53,11 @@ func (f *File) Unmirror(fsys vfs.FS, dir string) error {
 	if f.Mirror == "" {
 		return nil
 	}
-	if content, _ := f.readIn(fsys, dir); !isValid(content) { // the copy may be the only valid one
+	content, err := f.readIn(fsys, dir)
+	if ioError(err) != nil {
+		return err
+	}
+	if !isValid(content) { // the copy may be the only valid one
 		if err := f.Heal(fsys, dir, func(error) {}); err != nil {
 			return err
 		}
