@@ -18,7 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// Rot flips bits in a member's files, truncates them or deletes them, also while it is repairing others. The member must
+// Rot flips bits in a member's files, truncates them or deletes them, also during a repair. The member must
 // heal, through its scrubber or at its next start: see check/repair.go.
 //
 // In most runs one member at a time is corrupt, of at least three voters. In one run of eight (Knobs.Ruin) there is no
@@ -147,7 +147,10 @@ func rotFile(m *cluster.Member, name string) {
 // losePromises sometimes corrupts both the WAL and its summary. The member must then ask to be replaced.
 func losePromises(m *cluster.Member) {
 	w := m.W
-	if !w.Chaos || !m.Up || w.Knobs.Groups > 0 || !mayRot(m) || !MayLose(w, m) || !check.HasSummary(m) || w.Chance(700) {
+	if !w.Chaos || !m.Up || w.Knobs.Groups > 0 || !mayRot(m) || !MayLose(w, m) {
+		return
+	}
+	if !check.HasSummary(m) || w.Chance(700) {
 		return
 	}
 	m.Die(cluster.Death{})

@@ -59,8 +59,8 @@ func lacksState(w *cluster.World, m *cluster.Member) bool {
 // become fewer since.
 func IsAtRisk(w *cluster.World) bool { return !soundSuffice(w) }
 
-// IsRuined waits until a quorum of a mended cluster has healed, and reports whether it does not. That is excused only if
-// no member can get the next entry that it lacks.
+// IsRuined waits until a quorum of a mended cluster has healed, and reports whether it does not. That is excused only
+// if no member can get the next entry that it lacks.
 func IsRuined(w *cluster.World) bool {
 	repairs := func(m *cluster.Member) bool { return m.Disk.Rotten && m.Standing == cluster.IsMember }
 	for end := w.Now + w.Patience()/2; w.Now < end && w.Failure == nil && IsAtRisk(w); {

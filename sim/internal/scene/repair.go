@@ -24,7 +24,7 @@ type trio struct {
 }
 
 func repairScene(name string, play func(trio)) scene {
-	return scene{name: name, chance: 150, atLeast: 3, when: corrupts, play: func(w *cluster.World) {
+	return scene{name: name, chance: 80, atLeast: 3, when: corrupts, play: func(w *cluster.World) {
 		t, ok := newTrio(w)
 		if !ok {
 			return
@@ -45,7 +45,8 @@ func corrupts(w *cluster.World) bool { return w.Knobs.Faults.Has(plan.FaultRot) 
 func newTrio(w *cluster.World) (t trio, ok bool) {
 	if voters := check.Voters(w); len(check.Cluster(w)) > 3 {
 		demandMembers(w, func(want []raft.Member) []raft.Member {
-			return slices.DeleteFunc(want, func(m raft.Member) bool { return !slices.Contains(voters[:3], w.Member(m.ID)) })
+			leaves := func(m raft.Member) bool { return !slices.Contains(voters[:3], w.Member(m.ID)) }
+			return slices.DeleteFunc(want, leaves)
 		})
 		endChange(w)
 		DemandProgress(w)
