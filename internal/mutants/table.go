@@ -43,7 +43,7 @@ func (m *mutant) room() room {
 var alsoIn = map[string][]string{
 	".":      {"internal/arena", "internal/codec", "test/api"},
 	"host":   {"host/internal/...", "internal/checkpoint"},
-	"backup": {"internal/etcddata", "internal/migration"},
+	"backup": {"internal/etcddata", "internal/migration", "internal/recovery"},
 	"server": {"server/internal/..."},
 }
 
@@ -194,7 +194,7 @@ func (c Configuration) ids`,
 		`if m.PrevLogIndex > r.log.last {`,
 		"logs differ, and state machines with them"},
 	{"truncate-what-agrees", "raft/replication.go",
-		`if e.Index < r.log.first || r.log.has(e.Term, e.Index) {`, `if e.Index < r.log.first {`,
+		` || r.log.has(e.Term, e.Index) {`, ` {`,
 		"a request that was delayed cuts off what was acknowledged since"},
 	{"commit-beyond-the-match", "raft/replication.go",
 		`min(m.LeaderCommit, match)`, `min(m.LeaderCommit, r.log.last)`,
@@ -710,10 +710,10 @@ func (c Configuration) ids`,
 		return promise, nil`,
 		"a server restarts with a shorter promise, and votes while its leader counts on the longer one"},
 	{"lost-folder-let-in", "host/membership_admission.go",
-		`m.Incarnation != incarnation && takesPart {`, `m.Incarnation != incarnation && takesPart && !member {`,
+		`if g.rejects(c, peer, incarnation) {`, `if false {`,
 		"a member that has lost its disk comes back and counts"},
 	{"who-leaves-lets-anybody-in", "host/membership_admission.go",
-		`takesPart := member && isMe || g.takesPart.Load()`, `takesPart := member && isMe`,
+		`return member && isMe || g.takesPart.Load()`, `return member && isMe`,
 		"one that leaves is elected by a folder that a member has lost, beside the leader"},
 	{"vouched-for-is-voted-for", "host/membership_vouch.go",
 		`return m.Incarnation != 0 && m.Incarnation != of.Incarnation`,
@@ -961,12 +961,11 @@ func (c Configuration) ids`,
 		le.Uint32(b[headerCRCAfter:]) != crc32.Checksum(b[:headerCRCAfter], castagnoli) {`,
 		`le.Uint64(b) != headerMagic {`, "a torn header makes a segment another one"},
 	{"recycled-before-its-name-is-gone", "wal/prepare.go",
-		`	err := l.fs.Rename(l.path(segmentName(s.seq)), l.path(temp))
-	if err == nil {
-		err = l.fs.SyncDir(l.dir)
+		`		return l.remove(s)
 	}
-`, `	err := l.fs.Rename(l.path(segmentName(s.seq)), l.path(temp))
-`, "the power fails, and the log's first segment has no header"},
+	if err == nil {`, `		return l.remove(s)
+	}
+	if false {`, "the power fails, and the log's first segment has no header"},
 	{"removal-not-durable", "wal/prepare.go",
 		`	if err == nil {
 		err = l.fs.SyncDir(l.dir)

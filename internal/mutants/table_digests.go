@@ -3,7 +3,7 @@ package main
 // ofDigests break the detection of divergence.
 var ofDigests = []mutant{
 	{"digest-spans-a-snapshot", "host/applier.go",
-		`g.digests.reset()`, ``,
+		`g.digests.reset()`, `_ = g`,
 		"a member that installs a snapshot stops as diverged"},
 	{"digest-ignores-the-version", "host/digest_history.go",
 		`if h.version != o.version {`, `if false {`,

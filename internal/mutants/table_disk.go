@@ -9,7 +9,7 @@ var ofDisk = []mutant{
 		`	if err := s.Sync(); err != nil {
 		return err
 	}
-	if err := s.folder.use`, `	if err := s.folder.use`,
+	if err := s.takeOver`, `	if err := s.takeOver`,
 		"a power cut after a restore leaves an empty store"},
 	{"checkpoint-pins-nothing", "kv/disk/checkpoint_pins.go",
 		`if p.deferRemoval(name) {`, `if p.deferRemoval(name) && false {`,

@@ -39,7 +39,7 @@ var ofRemovals = []mutant{
 		return r, fmt`,
 		"after a loss of power the next start deletes what the member has acknowledged since it came back"},
 	{"members-of-the-shorter-log", "host/group_tombstone.go",
-		`if r.LastIndex != now.LastIndex || r.LastTerm != now.LastTerm {`, `if false {`,
+		`if r.LastIndex == now.LastIndex && r.LastTerm == now.LastTerm &&`, `if`,
 		"a member that is removed twice does not vote, and a quorum elects no leader"},
 	{"stuck-snapshot-comes-back", "snapshot/store.go",
 		`s.removeStuck(id, stuck))`, `s.removeStuck(id, stuck[:0]))`,

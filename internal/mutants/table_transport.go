@@ -116,7 +116,7 @@ var ofTransport = []mutant{
 		`	if _, err := p.t.admit(p.id, a.Incarnation); err != nil {
 		return err
 	}
-	conn.SetDeadline`, `	conn.SetDeadline`,
+	if err := l.dialStamps`, `	if err := l.dialStamps`,
 		"a member that has lost its disk is sent entries, and its acknowledgements count"},
 	{"dialled-and-not-looked-at-again", "transport/lane.go",
 		`	_, err = p.t.admit(p.id, a.Incarnation) // again: a Recheck may have come before it was connected
