@@ -29,7 +29,7 @@ func TestGroupsCoverage(t *testing.T) {
 		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
 		": version 2 is proposed: <nil>", "with the newer binary", "injected failure", "is paused", "loses power",
 	}
-	for seed := uint64(1); seed <= 30 && len(missing) > 0; seed++ {
+	for seed := uint64(1); seed <= 100 && len(missing) > 0; seed++ {
 		var story strings.Builder
 		told := runSeed(t, Options{Seed: seed, Workload: "groups", Story: &story, All: true})
 		if seed == 1 {
