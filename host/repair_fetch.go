@@ -32,11 +32,11 @@ func isFetch(m raft.InstallSnapshotReply) bool {
 
 // fetch is the repair of a group that has started without entries that it had.
 type fetch struct {
-	err atomic.Pointer[error] // describes it, until the tombstone is gone
+	err    atomic.Pointer[error] // describes it, until the tombstone is gone
+	former raft.Former           // constant after Join
 
 	// Owned by the shard.
 	active bool
-	former raft.Former
 	epoch  uint64
 	ticks  int
 	target raft.Index // the log's last entry when it had caught up; zero until then
@@ -71,6 +71,13 @@ func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
 		}
 	}
 	return all
+}
+
+// knewBeforeRepair reports whether the former log had a peer with this incarnation. What is left of the log may have
+// the peer's previous one, and the member would reject its leader forever.
+func (g *Group) knewBeforeRepair(peer raft.NodeID, incarnation uint64) bool {
+	m, ok := g.fetch.former.Members.Member(peer)
+	return ok && m.Incarnation == incarnation && g.fetch.err.Load() != nil
 }
 
 // tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.

@@ -171,6 +171,12 @@ func (c *Checker) Asks(voter *cluster.Member, p cluster.Packet, msg raft.Message
 // configuration that may be in force. Otherwise a vote for one folder could be taken for a vote for another.
 func (c *Checker) checkKnown(m *cluster.Member, candidate raft.NodeID, term raft.Term) {
 	folder := c.asked[askedBy{m.ID, candidate}]
+	if f, lacks := c.lacksFormer(m); lacks {
+		_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return f.Log.At(i).Term }, f.Log.Last())
+		if is, _ := cfg.Member(candidate); is.Incarnation == folder {
+			return
+		}
+	}
 	for last := max(m.Disk.Durable.Last(), c.SnapshotOf(m).Index); ; {
 		at, cfg := c.configurationIn(func(i raft.Index) raft.Term { return c.held(m, i).Term }, last)
 		if is, in := cfg.Member(candidate); !in || is.Incarnation == 0 || is.Incarnation == folder {
