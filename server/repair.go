@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +51,7 @@ func (n storedNode) Status() balsa.Status {
 	if n.repair.disk != nil {
 		count, err := n.repair.disk.Corruption()
 		if st.Corruptions += count; err != nil {
-			st.Repair = cmp.Or(st.Repair, strings.TrimPrefix(err.Error(), "disk: "))
+			st.Repair = strings.TrimPrefix(err.Error(), "disk: ")
 		}
 	}
 	return st

@@ -32,7 +32,7 @@ var (
 	repairRounds  = flag.Int("repair.rounds", 6, "rounds of TestRepair")
 	repairMembers = flag.Int("repair.members", 1, "members that get a fault in each round")
 	repairSeed    = flag.Uint64("repair.seed", 1, "seed of the faults")
-	repairFiles   = flag.String("repair.files", "^store/", "regular expression for the files that get faults")
+	repairFiles   = flag.String("repair.files", ".", "regular expression for the files that get faults")
 	repairFaults  = flag.String("repair.faults", "flip,truncate,delete", "kinds of faults")
 	repairStates  = flag.String("repair.states", "running,stopped,killed", "states in which a member gets its fault")
 	repairArgs    = flag.String("repair.args", "", "more flags for the servers")
@@ -266,9 +266,9 @@ func (c *repairCluster) stop(i int, state string) {
 	c.earlierLogs[i] = p.log.String()
 }
 
-var fileNumbers = regexp.MustCompile(`[0-9a-f]{6,}|\d+`)
+var dataFile = regexp.MustCompile(`^wal/|^snapshots/|/MANIFEST|\.sst$|\.blob$`)
 
-// corruptAny picks a kind of file first, so that small and rare ones get their share.
+// corruptAny picks a kind of file first, so that each gets its share. All small files are one kind.
 func (c *repairCluster) corruptAny(i int) (what string) {
 	dir, wanted := filepath.Join(c.dir, c.processes[i].name), regexp.MustCompile(*repairFiles)
 	c.retry("a file to corrupt", func(context.Context) (err error) {
@@ -278,7 +278,7 @@ func (c *repairCluster) corruptAny(i int) (what string) {
 				return nil
 			}
 			if info, err := e.Info(); err == nil && (info.Size() > 0 || fault == "delete") {
-				kind := fileNumbers.ReplaceAllString(name, "N")
+				kind := dataFile.FindString(name)
 				kinds[kind] = append(kinds[kind], name)
 			}
 			return nil
