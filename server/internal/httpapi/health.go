@@ -50,8 +50,10 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	if !s.View.HasLeader() {
 		return rpctypes.ErrGRPCNoLeader
 	}
-	if err := s.Node.Behind(); err != nil && s.Node.Status().Repair != "" { // the read would wait for the repair
-		return err
+	if s.Node.Status().Repair != "" {
+		if err := s.Node.Behind(); err != nil { // the read would wait for the repair
+			return err
+		}
 	}
 	waiting, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
