@@ -255,6 +255,7 @@ func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.O
 // reason. Open takes the directory with the same Config as before.
 //
 // The call fails if this member and the reachable ones are a quorum of the old cluster, which then needs no recovery.
+// It fails with ErrCorrupt while the member is repairing its log, and lacks entries that it had.
 //
 // It reads only Dir, FS, Logger, Network, TLS and, unless it is zero, ID of config. done reports whether the directory
 // has become a new cluster.
@@ -281,6 +282,9 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 			return err
 		}
 		f, err := config.folder(data)
+		for _, g := range data.Groups {
+			err = cmp.Or(err, g.Incomplete())
+		}
 		if err != nil {
 			return err
 		}

@@ -56,6 +56,9 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, err
 	}
 	if !f.hasEntries() {
+		if len(f.Groups) > 0 && !f.Groups[0].Log.IsOutgrown() {
+			return false, f.Groups[0].Incomplete()
+		}
 		return false, fmt.Errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
 	}
 	if len(o.Former) == datadir.FormerMax {

@@ -35,6 +35,15 @@ type GroupData struct {
 // LastTerm returns the term of the last entry.
 func (d GroupData) LastTerm() raft.Term { return d.Log.LastTerm() }
 
+// Incomplete returns an error that wraps ErrCorrupt if the log lacks entries that it had, and nil otherwise.
+func (d GroupData) Incomplete() error {
+	if d.Log.IsOutgrown() {
+		return nil
+	}
+	return fmt.Errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
+		`its peers, or keep what is readable with "balsa recover plan"`, ErrCorrupt, publicID(d.ID), d.Log.Last)
+}
+
 // ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
 // and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
 func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {

@@ -34,6 +34,9 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 		}
 		for _, g := range f.Groups {
 			if g.ID == id {
+				if err := g.Incomplete(); err != nil {
+					return err
+				}
 				l := loading{stored: c, group: g, machine: machine, sessions: session.NewTable(), tell: progress}
 				return l.run()
 			}

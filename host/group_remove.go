@@ -89,7 +89,8 @@ func (h *Host) delete(id raft.GroupID) error {
 }
 
 func (h *Host) deleteSnapshots(id raft.GroupID) error {
-	return errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, func(checkpoint.Key) bool { return true }))
+	all := func(checkpoint.Key) bool { return true }
+	return errors.Join(h.snapshots.RemoveGroup(id), h.checkpoints().Remove(id, all), h.removeMirrored(id))
 }
 
 // checkLog stops the host if err says that the log has stopped.

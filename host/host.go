@@ -125,7 +125,8 @@ type Host struct {
 	transport Transport
 
 	offers  atomic.Pointer[snapshot.Store] // nil if no machine is a SoleKeeper
-	opening sync.Mutex                     // held to open offers
+	mirror  *snapshot.Store                // see snapshotMirror
+	opening sync.Mutex                     // held to open these two
 	telling sync.Mutex                     // held while Config.Progress is called
 
 	registry *registry
@@ -253,7 +254,7 @@ func (h *Host) openSnapshots() (err error) {
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshot.Options{
 		ClusterID: h.identity.ClusterID, Former: h.former,
-		Corrupt: h.foundSnapshot, Evidence: path.Join(dir, evidenceDir, "snapshot"),
+		Corrupt: h.foundSnapshot, Evidence: h.snapshotEvidence(),
 	})
 	if err == nil {
 		h.snapshots.InterruptReceivers(h.interrupted)

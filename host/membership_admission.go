@@ -29,7 +29,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		h.replaced.set(peer, incarnation)
 	}
 	for _, g := range h.registry.all() {
-		c := g.configuration.Load()
+		c := g.knownMembers()
 		m, ok := c.Member(peer)
 		if !ok {
 			continue
@@ -52,7 +52,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 // rejects reports whether the group, whose configuration is c, must ignore a peer with this incarnation.
 func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation uint64) bool {
 	m, _ := c.Member(peer)
-	if known := g.vouch.folder(m); known == 0 || known == incarnation || g.knewBeforeRepair(peer, incarnation) {
+	if known := g.vouch.folder(m); known == 0 || known == incarnation {
 		return false
 	}
 	h := g.host

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
@@ -135,7 +136,11 @@ func moveContents(fsys vfs.FS, dir string) error {
 		return err
 	}
 	stay := []string{"lock", "lost+found", path.Dir(discardedDir), discardingName}
-	return moveEntries(fsys, dir, to, slices.DeleteFunc(names, func(n string) bool { return slices.Contains(stay, n) }))
+	return moveEntries(fsys, dir, to, slices.DeleteFunc(names, func(name string) bool {
+		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
+		kept := name == "member.pre-balsa" || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
+		return kept || slices.Contains(stay, name)
+	}))
 }
 
 // moveEntries moves files and directories durably. It overwrites nothing: a file that is at the target already was
@@ -147,9 +152,13 @@ func moveEntries(fsys vfs.FS, from, to string, names []string) error {
 	moved, err := fsys.List(to)
 	for i := 0; i < len(names) && err == nil; i++ {
 		source, target := path.Join(from, names[i]), path.Join(to, names[i])
-		if slices.Contains(moved, names[i]) {
+		switch {
+		case names[i] == "wal":
+			err = moveSegments(fsys, source, target)
+			continue
+		case slices.Contains(moved, names[i]):
 			err = fsys.Remove(source)
-		} else {
+		default:
 			err = fsys.Rename(source, target)
 		}
 		if err == nil {
@@ -161,6 +170,18 @@ func moveEntries(fsys vfs.FS, from, to string, names []string) error {
 		}
 	}
 	return errors.Join(err, fsys.SyncDir(to), fsys.SyncDir(from))
+}
+
+// moveSegments leaves the WAL's directory in place, because it may be a mount point or a link to another disk.
+func moveSegments(fsys vfs.FS, from, to string) error {
+	names, err := fsys.List(from)
+	err = errors.Join(err, fsys.MkdirAll(to))
+	for _, name := range names {
+		if err == nil && strings.HasPrefix(name, "wal-") {
+			err = moveFile(fsys, path.Join(from, name), path.Join(to, name))
+		}
+	}
+	return errors.Join(err, fsys.SyncDir(from))
 }
 
 // deleteTree deletes the files at and below name, if there are any.

@@ -99,7 +99,7 @@ func (r *replacedHosts) set(peer raft.NodeID, incarnation uint64) {
 // listedHost returns a peer's entry in the group of all hosts, or the zero Member.
 func (h *Host) listedHost(peer raft.NodeID) (m raft.Member) {
 	if hosts := h.Group(allHosts); hosts != nil {
-		m, _ = hosts.configuration.Load().Member(peer)
+		m, _ = hosts.knownMembers().Member(peer)
 		m.Incarnation = hosts.vouch.folder(m)
 	}
 	return m
@@ -108,7 +108,7 @@ func (h *Host) listedHost(peer raft.NodeID) (m raft.Member) {
 // isFenced reports whether peer is a replaced host that this group knows with another data directory.
 func (g *Group) isFenced(peer raft.NodeID) bool {
 	incarnation := g.host.replaced.of(peer)
-	return incarnation != 0 && g.id != allHosts && g.rejects(g.configuration.Load(), peer, incarnation)
+	return incarnation != 0 && g.id != allHosts && g.rejects(g.knownMembers(), peer, incarnation)
 }
 
 // followReplacedHosts repeats the replacements of the group of all hosts in the groups that this host leads. It needs

@@ -57,7 +57,7 @@ func (v *vouch) end(commit raft.Index) (ended bool) {
 // vouchedFor records the incarnation under which a voter knows its leader. Of two Vouches for one member, the one with
 // the later entry counts.
 func (g *Group) vouchedFor(said raft.Vouch) {
-	m, _ := g.configuration.Load().Member(said.ID)
+	m, _ := g.knownMembers().Member(said.ID)
 	if m.Incarnation == 0 || m.Incarnation == said.Incarnation {
 		return // Admit accepts this incarnation already
 	}
@@ -75,7 +75,7 @@ func (g *Group) vouchedFor(said raft.Vouch) {
 func (g *Group) leadsOnly(peer raft.NodeID) bool {
 	for _, of := range g.vouch.load() {
 		if of.ID == peer {
-			m, _ := g.configuration.Load().Member(peer)
+			m, _ := g.knownMembers().Member(peer)
 			return m.Incarnation != 0 && m.Incarnation != of.Incarnation
 		}
 	}

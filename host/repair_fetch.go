@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -32,11 +33,12 @@ func isFetch(m raft.InstallSnapshotReply) bool {
 
 // fetch is the repair of a group that has started without entries that it had.
 type fetch struct {
-	err    atomic.Pointer[error] // describes it, until the tombstone is gone
-	former raft.Former           // constant after Join
+	err     atomic.Pointer[error]                // describes it, until the tombstone is gone
+	members atomic.Pointer[raft.ConfigurationAt] // of the former log, until the log has caught up
 
 	// Owned by the shard.
 	active bool
+	former raft.Former
 	epoch  uint64
 	ticks  int
 	target raft.Index // the log's last entry when it had caught up; zero until then
@@ -55,8 +57,25 @@ func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	err := fmt.Errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
 	g.fetch.err.Store(&err)
 	g.fetch.active, g.fetch.former, g.fetch.epoch = true, s.Former, epoch
+	if len(s.Former.Members.Members) > 0 {
+		g.fetch.members.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
+	}
 	g.host.repairs.setPending(g.id, true)
 	return nil
+}
+
+// knownMembers returns the configuration by which peers are admitted. What is left of a corrupt log may have their
+// replaced data directories, and would reject all who can repair it.
+func (g *Group) knownMembers() *raft.ConfigurationAt {
+	return cmp.Or(g.fetch.members.Load(), g.configuration.Load())
+}
+
+// outgrowMembers admits peers by the log again, once that has caught up. Called by the shard.
+func (g *Group) outgrowMembers() {
+	if g.fetch.members.Load() != nil && !g.raft.LacksFormer() {
+		g.fetch.members.Store(nil)
+		g.recheck()
+	}
 }
 
 // withFormerMembers adds the members of the former log, which what is left of the log may not know.
@@ -71,13 +90,6 @@ func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
 		}
 	}
 	return all
-}
-
-// knewBeforeRepair reports whether the former log had a peer with this incarnation. What is left of the log may have
-// the peer's previous one, and the member would reject its leader forever.
-func (g *Group) knewBeforeRepair(peer raft.NodeID, incarnation uint64) bool {
-	m, ok := g.fetch.former.Members.Member(peer)
-	return ok && m.Incarnation == incarnation && g.fetch.err.Load() != nil
 }
 
 // tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.
@@ -269,7 +281,7 @@ func (h *Host) endRepair(id raft.GroupID) {
 	if !h.repairs.isPending(id) {
 		return
 	}
-	h.removeEvidence(h.asideDir(id))
+	h.dropAside(id)
 	if h.repairs.setPending(id, false) == 0 {
 		h.pruneOldWALs()
 		h.sender.inbox.Put(sendWork{repaired: true}, 0, 0)

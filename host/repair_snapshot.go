@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -28,13 +29,20 @@ func (g *Group) repairSnapshots(founders raft.Configuration) error {
 		return nil
 	}
 	cause = cmp.Or(cause, checkGap(h.config.Dir, log, newest, ok))
+	// A snapshot that was received counts as acknowledged before the log is reset to it.
+	received := err != nil && !holds(log, corrupt[len(corrupt)-1])
+	if !usable {
+		if usable, err = g.restoreFromMirror(log); err != nil {
+			return err
+		}
+		corrupt, _ = h.snapshots.Corrupt(g.id) // the copy may have replaced one
+	}
 	former := h.promisesOf(had)
 	members := former.Members
 	if len(members.Members) == 0 {
 		members = founders
 	}
-	// A snapshot that was received counts as acknowledged before the log is reset to it.
-	loses := !usable || err != nil && !holds(log, corrupt[len(corrupt)-1])
+	loses := !usable || received
 	if loses && h.isAlone(members) {
 		return errLastCopy(cause)
 	}
@@ -83,10 +91,10 @@ func (h *Host) asideDir(id raft.GroupID) string {
 	return path.Join(h.config.Dir, evidenceDir, "group-"+removedName(id))
 }
 
-// setLogAside moves a group's log to asideDir, and deletes its snapshots. Its tombstone is durable.
+// setLogAside moves a group's log and snapshots to asideDir. Its tombstone is durable.
 func (h *Host) setLogAside(had wal.Recovered) error {
 	fsys, dir := h.config.FS, h.asideDir(had.Group)
-	if err := errors.Join(h.beginRepair(), removeSnapshots(fsys, dir)); err != nil {
+	if err := errors.Join(h.beginRepair(), h.removeAsideLog(dir)); err != nil {
 		return err
 	}
 	aside, err := wal.Open(fsys, dir, h.oldWALOptions(dir))
@@ -94,6 +102,9 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 		err = errors.Join(copyLogs(aside, h.log, []wal.Recovered{had}), aside.Close())
 	}
 	// The snapshots go first: a start would take an outdated one without a log for the whole state.
+	if err == nil {
+		err = h.setSnapshotsAside(had.Group)
+	}
 	if err == nil {
 		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, "snapshots")))
 	}
@@ -105,6 +116,42 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 	}
 	return nil
 }
+
+// removeAsideLog removes what an interrupted setLogAside has copied, but not the snapshots that it has moved.
+func (h *Host) removeAsideLog(dir string) error {
+	names, err := h.list(dir)
+	for _, name := range names {
+		if !strings.HasPrefix(name, "snap-") {
+			err = errors.Join(err, h.config.FS.Remove(path.Join(dir, name)))
+		}
+	}
+	return err
+}
+
+func (h *Host) setSnapshotsAside(id raft.GroupID) error {
+	dir := path.Join(h.config.Dir, "snapshots")
+	names, err := h.list(dir)
+	for _, name := range names {
+		if err == nil && strings.HasPrefix(name, "snap-"+removedName(id)) && path.Ext(name) == "" {
+			err = moveFile(h.config.FS, path.Join(dir, name), path.Join(h.asideDir(id), name))
+		}
+	}
+	return err
+}
+
+// dropAside removes asideDir, but keeps its newest snapshot as evidence.
+func (h *Host) dropAside(id raft.GroupID) {
+	dir := h.asideDir(id)
+	names, _ := h.list(dir)
+	for _, name := range names {
+		if strings.HasPrefix(name, "snap-") {
+			h.config.FS.Rename(path.Join(dir, name), h.snapshotEvidence()) // if that fails, it is removed
+		}
+	}
+	h.removeEvidence(dir)
+}
+
+func (h *Host) snapshotEvidence() string { return path.Join(h.config.Dir, evidenceDir, "snapshot") }
 
 func (h *Host) oldWALOptions(dir string) wal.Options {
 	id := cmp.Or(h.config.Log.ID, h.identity.Incarnation)

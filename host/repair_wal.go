@@ -204,6 +204,11 @@ func (h *Host) rebuild(o wal.Options, summary string) error {
 	if !old.Summarized {
 		return promisesLostError{fmt.Errorf("%s is corrupt", summary)}
 	}
+	if old.Complete {
+		if err := h.endHistoryAt(old.Position()); err != nil {
+			return err
+		}
+	}
 	if err := h.buildWAL(old, o); err != nil {
 		return err
 	}

@@ -85,6 +85,18 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 	return stored.Write(fsys, dir, id)
 }
 
+// endHistoryAt records that no start has written the positions that a rebuilt WAL skips. Otherwise a directory that is
+// both reverted and corrupt, as a copy of a running member can be, would pass for current.
+func (h *Host) endHistoryAt(position uint64) error {
+	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.identity)
+	stored, err := datadir.ReadHistory(fsys, dir, id)
+	if err != nil && !errors.Is(err, ErrCorrupt) {
+		return err
+	}
+	stored.Starts = withStart(stored.Starts, datadir.Start{Position: position})
+	return stored.Write(fsys, dir, id)
+}
+
 // withStart appends a start. It drops those that wrote nothing, or a crash loop would displace all others.
 func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 	starts = slices.DeleteFunc(starts, func(s datadir.Start) bool { return s.Position >= next.Position })

@@ -407,6 +407,7 @@ func (s *Shard) carryOut(g *Group) {
 	if e.Configuration != nil || g.vouch.words.Load() != nil { // before the messages: some may be to new members
 		g.followConfiguration(e.Configuration)
 	}
+	g.outgrowMembers()
 	if e.Stranger != 0 {
 		g.unknownTo(e.Stranger)
 	}

@@ -87,6 +87,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		return
 	}
 	if work.write == nil {
+		s.host.mirrorSnapshot(g.id)
 		s.host.pruneSnapshots(g, s.pruneBefore(m))
 		if hasState {
 			s.releaseCheckpoints(g, m, true)
@@ -116,6 +117,7 @@ func (s *Snapshotter) write(work *snapshotWork) {
 		return
 	}
 	s.host.logger.Debug("wrote snapshot", "group", uint64(g.id), "index", uint64(m.Index), "bytes", size)
+	s.host.mirrorSnapshot(g.id)
 	in := input{kind: inputSnapshotted, group: g, compact: work.compact, spare: work.spare}
 	s.host.shard.inbox.Put(in, 0, 0)
 	s.host.pruneSnapshots(g, s.pruneBefore(m))

@@ -305,6 +305,9 @@ func (s *Salvaged) WriteSummary(name string) error {
 	return f.Close()
 }
 
+// Position returns the last batch that the log is known to have had.
+func (s *Salvaged) Position() uint64 { return s.summary.position }
+
 // positionLeap exceeds the frames of a segment, and so all that can follow the summary's last fsync.
 const positionLeap = 1 << 20
 

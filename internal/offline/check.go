@@ -154,16 +154,16 @@ func (c *checker) snapshotFiles() {
 		return
 	}
 	for _, m := range c.snapshotNames() {
-		c.file(c.join(snapshotName(m)), snapshots.Verify(m))
+		c.file(c.join(c.snapshotName(m)), snapshots.Verify(m))
 	}
 }
 
 // snapshotNames returns what the names of the snapshots say, ascending. It includes those with a corrupt header.
 func (d *Dir) snapshotNames() (all []snapshot.Meta) {
-	for _, path := range d.glob("snapshots/snap-*") {
+	for _, path := range d.glob(d.snapshotDir() + "/snap-*") {
 		var m snapshot.Meta
 		fmt.Sscanf(filepath.Base(path), "snap-%x-%x-%x", &m.Group, &m.Index, &m.Term)
-		if path == d.join(snapshotName(m)) {
+		if path == d.join(d.snapshotName(m)) {
 			all = append(all, m)
 		}
 	}

@@ -26,6 +26,9 @@ const (
 	serverGroup raft.GroupID = 1 // the only one of balsa.Open
 	cacheBytes               = 32 << 20
 	pageBytes                = 1 << 20
+
+	// asideDir has the log and the snapshots of a member that has started without a usable snapshot.
+	asideDir = "corrupt/group-0000000000000001"
 )
 
 // Dir is a locked data directory.
@@ -131,15 +134,22 @@ func (d *Dir) snapshots() (*snapshot.Store, error) {
 	id, err := host.ReadIdentity(readOnly, d.path)
 	former, _ := host.ReadFormer(readOnly, d.path)
 	if err != nil {
-		for _, name := range d.glob("snapshots/snap-*") {
+		for _, name := range d.glob(d.snapshotDir() + "/snap-*") {
 			former = append(former, headerID(name))
 		}
 	}
-	return snapshot.Look(readOnly, d.join("snapshots"), snapshot.Options{ClusterID: id.ClusterID, Former: former})
+	return snapshot.Look(readOnly, d.join(d.snapshotDir()), snapshot.Options{ClusterID: id.ClusterID, Former: former})
 }
 
-func snapshotName(m snapshot.Meta) string {
-	return fmt.Sprintf("snapshots/snap-%016x-%016x-%016x", uint64(m.Group), uint64(m.Index), uint64(m.Term))
+func (d *Dir) snapshotDir() string {
+	if exists(d.join(asideDir)) && len(d.glob("snapshots/snap-*-*-????????????????")) == 0 {
+		return asideDir
+	}
+	return "snapshots"
+}
+
+func (d *Dir) snapshotName(m snapshot.Meta) string {
+	return fmt.Sprintf("%s/snap-%016x-%016x-%016x", d.snapshotDir(), uint64(m.Group), uint64(m.Index), uint64(m.Term))
 }
 
 var (

@@ -53,7 +53,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 		w.Recovered, w.entries, l.close = intact.Group(serverGroup), intact.Entries, intact.Close
 	}
 	l.add(w)
-	for _, summary := range slices.Backward(d.glob("corrupt/wal-*/summary*")) {
+	for _, summary := range slices.Backward(d.glob("corrupt/wal-*/summary*", asideDir+"/summary")) {
 		old, err := wal.Salvage(readOnly, filepath.Dir(summary), wal.Options{ID: o.ID, Summary: summary})
 		if err != nil {
 			return nil, errors.Join(err, l.close())

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -349,5 +350,21 @@ func TestApplyInterrupted(t *testing.T) {
 	rename = original
 	if right, _ := salvage(t, openCopy(t, d.join(OldFiles(p))), want); right != 100 {
 		t.Error("the old files are incomplete")
+	}
+}
+
+// TestSalvageAfterAStart: a member without a usable snapshot sets its log aside, and waits for peers that are gone.
+func TestSalvageAfterAStart(t *testing.T) {
+	dir, want := fixture(t, true)
+	check(os.Truncate(must(filepath.Glob(filepath.Join(dir, "snapshots", "snap-*")))[0], 10))
+	r := rand.New(rand.NewPCG(1, 1))
+	h := must(host.Open(host.Config{FS: nosyncfs.OS(), Dir: dir, ID: 1, ClusterID: 7, Rand: r}))
+	must(h.Join(serverGroup, raft.Config{}, struct{ host.Machine }{}))
+	check(h.Close())
+	d := openCopy(t, dir)
+	s := must(d.Salvage(false))
+	defer s.Close()
+	if !reflect.DeepEqual(keysOf(s.Store), want) || len(d.snapshotNames()) != 1 {
+		t.Errorf("lost: %s; snapshots: %v", s.Losses.Summary(), d.snapshotNames())
 	}
 }

@@ -204,7 +204,7 @@ func (d *Dir) fromSnapshot(m snapshot.Meta) (*Salvaged, error) {
 	if r.Meta().Small {
 		return nil, errUnusable
 	}
-	s := &Salvaged{Source: snapshotName(m), base: m.Index, last: recovery.Position{Term: m.Term, Index: m.Index}}
+	s := &Salvaged{Source: d.snapshotName(m), base: m.Index, last: recovery.Position{Term: m.Term, Index: m.Index}}
 	d.Progress("reading "+s.Source, 0, r.Size())
 	if snapshots.Verify(m) != nil {
 		var from string

@@ -210,3 +210,45 @@ func TestCorruptLastCopyIsNotChanged(t *testing.T) {
 		}
 	})
 }
+
+func TestRepairMeetsOtherFeatures(t *testing.T) {
+	const marked = 1111111
+	withRevertible(t, "a reverted directory", func(t *testing.T, c *revertible) {
+		c.members[0].add(t, marked, 1+marked)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		old := c.disk(1).KillClone()
+		c.members[1].add(t, 1, 2+marked)
+		time.Sleep(time.Second)
+		c.stop(1)
+		c.configs[1].FS = old
+		c.flipCommand(1, marked)
+		c.start(1)
+		c.expectReverted(1)
+	})
+	withRevertible(t, "peers that were replaced", func(t *testing.T, c *revertible) {
+		c.members[0].add(t, marked, 1+marked)
+		for i := 1; i <= 2; i++ {
+			c.stop(i)
+			c.configs[i].FS, c.configs[i].AutoReplace = memfs.New(), true
+			c.start(i)
+			time.Sleep(20 * time.Second)
+		}
+		c.stop(0)
+		c.flipCommand(0, marked)
+		c.start(0)
+		c.expectRepaired(1 + marked)
+	})
+	withRevertible(t, "a forced new cluster", func(t *testing.T, c *revertible) {
+		c.members[0].add(t, marked, 1+marked)
+		c.stop(0, 1, 2)
+		c.flipCommand(0, marked)
+		c.start(0)
+		c.stop(0)
+		_, loaded := balsa.LoadFolder(c.configs[0], &adder{})
+		_, forced := balsa.ForceNewCluster(t.Context(), c.configs[0], true)
+		if !errors.Is(loaded, balsa.ErrCorrupt) || !errors.Is(forced, balsa.ErrCorrupt) {
+			t.Errorf("LoadFolder: %v; ForceNewCluster: %v", loaded, forced)
+		}
+	})
+}

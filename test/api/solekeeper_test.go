@@ -188,6 +188,12 @@ func TestSoleKeeperAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if err := errors.Join(n.Close(), os.RemoveAll(filepath.Join(config.Dir, "snapshots"))); err != nil {
+		t.Fatal(err)
+	}
+	if n, err = open(); err != nil {
+		t.Fatalf("the metadata-only snapshot was not restored from its copy: %v", err)
+	}
 	if err := errors.Join(n.Close(), os.Remove(filepath.Join(dir, "diary"))); err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,9 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 }
 
 // Files returns the mirrored files of this package.
-func Files() []*File { return []*File{&manifestFile, &FoundersFile, &promiseFile, &epochFile} }
+func Files() []*File {
+	return []*File{&manifestFile, &FoundersFile, &promiseFile, &stoppedFile, &epochFile}
+}
 
 // RanWithoutMirror reports whether 0.1.0 or 0.2.0 has started in dir after a later release. They update only originals.
 func RanWithoutMirror(fsys vfs.FS, dir string) (bool, error) {
