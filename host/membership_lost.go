@@ -177,7 +177,7 @@ func moveSegments(fsys vfs.FS, from, to string) error {
 	names, err := fsys.List(from)
 	err = errors.Join(err, fsys.MkdirAll(to))
 	for _, name := range names {
-		if err == nil && strings.HasPrefix(name, "wal-") {
+		if err == nil && name != "lost+found" {
 			err = moveFile(fsys, path.Join(from, name), path.Join(to, name))
 		}
 	}

@@ -34,6 +34,10 @@ var calls = []struct {
 	{"a change of the members", &MembersChange{}, func(m *member) <-chan struct{} {
 		return m.group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2).Members}).Done()
 	}},
+	{"a replacement", &Replacement{}, func(m *member) <-chan struct{} {
+		m.group.raft.Replace(3, 99, true) // or the call would be rejected at once, because that member is running
+		return m.group.Replace(3, 99).Done()
+	}},
 	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
 		t, err := m.group.Copy(1 << 40)
 		if err != nil {

@@ -251,7 +251,7 @@ func TestSalvage(t *testing.T) {
 func TestSalvageSnapshot(t *testing.T) {
 	dir, want := fixture(t, false)
 	d := openCopy(t, dir)
-	corrupt(d.join(snapshotName(snapshot.Meta{Group: 1, Index: synced, Term: 1})), "flip", 0.97)
+	corrupt(d.join(d.snapshotName(snapshot.Meta{Group: 1, Index: synced, Term: 1})), "flip", 0.97)
 	if right, _ := salvage(t, d, want); right < 30 {
 		t.Error("too much is lost")
 	}
