@@ -183,6 +183,9 @@ func checkSynced(m *cluster.Member, name string) {
 	if m.Machine == nil || !m.Machine.Keeps() || !strings.HasSuffix(name, ".tmp") {
 		return
 	}
+	if m.Host == nil && m.Disk.Rotten { // a start restores it from its copy
+		return
+	}
 	i, _, ok := parseSnapshot(path.Base(name))
 	if !ok {
 		m.W.Fail("Snapshot Durable", "n%d names a snapshot %q", m.ID, name)

@@ -71,13 +71,16 @@ func delayVotes(w *cluster.World, of []*cluster.Member) (late []func()) {
 // demandReturned checks that wiped members become voters again, although the leader may crash once meanwhile.
 func demandReturned(w *cluster.World, wiped []*cluster.Member, late []func()) {
 	crashes := w.Chance(400)
+	writes := 10 // without a bound, the log outruns a snapshot that is sent at the lowest rate
 	for end := w.Now + w.Patience(); w.Failure == nil && !allRecorded(w); {
 		if w.Now >= end {
 			w.Fail("Liveness", "%v lost the data directory, and is not replaced: %v", wiped, w.Leader())
 		}
 		leader := w.Leader()
 		if leader != nil {
-			write(w, leader, 0)
+			if writes--; writes >= 0 {
+				write(w, leader, 0)
+			}
 			for _, m := range wiped {
 				leader.Group.Replace(m.ID, m.Identity.Incarnation)
 			}
