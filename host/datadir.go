@@ -95,7 +95,7 @@ func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	if summary, err := unfinishedRebuild(fsys, dir); err != nil {
 		return stored{}, err
 	} else if summary != "" {
-		return stored{}, fmt.Errorf("%w: the repair of the WAL in %s was interrupted: start the member", ErrCorrupt, dir)
+		return stored{}, fmt.Errorf("%w: the WAL repair in %s was interrupted: start the member", ErrCorrupt, dir)
 	}
 	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{
 		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, summaryName),

@@ -369,7 +369,8 @@ func (h *Host) receive(g *Group, from raft.NodeID, m raft.Message) (idle bool) {
 		h.sender.inbox.Put(sendWork{group: g, peer: from, fetched: &m}, messageBytes(m), inboxBytesMax)
 	case raft.InstallSnapshotReply:
 		if isFetch(m) {
-			h.shard.inbox.Put(input{kind: inputMessage, group: g, from: from, message: m}, messageBytes(m), inboxBytesMax)
+			in := input{kind: inputMessage, group: g, from: from, message: m}
+			h.shard.inbox.Put(in, messageBytes(m), inboxBytesMax)
 			break
 		}
 		h.sender.inbox.Put(sendWork{group: g, peer: from, reply: &m}, messageBytes(m), receiveBytesMax)

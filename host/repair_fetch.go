@@ -140,7 +140,7 @@ func (g *Group) warnOfRepair() {
 	if g.raft.Leader() != 0 {
 		advice = "wait until it has caught up; if the leader runs 0.2.0 or older, then transfer leadership"
 	}
-	g.host.logger.Warn("repair has not completed yet", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
+	g.host.logger.Warn("repair has not completed", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
 }
 
 func (g *Group) askForEntries(peer raft.NodeID) {

@@ -90,9 +90,12 @@ func (s *scrubber) scrubSnapshots() {
 		}
 		if left -= max(n, openBytes); err != nil {
 			s.close()
+			if m := s.snapshots[0]; m.Small && err == io.EOF {
+				s.host.mirrorSnapshot(m.Group)
+			}
 			s.snapshots = s.snapshots[1:]
 		}
-		if err != io.EOF && !errors.Is(err, snapshot.ErrNotFound) {
+		if err != io.EOF && !errors.Is(err, snapshot.ErrNotFound) && !errors.Is(err, snapshot.ErrCorrupt) {
 			s.warn(err)
 		}
 	}

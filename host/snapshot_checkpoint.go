@@ -140,7 +140,8 @@ func (g *Group) needsCheckpoint(m snapshot.Meta, files *checkpoint.Received) (bo
 				return false, err
 			}
 			g.host.reportCorruption(err) // the state machine then waits for another one: see chooseSnapshot
-			return false, g.host.checkpoints().Remove(g.id, func(k checkpoint.Key) bool { return k.Entry == entryOf(m) })
+			isThis := func(k checkpoint.Key) bool { return k.Entry == entryOf(m) }
+			return false, g.host.checkpoints().Remove(g.id, isThis)
 		}
 	}
 	return true, nil

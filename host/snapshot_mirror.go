@@ -28,7 +28,7 @@ func (h *Host) snapshotMirrorDir() string {
 	return path.Join(h.config.Dir, datadir.MirrorDir, "snapshots")
 }
 
-// mirrorSnapshot copies a group's newest snapshot if it has only metadata. Called by the snapshotter.
+// mirrorSnapshot copies a group's newest snapshot if it has only metadata. An intact copy is kept.
 func (h *Host) mirrorSnapshot(id raft.GroupID) {
 	m, _, _ := h.snapshots.Latest(id)
 	if !m.Small {
@@ -39,7 +39,8 @@ func (h *Host) mirrorSnapshot(id raft.GroupID) {
 		err = errors.Join(h.config.FS.MkdirAll(h.snapshotMirrorDir()), copySnapshot(mirror, h.snapshots, m),
 			mirror.Prune(id, m.Index))
 	}
-	if err != nil {
+	// The snapshotter and the scrubber may both be here.
+	if err != nil && !errors.Is(err, snapshot.ErrBusy) && !errors.Is(err, snapshot.ErrExists) {
 		h.logger.Warn("failed to copy the snapshot", "group", uint64(id), "error", err)
 	}
 }

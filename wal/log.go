@@ -34,7 +34,7 @@ type Options struct {
 	// Recovering, if it is set, is called by Open: so many bytes of the log's files are read, of so many.
 	Recovering func(done, total int64)
 
-	// Summary, if it is set, names a file outside the log's directory that repeats all terms, votes and entry positions.
+	// Summary, if set, names a file outside the log's directory that repeats all terms, votes and entry positions.
 	// With it Open also detects the loss of the log's end, and Salvage knows what a corrupt log had.
 	Summary string
 	// Corrupt, if it is set, is called once for each corrupt file that the open log finds. The log then continues, and

@@ -168,7 +168,8 @@ func TestOpenLogEvacuatesCorruptFiles(t *testing.T) {
 			for _, u := range unreadable {
 				g := l.Group(u.Group)
 				if base, ok := g.Term(u.Last); ok {
-					noError(t, l.Append([]Save{{Group: u.Group, HardState: g.HardState, First: u.Last + 1, BaseTerm: base}}))
+					compact := Save{Group: u.Group, HardState: g.HardState, First: u.Last + 1, BaseTerm: base}
+					noError(t, l.Append([]Save{compact}))
 				}
 			}
 		}

@@ -124,7 +124,7 @@ func Files(fs *memfs.FS, dir string) (files []string) {
 
 // Twin returns the other copy of a metadata file, or "" if the file is not kept twice.
 func Twin(name string) string {
-	if strings.HasSuffix(name, ".new") {
+	if strings.HasSuffix(name, ".new") || path.Dir(name) == MirrorDir+"/snapshots" { // those outlive their originals
 		return ""
 	}
 	if rest, ok := strings.CutPrefix(name, MirrorDir); ok {

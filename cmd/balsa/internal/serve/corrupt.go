@@ -40,7 +40,7 @@ func (r *repairRestarter) await(ctx context.Context) bool {
 		r.pause = repairPauseMin
 	}
 	r.last = time.Now()
-	r.settings.Config.Logger.Warn("restarting this member to repair corruption", "pause", r.pause.String())
+	r.settings.Config.Logger.Warn("restarting this member to repair its data directory", "pause", r.pause.String())
 	r.notifier.Reopening()
 	select {
 	case <-time.After(r.pause):

@@ -102,10 +102,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	full := diskFullWaiter{settings: c, notifier: notifier}
 	for {
 		err := runMember(ctx, c, notifier)
-		if errors.Is(err, errReplace) {
-			continue
-		}
-		if needsRepair(err) {
+		if errors.Is(err, errReplace) || needsRepair(err) {
 			if repair.await(ctx) {
 				continue
 			}
