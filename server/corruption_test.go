@@ -54,6 +54,10 @@ func (s *testServer) corrupt(t *testing.T) {
 	if _, err := s.Node.Read(t.Context(), balsa.Linearizable); err != nil {
 		t.Fatal(err)
 	}
+	if s.corruptDisk != nil { // a value in memory is only a cached copy, which hashes do not read
+		s.corruptDisk.Store(true)
+		return
+	}
 	stored, err := s.Store.Range(kv.RangeRequest{Key: []byte("k")})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +82,7 @@ func (s *testServer) corruptAlarms() []uint64 {
 // that names it.
 func TestCorruptMemberIsFound(t *testing.T) {
 	t.Parallel()
-	all := startThree(t, func(c *Config) { c.CorruptCheckInterval = 50 * time.Millisecond })
+	all := startCorruptible(t, func(c *Config) { c.CorruptCheckInterval = 50 * time.Millisecond })
 	for range 3 {
 		all[0].CheckMembers(t.Context(), 0)
 	}
@@ -88,7 +92,6 @@ func TestCorruptMemberIsFound(t *testing.T) {
 		}
 	}
 	all[2].corrupt(t)
-	all[0].put(t)
 	for _, s := range all {
 		eventually(t, "the alarm", func() bool { return slices.Equal(s.corruptAlarms(), []uint64{all[2].config.ID}) })
 	}
@@ -98,7 +101,7 @@ func TestCorruptMemberIsFound(t *testing.T) {
 // be compared, it is found.
 func TestUnknownIsNotTheSame(t *testing.T) {
 	t.Parallel()
-	all := startThree(t, nil)
+	all := startCorruptible(t, nil)
 	leader := all[0]
 	if err := leader.grant(t, 1); err != nil { // alarms are possible from now on, whoever is down
 		t.Fatal(err)
@@ -125,7 +128,7 @@ func TestUnknownIsNotTheSame(t *testing.T) {
 func TestComparedAtCompactions(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	all := startThree(t, func(c *Config) { c.CompactHashCheckInterval = 20 * time.Millisecond })
+	all := startCorruptible(t, func(c *Config) { c.CompactHashCheckInterval = 20 * time.Millisecond })
 	all[0].put(t)
 	all[1].corrupt(t)
 	current, _ := all[1].Store.Revision()
@@ -141,7 +144,7 @@ func TestComparedAtCompactions(t *testing.T) {
 func TestComparedAtStart(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	all := startThree(t, func(c *Config) { c.InitialCorruptCheck = true })
+	all := startCorruptible(t, func(c *Config) { c.InitialCorruptCheck = true })
 	restart := func(s *testServer) (*Server, error) {
 		if err := s.Server.Close(); err != nil {
 			t.Fatal(err)

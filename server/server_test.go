@@ -155,6 +155,8 @@ type testServer struct {
 	*member.Member
 	node *faultyNode
 	conn *grpc.ClientConn
+
+	corruptDisk *atomic.Bool // see makeDiskCorruptible
 }
 
 // address is where the server answers clients.

@@ -31,6 +31,8 @@ const (
 	slowerHash = 3
 	// comparisonsMax is how often the members are compared at most, if one compacts in between each time.
 	comparisonsMax = 3
+	// splitPause is how long a lagging member gets to catch up if its hash would decide which member is corrupt.
+	splitPause = time.Second
 )
 
 // memberHash is a member's response, or why there is none.
@@ -199,12 +201,22 @@ func (s *Member) CheckMembers(ctx context.Context, revision int64) bool {
 	end := time.Now().Add(compareTimeout)
 	var c comparison
 	for range comparisonsMax {
-		var err error
-		if c, err = s.Compare(ctx, revision, time.Until(end)); err != nil {
+		if c.split() {
+			select {
+			case <-time.After(splitPause):
+			case <-ctx.Done():
+				return false
+			}
+		}
+		next, err := s.Compare(ctx, revision, time.Until(end))
+		if c.split() && (err != nil || len(next.differing) == 0) {
+			break // a retry that compares fewer members must not hide the difference
+		}
+		if c = next; err != nil {
 			s.Config.Logger.Warn("corruption check failed to run", "error", err)
 			return false
 		}
-		if len(c.unknown) == 0 || len(c.differing) > 0 || time.Now().After(end) {
+		if len(c.unknown) == 0 || len(c.differing) > 0 && !(c.split() && c.anyLagging()) || time.Now().After(end) {
 			break
 		}
 	}
@@ -294,6 +306,10 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 
 // anyAnswer reports whether another member responded.
 func (c comparison) anyAnswer() bool {
-	reached := func(m memberHash) bool { return m.reached }
-	return len(c.Same)+len(c.differing) > 1 || slices.ContainsFunc(c.unknown, reached)
+	return len(c.Same)+len(c.differing) > 1 || c.anyLagging()
+}
+
+// anyLagging reports whether a member responded, but could not be compared.
+func (c comparison) anyLagging() bool {
+	return slices.ContainsFunc(c.unknown, func(m memberHash) bool { return m.reached })
 }
