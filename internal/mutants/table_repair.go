@@ -30,7 +30,7 @@ var ofRepairs = []mutant{
 		`r.LedTerm, r.LedIndex = g.raft.Led()`, `g.raft.Led()`,
 		"two followers that have lost their tails never vote again"},
 	{"repair-rejects-a-state-ahead", "host/statemachine_durable.go",
-		`(!g.mayBeAhead || s.IsOutgrown())`, `true`,
+		`g.mayBeAhead && !s.IsOutgrown()`, `false`,
 		"a member with a durable state machine cannot start after it has lost entries"},
 	{"repair-scrubs-no-frame", "wal/scrub.go",
 		`if err == nil && !l.isValid(s, at, b) {`, `if false {`,
