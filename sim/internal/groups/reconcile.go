@@ -131,12 +131,21 @@ func (p *replica) checkStopped(err error) {
 	switch {
 	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
 	case errors.Is(err, host.ErrCorrupt) && p.m.Disk.Rotten: // it must heal when it is joined again
-	case errors.Is(err, host.ErrRemoved) && p.wasOut:
+	case errors.Is(err, host.ErrRemoved) && (p.wasOut || p.additionUncommitted()):
 	case p.knows < p.version && strings.Contains(err.Error(), "with the newer binary"):
 		p.upgrade = p.w.Chance(300) // an operator needs a while to notice
 	default:
 		p.violates("Fail Stop", "it fails without a cause: %v", err)
 	}
+}
+
+// additionUncommitted reports whether the replica is being added by an entry that a new leader may have discarded.
+func (p *replica) additionUncommitted() bool {
+	if p.live == nil || p.suffrageIn(p.members) != raft.NonMember {
+		return false
+	}
+	s := p.live.Status()
+	return s.Configuration.Index > s.CommitIndex
 }
 
 // askForTarget asks for the change of the members that is in progress, again and again until a call succeeds.
