@@ -36,6 +36,8 @@ type repairs struct {
 	// files is held to heal or drop metadata files, and for reading by those who change their own.
 	files sync.RWMutex
 
+	snapshotting map[raft.GroupID]bool // owned by the preparer: see maySnapshot
+
 	mu       sync.Mutex
 	pending  map[raft.GroupID]bool // groups with the tombstone of a repair
 	caughtUp []*Group              // those whose tombstones the preparer is to drop

@@ -67,7 +67,7 @@ func (p *Preparer) repairOnline() {
 	if pending || !h.repairs.online.CompareAndSwap(cause, nil) {
 		return
 	}
-	p.snapshotting = nil
+	h.repairs.snapshotting = nil
 	h.logger.Info("repaired the data directory")
 	for _, g := range h.registry.all() {
 		g.notify(NoticeRepair, 0, g.repairError())
@@ -76,13 +76,14 @@ func (p *Preparer) repairOnline() {
 
 // maySnapshot limits a repair to one snapshot of a group between two calls of Rest. On a full disk each one fails.
 func (p *Preparer) maySnapshot(g *Group) bool {
-	if p.snapshotting[g.id] || g.compaction.busy.Load() {
+	r := &p.host.repairs
+	if r.snapshotting[g.id] || g.compaction.busy.Load() {
 		return false
 	}
-	if p.snapshotting == nil {
-		p.snapshotting = map[raft.GroupID]bool{}
+	if r.snapshotting == nil {
+		r.snapshotting = map[raft.GroupID]bool{}
 	}
-	p.snapshotting[g.id] = true
+	r.snapshotting[g.id] = true
 	p.host.config.FS.MkdirAll(path.Join(p.host.config.Dir, "snapshots")) // if that fails, so does the snapshot
 	return true
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -19,8 +18,6 @@ type Preparer struct {
 	// See wal_shared.go.
 	relieveAt int64
 	parked    uint64 // calls of Rest since the last append
-
-	snapshotting map[raft.GroupID]bool // see maySnapshot
 }
 
 func (p *Preparer) poke() { p.inbox.Wake() }
@@ -61,7 +58,8 @@ func (p *Preparer) Rest() {
 	p.appends = appends
 	p.relieveAtRest(idle)
 	defer p.host.history.rest(idle)
-	if p.snapshotting = nil; p.host.repairs.online.Load() != nil || len(p.host.repairs.pendingGroups()) > 0 {
+	p.host.repairs.snapshotting = nil
+	if p.host.repairs.online.Load() != nil || len(p.host.repairs.pendingGroups()) > 0 {
 		p.poke()
 	}
 	if !idle || p.host.Err() != nil {
