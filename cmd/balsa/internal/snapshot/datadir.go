@@ -17,7 +17,6 @@ import (
 
 // FolderCommand returns "balsa folder".
 func FolderCommand(a *cli.App) *cobra.Command {
-	write := "simple"
 	cmd := &cobra.Command{
 		Use:   "folder DIR",
 		Short: "Inspect the data directory of a stopped server",
@@ -26,9 +25,9 @@ func FolderCommand(a *cli.App) *cobra.Command {
 After a permanent loss of quorum, use "balsa recover". To verify all files, use
 "balsa data check".`,
 		Args: cli.ArgCount(1, 1, "folder DIR [flags]"),
-		RunE: func(_ *cobra.Command, args []string) error { return showDataDir(a, args[0], write) },
 	}
-	cmd.Flags().StringVarP(&write, "write-out", "w", write, "output format: simple or json")
+	isJSON := addFormatFlag(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return showDataDir(a, args[0], isJSON()) }
 	return cmd
 }
 
@@ -55,10 +54,7 @@ type dataDirMember struct {
 	IsLearner bool   `json:"isLearner,omitempty"`
 }
 
-func showDataDir(a *cli.App, dir, format string) error {
-	if format != "simple" && format != "json" {
-		return cli.InputError("--write-out %q must be simple or json", format)
-	}
+func showDataDir(a *cli.App, dir string, asJSON bool) error {
 	f, err := balsa.ReadFolder(balsa.Config{Dir: dir})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -68,7 +64,7 @@ func showDataDir(a *cli.App, dir, format string) error {
 	case err != nil:
 		return err
 	}
-	if format == "simple" {
+	if !asJSON {
 		fmt.Fprintln(a.Stdout, f)
 		if f.StateElsewhere {
 			fmt.Fprintln(a.Stdout, storeNote(dir))
