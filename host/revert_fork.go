@@ -176,11 +176,5 @@ func (g *Group) leadsFork(from raft.NodeID, m raft.Message) bool {
 			return true
 		}
 	}
-	y := &g.host.history
-	if !y.forked.Load() || request.Term < g.raft.Term() {
-		return false
-	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	return slices.Contains(y.forks, fork{from, g.id})
+	return g.host.history.forked.Load() && request.Term >= g.raft.Term() && g.isForkedFrom(from)
 }
