@@ -95,12 +95,18 @@ func (f *checkedFile) ReadAt(b []byte, offset int64) (int, error) {
 	switch {
 	case n < len(b):
 		err = readError(f.name, err)
-	case n < sstblock.TrailerLen,
-		binary.LittleEndian.Uint32(b[n-4:]) != maskChecksum(crc32.Checksum(b[:n-4], castagnoli)):
+	case !validBlock(b):
 		err = &damage{f.name, fmt.Sprintf("damaged block at offset %d (checksum mismatch)", offset)}
 	default:
 		return n, nil
 	}
 	f.report(err)
 	return 0, err
+}
+
+// validBlock reports whether b is a block with its trailer, and matches its checksum.
+func validBlock(b []byte) bool {
+	n := len(b) - 4
+	return len(b) >= sstblock.TrailerLen &&
+		binary.LittleEndian.Uint32(b[n:]) == maskChecksum(crc32.Checksum(b[:n], castagnoli))
 }

@@ -99,7 +99,7 @@ func newestManifest(dir string) []byte {
 	files, _ := os.ReadDir(dir) // sorted, so markers come last
 	name := ""
 	for _, f := range files {
-		if i := strings.Index(f.Name(), "MANIFEST-"); i >= 0 {
+		if i := strings.Index(f.Name(), manifestPrefix); i >= 0 {
 			name = f.Name()[i:]
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"slices"
@@ -50,7 +49,7 @@ func readBlock(file readable, h sstblock.Handle) ([]byte, error) {
 	if err := file.ReadAt(context.Background(), raw, int64(h.Offset)); err != nil {
 		return nil, err
 	}
-	if binary.LittleEndian.Uint32(raw[h.Length+1:]) != maskChecksum(crc32.Checksum(raw[:h.Length+1], castagnoli)) {
+	if !validBlock(raw) {
 		return nil, errors.New("checksum mismatch")
 	}
 	compression, raw := sstblock.CompressionIndicator(raw[h.Length]), raw[:h.Length]
