@@ -299,6 +299,12 @@ func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, lea
 	return ""
 }
 
+// lastConfigurationOf returns the configuration that is in effect at the end of a log.
+func (c *Checker) lastConfigurationOf(log *cluster.Image) raft.Configuration {
+	_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return log.At(i).Term }, log.Last())
+	return cfg
+}
+
 // replacesOne reports whether cfg differs from before only in one member, which is a learner with a new data directory.
 func replacesOne(before, cfg raft.Configuration) bool {
 	for i, m := range before.Members {

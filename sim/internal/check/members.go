@@ -69,8 +69,7 @@ func MayBe(m *cluster.Member, known raft.Member) bool {
 
 // KnowsFolder reports whether the configuration in o's log records which data folder m has.
 func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
-	log := &o.Disk.Durable
-	_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return log.At(i).Term }, log.Last())
+	cfg := c.lastConfigurationOf(&o.Disk.Durable)
 	is, _ := cfg.Member(m.ID)
 	return is.Incarnation != 0
 }

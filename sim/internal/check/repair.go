@@ -153,7 +153,7 @@ func CanHeal(m *cluster.Member) bool {
 		return false
 	}
 	next := s.LastIndex + 1
-	_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return f.Log.At(i).Term }, f.Log.Last())
+	cfg := c.lastConfigurationOf(&f.Log)
 	return slices.ContainsFunc(cfg.Members, func(known raft.Member) bool {
 		o := m.W.Member(known.ID)
 		return o.Up && !o.Recycled && !m.Recycled && o.Disk.Durable.First <= next &&

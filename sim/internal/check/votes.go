@@ -172,7 +172,7 @@ func (c *Checker) Asks(voter *cluster.Member, p cluster.Packet, msg raft.Message
 func (c *Checker) checkKnown(m *cluster.Member, candidate raft.NodeID, term raft.Term) {
 	folder := c.asked[askedBy{m.ID, candidate}]
 	if f, lacks := c.lacksFormer(m); lacks {
-		_, cfg := c.configurationIn(func(i raft.Index) raft.Term { return f.Log.At(i).Term }, f.Log.Last())
+		cfg := c.lastConfigurationOf(&f.Log)
 		if is, _ := cfg.Member(candidate); is.Incarnation == folder {
 			return
 		}
