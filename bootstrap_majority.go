@@ -27,7 +27,7 @@ func (p *process) listUnmet(members raft.Configuration) {
 	}
 }
 
-// vetFounder stops this member for good if the peer has survived from an earlier bootstrap.
+// vetFounder stops this member permanently if the peer has survived from an earlier bootstrap.
 func (p *process) vetFounder(m transport.Meeting) error {
 	if _, unmet := p.unmet.Load(m.Peer); !unmet || p.host.Replacing() {
 		return nil

@@ -35,7 +35,7 @@ type Group struct {
 
 	files checkpoint.Store // of machine, if it sends and restores checkpoints
 
-	cameBack   bool // after a removal from this host: its log may be far behind what this folder once had
+	cameBack   bool // after a removal from this host: its log may be far behind what this directory once had
 	mayBeAhead bool // the log is being repaired, and may lack entries that the state machine has applied
 
 	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet

@@ -20,8 +20,8 @@ var update = flag.Bool("update", false, "write testdata/layout.txt")
 
 // questions are the methods of the core that change nothing.
 var questions = strings.Fields(`Asleep ChangeWaits Configuration ElectionTicks HearsLeader HeartbeatTicks HeldByAll
-	IsIdle Leader NextEpoch Refuses Renew SleepsThrough SleepsWell StateHolder Status TakesPart Term Uncommitted UnderWay
-	DurableCommit LacksFormer Led`)
+	IsIdle Leader NextEpoch Refuses Renew SleepsThrough SleepsWell StateHolder Status TakesPart Term Uncommitted
+	UnderWay DurableCommit LacksFormer Led`)
 
 func TestEveryInputIsRecorded(t *testing.T) {
 	source, err := os.ReadFile("input.go")

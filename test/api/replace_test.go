@@ -178,7 +178,7 @@ func TestAutoReplaceNeedsQuorum(t *testing.T) {
 	})
 }
 
-// TestEmptyMajorityStops: empty members that have bootstrapped stop for good when the survivor returns.
+// TestEmptyMajorityStops: empty members that have bootstrapped stop permanently when the survivor returns.
 func TestEmptyMajorityStops(t *testing.T) {
 	withWipeable(t, 3, func(t *testing.T, w *wipeable) {
 		w.bootstrap()
@@ -225,9 +225,9 @@ func TestReplaceKeepsData(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 			defer cancel()
 			err := balsa.Replace(ctx, configs[0])
-			folder, _ := balsa.ReadFolder(configs[0])
-			if err == nil || !strings.Contains(err.Error(), advice) || folder.LastIndex == 0 {
-				t.Fatalf("Replace returns %v, and leaves %+v", err, folder)
+			kept, _ := balsa.ReadFolder(configs[0])
+			if err == nil || !strings.Contains(err.Error(), advice) || kept.LastIndex == 0 {
+				t.Fatalf("Replace returns %v, and leaves %+v", err, kept)
 			}
 		}
 		first, second, _ := start(0), start(1), start(2)

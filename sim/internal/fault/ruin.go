@@ -59,7 +59,7 @@ func lacksState(w *cluster.World, m *cluster.Member) bool {
 // become fewer since.
 func IsAtRisk(w *cluster.World) bool { return !soundSuffice(w) }
 
-// IsRuined waits until a quorum of a mended cluster has healed, and reports whether it does not. That is excused only
+// IsRuined waits until a quorum has healed after the faults, and reports whether it does not. That is excused only
 // if no member can get the next entry that it lacks.
 func IsRuined(w *cluster.World) bool {
 	repairs := func(m *cluster.Member) bool { return m.Disk.Rotten && m.Standing == cluster.IsMember }
@@ -74,7 +74,7 @@ func IsRuined(w *cluster.World) bool {
 	}
 	for _, m := range check.Cluster(w) {
 		if repairs(m) && m.Up && check.CanHeal(m) {
-			w.Fail("Liveness", "everything is mended, and n%d does not heal: %v; %v", m.ID, check.Unhealed(m), m)
+			w.Fail("Liveness", "all faults have ended, and n%d does not heal: %v; %v", m.ID, check.Unhealed(m), m)
 		}
 	}
 	return true

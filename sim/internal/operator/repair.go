@@ -47,7 +47,7 @@ func mendEmbedded(m *cluster.Member) {
 	}
 }
 
-// LeaveDown takes in that a member's data folder cannot be repaired. Its operator does not start it any more.
+// LeaveDown records that a member's data directory cannot be repaired. Its operator does not start it any more.
 func LeaveDown(m *cluster.Member) {
 	m.Standing, m.Disk.Refuses = cluster.IsRefused, true
 	m.Tell("is left down, because its folder is damaged")
@@ -56,7 +56,7 @@ func LeaveDown(m *cluster.Member) {
 	}
 }
 
-// Lost returns the members whose data folders are lost or beyond repair, and which are not replaced yet.
+// Lost returns the members whose data directories are lost or beyond repair, and which are not replaced yet.
 func Lost(w *cluster.World) (ids []raft.NodeID) {
 	for _, m := range w.Members {
 		if (m.Wiped || m.Disk.Refuses) && !Replaced(m) {
@@ -85,7 +85,7 @@ func DemandHealed(w *cluster.World) {
 func failUnhealed(w *cluster.World) {
 	for _, m := range check.Cluster(w) {
 		if m.Disk.Rotten && !m.Disk.Refuses && w.Failure == nil {
-			w.Fail("Liveness", "everything is mended for %v, and n%d does not heal: %v; %v",
+			w.Fail("Liveness", "all faults ended %v ago, and n%d does not heal: %v; %v",
 				cluster.RecoveryMax, m.ID, check.Unhealed(m), m)
 		}
 	}

@@ -45,7 +45,7 @@ func (o *oldMember) Send(to raft.NodeID, p wire.Packet) {
 }
 
 // returnOldCluster runs copies of all members after the plan was made: those declared dead were only partitioned. If
-// the survivor's log grows, the plan must be rejected. When the copies meet the new cluster, they must stop for good.
+// the survivor's log grows, the plan must be rejected. When the copies meet the new cluster, they must be fenced.
 func (s *survivor) returnOldCluster() error {
 	old := s.startOldCluster()
 	now := 0 * plan.Tick

@@ -89,7 +89,7 @@ func demandStopped(w *cluster.World, m *cluster.Member) {
 	}
 	w.Run(w.Now+w.Patience(), func() bool { return r.stops > 0 })
 	if m.Restart(); w.Failure == nil && r.stops < 2 {
-		w.Fail("Identity", "n%d runs on an old copy of its disk, and does not stop for good: %v", m.ID, m)
+		w.Fail("Identity", "n%d runs on an old copy of its disk, and does not stop permanently: %v", m.ID, m)
 	}
 	w.Run(w.Now+w.Knobs.ElectionTimeout(), nil)
 	letThrough(w)
