@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -68,7 +69,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	st.Observe(config.metrics.ObserveApply)
 	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(machine) }
 	if config.OpenStore != nil {
-		config.disk.MergeBytes = func() int64 { return min(st.Size(), mergedBytesMax) }
+		config.disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		config.disk.FullSnapshotBytes = st.Size
 	}
 	var moved map[balsa.NodeID]string
@@ -174,9 +175,6 @@ func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 	}
 	return f.Store.Checkpoint()
 }
-
-// mergedBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
-const mergedBytesMax = 256 << 20
 
 // nextSnapshot is about how many bytes the next snapshot takes.
 func nextSnapshot(machine balsa.StateMachine[kv.Command, kv.Response]) int64 {

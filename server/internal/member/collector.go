@@ -144,7 +144,7 @@ var collected = []gaugeSpec{
 	counter("etcd_server_proposals_failed_total", "The total number of failed proposals seen.",
 		func(s *state) float64 { return float64(s.Metrics.Failed.Load()) }),
 	gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
-		func(s *state) float64 { return float64(s.Quota.Limit) }),
+		func(s *state) float64 { return float64(s.Quota.Effective(int64(s.size))) }),
 	readDisk(resources.DiskFreeGauge),
 	readDisk(resources.DiskNeededGauge),
 	readEach(prometheus.GaugeValue, "etcd_debugging_server_alarms",

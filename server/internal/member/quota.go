@@ -63,24 +63,20 @@ func newQuota(configured, memory int64) *quota {
 // quota is the limit of the store that the configuration describes, and of its disk.
 func (c Config) quota() *quota {
 	q := newQuota(c.QuotaBackendBytes, c.MemoryBytes)
-	if c.OnDisk {
-		q = diskQuota(c.QuotaBackendBytes, c.Disk)
+	if c.OnDisk && c.QuotaBackendBytes <= 0 {
+		q = newQuota(-1, math.MaxInt64) // only the disk limits the store
 	}
 	q.Disk = c.Disk
 	return q
 }
 
-// diskQuota is newQuota for a store on a disk. Without a limit of its own, such a store may fill the disk, which
-// diskMonitor watches.
-func diskQuota(configured int64, d *resources.Disk) *quota {
-	if configured > 0 {
-		return newQuota(configured, 0)
+// Effective returns the size at which writes stop, given the store's current size: the limit, or less if the disk fills
+// first. It is never 0, because alerts divide by it.
+func (q *quota) Effective(size int64) int64 {
+	if headroom, known := q.Disk.Headroom(); known {
+		return min(q.Limit, max(1, size+headroom))
 	}
-	q := newQuota(-1, math.MaxInt64)
-	if space, err := d.Measure(d.Dir); err == nil {
-		q.Limit = space.Total
-	}
-	return q
+	return q.Limit
 }
 
 func (q *quota) fits(size int64) bool { return q.unlimited || size <= q.Limit }
@@ -166,7 +162,8 @@ type quotaMonitor struct {
 }
 
 func (k *quotaMonitor) run(ctx context.Context) {
-	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Limit, "refuses-writes", !k.Quota.unlimited)
+	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Effective(k.Store.Size()),
+		"refuses-writes", !k.Quota.unlimited)
 	tick := time.NewTicker(quotaEvery)
 	defer tick.Stop()
 	for {
@@ -276,7 +273,8 @@ func (k *quotaMonitor) raise(ctx context.Context) {
 		"--quota-backend-bytes"
 	alone := "the store of this member is full: this member rejects writes that add data, but failed to raise the " +
 		"NOSPACE alarm"
-	details := []any{"size-bytes", k.Store.Size(), "quota-bytes", k.Quota.Limit}
+	size := k.Store.Size()
+	details := []any{"size-bytes", size, "quota-bytes", k.Quota.Effective(size)}
 	if r := k.Quota.Disk.Status(); r.IsInsufficient() {
 		what, alone, details = diskIsShort, diskIsShortAlone, r.LogAttrs()
 	}

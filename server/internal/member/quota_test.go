@@ -313,3 +313,30 @@ func TestQuotaLimit(t *testing.T) {
 		t.Errorf("this process may use %d bytes", n)
 	}
 }
+
+// TestEffectiveQuota fills a model of a disk. The reported quota is always the size at which writes stop.
+func TestEffectiveQuota(t *testing.T) {
+	const step = 1 << 20
+	for _, test := range []struct{ total, configured, stores, snapshots int64 }{
+		{200 << 20, 0, 1, 0}, {2 << 30, -1, 1, 0}, {2 << 30, 0, 1, 1}, {1 << 30, 0, 0, 1},
+		{1 << 30, 8 << 30, 1, 0}, {1 << 30, 50 << 20, 1, 0},
+	} {
+		size := int64(step)
+		d := &resources.Disk{Dir: t.TempDir(), NextSnapshotBytes: func() int64 { return size * test.snapshots }}
+		d.Measure = func(string) (resources.DiskSpace, error) {
+			return resources.DiskSpace{Total: test.total, Free: test.total - size*(test.stores+test.snapshots)}, nil
+		}
+		if test.stores > 0 {
+			d.MergeBytes = func() int64 { return min(size, resources.MergeBytesMax) }
+		}
+		q := Config{Disk: d, OnDisk: test.stores > 0, QuotaBackendBytes: test.configured, MemoryBytes: 1 << 40}.quota()
+		var reported []int64
+		for ; q.fits(size) && !d.Refresh().IsInsufficient(); size += step {
+			reported = append(reported, q.Effective(size))
+		}
+		if low, high := slices.Min(reported), max(slices.Max(reported), q.Effective(size)); low < size-2*step ||
+			high > size {
+			t.Errorf("%+v: writes stop at %d, but the quota was between %d and %d", test, size, low, high)
+		}
+	}
+}

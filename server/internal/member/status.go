@@ -33,7 +33,7 @@ func (s *Member) LocalState() *usagepb.MemberState {
 		Troubles: s.problems(n), Took: s.Metrics.Latencies(),
 	}
 	if !s.Quota.unlimited {
-		own.QuotaBytes = s.Quota.Limit
+		own.QuotaBytes = s.Quota.Effective(own.StoreBytes)
 	}
 	if n.MembersPending != "" {
 		own.Pending = s.named(n.MembersPending)

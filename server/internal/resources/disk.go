@@ -28,6 +28,8 @@ const (
 	// ReserveBytesMax is the reserve of a disk of 2 GiB or more. A smaller disk has the reserveShare-th part.
 	ReserveBytesMax = 256 << 20
 	reserveShare    = 8
+	// MergeBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
+	MergeBytesMax = 256 << 20
 )
 
 // DiskSpace is a file system, as far as this process may write to it.
@@ -50,6 +52,8 @@ type DiskStatus struct {
 	Needs     int64 // that many bytes are to be free
 	Known     bool  // false: the system does not report disk space, and nothing is rejected
 	transient int64 // that many bytes are taken by a snapshot that is being written, or will be removed next
+
+	fullSnapshots bool // snapshots contain the store
 }
 
 // Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
@@ -113,7 +117,7 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 		if err != nil {
 			continue // it does not exist, or the system does not report it
 		}
-		r := DiskStatus{DiskSpace: space, Dir: folder, Needs: space.Reserve(), Known: true}
+		r := DiskStatus{DiskSpace: space, Dir: folder, Needs: space.Reserve(), Known: true, fullSnapshots: next > 0}
 		switch {
 		case name == "":
 			own = space
@@ -153,6 +157,27 @@ func (d *Disk) Status() DiskStatus {
 		return *r
 	}
 	return DiskStatus{}
+}
+
+// Headroom estimates how much the store can grow before the disk has no surplus. It reaches 0 with the surplus, but
+// cannot foresee compression, the WAL, or other users of the disk.
+func (d *Disk) Headroom() (bytes int64, known bool) {
+	r := d.Status()
+	if !r.Known {
+		r = d.Refresh() // the member has only just started
+	}
+	if !r.Known {
+		return 0, false
+	}
+	surplus := max(r.Surplus(), 0)
+	switch {
+	case d.MergeBytes == nil: // each byte is in the last snapshot and the next
+		return surplus / 2, true
+	case r.fullSnapshots: // and in the store's files
+		return surplus / 3, true
+	}
+	// The space for merges grows with the store's files, up to its maximum.
+	return max(surplus/2, surplus-MergeBytesMax+d.MergeBytes()), true
 }
 
 // errNoSnapshotSpace is why a snapshot was not written.

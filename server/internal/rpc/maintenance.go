@@ -63,7 +63,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	response := &pb.StatusResponse{
 		Header:  s.View.FillHeader(&pb.ResponseHeader{}, revision),
 		Version: etcdapi.EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
-		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.Quota.Limit,
+		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.Quota.Effective(size),
 		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
 		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
 		DowngradeInfo: s.DowngradeInfo(), IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
