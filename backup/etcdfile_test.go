@@ -80,8 +80,7 @@ func TestEtcdFile(t *testing.T) {
 	}
 }
 
-// TestManyLeases: leases are written in bounded transactions, and in the order of their ids. In another order the time
-// grows with their square, and each transaction writes all pages again, which shows in the file's size.
+// TestManyLeases: leases are written in bounded batches, whatever the order of their IDs.
 func TestManyLeases(t *testing.T) {
 	const leases = 100_000
 	l, random := kv.NewLoader(-1), rand.New(rand.NewPCG(1, 1))
@@ -94,11 +93,11 @@ func TestManyLeases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, path, transactions := s.Revisions(), filepath.Join(t.TempDir(), "db"), 0
+	r, path, batches := s.Revisions(), filepath.Join(t.TempDir(), "db"), 0
 	defer r.Close()
-	size, err := backup.WriteEtcd(path, r, func(int64) error { transactions++; return nil })
-	if err != nil || transactions < 2 || size > leases*45 {
-		t.Errorf("%d bytes in %d transactions: %v", size, transactions, err)
+	size, err := backup.WriteEtcd(path, r, func(int64) error { batches++; return nil })
+	if err != nil || batches < 2 || size > leases*45 {
+		t.Errorf("%d bytes in %d batches: %v", size, batches, err)
 	}
 	if _, info, err := backup.Read(path, backup.Options{}); err != nil || info.Leases != leases {
 		t.Errorf("read back: %+v, %v", info, err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/server/internal/resources"
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestSnapshot: the saved file has what the member has, and nothing is left in the data folder.
+// TestSnapshot: the saved file has what the member has.
 func TestSnapshot(t *testing.T) {
 	s := start(t, nil)
 	conn := dial(t, s.address())
@@ -44,19 +44,22 @@ func TestSnapshot(t *testing.T) {
 		read.Versions != 3 || saved.Versions != 3 || done != saved.Bytes {
 		t.Errorf("saved %+v, read %+v, %v, want hash %d", saved, read, err, want.Hash)
 	}
-	if _, err := os.Stat(filepath.Join(s.config.Dir, rpc.SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file is still there: %v", err)
-	}
 }
 
-// snapshots is a stream whose client takes everything.
+// snapshots is a stream whose client calls receive, if it is set, with each blob.
 type snapshots struct {
 	grpc.ServerStreamingServer[pb.SnapshotResponse]
-	ctx context.Context
+	ctx     context.Context
+	receive func([]byte)
 }
 
-func (s snapshots) Context() context.Context        { return s.ctx }
-func (s snapshots) Send(*pb.SnapshotResponse) error { return nil }
+func (s snapshots) Context() context.Context { return s.ctx }
+func (s snapshots) Send(r *pb.SnapshotResponse) error {
+	if s.receive != nil {
+		s.receive(r.Blob)
+	}
+	return nil
+}
 
 // TestSnapshotsWait: snapshots are sent one at a time. A call that waits for its turn gives up with its client.
 func TestSnapshotsWait(t *testing.T) {
@@ -74,34 +77,50 @@ func TestSnapshotsWait(t *testing.T) {
 	}
 }
 
-// TestSnapshotLeavesRoom: if a disk is nearly full, the rest is left to the log.
-func TestSnapshotLeavesRoom(t *testing.T) {
+// TestSnapshotIsPinned: with the NOSPACE alarm raised, the file has the state at the start of the call, although all
+// keys are deleted and compacted while it is sent.
+func TestSnapshotIsPinned(t *testing.T) {
 	s := start(t, nil)
-	service := rpc.NewSnapshotter(s.Member, s.start)
-	if _, err := pb.NewKVClient(dial(t, s.address())).Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
+	keys := pb.NewKVClient(dial(t, s.address()))
+	for i := range byte(8) {
+		put := &pb.PutRequest{Key: []byte{'a' + i}, Value: make([]byte, rpc.SnapshotBlobBytes)}
+		if _, err := keys.Put(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
+	}
+	alarm := kv.Alarm{Type: kv.AlarmNoSpace, Member: s.config.ID}
+	if err := s.SetAlarm(t.Context(), kv.AlarmRequest{Alarm: alarm}); err != nil {
 		t.Fatal(err)
 	}
-	service.Disk = &resources.Disk{NextSnapshotBytes: s.Store.Size, Measure: func(string) (resources.DiskSpace, error) {
-		return resources.DiskSpace{Free: resources.ReserveBytesMax, Total: 1 << 40}, nil
-	}}
-	if err := service.Send(snapshots{ctx: t.Context()}); !errors.Is(err, rpc.ErrNoSpace) {
-		t.Errorf("on a full disk: %v", err)
+	want, _ := s.Store.HashKV(0)
+	var file []byte
+	err := rpc.NewSnapshotter(s.Member, s.start).Send(snapshots{ctx: t.Context(), receive: func(blob []byte) {
+		if file == nil {
+			r, err := keys.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")})
+			if err == nil {
+				_, err = keys.Compact(t.Context(), &pb.CompactionRequest{Revision: r.Header.Revision})
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		file = append(file, blob...)
+	}})
+	path := filepath.Join(t.TempDir(), "snapshot")
+	if err := errors.Join(err, os.WriteFile(path, file, 0o600)); err != nil {
+		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(s.config.Dir, rpc.SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file is still there: %v", err)
+	if _, got, err := backup.Read(path, backup.Options{}); err != nil || got.Hash != want.Hash || !got.Verified {
+		t.Errorf("read %+v, %v, want hash %d", got, err, want.Hash)
 	}
 }
 
-// TestSnapshotStalls: a client that takes nothing does not keep the next ones waiting.
-func TestSnapshotStalls(t *testing.T) {
+// TestSnapshotEndsAtClose: a stalled client does not keep the store open.
+func TestSnapshotEndsAtClose(t *testing.T) {
 	s := start(t, nil)
-	service := rpc.NewSnapshotter(s.Member, s.start)
-	service.StallMax = 10 * time.Millisecond
-	release := make(chan struct{})
-	defer close(release)
-	err := service.UntilStalled(t.Context(), func(taken func()) error { taken(); <-release; return nil })
-	if !errors.Is(err, rpc.ErrStalled) {
-		t.Errorf("a stalled client: %v", err)
+	stream := snapshots{ctx: t.Context(), receive: func([]byte) { s.Node.Close(); <-t.Context().Done() }}
+	if err := rpc.NewSnapshotter(s.Member, s.start).Send(stream); status.Code(err) != codes.Unavailable {
+		t.Errorf("got %v, want that the server has stopped", err)
 	}
 }
 

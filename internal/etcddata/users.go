@@ -79,8 +79,8 @@ func permission(p *authpb.Permission) auth.Permission {
 	}
 }
 
-// addUsers writes users and roles as etcd has them.
-func (w *etcdWriter) addUsers(a *auth.State) {
+func (w *encoder) putAuth() {
+	a := w.history.Auth
 	if a == nil {
 		return
 	}
@@ -88,29 +88,41 @@ func (w *etcdWriter) addUsers(a *auth.State) {
 	if a.Enabled() {
 		enabled[0] = 1
 	}
-	w.put(bucketAuth, []byte(authEnabled), enabled)
-	w.put(bucketAuth, []byte(authRevision), binary.BigEndian.AppendUint64(nil, a.Revision()))
-	for _, u := range a.Users() {
-		w.putMessage(bucketUsers, u.Name, &authpb.User{
+	w.put([]byte(authEnabled), enabled)
+	w.put([]byte(authRevision), binary.BigEndian.AppendUint64(nil, a.Revision()))
+}
+
+func (w *encoder) putUsers() {
+	if w.history.Auth == nil {
+		return
+	}
+	for _, u := range w.history.Auth.Users() {
+		w.putMessage(u.Name, &authpb.User{
 			Name: []byte(u.Name), Password: u.Hash, Roles: u.Roles,
 			Options: &authpb.UserAddOptions{NoPassword: u.NoPassword},
 		})
 	}
-	for _, r := range a.Roles() {
+}
+
+func (w *encoder) putRoles() {
+	if w.history.Auth == nil {
+		return
+	}
+	for _, r := range w.history.Auth.Roles() {
 		told := authpb.Role{Name: []byte(r.Name)}
 		for _, p := range r.Permissions {
 			told.KeyPermission = append(told.KeyPermission, &authpb.Permission{
 				PermType: authpb.Permission_Type(p.Access), Key: []byte(p.Key), RangeEnd: []byte(p.RangeEnd),
 			})
 		}
-		w.putMessage(bucketRoles, r.Name, &told)
+		w.putMessage(r.Name, &told)
 	}
 }
 
-func (w *etcdWriter) putMessage(bucket, key string, m proto.Message) {
+func (w *encoder) putMessage(key string, m proto.Message) {
 	value, err := proto.Marshal(m)
 	w.err = cmp.Or(w.err, err)
-	w.put(bucket, []byte(key), value)
+	w.put([]byte(key), value)
 }
 
 // errPassword is returned for a log of etcd 3.4 that has a new password in it.

@@ -1,150 +1,149 @@
 package etcddata
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"slices"
 
 	"github.com/balsa-raft/balsa/kv"
-	"go.etcd.io/bbolt"
 )
 
-// writeBatchBytes is about how much is written at a time.
-const writeBatchBytes = 4 << 20
+// Stream is a history as an etcd db file that is generated while it is written. The file starts with its own size, so
+// the history is read twice: by NewStream, and by Send.
+type Stream struct {
+	Size int64
 
-// Write implements backup.WriteEtcd.
-func Write(path, version string, r *kv.Revisions, before func(versions int64) error) (size int64, err error) {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
-		NoSync: true, NoGrowSync: true, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
-	})
+	head    []byte
+	encoder encoder
+}
+
+// NewStream lays out the file. r must stay open until Send has returned.
+func NewStream(ctx context.Context, version string, r *kv.Revisions) (_ *Stream, err error) {
+	s := &Stream{encoder: encoder{version: version, history: r}}
+	s.head, s.Size, err = s.encoder.encode(checkedWriter{io.Discard, ctx.Err})
+	return s, err
+}
+
+// Send writes the file.
+func (s *Stream) Send(out io.Writer) error {
+	if _, err := out.Write(s.head); err != nil {
+		return err
+	}
+	head, _, err := s.encoder.encode(out)
+	if err == nil && !bytes.Equal(head, s.head) {
+		return errors.New("the store returned different data when it was read again: use another member")
+	}
+	return err
+}
+
+// writeBatchBytes is about how much is written to a file at a time.
+const writeBatchBytes = 2 << 20
+
+// Write implements backup.WriteEtcd. It reads the history once, and writes the start of the file last.
+func Write(path, version string, r *kv.Revisions, before func(versions int64) error) (int64, error) {
+	if at, err := os.Stat(path); err == nil && (at.Size() > 0 || !at.Mode().IsRegular()) {
+		return 0, fmt.Errorf("backup: write %s: %w", path, fs.ErrExist)
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return 0, fmt.Errorf("backup: write %s: %w", path, err)
 	}
-	w := etcdWriter{db: db, before: before}
-	w.update(func(tx *bbolt.Tx) error { return writeEtcdMeta(tx, version, r) })
-	w.addUsers(r.Auth)
-	w.addLeases(r.Leases())
-	if w.err == nil {
-		w.err = r.Each(w.add)
+	e := encoder{version: version, history: r}
+	var out io.Writer = io.NewOffsetWriter(f, metaPages*boltPageBytes)
+	if before != nil {
+		out = checkedWriter{out, func() error { return before(e.versions) }}
 	}
-	w.flush()
-	w.update(func(tx *bbolt.Tx) error { size = tx.Size(); return nil })
-	err = cmp.Or(w.err, db.Close())
-	if err == nil {
-		err = os.Truncate(path, size) // bbolt makes files longer than they need to be
+	buffer := bufio.NewWriterSize(out, writeBatchBytes)
+	head, size, err := e.encode(buffer)
+	if err = cmp.Or(err, buffer.Flush()); err == nil {
+		_, err = f.WriteAt(head, 0)
 	}
-	if err != nil {
+	if err = cmp.Or(err, f.Close()); err != nil {
 		os.Remove(path)
 		return 0, fmt.Errorf("backup: write %s: %w", path, err)
 	}
 	return size, nil
 }
 
-func writeEtcdMeta(tx *bbolt.Tx, version string, r *kv.Revisions) error {
-	buckets := map[string]*bbolt.Bucket{}
-	for _, name := range []string{
-		bucketKey, bucketMeta, bucketLease, bucketAlarm, bucketCluster, bucketMembers, bucketRemoved,
-		bucketAuth, bucketUsers, bucketRoles,
+// checkedWriter calls check before each write.
+type checkedWriter struct {
+	out   io.Writer
+	check func() error
+}
+
+func (w checkedWriter) Write(p []byte) (int, error) {
+	if err := w.check(); err != nil {
+		return 0, err
+	}
+	return w.out.Write(p)
+}
+
+// encoder converts a history to etcd's buckets.
+type encoder struct {
+	*boltWriter
+	version  string
+	history  *kv.Revisions
+	versions int64 // encoded so far
+}
+
+// encode writes all but the start of the file, and returns what boltWriter.finish does.
+func (w *encoder) encode(out io.Writer) (head []byte, size int64, err error) {
+	w.boltWriter, w.versions = newBoltWriter(out), 0
+	for _, b := range []struct {
+		name string
+		fill func()
+	}{ // sorted by name
+		{bucketAlarm, nil}, {bucketAuth, w.putAuth}, {bucketRoles, w.putRoles}, {bucketUsers, w.putUsers},
+		{bucketCluster, nil}, {bucketKey, w.putKeys}, {bucketLease, w.putLeases}, {bucketMembers, nil},
+		{bucketRemoved, nil}, {bucketMeta, w.putMeta},
 	} {
-		b, err := tx.CreateBucket([]byte(name))
-		if err != nil {
-			return err
+		if b.fill != nil && w.err == nil {
+			b.fill()
 		}
-		buckets[name] = b
+		w.endBucket(b.name)
 	}
-	meta := map[string][]byte{
-		metaIndex:          binary.BigEndian.AppendUint64(nil, 1),
-		metaTerm:           binary.BigEndian.AppendUint64(nil, 1),
-		metaConfState:      []byte("{}"),
-		metaStorageVersion: []byte(version),
-	}
-	if r.Compacted >= 0 {
-		meta[metaScheduled] = appendRevision(nil, r.Compacted, 0)
-		meta[metaFinished] = meta[metaScheduled]
-	}
-	for name, value := range meta {
-		if err := buckets[bucketMeta].Put([]byte(name), value); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.finish()
 }
 
-// etcdWriter writes records, some megabytes in each transaction, because a transaction is in memory. The records of a
-// bucket must come in the order of their keys: bbolt splits no page before the commit, so each one out of order would
-// move all later ones.
-type etcdWriter struct {
-	db       *bbolt.DB
-	before   func(versions int64) error
-	tx       *bbolt.Tx // nil: the next record begins one
-	bytes    int       // how much tx has
-	versions int64
-	err      error
+func (w *encoder) putKeys() {
+	var key, value []byte
+	w.err = w.history.Each(func(c *kv.Change) error {
+		key = appendRevision(key[:0], c.Now.ModRevision, c.Sub)
+		version := c.Now
+		if version.Version == 0 {
+			key, version = append(key, 't'), kv.Version{}
+		}
+		value = version.AppendKeyValue(value[:0], c.Key)
+		w.put(key, value)
+		w.versions++
+		return w.err
+	})
 }
 
-// recordBytes is what a record takes in a transaction besides its key and value.
-const recordBytes = 96
-
-func (w *etcdWriter) addLeases(all []kv.Lease) {
+func (w *encoder) putLeases() {
+	all := w.history.Leases()
 	slices.SortFunc(all, func(a, b kv.Lease) int { return cmp.Compare(uint64(a.ID), uint64(b.ID)) })
 	for _, l := range all {
-		w.put(bucketLease, binary.BigEndian.AppendUint64(nil, uint64(l.ID)), appendLease(nil, l))
+		w.put(binary.BigEndian.AppendUint64(nil, uint64(l.ID)), appendLease(nil, l))
 	}
 }
 
-func (w *etcdWriter) update(f func(*bbolt.Tx) error) {
-	if w.err == nil {
-		w.err = w.db.Update(f)
+func (w *encoder) putMeta() {
+	one := binary.BigEndian.AppendUint64(nil, 1)
+	w.put([]byte(metaConfState), []byte("{}"))
+	w.put([]byte(metaIndex), one)
+	if compacted := w.history.Compacted; compacted >= 0 {
+		w.put([]byte(metaFinished), appendRevision(nil, compacted, 0))
+		w.put([]byte(metaScheduled), appendRevision(nil, compacted, 0))
 	}
-}
-
-func (w *etcdWriter) add(c *kv.Change) error {
-	k := appendRevision(make([]byte, 0, tombstoneBytes), c.Now.ModRevision, c.Sub)
-	var b []byte
-	if c.Now.Version == 0 {
-		k = append(k, 't')
-		b = (&kv.Version{}).AppendKeyValue(nil, c.Key)
-	} else {
-		b = c.Now.AppendKeyValue(nil, c.Key)
-	}
-	w.put(bucketKey, k, b)
-	w.versions++
-	return w.err
-}
-
-// put writes a record, unless there has been an error.
-func (w *etcdWriter) put(bucket string, key, value []byte) {
-	if w.err != nil || w.tx == nil && !w.begin() {
-		return
-	}
-	b := w.tx.Bucket([]byte(bucket))
-	b.FillPercent = 1 // the keys come in their order
-	w.err = b.Put(key, value)
-	if w.bytes += recordBytes + len(key) + len(value); w.bytes >= writeBatchBytes {
-		w.flush()
-	}
-}
-
-func (w *etcdWriter) begin() bool {
-	if w.before != nil {
-		w.err = w.before(w.versions)
-	}
-	if w.err == nil {
-		w.tx, w.err = w.db.Begin(true)
-	}
-	return w.err == nil
-}
-
-func (w *etcdWriter) flush() {
-	if w.tx == nil {
-		return
-	}
-	if w.err == nil {
-		w.err = w.tx.Commit()
-	} else {
-		w.tx.Rollback()
-	}
-	w.tx, w.bytes = nil, 0
+	w.put([]byte(metaStorageVersion), []byte(w.version))
+	w.put([]byte(metaTerm), one)
 }

@@ -34,7 +34,7 @@ var ofBackup = []mutant{
 		"the last good backup is replaced by a part of one"},
 	{"leases-out-of-order", "internal/etcddata/write.go",
 		`cmp.Compare(uint64(a.ID), uint64(b.ID))`, `cmp.Compare(a.Grant, b.Grant)`,
-		"the time of a backup grows with the square of the leases"},
+		"a backup fails unless the leases were granted in the order of their IDs"},
 	{"compaction-that-was-not-finished", "internal/etcddata/db.go",
 		`db.Compacted = max(db.Compacted, revision)`, `db.Compacted = revision`,
 		"who comes from etcd can read what was compacted, or the data is refused"},

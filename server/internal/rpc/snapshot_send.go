@@ -1,0 +1,86 @@
+package rpc
+
+import (
+	"context"
+	"hash"
+	"time"
+
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// SnapshotBlobBytes is how much of the file is sent at a time.
+	SnapshotBlobBytes = 256 << 10
+	// snapshotStallMax is how long a client may read nothing before its snapshot is aborted.
+	snapshotStallMax = time.Minute
+	// urgentBlobTime is the time for each blob while writes wait for the snapshot's end: 1 MiB per second.
+	urgentBlobTime = time.Second * SnapshotBlobBytes / (1 << 20)
+)
+
+var (
+	errStalled = status.Errorf(codes.DeadlineExceeded, "balsa: the client has read no snapshot data for %v",
+		snapshotStallMax)
+	errTooSlow = status.Error(codes.DeadlineExceeded,
+		"balsa: aborted a slow snapshot to free space for writes (NOSPACE): try again")
+)
+
+// blobWriter sends a file as the responses of a Snapshot call.
+type blobWriter struct {
+	ctx     context.Context
+	send    func(*pb.SnapshotResponse) error
+	start   func(func())
+	stopped <-chan struct{} // closed when the member stops
+	urgent  func() bool     // reports whether writes wait for the snapshot's end
+
+	left   int64
+	sum    hash.Hash
+	blob   []byte
+	behind time.Duration // how far the client lags behind urgentBlobTime
+}
+
+func (w *blobWriter) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		if w.blob == nil {
+			w.blob = make([]byte, 0, SnapshotBlobBytes) // gRPC may keep the last one
+		}
+		n := min(len(p)-written, SnapshotBlobBytes-len(w.blob))
+		w.blob = append(w.blob, p[written:written+n]...)
+		written, w.left = written+n, w.left-int64(n)
+		if len(w.blob) == SnapshotBlobBytes || w.left == 0 {
+			w.sum.Write(w.blob)
+			err, w.blob = w.sendBlob(w.blob), nil
+		}
+	}
+	return written, err
+}
+
+// finish sends the checksum, which etcdctl leaves at the end of the file.
+func (w *blobWriter) finish() error { return w.sendBlob(w.sum.Sum(nil)) }
+
+// sendBlob sends in another goroutine, because only the end of the call interrupts a Send. The caller has pinned the
+// store, so a stalled client would otherwise block the member's shutdown. After an error the call must end.
+func (w *blobWriter) sendBlob(blob []byte) error {
+	r := &pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(w.left), Version: etcdapi.ClusterVersion}
+	sent, began := make(chan error, 1), time.Now()
+	w.start(func() { sent <- w.send(r) })
+	select {
+	case err := <-sent:
+		if err != nil || w.left == 0 || !w.urgent() {
+			return err
+		}
+	case <-time.After(snapshotStallMax):
+		return errStalled
+	case <-w.stopped:
+		return rpctypes.ErrGRPCStopped
+	case <-w.ctx.Done():
+		return etcdapi.ContextError(w.ctx)
+	}
+	if w.behind = max(0, w.behind+time.Since(began)-urgentBlobTime); w.behind > snapshotStallMax {
+		return errTooSlow
+	}
+	return nil
+}
