@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/revtime"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -45,6 +46,7 @@ type Member struct {
 	RangeScheduler *ranges.Scheduler
 	Hashes         hashSemaphore
 	FullLeases     *fullLeases
+	revisionTimes  *revtime.Index
 	dropLog        *ratelog.Limiter // about responses that were dropped
 	// WatchMemory is what watches take of the budget.
 	WatchMemory *membudget.WatchMemory
@@ -81,6 +83,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		RangeScheduler: ranges.NewScheduler(),
 		Hashes:         newHashSemaphore(),
 		FullLeases:     &fullLeases{},
+		revisionTimes:  &revtime.Index{},
 		dropLog:        &ratelog.Limiter{},
 		Tokens:         authn.NewTokens(config.Signer, config.AuthTokenTTL),
 		Passwords:      authn.NewPasswords(config.BcryptCost),
@@ -124,6 +127,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	})
 	start(func() { (&quotaMonitor{Member: s}).run(ctx) })
 	start(func() { s.compactOld(ctx) })
+	start(func() { s.sampleRevisions(ctx, ready) })
 	start(func() { s.watchCorruption(ctx) })
 	start(func() { s.watchDivergence(ctx) })
 	start(func() { s.SlowLog.Run(ctx) })

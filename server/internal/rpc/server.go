@@ -60,6 +60,7 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 	g.RegisterService((&electionService{queues}).description(), nil)
 	g.RegisterService(NewUsage(m).description(), nil)
 	g.RegisterService(recorderService{m}.description(), nil)
+	g.RegisterService(member.RevisionsService(m), nil)
 	grpc_health_v1.RegisterHealthServer(g, h)
 }
 

@@ -150,6 +150,8 @@ var Methods = map[string]*Method{
 
 	"/balsa.usage.Recorder/Record": {AnyMember, NeedsCatchUp, Reads, Admin, ""},
 
+	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, ""},
+
 	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, ""},
 	"/grpc.health.v1.Health/List":  {AnyMember, NeedsNothing, Reads, Anyone, ""},
 	"/grpc.health.v1.Health/Watch": {AnyMember, NeedsNothing, Reads, Anyone, ""},

@@ -1,0 +1,74 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/revtime"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+const (
+	revisionSampleInterval = 100 * time.Millisecond
+	// revisionSampleGapMax is the time without a sample after which the member must catch up before it takes the next.
+	revisionSampleGapMax = 2 * time.Second
+)
+
+// sampleRevisions fills the revision-to-time index. The compactor's samples cannot serve: they ignore the wall clock.
+func (s *Member) sampleRevisions(ctx context.Context, ready <-chan struct{}) {
+	select {
+	case <-ready:
+	case <-ctx.Done():
+		return
+	}
+	ticker := time.NewTicker(revisionSampleInterval)
+	defer ticker.Stop()
+	for last := time.Now(); ; {
+		if s.isCurrent(ctx, time.Since(last)) {
+			s.sampleRevision()
+			last = time.Now()
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// isCurrent keeps a member that was partitioned or suspended from recording that the cluster was idle meanwhile.
+func (s *Member) isCurrent(ctx context.Context, gap time.Duration) bool {
+	if !s.View.HasLeader() || s.Node.Behind() != nil {
+		return false
+	}
+	if gap <= revisionSampleGapMax {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, revisionSampleGapMax)
+	defer cancel()
+	_, err := s.Node.Read(ctx, balsa.Linearizable)
+	return err == nil
+}
+
+func (s *Member) sampleRevision() {
+	current, _ := s.Store.Revision()
+	s.revisionTimes.Add(current, time.Now)
+}
+
+// RevisionsService serves the revision-to-time index to clients.
+func RevisionsService(m *Member) *grpc.ServiceDesc {
+	times := func(ctx context.Context, _ *emptypb.Empty) (*wrapperspb.BytesValue, error) {
+		if err := m.AwaitReadable(ctx, false); err != nil {
+			return nil, err
+		}
+		m.sampleRevision()
+		return wrapperspb.Bytes(m.revisionTimes.Encode()), nil
+	}
+	return &grpc.ServiceDesc{ServiceName: revtime.Service, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(revtime.Service, revtime.Method, times),
+	}}
+}
