@@ -16,7 +16,7 @@ type Remote struct{ Conn *Failover }
 var _ concurrency.Cluster = (*Remote)(nil)
 
 func (c *Remote) Range(ctx context.Context, request *pb.RangeRequest) (r *pb.RangeResponse, err error) {
-	err = c.Conn.call(ctx, c.Conn.client.Timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = c.Conn.Call(ctx, c.Conn.client.Timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err = pb.NewKVClient(conn).Range(ctx, request)
 		return err
 	})
@@ -24,7 +24,7 @@ func (c *Remote) Range(ctx context.Context, request *pb.RangeRequest) (r *pb.Ran
 }
 
 func (c *Remote) Txn(ctx context.Context, request *pb.TxnRequest) (r *pb.TxnResponse, err error) {
-	err = c.Conn.call(ctx, c.Conn.client.Timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = c.Conn.Call(ctx, c.Conn.client.Timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err = pb.NewKVClient(conn).Txn(ctx, request)
 		return err
 	})

@@ -143,9 +143,9 @@ func isRetryable(err error) bool {
 	return IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner)
 }
 
-// call sends an idempotent request, and retries until it succeeds, ctx is done, or the error is not retryable. timeout
+// Call sends an idempotent request, and retries until it succeeds, ctx is done, or the error is not retryable. timeout
 // bounds each attempt.
-func (r *Failover) call(ctx context.Context, timeout time.Duration,
+func (r *Failover) Call(ctx context.Context, timeout time.Duration,
 	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	for {
 		try, cancel := context.WithTimeout(ctx, timeout)

@@ -68,7 +68,7 @@ func (k *KeepAliveLoop) renew(ctx context.Context) (r *pb.LeaseKeepAliveResponse
 		defer cancel()
 	}
 	var asked time.Time
-	err = k.Conn.call(ctx, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+	err = k.Conn.Call(ctx, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		asked = time.Now()
 		r, err = RenewLease(ctx, conn, k.ID)
 		return err

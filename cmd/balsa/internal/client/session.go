@@ -59,7 +59,7 @@ func (h *Session) Release() error {
 	r := NewFailover(h.app, h.Client)
 	defer r.Close()
 	r.Established = true
-	err := r.call(ctx, h.Client.Timeout/2, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := r.Call(ctx, h.Client.Timeout/2, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: h.LeaseID})
 		return err
 	})

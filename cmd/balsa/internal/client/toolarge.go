@@ -25,6 +25,13 @@ var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (
 // etcd's.
 const grpcOverheadBytes = 512 << 10
 
+const tooLargeText = "the request is too large"
+
+// IsTooLarge reports whether a call on a connection from Dial failed because the request was oversized.
+func IsTooLarge(err error) bool {
+	return strings.HasPrefix(status.Convert(err).Message(), tooLargeText)
+}
+
 // explainTooLarge is a unary interceptor that rewrites the error for an oversized request.
 func explainTooLarge(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
@@ -42,7 +49,7 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 	} else {
 		return err
 	}
-	text := strings.TrimSuffix("the request is too large: "+reason, ": ")
+	text := strings.TrimSuffix(tooLargeText+": "+reason, ": ")
 	return status.Error(s.Code(), text+". Send a smaller request, or restart the servers with a larger "+
 		"--max-request-bytes")
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/simulate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
@@ -94,7 +95,7 @@ To try it, run "balsa dev".`,
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),
 		cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a), keys.CompactCommand(a),
 		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.FolderCommand(a))
-	group("Recover from failures", snapshot.RecoverCommand(a), snapshot.DataCommand(a))
+	group("Recover from failures", undo.Command(a), snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
 	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),
 		recorder.ReplayCommand(a))

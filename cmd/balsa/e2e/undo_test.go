@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+)
+
+// TestUndo: a user with access to one prefix restores it, on servers with low limits, while the leader is killed.
+func TestUndo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	c := startCluster(t, "--max-txn-ops=10", "--max-request-bytes=8192", "--bcrypt-cost=4")
+	index := c.leader(t)
+	leader, endpoints := c.processes[index], c.processes[index].client
+	for _, p := range c.processes {
+		endpoints += "," + p.client
+	}
+	run := func(code int, line string) string {
+		t.Helper()
+		got := try(t, "", append(strings.Fields(line), "--endpoints", endpoints)...)
+		if got.code != code {
+			t.Fatalf("%.100s: %+v", line, got)
+		}
+		return got.out
+	}
+	for i := range 200 {
+		run(0, fmt.Sprintf("put p/%03d v%s", i, strings.Repeat("x", i/180*3000)))
+	}
+	want := run(0, "get --prefix p/")
+	for _, line := range []string{
+		"put p/large " + strings.Repeat("x", 8175), "del --prefix p/", "user add root:secret", "user add app:secret",
+		"role add app", "role grant-permission app readwrite p/ --prefix", "user grant-role app app", "auth enable",
+	} {
+		run(0, line)
+	}
+	const user = " --user app:secret"
+	run(cli.ExitFailure, "undo --prefix q/ --revision 202 --yes"+user)
+	if out := run(0, "undo --prefix p/"+user); !strings.Contains(out, "--revision 202") {
+		t.Fatal(out)
+	}
+
+	var out bytes.Buffer
+	a := clitest.NewApp(slow)
+	a.Stdout, a.Stderr = &out, &onProgress{sync.OnceFunc(leader.kill)}
+	a.IsTerminal = func(w io.Writer) bool { return w == a.Stderr }
+	code := root.Run(t.Context(), a, strings.Fields("undo --prefix p/ --revision 202 -y --endpoints "+endpoints+user))
+	if text := out.String(); code != cli.ExitFailure || !strings.Contains(text, `too-large "p/large"`) ||
+		!strings.Contains(text, "Applied 200 of 201") || strings.Contains(text, "secret") {
+		t.Fatal(code, text)
+	}
+	if run(0, "get --prefix p/"+user) != want {
+		t.Error("the keys differ after the undo")
+	}
+
+	run(0, "del --prefix p/"+user)
+	dir := leader.args[slices.Index(leader.args, "--data-dir")+1]
+	run(0, "undo --prefix p/ --revision 201 -y --from "+dir+user)
+	if run(0, "get --prefix p/"+user) != want {
+		t.Error("the keys differ after the undo from the killed member's data directory")
+	}
+}
+
+// onProgress calls a function when a command shows its progress.
+type onProgress struct{ do func() }
+
+func (p *onProgress) Write(b []byte) (int, error) {
+	p.do()
+	return len(b), nil
+}

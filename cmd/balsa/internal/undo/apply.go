@@ -1,0 +1,151 @@
+package undo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// A transaction has at most this size, which fits a server's defaults. Servers do not report their limits, so the
+// writer lowers its own when a transaction is rejected.
+const (
+	txnOpsMax   = 128
+	txnBytesMax = 1 << 20
+)
+
+// writer applies a plan in batches. Retrying a batch with an unknown outcome is safe: if it was applied, its compares
+// fail, and reconcile finds that the keys have their target state.
+type writer struct {
+	*undo
+	opsMax, bytesMax int
+}
+
+func (u *undo) apply(ctx context.Context) error {
+	w := &writer{u, txnOpsMax, txnBytesMax}
+	progress := u.progressLine()
+	defer progress.Clear()
+	var batch []*change
+	size := 0
+	err := u.plan.each(func(c *change) error {
+		if c.Action == actionSkip {
+			return nil
+		}
+		if len(batch) >= w.opsMax || size+sizeOf(c) > w.bytesMax {
+			if err := w.write(ctx, batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
+			progress.Show(fmt.Sprintf("applying: %d of %d", u.report.Applied, u.report.writes()))
+		}
+		batch, size = append(batch, c), size+sizeOf(c)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return w.write(ctx, batch)
+}
+
+func sizeOf(batch ...*change) (size int) {
+	const overhead = 48
+	for _, c := range batch {
+		size += 2*len(c.Key) + len(c.Value) + overhead
+	}
+	return size
+}
+
+func (w *writer) write(ctx context.Context, batch []*change) (err error) {
+	for len(batch) > 0 && err == nil {
+		var response *pb.TxnResponse
+		if response, err = w.cluster.txn(ctx, guardedTxn(batch)); err != nil {
+			return w.split(ctx, batch, err)
+		}
+		if response.Succeeded {
+			w.report.Applied += int64(len(batch))
+			return nil
+		}
+		batch, err = w.reconcile(ctx, batch)
+	}
+	return err
+}
+
+// split writes a rejected batch in halves, if its size or a single key may be the cause.
+func (w *writer) split(ctx context.Context, batch []*change, err error) error {
+	half := len(batch) / 2
+	switch {
+	case rejected(err, rpctypes.ErrGRPCLeaseNotFound):
+		if half == 0 {
+			return w.leave(batch[0], actionSkip, reasonExpired)
+		}
+	case errors.Is(err, errTooLarge):
+		if half == 0 {
+			return w.leave(batch[0], actionTooLarge, "with its compare, it exceeds --max-request-bytes")
+		}
+		w.bytesMax = min(w.bytesMax, sizeOf(batch...)/2)
+	case rejected(err, rpctypes.ErrGRPCTooManyOps) && half > 0:
+		w.opsMax = min(w.opsMax, half)
+	default:
+		return err
+	}
+	if err := w.write(ctx, batch[:half]); err != nil {
+		return err
+	}
+	return w.write(ctx, batch[half:])
+}
+
+func guardedTxn(batch []*change) *pb.TxnRequest {
+	txn := &pb.TxnRequest{}
+	for _, c := range batch {
+		txn.Compare = append(txn.Compare, &pb.Compare{
+			Key: c.Key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: c.ModRevision},
+		})
+		op := &pb.RequestOp{}
+		if c.Action == actionDelete {
+			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: c.Key}}
+		} else {
+			op.Request = &pb.RequestOp_RequestPut{
+				RequestPut: &pb.PutRequest{Key: c.Key, Value: c.Value, Lease: c.Lease},
+			}
+		}
+		txn.Success = append(txn.Success, op)
+	}
+	return txn
+}
+
+// reconcile reads the keys of a batch whose compares failed, and returns the changes that can still be written. It
+// reads them one at a time, because their current values may have any size.
+func (w *writer) reconcile(ctx context.Context, batch []*change) (pending []*change, _ error) {
+	for _, c := range batch {
+		response, err := w.cluster.get(ctx, &pb.RangeRequest{Key: c.Key})
+		if err != nil {
+			return nil, err
+		}
+		switch now := cmp.Or(response.Kvs...); {
+		case now.GetModRevision() == c.ModRevision:
+			pending = append(pending, c)
+		case now == nil && c.Action == actionDelete,
+			now != nil && c.Action != actionDelete && now.Lease == c.Lease && bytes.Equal(now.Value, c.Value):
+			w.report.Applied++
+		case now == nil:
+			err = w.leave(c, actionConflict, "deleted after the preview")
+		default:
+			err = w.leave(c, actionConflict, fmt.Sprintf("written after the preview, at revision %d", now.ModRevision))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return pending, nil
+}
+
+// leave records that a planned change is not written.
+func (w *writer) leave(c *change, as action, reason string) error {
+	c = &change{Action: as, Key: c.Key, ModRevision: c.ModRevision, Reason: reason}
+	w.report.count(c)
+	return w.unapplied.add(c)
+}

@@ -1,0 +1,133 @@
+// Package undo implements "balsa undo", which reverts a key range in a running cluster.
+//
+// It copies the old state of the range to a temporary file (source.go, backup.go), compares that with the current state
+// (plan.go), and writes the differences in transactions that compare each key's mod revision (apply.go). The plan
+// contains the values, so no write depends on history that a compaction could discard.
+package undo
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+const usage = "undo KEY [RANGE_END] [--prefix] [--revision N | --time T]"
+
+// options are the command's arguments and its own flags.
+type options struct {
+	keys                       keyRange
+	prefix                     prefixFlag
+	fromKey                    bool
+	revision                   int64
+	timeText                   string
+	at                         time.Time
+	from, identity, history    string
+	allowForeign               bool
+	onlyDeleted, includeLeased bool
+	yes, dryRun                bool
+}
+
+// Command returns "balsa undo".
+func Command(a *cli.App) *cobra.Command {
+	c, o := &client.Client{}, &options{}
+	cmd := &cobra.Command{
+		Use:   usage,
+		Short: "Revert keys to an earlier revision or time",
+		Long: `Revert a key, a prefix or a range in a running cluster: deleted keys return,
+changed keys get their old value, and keys created since are deleted. The old
+state comes from the cluster's history, or from a backup.
+
+The command shows the changes and asks first. A key that changes after the
+preview is not overwritten: it is listed as a conflict, and the exit code is 1.
+
+Without --revision, --time or --from, it lists the recent deletes in the range.`,
+		Example: `  balsa undo --prefix /app/
+  balsa undo --prefix /app/ --revision 1041
+  balsa undo --prefix /app/ --time "10m ago" --only-deleted
+  balsa undo /app/config --from backup.db`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			args = append(o.prefix.args, args...)
+			if err := o.parse(cmd.Flags(), args); err != nil {
+				return err
+			}
+			u := &undo{options: o, app: a, client: c, cluster: newCluster(a, c), flags: cmd.Flags(), args: args}
+			defer u.cluster.Close()
+			if o.revision == 0 && o.timeText == "" && o.from == "" {
+				return u.listDeletes(cmd.Context())
+			}
+			return u.run(cmd.Context())
+		},
+	}
+	o.register(cmd.Flags())
+	client.AddFlags(a, cmd, c)
+	return cmd
+}
+
+func (o *options) register(fs *pflag.FlagSet) {
+	fs.VarPF(&o.prefix, "prefix", "", "select all keys with the prefix KEY").NoOptDefVal = "true"
+	fs.BoolVar(&o.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
+	fs.Int64Var(&o.revision, "revision", 0, "revision to revert to: the last one before the mistake")
+	fs.Int64Var(&o.revision, "rev", 0, "--revision, as get and watch spell it")
+	fs.Lookup("rev").Hidden = true
+	fs.StringVar(&o.timeText, "time", "", "time to revert to: "+cli.TimeFormats)
+	fs.StringVar(&o.from, "from", "", "archive URL, snapshot file or data directory with the old state")
+	fs.StringVar(&o.identity, "identity", "", "age identity file for an encrypted archive")
+	fs.StringVar(&o.history, "history", "", "history to read, if the archive has several")
+	fs.BoolVar(&o.allowForeign, "allow-foreign", false, "accept a backup of another cluster")
+	fs.BoolVar(&o.onlyDeleted, "only-deleted", false, "only restore deleted keys, and change no existing key")
+	fs.BoolVar(&o.includeLeased, "include-leased", false, "also change locks, and keys that have a new lease")
+	fs.BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "list all changes, and write nothing")
+}
+
+func (o *options) parse(fs *pflag.FlagSet, args []string) (err error) {
+	if len(args) == 0 || len(args) > 2 {
+		return cli.InputError("usage: balsa %s", usage)
+	}
+	if o.keys.key, o.keys.end, err = client.KeyRange(args, o.prefix.set, o.fromKey); err != nil {
+		return err
+	}
+	hasRevision := fs.Changed("revision") || fs.Changed("rev")
+	switch {
+	case len(o.keys.key) == 0:
+		return cli.InputError("KEY is empty: add --prefix to select all keys")
+	case len(args) == 2 && args[1] <= args[0]:
+		return cli.InputError("the range is empty: RANGE_END must sort after KEY")
+	case hasRevision && fs.Changed("time"):
+		return cli.InputError("--revision and --time are mutually exclusive")
+	case hasRevision && o.revision < 1:
+		return cli.InputError("--revision must be at least 1: omit it to list the recent deletes")
+	case o.from == "" && (fs.Changed("from") || o.identity != "" || o.history != "" || o.allowForeign):
+		return cli.InputError("no backup is given: set --from to an archive URL, a snapshot file or a data directory")
+	case o.yes && !hasRevision && !fs.Changed("time") && o.from == "":
+		return cli.InputError("--yes needs --revision, --time or --from: omit it to list the recent deletes")
+	case !fs.Changed("time"):
+		return nil
+	}
+	now := time.Now()
+	if o.at, err = cli.ParseTime(o.timeText, now); err == nil && (o.at.After(now) || o.at.Unix() <= 0) {
+		return cli.InputError("--time %s is not between 1970 and now, %s: check the date and the time zone",
+			formatTime(o.at), formatTime(now))
+	}
+	return err
+}
+
+// prefixFlag is a boolean, as in get and del. "--prefix P" looks like a flag with a value, so "--prefix=P" works too.
+type prefixFlag struct {
+	set  bool
+	args []string
+}
+
+func (f *prefixFlag) Type() string   { return "bool" }
+func (f *prefixFlag) String() string { return strconv.FormatBool(f.set) }
+
+func (f *prefixFlag) Set(text string) error {
+	if f.set = text != "false"; f.set && text != "true" {
+		f.args = append(f.args, text)
+	}
+	return nil
+}

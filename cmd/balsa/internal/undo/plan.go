@@ -1,0 +1,138 @@
+package undo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/kv"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+type action string
+
+const (
+	actionRestore  action = "restore" // put a deleted key
+	actionRevert   action = "revert"  // overwrite a changed key
+	actionDelete   action = "delete"  // delete a new key
+	actionSkip     action = "skip"
+	actionConflict action = "conflict"
+	actionTooLarge action = "too-large"
+)
+
+const (
+	reasonExpired = "its lease has expired"
+	reasonLock    = "a lock or election key: see --include-leased"
+	reasonLeased  = "it has a new lease: see --include-leased"
+)
+
+// scansMax is how many times the current state is read if compactions interrupt that. Then the command fails.
+const scansMax = 5
+
+// change is what the plan does to one key. Bytes are base64 in JSON, as in etcd's responses.
+type change struct {
+	Action      action `json:"action"`
+	Key         []byte `json:"key"`
+	Value       []byte `json:"value,omitempty"`
+	Lease       int64  `json:"lease,omitempty"`
+	ModRevision int64  `json:"mod_revision"` // in the preview; 0 if the key did not exist
+	Reason      string `json:"reason,omitempty"`
+	Current     string `json:"-"` // an excerpt of the value in the preview
+}
+
+// makePlan fills u.plan with the differences between u.old and the current state.
+func (u *undo) makePlan(ctx context.Context) error {
+	var current spool[kv.KeyValue]
+	defer current.reset()
+	defer u.old.reset()
+	if err := u.readCurrent(ctx, &current); err != nil {
+		return err
+	}
+	return join(&u.old, &current, func(old, now *kv.KeyValue) error {
+		if now != nil && (u.onlyDeleted || old != nil && old.Lease == now.Lease && bytes.Equal(old.Value, now.Value)) {
+			u.report.Unchanged++
+			return ctx.Err()
+		}
+		c := newChange(old, now)
+		reason, err := u.skipReason(ctx, c, now)
+		if err != nil {
+			return err
+		}
+		if reason != "" {
+			c.Action, c.Reason = actionSkip, reason
+		}
+		u.report.count(c)
+		return cmp.Or(ctx.Err(), u.plan.add(c))
+	})
+}
+
+func (u *undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
+	for range scansMax {
+		now, err := u.cluster.header(ctx, u.keys)
+		if err != nil {
+			return err
+		}
+		u.report.PreviewRevision = now.GetRevision()
+		if err := u.cluster.scan(ctx, u.keys, now.GetRevision(), to.add); !rejected(err, rpctypes.ErrGRPCCompacted) {
+			return err
+		}
+		to.reset()
+	}
+	return errors.New("compactions interrupted each read of the range, and nothing was changed: undo it in parts")
+}
+
+// join is a full outer merge join by key. A side that lacks the key is nil.
+func join(left, right *spool[kv.KeyValue], visit func(l, r *kv.KeyValue) error) error {
+	nextLeft, nextRight := left.reader(), right.reader()
+	l, leftErr := nextLeft()
+	r, rightErr := nextRight()
+	var err error
+	for cmp.Or(err, leftErr, rightErr) == nil && (l != nil || r != nil) {
+		switch {
+		case r == nil || l != nil && bytes.Compare(l.Key, r.Key) < 0:
+			err = visit(l, nil)
+			l, leftErr = nextLeft()
+		case l == nil || !bytes.Equal(l.Key, r.Key):
+			err = visit(nil, r)
+			r, rightErr = nextRight()
+		default:
+			err = visit(l, r)
+			l, leftErr = nextLeft()
+			r, rightErr = nextRight()
+		}
+	}
+	return cmp.Or(err, leftErr, rightErr)
+}
+
+func newChange(old, now *kv.KeyValue) *change {
+	if now == nil {
+		return &change{Action: actionRestore, Key: old.Key, Value: old.Value, Lease: old.Lease}
+	}
+	c := &change{Action: actionDelete, Key: now.Key, ModRevision: now.ModRevision, Current: excerpt(now.Value)}
+	if old != nil {
+		c.Action, c.Value, c.Lease = actionRevert, old.Value, old.Lease
+	}
+	return c
+}
+
+// skipReason returns why a change is unsafe because of a lease, or "".
+func (u *undo) skipReason(ctx context.Context, c *change, now *kv.KeyValue) (string, error) {
+	// Without its lease, the key would never expire.
+	if c.Lease != 0 {
+		if exists, err := u.cluster.leaseExists(ctx, c.Lease); !exists {
+			return reasonExpired, err
+		}
+	}
+	switch {
+	case u.includeLeased:
+	// A session that has released a lock would hold it again without knowing, for as long as it lives.
+	case c.Lease != 0 && bytes.HasSuffix(c.Key, fmt.Appendf(nil, "/%x", c.Lease)):
+		return reasonLock, nil
+	// Taking a lock from its holder would break mutual exclusion.
+	case now != nil && now.Lease != 0 && now.Lease != c.Lease:
+		return reasonLeased, nil
+	}
+	return "", nil
+}

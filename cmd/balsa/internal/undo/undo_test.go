@@ -1,0 +1,177 @@
+package undo
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func TestRanges(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	old := f.write("a=1 p/a=1 p/b=1 p/d=1 p/e= q=1")
+	f.write("a=2 -p/a p/b=2 p/c=2 p/d=1 -p/e q=2")
+	for args, want := range map[string]string{
+		"--prefix p/":                "a=2 p/a=1 p/b=1 p/d=1 p/e= q=2",
+		"--prefix=p/ --only-deleted": "a=2 p/a=1 p/b=2 p/c=2 p/d=1 p/e= q=2",
+		"p/b":                        "a=2 p/b=1 p/c=2 p/d=1 q=2",
+		"-- -x p/b":                  "a=1 p/a=1 p/b=2 p/c=2 p/d=1 q=2",
+		"p/c --from-key":             "a=2 p/b=2 p/d=1 p/e= q=1",
+	} {
+		out := f.undo("--yes --revision " + old + " " + args)
+		f.expect(want)
+		f.undo("--rev "+old+" "+args, "Nothing to change.")
+		f.runPrinted(out)
+		f.expect("a=2 p/b=2 p/c=2 p/d=1 q=2")
+	}
+}
+
+func TestNothingIsWritten(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.write("p\x1b=\x9b\u202e -p")
+	for args, want := range map[string]string{
+		"--prefix p --rev 2":                   "Error: nothing was changed",
+		"--prefix p --rev 2 --dry-run --yes":   `"p\x1b"  "\x9b\u202e"`,
+		"--prefix p":                           `"p\x1b"`,
+		"p --rev 2":                            "add --prefix",
+		"":                                     "Error: usage",
+		"p --yes":                              "Error: --yes needs",
+		"p a --rev 2":                          "Error: the range is empty",
+		"p --rev 0":                            "Error: --revision must",
+		"p --rev 9":                            "Error: the cluster is only at revision 3",
+		"p --rev 2 --time now":                 "Error: --revision and --time",
+		"p --time 2999-01-01":                  "Error: --time",
+		"p --time -1h":                         "Error: the revision at",
+		"p --rev 2 --from=":                    "Error: no backup",
+		"p --from " + t.TempDir() + "/missing": "Error: --from",
+	} {
+		f.undo(args, want)
+	}
+	f.prompt = func() string { return "" }
+	f.undo("--prefix p --rev 2", "Error: not confirmed")
+	f.compact()
+	f.undo("--prefix p --rev 2", "Error: revision 2 has been compacted", "--from")
+	f.expect("")
+}
+
+func TestWritesAndCompactionAfterPreview(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	old := f.write("pa=1 pb=1 pc=1 pd=1 pe=1")
+	f.write("-p pb=2 pc=2 pf=2 pg=2")
+	f.prompt = func() string {
+		f.write("pa=3 pb=3 -pc pd=1 pf=3 -pg ph=3")
+		f.compact()
+		return "Y"
+	}
+	f.undo("--prefix p --rev "+old, "Error: did not overwrite 4 keys", `conflict "pc"  (deleted`, "Applied 3 of 7")
+	f.expect("pa=3 pb=3 pd=1 pe=1 pf=3 ph=3")
+}
+
+func TestLostResponses(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	old := f.write("pa=1 pb=1")
+	now := f.write("-pa pb=2 pc=2")
+	f.useLossyProxy(func(r *pb.RangeRequest) {
+		if client.Itoa(r.Revision) == now && string(r.Key) != "p" { // halfway through the current state
+			f.write("q=1")
+			f.compact()
+		}
+	})
+	var got struct {
+		Applied int
+		Changes []change
+	}
+	out := f.undo("--prefix p -y -w json --rev " + old)
+	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Applied != 3 || len(got.Changes) != 3 {
+		t.Error(out, err)
+	}
+	f.expect("pa=1 pb=1 q=1")
+}
+
+func TestLeases(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	leases := pb.NewLeaseClient(f.conn)
+	for id := range int64(4) {
+		must(leases.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 3600}))
+	}
+	old := f.write("p/expired=@2 p/expiring=@3 p/leader=a@1 p/live=@1 p/lock/1=@1")
+	f.write("-p p/leader=b@4 p/lock/4=@4")
+	must(leases.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 2}))
+	f.prompt = func() string {
+		must(leases.LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 3}))
+		return "yes"
+	}
+	out := f.undo("--prefix p --rev "+old, "4 skipped", `"p/expiring"  (its lease has expired)`)
+	f.expect("p/leader=b@4 p/live=@1 p/lock/4=@4")
+	f.runPrinted(out)
+	f.expect("p/leader=b@4 p/lock/4=@4")
+	f.undo("--prefix p -y --include-leased --rev " + old)
+	f.expect("p/leader=a@1 p/live=@1 p/lock/1=@1")
+}
+
+func TestListDeletes(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.write("px=1 -px pa=1 pb=1")
+	f.compact()
+	f.undo("--prefix p", "no deletes", "before revision 5 is compacted")
+	f.write("-p" + strings.Repeat(" pc=1 -pc", deletesMax+1) + " pd=1")
+	f.runPrinted(f.undo("--prefix p", "2 keys", "2 older deletes"))
+	f.expect("pa=1 pb=1 pd=1")
+}
+
+func TestTime(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.undo("p") // the server takes its first sample now at the latest
+	for pause := time.Millisecond; pause < time.Minute; pause *= 4 {
+		want := f.write("p=1 p=2")
+		time.Sleep(pause)
+		at := time.Now().Format(time.RFC3339Nano)
+		later := f.write("p=3")
+		switch out := f.undo("p -y --time " + at); {
+		case strings.Contains(out, "to revision "+want+" "):
+			f.expect("p=2")
+			return
+		case strings.Contains(out, "to revision "+later+" "), !strings.Contains(out, "Warning: the revision at"):
+			t.Fatal(out)
+		}
+	}
+	t.Fatal("the server takes no samples in the background")
+}
+
+func TestSnapshot(t *testing.T) {
+	t.Parallel()
+	f, other := start(t), start(t)
+	f.write("a=1 p=1 p=2")
+	file := filepath.Join(t.TempDir(), "backup.db")
+	must(backup.Save(t.Context(), f.conn, file, nil))
+	f.write("-p")
+	f.compact()
+	args := "p -y --from " + file
+	if out := f.undo(args); strings.Contains(out, "Warning") {
+		t.Error(out)
+	}
+	f.expect("a=1 p=2")
+	f.undo(args+" --rev 5", "Error: the backup has only revisions 1 to 4")
+	f.write("-a")
+	f.undo(args+" --rev 3", "Warning: the backup may be from another cluster")
+	f.expect("p=1")
+
+	other.undo(args, "Error: the backup is from another cluster", "only at 1")
+	other.write("a=2 b=1 b=2 -b")
+	other.compact()
+	other.undo(args, "Error: the backup is from another cluster", `key "a"`)
+	other.undo(args+" --allow-foreign", "Warning: the backup is from another cluster")
+	other.expect("a=2 p=2")
+}
