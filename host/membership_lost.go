@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/memberfiles"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -122,7 +123,7 @@ func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 // moveContents moves everything in dir to discardedDir, if any of it is a member's data.
 func moveContents(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
-	data := []string{datadir.IdentityName, "wal", "wal-summary", "snapshots", "mirror", "store", discardingName}
+	data := memberfiles.Data()
 	if err != nil || !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(data, name) }) {
 		return err
 	}

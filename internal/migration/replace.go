@@ -9,18 +9,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/internal/memberfiles"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Restore runbooks for etcd often replace only the subdirectory member, and so leave Balsa's files in place. Those are
 // moved aside. Otherwise the member would either ignore the restore, or not start.
-
-// balsaNames are the entries of a server's data directory. The identity is first: without it, no member starts on the
-// rest. Other entries, such as certificates, are the operator's.
-var balsaNames = []string{
-	"mirror", "identity", "wal", "wal-summary", "snapshots", "store", "founders", "epoch", "promise", "alone",
-	"downgrade", "single", "removed", "corrupt", "offers", "copies", "history", "stopped", KeptName,
-}
 
 // isRestored reports whether etcdutl has restored etcd's files, and etcd has not run on them since.
 func (l layout) isRestored() bool {
@@ -50,7 +44,7 @@ func (l layout) setAside() (name string, err error) {
 	if err := vfs.OS().MkdirAll(moving); err != nil {
 		return "", err
 	}
-	for _, name := range balsaNames {
+	for _, name := range append(memberfiles.All(), KeptName) {
 		from := filepath.Join(l.dir, name)
 		if isSameFile(from, l.wal()) {
 			continue

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/memberfiles"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -90,11 +91,6 @@ func (c *checker) problem(path string, err error) {
 	}
 }
 
-// smallFiles are the patterns of the host's files that consist of a magic, a body and a checksum.
-var smallFiles = []string{
-	"identity", "epoch", "promise", "founders", "alone", "fenced", "history", "stopped",
-}
-
 func checkSmall(path string) error {
 	b, err := os.ReadFile(path)
 	if err == nil && !endsWithChecksum(b) {
@@ -105,7 +101,7 @@ func checkSmall(path string) error {
 
 func (c *checker) smallFiles() {
 	paths := []string{c.join("identity")}
-	for _, pattern := range append([]string{"removed/*"}, smallFiles...) {
+	for _, pattern := range append([]string{"removed/*"}, memberfiles.Checksummed()...) {
 		paths = append(paths, c.glob(pattern)...)
 		for _, copied := range c.glob("mirror/" + pattern) { // so that a missing original is noticed
 			name, _ := filepath.Rel(c.join("mirror"), copied)

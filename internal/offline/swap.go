@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/memberfiles"
 	"github.com/balsa-raft/balsa/internal/recovery"
 )
 
@@ -36,13 +37,6 @@ func (s swap) installing() string {
 	return s.join("recovery-" + s.plan.NewCluster.String() + ".install")
 }
 func (s swap) hasBegun() bool { return exists(s.ready()) || exists(s.installing()) }
-
-// memberFiles are the patterns of what belongs to a member, besides smallFiles and the WAL. Anything else stays where
-// it is, such as certificates and audit logs.
-var memberFiles = []string{
-	"wal-summary", "snapshots", "store", "mirror", "corrupt", "removed", "offers", "copies", "downgrade",
-	"replacing", "discarding",
-}
 
 func (s swap) begin() error {
 	if checkSmall(s.join("identity")) != nil { // its mirror is about to move
@@ -88,7 +82,9 @@ func (s swap) run() error {
 func (s swap) moveOld() error {
 	old := s.join(OldFiles(s.plan))
 	err := writable.MkdirAll(filepath.Join(old, "wal"))
-	for _, from := range s.glob(slices.Concat(smallFiles, memberFiles, []string{"wal/wal-*"})...) {
+	// The WAL's directory may be a mount point, so only its segments move.
+	names := slices.DeleteFunc(memberfiles.All(), func(name string) bool { return name == "wal" })
+	for _, from := range s.glob(append(names, "wal/wal-*")...) {
 		if err != nil {
 			break
 		}

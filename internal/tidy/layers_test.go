@@ -42,6 +42,7 @@ var layers = []layer{
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/lineage", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
+	{path: "internal/memberfiles", only: []string{}},
 	{path: "internal/must", only: []string{}},
 	{path: "internal/rawsock", only: []string{}},
 	{path: "internal/revtime"},
