@@ -56,23 +56,33 @@ func (l *Loader) Add(c *Change) error {
 	v := version{
 		create: c.Now.CreateRevision, mod: c.Now.ModRevision, sub: c.Sub, number: c.Now.Version, lease: c.Now.Lease,
 	}
-	before, err := l.latest(c.Key)
-	if err == nil {
-		err = l.check(c.Key, &before, &v)
+	if err := l.check(c.Key, &v); err != nil {
+		return loadError(c.Key, &v, err)
 	}
-	if err != nil {
-		return fmt.Errorf("kv: load change %d of revision %d, of %q: %w", c.Sub, v.mod, c.Key, err)
-	}
-	v.value = bytes.Clone(c.Now.Value)
 	if v.lease != 0 && l.leases.byID[v.lease] == nil {
 		l.ended[v.lease] = struct{}{}
 	}
 	l.last, l.current = v.moment(), v.mod
+	if l.onto != nil && l.onto.sorter != nil {
+		return l.onto.sorter.add(c.Key, &v, c.Now.Value)
+	}
+	before, err := l.latest(c.Key)
+	if err == nil {
+		err = checkNext(&before, &v, v.mod <= l.compacted)
+	}
+	if err != nil {
+		return loadError(c.Key, &v, err)
+	}
+	v.value = bytes.Clone(c.Now.Value)
 	if l.onto != nil {
 		return l.onto.put(l, c.Key, &before, &v)
 	}
 	l.add(c.Key, v)
 	return nil
+}
+
+func loadError(key string, v *version, err error) error {
+	return fmt.Errorf("kv: load change %d of revision %d, of %q: %w", v.sub, v.mod, key, err)
 }
 
 // latest returns the newest version of a key, or none, which is a tombstone.
@@ -106,8 +116,8 @@ func (l *Loader) add(key string, v version) {
 	}
 }
 
-// check checks that the version can be the next change, after the newest one of its key.
-func (l *Loader) check(key string, before, v *version) error {
+// check checks that the version can be the next change.
+func (l *Loader) check(key string, v *version) error {
 	switch {
 	case key == "":
 		return ErrEmptyKey
@@ -119,7 +129,7 @@ func (l *Loader) check(key string, before, v *version) error {
 		v.moment() != moment{mod: max(l.current, l.compacted) + 1}:
 		return fmt.Errorf("the changes between it and change %d of revision %d are missing", l.last.sub, l.last.mod)
 	}
-	return checkNext(before, v, v.mod <= l.compacted)
+	return nil
 }
 
 // checkNext checks that the version can follow the one before, which is a tombstone if there is none. With gaps, a
@@ -151,6 +161,9 @@ func checkNext(before, v *version, gaps bool) error {
 func (l *Loader) Abort() {
 	if l.onto != nil {
 		_ = l.onto.reader.end() // nothing that was read is of any use
+		if l.onto.sorter != nil {
+			l.onto.sorter.Close()
+		}
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/extsort"
 )
 
 // NewLoaderOnDisk is NewLoader for a history that need not fit into memory. The disk is empty. It belongs to the store
@@ -14,6 +16,10 @@ import (
 func NewLoaderOnDisk(disk Disk, cacheBytes, compacted int64) *Loader {
 	l := NewLoader(compacted)
 	l.onto = &ontoDisk{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}
+	if bulk := bulkOf(disk); bulk != nil {
+		runBytes := int(min(max(cacheBytes, 4<<10), 1<<30))
+		l.onto.bulk, l.onto.sorter = bulk, &historySorter{Sorter: extsort.New(bulk.SortDir(), runBytes)}
+	}
 	return l
 }
 
@@ -25,6 +31,7 @@ type ontoDisk struct {
 	newest     map[string]version // of the keys that were changed lately, at least since the last commit
 	held       int                // about the bytes of newest
 	reader     keptReader         // of what is committed
+	sorter     *historySorter     // for a sortedDisk, in place of newest and reader
 }
 
 // latest returns the newest version of a key, without its value.
@@ -42,11 +49,17 @@ func (o *ontoDisk) latest(key string) (v version, err error) {
 	return v, err
 }
 
-// put writes the next version of a key.
-func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
+// count adds a version to the store's size and number of keys.
+func (l *Loader) count(key string, before, v *version) DiskChange {
 	change := (&keyChange{key, *v, *before}).onDisk()
 	l.bytes += change.Now.Bytes(len(key))
 	l.keys.present += presence(v) - presence(before)
+	return change
+}
+
+// put writes the next version of a key.
+func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
+	change := l.count(key, before, v)
 	v.elsewhere, v.value = int32(len(v.value)), nil
 	if _, ok := o.newest[key]; !ok {
 		o.held += 150 + len(key)
@@ -64,6 +77,11 @@ func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
 
 // store ends what Loader.Store has begun.
 func (o *ontoDisk) store(l *Loader) (*Store, error) {
+	if o.sorter != nil {
+		if err := o.sorter.load(l); err != nil {
+			return nil, err
+		}
+	}
 	err := errors.Join(o.reader.end(), o.commit(), o.attach(l))
 	if err == nil {
 		err = o.write(&l.state)

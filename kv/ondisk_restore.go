@@ -20,9 +20,10 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
 	}
 	var restored state
+	loader := &diskLoader{disk: next, bulk: bulkOf(next), index: uint64(i), term: uint64(t)}
 	if files, ok := r.(*checkpoint.Received); ok {
 		restored, err = openCheckpoint(next, files.Applied, i, t, old.recent.bytesMax)
-	} else if restored, err = readSnapshot(r, &diskLoader{disk: next, index: uint64(i), term: uint64(t)}); err == nil {
+	} else if restored, err = readSnapshot(r, loader); err == nil {
 		restored.disk = newOnDisk(next, old.recent.bytesMax)
 	}
 	if err == nil {
@@ -75,7 +76,8 @@ func openCheckpoint(disk Disk, applied, i balsa.Index, t balsa.Term, cacheBytes 
 // diskLoader writes the keys of a snapshot to an empty disk.
 type diskLoader struct {
 	disk        Disk
-	index, term uint64 // the place of the snapshot in the log
+	bulk        sortedDisk // if set, it gets the versions instead of batch
+	index, term uint64     // the place of the snapshot in the log
 	batch       DiskBatch
 	bytes       int
 	most        int // changes in a batch; zero: loadChangesMax
@@ -88,6 +90,9 @@ const (
 )
 
 func (l *diskLoader) add(c DiskChange) error {
+	if l.bulk != nil {
+		return l.bulk.AddSorted(c)
+	}
 	l.batch.Changes, l.bytes = append(l.batch.Changes, c), l.bytes+len(c.Key)+c.Now.Length
 	if len(l.batch.Changes) < cmp.Or(l.most, loadChangesMax) && l.bytes < loadBytesMax {
 		return nil
@@ -104,11 +109,20 @@ func (l *diskLoader) commit() error {
 
 // finish writes what is no key, and checks that no change is missing.
 func (l *diskLoader) finish(s *state) error {
+	first := max(s.compacted, 1)
+	order := changeOrder{first: first, at: moment{mod: first}}
+	if l.bulk != nil {
+		return cmp.Or(l.bulk.EndSorted(order.next), order.end(s.current), l.write(s))
+	}
 	if err := l.write(s); err != nil {
 		return err
 	}
-	return readFrom(l.disk, func(r DiskReader) error {
-		return checkChanges(r, max(s.compacted, 1), s.current)
+	return readFrom(l.disk, func(r DiskReader) (missing error) {
+		err := r.Changes(first+1, s.current, false, func(_ []byte, v *Stored) bool {
+			missing = order.next(v.ModRevision, v.Sub)
+			return missing == nil
+		})
+		return cmp.Or(err, missing, order.end(s.current))
 	})
 }
 
@@ -122,26 +136,30 @@ func (l *diskLoader) write(s *state) error {
 	return l.commit()
 }
 
-// checkChanges checks that each revision after the first has its changes, numbered from 0.
-func checkChanges(r DiskReader, first, current int64) error {
-	at := moment{mod: first}
-	var missing error
-	err := r.Changes(first+1, current, false, func(key []byte, v *Stored) bool {
-		now := moment{v.ModRevision, v.Sub}
-		if now != at.next() && now != (moment{mod: at.mod + 1}) {
-			missing = fmt.Errorf("it has no change between change %d of revision %d and change %d of revision %d",
-				at.sub, at.mod, now.sub, now.mod)
-		}
-		at = now
-		return missing == nil
-	})
-	switch {
-	case err != nil:
-		return err
-	case missing == nil && at.mod != current:
-		missing = fmt.Errorf("it has no change for revision %d", at.mod+1)
+// changeOrder checks that each revision after the first has its changes, numbered from 0.
+type changeOrder struct {
+	first int64
+	at    moment
+}
+
+func (o *changeOrder) next(revision int64, sub int32) error {
+	if revision <= o.first {
+		return nil
 	}
-	return missing
+	now := moment{revision, sub}
+	if now != o.at.next() && now != (moment{mod: o.at.mod + 1}) {
+		return fmt.Errorf("it has no change between change %d of revision %d and change %d of revision %d",
+			o.at.sub, o.at.mod, now.sub, now.mod)
+	}
+	o.at = now
+	return nil
+}
+
+func (o *changeOrder) end(current int64) error {
+	if o.at.mod != current {
+		return fmt.Errorf("it has no change for revision %d", o.at.mod+1)
+	}
+	return nil
 }
 
 // loadOnDisk writes a version of l.chain. The chain keeps only the latest, by which the next one is checked.

@@ -12,14 +12,14 @@ func (p *snapshot) readVersions(at place) (next place, more bool) {
 	v := &p.view
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
-	c := versionCopier{view: v, versions: p.versions[:0]}
+	c := versionCopier{view: v, versions: p.versions[:0], values: p.values[:0]}
 	v.disk.read(v, v.current, func(r DiskReader) error {
 		return r.Versions(at.key, at.mod, at.sub, true, c.add)
 	})
 	if !c.full {
 		c.endKey()
 	}
-	p.versions = c.versions
+	p.versions, p.values = c.versions, c.values
 	return c.next, c.full
 }
 
@@ -28,6 +28,7 @@ func (p *snapshot) readVersions(at place) (next place, more bool) {
 type versionCopier struct {
 	view     *view
 	versions []located
+	values   []byte // of versions and old
 	bytes    int
 	next     place // if it is full
 	full     bool
@@ -51,7 +52,12 @@ func (c *versionCopier) add(key []byte, s *Stored) bool {
 	if s.ModRevision > c.view.current {
 		return true
 	}
-	ver := located{version: versionOf(s, true), key: c.key}
+	if c.waiting && s.ModRevision <= c.view.compacted { // a key can have gigabytes of compacted versions
+		c.values = c.values[:len(c.values)-len(c.old.value)]
+	}
+	c.values = append(c.values, s.Value...)
+	ver := located{version: versionOf(s, false), key: c.key}
+	ver.value, ver.elsewhere = c.values[len(c.values)-len(s.Value):], 0
 	if s.ModRevision <= c.view.compacted {
 		c.old, c.waiting = ver, true
 		return true

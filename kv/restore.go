@@ -383,7 +383,9 @@ func (l *loader) version(d *decoder) (v version, last bool) {
 		}
 	}
 	if !tombstone {
-		v.value = bytes.Clone(d.bytes())
+		if v.value = d.bytes(); l.disk == nil || l.disk.bulk == nil { // a bulk load copies it at once
+			v.value = bytes.Clone(v.value)
+		}
 	}
 	l.check(d, &v)
 	return v, flags&versionLast != 0

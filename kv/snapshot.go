@@ -78,6 +78,7 @@ type snapshot struct {
 	alarms   alarms
 	auth     *auth.State
 	versions []located // the slice being written
+	values   []byte    // of versions, for a store on a disk
 	size     int       // the payload of a keys block ends at about this many bytes
 }
 

@@ -32,6 +32,10 @@ type Options struct {
 	// Deterministic leaves all work on files to calls of Sync and Commit, so that the same calls make the same files.
 	Deterministic bool
 
+	// SortDir, if set, opens the disk for a bulk load, during which it serves no clients. Restores and imports sort
+	// their data in this directory, which must exist, and background work is not throttled.
+	SortDir string
+
 	// UnsafeNoFsync skips every fsync, so a crash of the host can corrupt the store. It has no effect if FS is set.
 	UnsafeNoFsync bool
 
@@ -76,6 +80,7 @@ type store struct {
 
 	pace   pace
 	counts counts
+	bulk   *bulkLoader // between AddSorted and EndSorted
 
 	reclaiming atomic.Bool
 	tight      atomic.Bool  // the disk has little room
@@ -393,6 +398,7 @@ func (s *store) Succeed() error {
 
 // Close implements kv.Disk.
 func (s *store) Close() error {
+	s.closeBulk()
 	s.fail(errClosed)
 	<-s.closed
 	return wrap(s.folder.done(s.number))

@@ -98,7 +98,8 @@ const smallStoreBytes, memtableDataShare, memtableLeast = 128 << 20, 16, 4 << 20
 // flushEarly starts a flush if a batch of so many bytes would make the memtable too large for the store's size.
 func (s *store) flushEarly(bytes int64) {
 	state := s.State()
-	if s.folder.Deterministic || state.Current == 0 { // a restore or an import tells the size with its last batch
+	// A restore or an import reports the size with its last batch.
+	if s.folder.Deterministic || s.folder.SortDir != "" || state.Current == 0 {
 		return
 	}
 	size := state.Bytes - s.Trimmed()
