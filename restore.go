@@ -24,6 +24,11 @@ type State struct {
 	// Term is the term of that entry, Folder.LastTerm. Zero means 1. Index and Term matter to a Durable state machine
 	// that is not a RestorerAt: the applied index in its state must not be ahead of the log.
 	Term Term
+	// Install, if set, is called before Write, while the directory is locked and no member can start in it. A Durable
+	// state machine can build its files there, at Index and Term, in place of those of an interrupted call. A
+	// SoleKeeper may report that they are the sole copy: the output of Write then only determines the cluster ID and
+	// is not stored, and Check is not called.
+	Install func() (soleCopy bool, err error)
 }
 
 // ErrFolderInUse reports a data directory that is not empty. It is wrapped by the errors of Restore and RestoreFolder.
@@ -83,7 +88,7 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 	}
 	return host.Beginning{
 		Group: soleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration(),
-		Index: s.Index, Term: s.Term, State: s.Write, Check: s.Check, Rand: newRand(),
+		Index: s.Index, Term: s.Term, State: s.Write, Check: s.Check, Install: s.Install, Rand: newRand(),
 	}, nil
 }
 

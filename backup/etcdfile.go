@@ -26,8 +26,11 @@ func readEtcdFile(path string, o Options) (*kv.Store, Info, error) {
 	}
 	defer db.Close()
 	info.Version, info.Corrupt = db.Version, db.Corrupt()
+	if o.SkipHistory && info.Verified { // without a checksum, only a gap in the history reveals a lost page
+		db.Compacted = db.Revision
+	}
 	store, err := loadEtcd(db, o)
-	return described(store, info, err)
+	return o.described(store, info, err)
 }
 
 // loadEtcd reads the leases, the users and the keys.

@@ -23,5 +23,5 @@ func readEtcdFolder(path string, o Options) (*kv.Store, Info, error) {
 		return r.Apply([]etcddata.Entry{e})
 	})
 	info.Corrupt = r.Corrupt()
-	return described(store, info, err)
+	return o.described(store, info, err)
 }

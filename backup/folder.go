@@ -30,7 +30,7 @@ func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
 		return nil, Info{}, err
 	}
 	info := Info{Kind: BalsaFolder, Entries: int(folder.LastIndex - folder.SnapshotIndex), Bytes: folderBytes(path)}
-	return described(store, info, nil)
+	return o.described(store, info, nil)
 }
 
 // loadFolder reads a data folder into a store that begins with what source has.

@@ -31,8 +31,10 @@ type Info struct {
 
 // described ends the reading of a store, which has come as far as err says. After an error it closes the store, if
 // there is one.
-func described(s *kv.Store, i Info, err error) (*kv.Store, Info, error) {
-	if err == nil {
+func (o *Options) described(s *kv.Store, i Info, err error) (*kv.Store, Info, error) {
+	if err == nil && o.SkipHash {
+		err = i.count(s)
+	} else if err == nil {
 		err = i.describe(s)
 	}
 	if err == nil {
@@ -50,14 +52,21 @@ func (i *Info) describe(s *kv.Store) error {
 	if err != nil {
 		return err
 	}
-	i.Hash, i.Revision, i.Compacted = h.Hash, h.HashRevision, h.CompactRevision
+	i.Hash = h.Hash
 	r := s.Revisions()
 	defer r.Close()
-	i.Leases = len(r.Leases())
 	i.Versions = 0
 	if err := r.Each(func(*kv.Change) error { i.Versions++; return nil }); err != nil {
 		return err
 	}
+	return i.count(s)
+}
+
+// count fills in what takes no scan.
+func (i *Info) count(s *kv.Store) error {
+	r := s.Revisions()
+	defer r.Close()
+	i.Revision, i.Compacted, i.Leases = r.Current, r.Compacted, len(r.Leases())
 	all, err := s.Range(kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
 	i.Keys = all.Count
 	return err

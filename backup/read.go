@@ -20,6 +20,10 @@ type Options struct {
 	// a Balsa that has them on a disk alone. The store that Read returns may be on such a disk: close it
 	// (kv.Store.OnDisk).
 	OpenDisk OpenDisk
+	// SkipHash leaves Info.Hash and Info.Versions zero, which saves two scans of the store.
+	SkipHash bool
+	// SkipHistory allows Read to compact the history, which it then need not load.
+	SkipHistory bool
 	// Progress, if it is set, is called now and then with how many bytes of the source have been read.
 	Progress func(done, total int64)
 }

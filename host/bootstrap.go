@@ -45,8 +45,11 @@ type Beginning struct {
 	// Check, if set, verifies the state as it is read back. An error fails the bootstrap.
 	Check func(io.Reader) error
 	Rand  Rand
+	// Install, if set, builds the files of a Durable state machine before State is called. If they are the sole copy,
+	// the output of State is only hashed.
+	Install func() (soleCopy bool, err error)
 
-	small bool // State writes only the applied index: see Adopt
+	small bool // State writes only the applied index: see writeMetadata
 }
 
 // ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
@@ -87,10 +90,7 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := o.Write(fsys, dir); err != nil {
 		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
-	if err := removeSnapshots(fsys, path.Join(dir, "snapshots")); err != nil {
-		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
-	}
-	sum, err := b.writeState(fsys, path.Join(dir, "snapshots"))
+	sum, err := b.fill(fsys, dir, o.Incarnation)
 	if err != nil {
 		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
@@ -102,6 +102,27 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
 	}
 	return Identity(o.Identity), nil
+}
+
+// fill writes the state into a directory that is marked as restoring, and returns its hash.
+func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byte, err error) {
+	err = errors.Join(removeFiles(fsys, path.Join(dir, "snapshots")), removeWAL(fsys, path.Join(dir, "wal")))
+	soleCopy := false
+	if err == nil && b.Install != nil {
+		soleCopy, err = b.Install()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !soleCopy {
+		return b.writeState(fsys, path.Join(dir, "snapshots"))
+	}
+	state := sha256.New()
+	if err := b.State(state); err != nil {
+		return nil, err
+	}
+	sum = state.Sum(nil)
+	return sum, b.writeMetadata(fsys, dir, b.newID(sum, incarnation), incarnation)
 }
 
 // checkEmpty returns an error if the directory has anything that Begin did not create.
@@ -127,8 +148,16 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// removeSnapshots removes what an earlier Begin has written, complete or not.
-func removeSnapshots(fsys vfs.FS, dir string) error {
+// removeWAL removes the WAL of an earlier Begin. If a crash brought it back, it would be rejected as another member's.
+func removeWAL(fsys vfs.FS, dir string) error {
+	if _, err := fsys.List(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(removeFiles(fsys, dir), fsys.SyncDir(dir))
+}
+
+// removeFiles empties a directory, if it exists.
+func removeFiles(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

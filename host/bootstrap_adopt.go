@@ -42,14 +42,19 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 		removed := path.Join(dir, removedDir)
 		return errors.Join(fsys.MkdirAll(removed), former.write(fsys, removed, rejoinedName(b.Group)))
 	}
+	return b.writeMetadata(fsys, dir, b.ClusterID, id.Incarnation)
+}
+
+// writeMetadata writes the snapshot and the WAL of a member whose state machine has the sole copy of the state.
+func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation uint64) error {
 	at := place{b.index(), max(b.Term, 1)}
-	b.State, b.small = at.write, true
+	b.ClusterID, b.State, b.Check, b.WithSessions, b.small = cluster, at.write, nil, false, true
 	if _, err := b.writeState(fsys, path.Join(dir, "snapshots")); err != nil {
 		return err
 	}
 	// Recovery rejects a metadata-only snapshot that the log does not continue from.
 	config := Config{Dir: dir, ClusterID: b.ClusterID, ID: b.ID}
-	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(id.Incarnation))
+	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(incarnation))
 	if err != nil {
 		return err
 	}

@@ -249,7 +249,7 @@ func (h *Host) openMetadata(incarnation uint64) error {
 
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
-	if err := removeSnapshots(fsys, path.Join(dir, copiesName)); err != nil {
+	if err := removeFiles(fsys, path.Join(dir, copiesName)); err != nil {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshot.Options{

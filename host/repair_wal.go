@@ -331,7 +331,7 @@ func (h *Host) pruneOldWALs() {
 }
 
 func (h *Host) removeEvidence(dir string) {
-	if err := removeSnapshots(h.config.FS, dir); err != nil {
+	if err := removeFiles(h.config.FS, dir); err != nil {
 		h.logger.Warn("failed to remove the files of a completed repair", "error", err)
 	}
 	h.config.FS.Remove(dir) // not every file system can remove a directory

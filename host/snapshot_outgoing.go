@@ -45,7 +45,7 @@ func (h *Host) openOutgoing() error {
 		return nil
 	}
 	dir := path.Join(h.config.Dir, "offers")
-	if err := removeSnapshots(h.config.FS, dir); err != nil {
+	if err := removeFiles(h.config.FS, dir); err != nil {
 		return err
 	}
 	offers, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.identity.ClusterID})

@@ -23,7 +23,8 @@ type DB struct {
 	Version string
 	Bytes   int64
 	alarms
-	bolt *bbolt.DB
+	bolt   *bbolt.DB
+	mapped int64 // bytes that are certainly mapped: in a corrupt file, Bytes can be more
 }
 
 // Summary is equal on all members that have applied the same entries.
@@ -41,6 +42,9 @@ var ErrInUse = errors.New("it is in use by etcd: stop etcd, or save a snapshot w
 // OpenDB opens a db file.
 func OpenDB(path string) (*DB, error) {
 	db := &DB{Summary: Summary{Revision: 1, Compacted: -1}, alarms: alarms{}}
+	if file, err := os.Stat(path); err == nil {
+		db.mapped = file.Size()
+	}
 	err := guarded(func() (err error) {
 		db.bolt, err = bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 		switch {
@@ -50,6 +54,9 @@ func OpenDB(path string) (*DB, error) {
 			return err
 		case err != nil:
 			return fmt.Errorf("it is not an etcd database: %w", err)
+		}
+		if file, err := os.Stat(path); err != nil || file.Size() != db.mapped { // it changed before it was locked
+			db.mapped = 0
 		}
 		return db.bolt.View(func(tx *bbolt.Tx) error {
 			root := uint64(tx.Cursor().Bucket().Root())
@@ -86,6 +93,21 @@ func guarded(read func() error) (err error) {
 
 func (db *DB) view(read func(*bbolt.Tx) error) error {
 	return guarded(func() error { return db.bolt.View(read) })
+}
+
+// residentBytesMax is how much a scan reads before it releases the mapped pages.
+const residentBytesMax = 4 << 20
+
+// scan is ForEach with bounded resident memory.
+func (db *DB) scan(b *bbolt.Bucket, visit func(k, v []byte) error) error {
+	read := 0
+	return b.ForEach(func(k, v []byte) error {
+		if read += len(k) + len(v); read >= residentBytesMax {
+			read = 0
+			db.dropPages()
+		}
+		return visit(k, v)
+	})
 }
 
 // OpenSized opens a file for reading, and returns its length.
@@ -192,7 +214,8 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 		}
 	}
 	done, told, total := int64(0), int64(0), tx.Size()
-	err = tx.Bucket([]byte(bucketKey)).ForEach(func(k, b []byte) error {
+	var pair mvccpb.KeyValue
+	err = db.scan(tx.Bucket([]byte(bucketKey)), func(k, b []byte) error {
 		if done += int64(len(k) + len(b)); done-told >= progressBytes {
 			told = done
 			progress(done, total)
@@ -207,7 +230,6 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 		if len(b) == 0 && revision <= db.Compacted {
 			return nil // etcdutl's --bump-revision leaves such a record, to mark how far it has raised the revision
 		}
-		var pair mvccpb.KeyValue
 		if err := proto.Unmarshal(b, &pair); err != nil {
 			return fmt.Errorf("revision %d: %w", revision, err)
 		}

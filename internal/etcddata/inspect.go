@@ -12,7 +12,7 @@ func (db *DB) Count() (leases int, versions int64, err error) {
 		if b := tx.Bucket([]byte(bucketLease)); b != nil {
 			leases = b.Stats().KeyN
 		}
-		return tx.Bucket([]byte(bucketKey)).ForEach(func(k, _ []byte) error {
+		return db.scan(tx.Bucket([]byte(bucketKey)), func(k, _ []byte) error {
 			versions++
 			_, _, _, err := parseRevision(k)
 			return err
@@ -27,7 +27,7 @@ func (db *DB) Hash() (uint32, error) {
 	err := db.view(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			sum.Write(name)
-			return b.ForEach(func(k, v []byte) error {
+			return db.scan(b, func(k, v []byte) error {
 				sum.Write(k)
 				sum.Write(v)
 				return nil

@@ -39,6 +39,7 @@ var commandImports = []string{grpc, etcdAPI, cobra, pflag, "github.com/dustin/go
 // embedder downloads no third-party package, and kv proves that the root package is enough to build on.
 var layers = []layer{
 	{path: "internal/endpoint", only: []string{}},
+	{path: "internal/extsort", only: []string{}},
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/lineage", only: []string{}},
 	{path: "internal/loopback", only: []string{}},
@@ -110,7 +111,8 @@ var layers = []layer{
 	{path: "page", only: []string{}},
 	{path: "page/live", only: []string{"page"}},
 	{path: "auth", only: []string{}},
-	{path: "kv", only: []string{root, "auth", "internal/memory", "internal/checkpoint"}, // an embedder
+	{path: "kv", only: []string{root, "auth", "internal/memory", "internal/checkpoint", // an embedder
+		"internal/extsort"},
 		thirdParty: []string{"github.com/tidwall/btree"}, tests: []string{"vfs"}},
 	{path: "internal/requests", only: []string{"kv"}, thirdParty: []string{etcdAPI}}, // etcd's, as kv has them
 	{path: "internal/etcddata", only: []string{root, "auth", "kv", "internal/requests"},
@@ -153,9 +155,10 @@ var layers = []layer{
 	// Programs choose the store on disk. Whatever stands above gets it from them, and is built without Pebble.
 	{path: "kv/disk/diskfs", only: []string{"vfs"}, thirdParty: []string{pebble}},
 	{path: "kv/disk", only: []string{root, "vfs", "internal/stagefs", "internal/checkpoint", "kv", "kv/disk/diskfs",
-		"internal/nosyncfs"}, thirdParty: []string{pebble}},
+		"internal/nosyncfs", "internal/extsort"}, thirdParty: []string{pebble}},
 	{path: "internal/migration"},
 	{path: "internal/offline"},
+	{path: "internal/restore"},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},

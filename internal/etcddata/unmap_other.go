@@ -1,0 +1,5 @@
+//go:build !linux
+
+package etcddata
+
+func (db *DB) dropPages() {}

@@ -1,0 +1,90 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+)
+
+// Snapshot is a file in etcd's format, or the data directory of a stopped etcd or Balsa server.
+type Snapshot struct {
+	Path          string
+	EtcdWAL       string // etcd's --wal-dir, if it had one
+	SkipHashCheck bool   // accept a file without a checksum
+	Progress      func(done, total int64)
+
+	skipHistory bool
+}
+
+// ErrNoChecksum rejects a snapshot file that does not end with a checksum. Set SkipHashCheck for a copy of etcd's db.
+var ErrNoChecksum = errors.New("the snapshot has no checksum")
+
+// FromSnapshot creates the data directory config.Dir. If it rejects the snapshot, it leaves nothing behind.
+func FromSnapshot(ctx context.Context, config balsa.Config, s Snapshot, o Options) (Result, error) {
+	s.skipHistory = !o.KeepRevisions
+	return run(ctx, config, o, s.load)
+}
+
+func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
+	inSource := false
+	open := func(source string, _ int64) (kv.Disk, error) {
+		if inSource = source != ""; inSource {
+			return OpenCopy(w.options(scratchDir), source)
+		}
+		return w.openDisk()
+	}
+	read, info, err := backup.Read(s.Path, backup.Options{
+		WAL: s.EtcdWAL, OpenDisk: open, SkipHash: true, SkipHistory: s.skipHistory, Progress: s.Progress,
+	})
+	if err != nil {
+		return kv.DurableStore{}, err
+	}
+	store, _ := read.OnDisk()
+	switch {
+	case info.Kind == backup.EtcdFile && !info.Verified && !s.SkipHashCheck:
+		return kv.DurableStore{}, errors.Join(ErrNoChecksum, store.Close())
+	case !inSource:
+		return store, nil
+	}
+	defer store.Close()
+	return s.copy(w, store)
+}
+
+// copy loads a store whose files belong to the source.
+func (s Snapshot) copy(w *workspace, from kv.DurableStore) (kv.DurableStore, error) {
+	to, err := w.open()
+	if err != nil {
+		return to, err
+	}
+	r, pipe := io.Pipe()
+	go func() {
+		write, err := from.Snapshot()
+		if err == nil {
+			err = write(&progressWriter{ctx: w.ctx, w: pipe, report: s.Progress, total: from.Size()})
+		}
+		pipe.CloseWithError(err)
+	}()
+	defer r.Close()
+	if err := to.Restore(r); err != nil {
+		return kv.DurableStore{}, errors.Join(err, to.Close())
+	}
+	return to, nil
+}
+
+// OpenCopy is disk.OpenCopy for the store in a data directory. It fails if that is missing.
+func OpenCopy(o disk.Options, dataDir string) (kv.Disk, error) {
+	store := filepath.Join(dataDir, storeDir)
+	if _, err := os.Stat(store); err != nil {
+		return nil, fmt.Errorf("the only copy of the keys is in %s, which cannot be read: %w: put that directory "+
+			"back, or use a backup or another member's data directory", store, err)
+	}
+	return disk.OpenCopy(o, store)
+}

@@ -1,0 +1,73 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+)
+
+// Subdirectories of the data directory.
+const (
+	storeDir   = "store"
+	scratchDir = "restore.tmp"
+)
+
+// These bound the memory of a restore.
+const (
+	keyCacheBytes   = 16 << 20
+	blockCacheBytes = 16 << 20
+	memtableBytes   = 16 << 20
+)
+
+// workspace opens the store that a restore builds.
+type workspace struct {
+	ctx context.Context
+	dir string
+}
+
+func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }
+
+func (w *workspace) clear() error {
+	return errors.Join(os.RemoveAll(w.path(storeDir)), os.RemoveAll(w.path(scratchDir)))
+}
+
+func (w *workspace) options(name string) disk.Options {
+	return disk.Options{Dir: w.path(name), SortDir: w.dir, CacheBytes: blockCacheBytes, MemtableBytes: memtableBytes}
+}
+
+func (w *workspace) openDisk() (kv.Disk, error) { return disk.Open(w.options(storeDir)) }
+
+func (w *workspace) open() (kv.DurableStore, error) {
+	d, err := w.openDisk()
+	if err != nil {
+		return kv.DurableStore{}, err
+	}
+	return openStore(d)
+}
+
+// reopen opens the store at the first entry of the new cluster's log. With the source's applied index, the server would
+// reject the store as ahead of its log.
+func (w *workspace) reopen() (kv.DurableStore, error) {
+	d, err := w.openDisk()
+	if err != nil {
+		return kv.DurableStore{}, err
+	}
+	state := d.State()
+	state.Index, state.Term = 1, 1
+	if err := d.Commit(&kv.DiskBatch{State: state}); err != nil {
+		return kv.DurableStore{}, errors.Join(err, d.Close())
+	}
+	return openStore(d)
+}
+
+func openStore(d kv.Disk) (kv.DurableStore, error) {
+	store, err := kv.Open(d, keyCacheBytes)
+	if err != nil {
+		return store, errors.Join(err, d.Close())
+	}
+	return store, nil
+}
