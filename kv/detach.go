@@ -14,6 +14,9 @@ func (s *Store) Detach() {
 	}
 	// A note about alarms says that there has been one, so it is removed.
 	changed := []DiskNote{{Name: noteMembers}, {Name: noteAlarms}}
+	if s.leases.empty() { // write leaves that note alone, with the old cluster's lessor in it
+		changed = append(changed, DiskNote{Name: noteGrants})
+	}
 	_ = s.settle(append(changed, s.write(notes{grants: true, auth: was.auth})...)) // the error is kept
 }
 

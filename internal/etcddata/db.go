@@ -13,7 +13,6 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -214,7 +213,6 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 		}
 	}
 	done, told, total := int64(0), int64(0), tx.Size()
-	var pair mvccpb.KeyValue
 	err = db.scan(tx.Bucket([]byte(bucketKey)), func(k, b []byte) error {
 		if done += int64(len(k) + len(b)); done-told >= progressBytes {
 			told = done
@@ -230,15 +228,12 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 		if len(b) == 0 && revision <= db.Compacted {
 			return nil // etcdutl's --bump-revision leaves such a record, to mark how far it has raised the revision
 		}
-		if err := proto.Unmarshal(b, &pair); err != nil {
+		c, err := parseKeyValue(b)
+		if err != nil {
 			return fmt.Errorf("revision %d: %w", revision, err)
 		}
-		c := kv.Change{Key: string(pair.Key), Sub: sub, Now: kv.Version{ModRevision: revision}}
-		if !tombstone {
-			c.Now = kv.Version{
-				Value: pair.Value, CreateRevision: pair.CreateRevision, ModRevision: pair.ModRevision,
-				Version: pair.Version, Lease: pair.Lease,
-			}
+		if c.Sub = sub; tombstone {
+			c.Now = kv.Version{ModRevision: revision}
 		}
 		return l.Add(&c)
 	})

@@ -132,10 +132,9 @@ func (j *job) readBack(w io.Writer) error {
 	if j.store.Store == nil { // RestoreFolder also calls it after an error
 		return nil
 	}
-	write, err := j.store.Snapshot()
-	if err == nil {
-		err = write(&progressWriter{ctx: j.ctx, w: w, report: j.Verifying, total: j.store.Size()})
-	}
+	r := j.snapshot(j.store, j.Verifying)
+	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
+	r.Close()
 	if err = errors.Join(err, j.store.Close()); err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
@@ -163,22 +162,4 @@ func prepareUndo(dir string) (undo func()) {
 			_ = os.Remove(path) // the next restore accepts what is left
 		}
 	}
-}
-
-// progressWriter reports the bytes that pass, and fails once ctx is done.
-type progressWriter struct {
-	ctx         context.Context
-	w           io.Writer
-	report      func(done, total int64)
-	done, total int64
-}
-
-func (p *progressWriter) Write(b []byte) (int, error) {
-	if err := p.ctx.Err(); err != nil {
-		return 0, err
-	}
-	if p.done += int64(len(b)); p.report != nil {
-		p.report(p.done, max(p.done, p.total))
-	}
-	return p.w.Write(b)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -64,14 +63,7 @@ func (s Snapshot) copy(w *workspace, from kv.DurableStore) (kv.DurableStore, err
 	if err != nil {
 		return to, err
 	}
-	r, pipe := io.Pipe()
-	go func() {
-		write, err := from.Snapshot()
-		if err == nil {
-			err = write(&progressWriter{ctx: w.ctx, w: pipe, report: s.Progress, total: from.Size()})
-		}
-		pipe.CloseWithError(err)
-	}()
+	r := w.snapshot(from, s.Progress)
 	defer r.Close()
 	if err := to.Restore(r); err != nil {
 		return kv.DurableStore{}, errors.Join(err, to.Close())

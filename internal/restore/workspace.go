@@ -52,7 +52,9 @@ func (w *workspace) open() (kv.DurableStore, error) {
 // reopen opens the store at the first entry of the new cluster's log. With the source's applied index, the server would
 // reject the store as ahead of its log.
 func (w *workspace) reopen() (kv.DurableStore, error) {
-	d, err := w.openDisk()
+	o := w.options(storeDir)
+	o.MemtableBytes = 1 << 20 // a scan would fill the memory of unused memtables with cached blocks
+	d, err := disk.Open(o)
 	if err != nil {
 		return kv.DurableStore{}, err
 	}

@@ -27,6 +27,9 @@ func (c *Server) ConfigureStore() (heapBytes int64) {
 	return max(c.storeCache/2+memtables*c.memtableBytes()-c.Config.OutsideBytes, 0)
 }
 
+// InMemory reports whether --store is memory.
+func (c *Server) InMemory() bool { return c.store == "memory" }
+
 func (c *Server) memtableBytes() int64 {
 	return max(min(c.Config.MemoryBytes/64, memtableMax), memtableMin)
 }
@@ -68,6 +71,6 @@ func (c *Server) ExplainStore(err error) error {
 		return err
 	}
 	return cli.InputError(`--store memory cannot open %s, whose keys are only in the disk store: start it with `+
-		`--store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW" for a new cluster, `+
-		`or an empty one after "balsa members replace"`, c.Config.Dir)
+		`--store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW --store memory" `+
+		`for a new cluster, or an empty one after "balsa members replace"`, c.Config.Dir)
 }

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,13 +12,14 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/restore"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
 var restoreSettings = []string{"name", "data-dir", "initial-cluster", "initial-cluster-token",
-	"initial-advertise-peer-urls", "config-file"}
+	"initial-advertise-peer-urls", "store", "config-file"}
 
 // restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {
@@ -45,6 +47,11 @@ revisions and the history.`,
 		Args: cli.ArgCount(1, 1, "snapshot restore FILE|DIR --data-dir DIR [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error { return restoreSnapshot(a, cmd, args[0], r) },
 	}
+	r.register(cmd)
+	return cmd
+}
+
+func (r *restoreFlags) register(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	settings.AddFlags(cmd)
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(restoreSettings, f.Name) })
@@ -61,16 +68,15 @@ revisions and the history.`,
 	for _, name := range []string{"mark-compacted", "initial-memory-map-size"} {
 		fs.Lookup(name).Hidden = true
 	}
-	return cmd
 }
 
 // options parses the flags.
-func (r *restoreFlags) options(fs *pflag.FlagSet) (o backup.RestoreOptions, err error) {
+func (r *restoreFlags) options(fs *pflag.FlagSet) (o restore.Options, err error) {
 	text, _ := settings.ParseNumber(fs.Lookup("bump-revision").Value.String())
 	if o.Raise, err = strconv.ParseInt(text, 10, 64); err != nil || o.Raise < 0 {
 		return o, cli.InputError("--bump-revision %q must be a number, 0 or greater", text)
 	}
-	o.KeepRevisions = o.Raise == 0
+	o.KeepRevisions, o.WithoutUsers = o.Raise == 0, r.withoutUsers
 	if f := fs.Lookup("mark-compacted"); f.Changed {
 		mark, err := settings.ParseBool(f.Value.String())
 		if err != nil {
@@ -84,20 +90,27 @@ func (r *restoreFlags) options(fs *pflag.FlagSet) (o backup.RestoreOptions, err 
 	return o, nil
 }
 
-func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFlags) error {
+// newMember is the member whose data directory a restore creates.
+type newMember struct {
+	server  *settings.Server
+	config  balsa.Config
+	options restore.Options
+}
+
+func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, error) {
 	options, err := r.options(cmd.Flags())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c, warnings, err := settings.Load(a, cmd)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, text := range warnings {
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
 	}
 	if c.HasDataDir() { // an existing data directory changes what some settings mean
-		return dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
+		return nil, dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
 	}
 	start := c.Bootstrap()
 	if start.Existing { // kubeadm and kubespray leave it in the settings of a running member
@@ -106,73 +119,86 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 			"cluster, so --initial-cluster must list all of its members, and be the same for each")
 	}
 	if len(start.Join) > 0 {
-		return cli.InputError("a server with --join gets its data from the cluster, not from a backup: to bootstrap " +
+		return nil, cli.InputError("a server with --join gets its data from the cluster, not from a backup: to bootstrap " +
 			"a new cluster from this backup, remove --join")
 	}
 	config, err := start.Founder()
 	if err != nil {
-		return settings.BootstrapError(err)
+		return nil, settings.BootstrapError(err)
 	}
-	temporary := &tempDir{beside: config.Dir}
-	err = withTempDir(cmd.Context(), temporary, func() error {
-		return restoreDataDir(a, config, source, r, options, temporary)
-	})
-	if err != nil {
-		return err
-	}
-	return printNextSteps(a, cmd, c, config)
+	options.Memory = c.InMemory()
+	return &newMember{c, config, options}, nil
 }
 
-// restoreDataDir creates the data directory from source.
-func restoreDataDir(a *cli.App,
-	config balsa.Config, source string, r *restoreFlags, options backup.RestoreOptions, temporary *tempDir,
-) error {
-	reading := newByteProgress(a, "reading "+source)
-	store, info, err := backup.Read(source, backup.Options{WithoutUsers: r.withoutUsers, WAL: r.etcdWAL,
-		OpenDisk: temporary.openDisk, Progress: reading.update})
-	reading.Clear()
+func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFlags) error {
+	if strings.Contains(source, "://") {
+		return cli.InputError(`snapshot restore takes a file or a directory: for a URL, use "%s backup restore"`,
+			a.Program)
+	}
+	m, err := r.newMember(a, cmd)
 	if err != nil {
 		return err
 	}
-	defer closeStore(store)
-	if info.Kind == backup.EtcdFile && !info.Verified && !r.skipHashCheck {
+	progress := newByteProgress(a, "reading "+source)
+	from := restore.Snapshot{
+		Path: source, EtcdWAL: r.etcdWAL, SkipHashCheck: r.skipHashCheck, Progress: progress.update,
+	}
+	result, err := m.create(cmd.Context(), a, progress, func(o restore.Options) (restore.Result, error) {
+		return restore.FromSnapshot(cmd.Context(), m.config, from, o)
+	})
+	if errors.Is(err, restore.ErrNoChecksum) {
 		return cli.InputError("%s has no checksum: if it is a copy of etcd's db file, add --skip-hash-check; if it "+
 			"was saved as a snapshot, it is truncated: use another copy", source)
 	}
-	writing := newByteProgress(a, "writing and verifying "+config.Dir)
-	options.Progress, options.OpenDisk = writing.update, temporary.openDisk
-	restored, err := backup.Restore(config, store, options)
-	writing.Clear()
+	if err == nil {
+		m.printNextSteps(a, cmd, result.Cluster, "from the same backup")
+	}
+	return err
+}
+
+// create runs a restore, and prints its result.
+func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgress,
+	run func(restore.Options) (restore.Result, error),
+) (restore.Result, error) {
+	o := m.options
+	o.Verifying = progress.phase("verifying " + m.config.Dir)
+	var result restore.Result
+	err := interruptible(ctx, func() (err error) {
+		defer progress.Clear()
+		result, err = run(o)
+		return err
+	})
 	if errors.Is(err, balsa.ErrFolderInUse) {
-		return dirInUse(err)
+		err = dirInUse(err)
 	}
 	if err != nil {
-		return err
+		return restore.Result{}, err
 	}
-	fmt.Fprintf(a.Stdout, "%s has %s, restored and verified.\n", config.Dir, contentOf(restored))
-	return nil
+	fmt.Fprintf(a.Stdout, "%s has %s, restored and verified.\n", m.config.Dir, describeContent(result.Content))
+	return result, nil
+}
+
+func describeContent(c restore.Content) string {
+	return contentOf(backup.Info{Keys: c.Keys, Leases: c.Leases, Revision: c.Revision})
 }
 
 func dirInUse(err error) error {
 	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away", err)
 }
 
-// printNextSteps prints how to start the cluster.
-func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config balsa.Config) error {
+// printNextSteps prints how to start the cluster. same says how the other members get the same state.
+func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint64, same string) {
+	c := m.server
 	words := append([]string{a.Program, "server"}, settings.ServerFlags(cmd)...)
 	if urls := c.MissingListenPeerURLs(); urls != "" {
 		words = append(words, "--listen-peer-urls", cli.Quote(urls))
 	}
 	fmt.Fprintf(a.Stdout, "Start it with\n  %s\nand add client URLs if clients connect from other hosts.\n",
 		strings.Join(words, " "))
-	cluster, _, err := balsa.FolderOwner(config.Dir)
-	if err != nil {
-		return err
-	}
-	if len(config.Members) == 1 {
+	if len(m.config.Members) == 1 {
 		fmt.Fprintf(a.Stdout, "%s is the only member of the new cluster: other members must join it, not restore.\n",
 			c.Config.Name)
-		return nil
+		return
 	}
 	var others []string
 	for _, m := range c.Cluster {
@@ -180,7 +206,6 @@ func printNextSteps(a *cli.App, cmd *cobra.Command, c *settings.Server, config b
 			others = append(others, m.Name)
 		}
 	}
-	fmt.Fprintf(a.Stdout, "Restore %s from the same backup first. Each must report cluster %x, as %s does, or the "+
-		"others reject it.\n", strings.Join(others, " and "), cluster, c.Config.Name)
-	return nil
+	fmt.Fprintf(a.Stdout, "Restore %s %s first. Each must report cluster %x, as %s does, or the "+
+		"others reject it.\n", strings.Join(others, " and "), same, cluster, c.Config.Name)
 }

@@ -64,6 +64,9 @@ type Status struct {
 	HashKV    uint32      `json:"hashKV"`
 	Compacted int64       `json:"compactRevision"`
 	Leases    int         `json:"leases"`
+
+	Users       int  `json:"users"`
+	AuthEnabled bool `json:"authEnabled"`
 }
 
 func showSnapshot(a *cli.App, path, format string, s *tempDir) error {
@@ -73,16 +76,17 @@ func showSnapshot(a *cli.App, path, format string, s *tempDir) error {
 		return cli.InputError("--write-out %q: choose text, simple, json, fields or table", format)
 	}
 	progress := newByteProgress(a, "reading "+path)
-	store, info, err := backup.Read(path, backup.Options{WithoutUsers: true, OpenDisk: s.openDisk,
-		Progress: progress.update})
+	store, info, err := backup.Read(path, backup.Options{OpenDisk: s.openDisk, Progress: progress.update})
 	progress.Clear()
 	if err != nil {
 		return err
 	}
+	users := store.Auth().Parts()
 	closeStore(store)
 	st := Status{
 		Hash: info.Hash, Revision: info.Revision, TotalKey: info.Keys, TotalSize: info.Bytes, Version: info.Version,
 		Kind: info.Kind, HashKV: info.Hash, Compacted: info.Compacted, Leases: info.Leases,
+		Users: len(users.Users), AuthEnabled: users.Enabled,
 	}
 	if info.Kind == backup.EtcdFile {
 		if st.Hash, st.TotalSize, err = backup.FileHash(path); err != nil {
@@ -105,6 +109,7 @@ func printSnapshot(p *client.Printer, path string, st Status, info backup.Info) 
 		return nil
 	case "text":
 		fmt.Fprintln(p.W, describeSnapshot(path, info))
+		fmt.Fprintln(p.W, describeUsers(st))
 		return nil
 	}
 	p.Rows([]string{"hash", "revision", "total keys", "total size", "version"}, [][]string{{
@@ -130,6 +135,14 @@ func describeSnapshot(path string, info backup.Info) string {
 		text += "\nIt has no checksum, like a copy of etcd's db file: to restore it, add --skip-hash-check."
 	}
 	return text
+}
+
+func describeUsers(st Status) string {
+	state := "disabled"
+	if st.AuthEnabled {
+		state = "enabled"
+	}
+	return fmt.Sprintf("It has %s, and authentication is %s.", counted(int64(st.Users), "user"), state)
 }
 
 func contentOf(info backup.Info) string {
@@ -160,6 +173,14 @@ func newByteProgress(a *cli.App, what string) *byteProgress {
 }
 
 const progressInterval = 100 * time.Millisecond
+
+// phase returns an update function that also changes the label.
+func (p *byteProgress) phase(what string) func(done, total int64) {
+	return func(done, total int64) {
+		p.what = what
+		p.update(done, total)
+	}
+}
 
 func (p *byteProgress) update(done, total int64) {
 	if !p.terminal || time.Since(p.shown) < progressInterval {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/restore"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
@@ -34,16 +34,21 @@ const (
 	tempCacheBytes = 64 << 20
 )
 
-// withTempDir calls do, and removes the directory when do returns or ctx is done.
-func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
+// interruptible calls do, and returns when do returns or ctx is done.
+func interruptible(ctx context.Context, do func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- do() }()
-	var err error
 	select {
-	case err = <-ended:
+	case err := <-ended:
+		return err
 	case <-ctx.Done():
-		err = context.Cause(ctx)
+		return context.Cause(ctx)
 	}
+}
+
+// withTempDir calls do, and removes the directory when do returns or ctx is done.
+func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
+	err := interruptible(ctx, do)
 	dir, removed := s.remove()
 	if dir != "" && server.IsDiskFull(err) {
 		err = fmt.Errorf("%w: free some space, or set TMPDIR to a directory with more: temporary files were in %s",
@@ -70,12 +75,7 @@ func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
 	if source == "" {
 		return disk.Open(options)
 	}
-	store := filepath.Join(source, settings.StoreDir)
-	if _, err := os.Stat(store); err != nil {
-		return nil, fmt.Errorf("the only copy of the keys is in %s, which cannot be read: %w: put that directory "+
-			"back, or use a backup or another member's data directory", store, err)
-	}
-	return disk.OpenCopy(options, store)
+	return restore.OpenCopy(options, source)
 }
 
 // make creates the directory if it does not exist yet.

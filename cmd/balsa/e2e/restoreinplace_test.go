@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// TestRestoreInPlace restores so much that the disk store is the only copy. That member forms a cluster with one that
+// was restored for --store memory, and another joins.
+func TestRestoreInPlace(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	s, want := kv.New(), map[string]string{}
+	noError(t, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		for i := range 600 {
+			key := fmt.Sprintf("%03d", i*7%600)
+			want[key] = strings.Repeat(key, 20_000)
+			c := kv.Command{Put: &kv.PutRequest{Key: []byte(key), Value: []byte(want[key])}}
+			yield(balsa.NewEntry[kv.Command, kv.Response](1, 1, c, nil))
+		}
+	}))
+	file := filepath.Join(t.TempDir(), "db")
+	_, err := backup.WriteEtcd(file, s.Revisions(), nil)
+	noError(t, err)
+
+	c := newTestCluster(t, 3)
+	all := []*process{c.make(), c.make(), c.make()}
+	for i, store := range []string{"disk", "memory"} {
+		p := all[i]
+		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--store", store,
+			"--initial-cluster", all[0].name+"="+all[0].peer+","+all[1].name+"="+all[1].peer)
+		c.restore(p, file, "--skip-hash-check")
+		if _, err := os.Stat(filepath.Join(c.dataDir(p), "store")); (err == nil) != (store == "disk") {
+			t.Errorf("--store %s: the disk store: %v", store, err)
+		}
+		c.start(p)
+	}
+	all[0].awaitReady(t)
+	all[2].args = append(all[2].args, "--initial-advertise-peer-urls", all[2].peer, "--join", "http://"+all[0].client)
+	c.start(all[2])
+	c.c.awaitReady(t)
+	for _, conn := range c.c.conns {
+		expectKeys(t, conn, want)
+	}
+}
