@@ -97,12 +97,10 @@ func (n *Node[C, R]) Compact(ctx context.Context) (Index, error) {
 
 // await waits until a snapshot is there.
 func await(ctx context.Context, t *host.Taking) error {
-	select {
-	case <-t.Done():
-		return t.Err()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := awaitDone(ctx, t.Done()); err != nil {
+		return err
 	}
+	return t.Err()
 }
 
 // untilDone reads until ctx ends, or until the node has stopped.

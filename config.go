@@ -133,6 +133,8 @@ type Config struct {
 	// ScrubInterval is how often the member reads all files in Dir and verifies their checksums, so that it repairs
 	// corruption before the data is needed. The default is 24 hours. A negative value disables the scrubber.
 	ScrubInterval time.Duration
+	// Archive enables continuous backup. Set it on every member. On a Host it applies to all groups.
+	Archive *Archive
 
 	// Tracer, if set, receives each step of a write through this member: see package trace. Without it, tracing costs
 	// nothing.
@@ -229,7 +231,7 @@ func (c Config) validate() error {
 	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }) {
 		return errors.New("balsa: Config.Members are all learners: at least one must be a voter")
 	}
-	return nil
+	return c.Archive.validate()
 }
 
 // commandBytesLimit is the most that a frame between members can carry.

@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -33,6 +34,8 @@ type GroupConfig struct {
 	// Join is for a host that was, or will be, added to an existing group. Set it instead of Members, to the
 	// Status.Cluster of any member of the group. Cluster returns the same number for the group's initial GroupConfig.
 	Join uint64
+	// Archive enables continuous backup for this group. The default is the Config.Archive of the host.
+	Archive *Archive
 }
 
 // Cluster returns the group's cluster ID, as in Status.Cluster of its Nodes. It is derived from ID and the IDs of
@@ -86,7 +89,7 @@ func (c GroupConfig) validate() error {
 // Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed.
 func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
 	config.Members = withoutAddresses(config.Members)
-	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
+	if err := errors.Join(ctx.Err(), config.validate(), config.Archive.validate()); err != nil {
 		return nil, err
 	}
 	if err := h.awaitReplaced(ctx); err != nil {
@@ -115,6 +118,8 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 	}
 	n := newNode(ctx, h.hosts.process, number, m)
 	n.in = h
+	config.Archive = cmp.Or(config.Archive, n.config.Archive)
+	m.prepareArchive(config.Archive)
 	forGroup := n.config.raft()
 	forGroup.Configuration = config.configuration()
 	forGroup.FirstLeader = preferred(forGroup.Configuration)
@@ -125,7 +130,9 @@ func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user State
 		return nil, err
 	}
 	m.group.Store(n.group)
+	n.startArchive(config.Archive, config.ID)
 	if err := h.enter(&n.replica); err != nil {
+		n.stopArchive(&n.replica)
 		n.group.Leave()
 		return nil, err
 	}

@@ -255,6 +255,7 @@ func (h *Host) enter(r *replica) error {
 // leave stops the replica of a closed Node. Its data stay.
 func (h *Host) leave(r *replica) error {
 	(*r.stopListening)()
+	h.hosts.stopArchive(r)
 	leaving := r.group.Leave()
 	<-leaving.Done()
 	h.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/codec"
 )
 
@@ -28,6 +29,7 @@ type machine[C, R any] struct {
 
 	mayWrite func(int64) error // Config.MaySnapshot
 	node     *Node[C, R]       // for AskVersion
+	timeline *archive.Timeline // nil without an Archive
 
 	joinErr  func() error               // of the context of Open or Join
 	group    atomic.Pointer[host.Group] // nil until Open or Join has it, and in LoadFolder

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/arena"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
@@ -27,9 +28,10 @@ type replica struct {
 	group    *host.Group
 	number   raft.GroupID
 	versions *versions
-	source   *source     // of this node's events; nil for the group of all hosts
-	in       *Host       // nil if the process was started with this group: the two end together
-	astray   atomic.Bool // Host.stray has dealt with it
+	uploader atomic.Pointer[archive.Runner] // nil without an Archive
+	source   *source                        // of this node's events; nil for the group of all hosts
+	in       *Host                          // nil if the process was started with this group: the two end together
+	astray   atomic.Bool                    // Host.stray has dealt with it
 
 	// listening ends when the Node of a Host's group is closed. Otherwise Accept would wait until the Host closes.
 	listening     context.Context
@@ -82,9 +84,14 @@ func open[C, R any](
 		return nil, err
 	}
 	n := newNode(ctx, p, id, m)
+	if id == hostsGroup {
+		config.Archive = nil
+	}
+	m.prepareArchive(config.Archive)
 	if err := n.begin(ctx, id); err != nil {
 		return nil, p.abandon(err)
 	}
+	n.startArchive(config.Archive, 0)
 	n.tell()
 	return n, nil
 }
@@ -279,6 +286,9 @@ func (r *replica) retire() {
 		r.group.Drain()
 		if !led {
 			r.handOver() // a leader that stops at the same time may just have chosen this member
+		}
+		if u := r.uploader.Load(); u != nil {
+			u.Flush()
 		}
 	})
 	r.end(ErrClosed)

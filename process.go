@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/cancelfs"
 	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -38,6 +39,9 @@ type process struct {
 
 	replacer *replacer
 
+	uploaders   sync.Map      // *archive.Runner by raft.GroupID
+	fullBackups chan struct{} // a semaphore
+
 	ctx     context.Context // ends when close begins
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -60,12 +64,16 @@ func openFolder(ctx context.Context, config Config) (*process, error) {
 	}
 	files := cancelfs.New(ctx, config.FS)
 	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
+	p.fullBackups = make(chan struct{}, fullBackupsMax)
 	forHost := config.host()
 	forHost.FS, forHost.Progress = p.stage, newStartLog(config, time.Now).report
 	p.alone.changed = make(chan struct{}, 1)
 	forHost.Notify = func(of raft.GroupID, n host.Notice) {
 		p.alone.notice(n)
 		p.feed.notice(of, n)
+		if u, ok := p.uploaders.Load(of); ok && n.Kind == host.NoticeLeader {
+			u.(*archive.Runner).Wake()
+		}
 	}
 	forHost.Stray = func(from NodeID, of raft.GroupID) {
 		if stray := p.stray.Load(); stray != nil {
@@ -132,6 +140,9 @@ func (p *process) connect(members *host.Group) (err error) {
 func (p *process) close() error {
 	p.cancel()
 	p.running.Wait()
+	for _, u := range p.uploaders.Range {
+		u.(*archive.Runner).Stop()
+	}
 	return errors.Join(p.transport.Close(), p.host.Close())
 }
 

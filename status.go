@@ -51,6 +51,8 @@ type Status struct {
 	// Corruptions counts what it has found in Config.Dir since the start.
 	Repair      string
 	Corruptions uint64
+
+	Archive ArchiveStatus // see Config.Archive
 }
 
 // Proposals counts a member's completed proposals since its start, by outcome.
@@ -85,6 +87,9 @@ func (n *Node[C, R]) Status() Status {
 		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: said(s.Divergence),
 		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
 		Repair: said(s.Repair), Corruptions: s.Corruptions,
+	}
+	if u := n.uploader.Load(); u != nil {
+		status.Archive = ArchiveStatus(u.Status())
 	}
 	for _, p := range s.Peers {
 		status.Peers = append(status.Peers, PeerStatus(p))

@@ -118,6 +118,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	}
 	a.host.tookSince(trace.Executing, 0, since)
 	last := &es[len(es)-1]
+	g.markApplied(es)
 	g.taken = last.Index
 	g.tellExecuted(last.Index, last.Term)
 	g.executed.Store(uint64(max(last.Index, g.kept)))
@@ -217,6 +218,7 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 	g.refilled() // first, or the snapshotter would not sync the machine
 	g.continues(m)
 	g.unexecuted = nil // part of the snapshot
+	g.markRestored(s.Index, s.Term)
 	g.taken = s.Index
 	g.tellExecuted(s.Index, s.Term)
 	g.executed.Store(uint64(max(s.Index, g.kept)))

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -112,7 +113,7 @@ func (b *Backup) Write(w io.Writer, state io.Reader) error {
 }
 
 // ErrBadBackup is wrapped by the errors of what is no backup, is damaged, or ends too early.
-var ErrBadBackup = errors.New("invalid backup")
+var ErrBadBackup = archive.ErrCorrupt
 
 func badBackup(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)

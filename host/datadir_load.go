@@ -85,13 +85,7 @@ func (l *loading) restore() error {
 		return err
 	}
 	state := &counted{Reader: r, tell: l.tell, total: r.Size()}
-	table, err := ReadSessionTable(state)
-	if err == nil {
-		l.sessions, err = session.Decode(table)
-	}
-	if err == nil {
-		err = knows(l.machine, l.sessions.Version(), l.group.Snapshot.Index)
-	}
+	err = l.restoreSessions(state, l.group.Snapshot.Index)
 	switch {
 	case err != nil:
 	case l.group.Snapshot.Small:
@@ -104,6 +98,18 @@ func (l *loading) restore() error {
 	}
 	l.tell(RestoringSnapshot, state.total, state.total)
 	return errors.Join(err, r.Close())
+}
+
+// restoreSessions reads the session table at the start of the snapshot of entry i.
+func (l *loading) restoreSessions(state io.Reader, i raft.Index) error {
+	table, err := ReadSessionTable(state)
+	if err == nil {
+		l.sessions, err = session.Decode(table)
+	}
+	if err == nil {
+		err = knows(l.machine, l.sessions.Version(), i)
+	}
+	return err
 }
 
 // resume lets a durable state machine continue from its own state.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
@@ -33,7 +34,8 @@ type Group struct {
 	began   bool          // this member is one of those that the cluster began with
 	resumed snapshot.Meta // from which the machine was restored by Join; zero: from none
 
-	files checkpoint.Store // of machine, if it sends and restores checkpoints
+	files    checkpoint.Store  // of machine, if it sends and restores checkpoints
+	timeline *archive.Timeline // nil unless the group is archived
 
 	cameBack   bool // after a removal from this host: its log may be far behind what this directory once had
 	mayBeAhead bool // the log is being repaired, and may lack entries that the state machine has applied

@@ -62,6 +62,9 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		applierSide: applierSide{sessions: session.NewTable(), compaction: compaction{options: h.config.Compaction}},
 		guarded:     guarded{waiting: map[uint64]*Proposal{}},
 	}
+	if m, ok := machine.(archived); ok {
+		g.timeline = m.Timeline()
+	}
 	config.Incarnation = h.identity.Incarnation
 	if err := h.history.checkLostWrite(id); err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -20,15 +21,17 @@ import (
 // Taking is a call of Compact or Copy.
 type Taking struct {
 	ending
-	group *Group
-	least raft.Index // the snapshot must be of this entry or a later one
-	reads bool       // the caller of Copy reads it
+	group   *Group
+	least   raft.Index // the snapshot must be of this entry or a later one
+	reads   bool       // the caller of Copy reads it
+	streams bool       // the caller writes the state itself: see pinStream
 
 	mu     sync.Mutex
 	state  takingState
 	failed error            // why there is no snapshot, once it is over
 	meta   snapshot.Meta    // of the snapshot
 	reader *snapshot.Reader // of a copy
+	pinned *archive.Pinned  // until the caller takes it
 	left   atomic.Bool      // the caller needs nothing any more
 }
 
@@ -94,6 +97,10 @@ func (t *Taking) Close() {
 
 // drop gives the copy back, if there is one. The caller holds mu.
 func (t *Taking) drop() {
+	if t.pinned != nil {
+		t.pinned.Write(failingWriter{ErrClosed})
+		t.pinned = nil
+	}
 	if t.reader == nil {
 		return
 	}
@@ -145,7 +152,7 @@ func (t *Taking) settle(m snapshot.Meta, r *snapshot.Reader, err error) {
 func (a *Applier) take(g *Group, t *Taking) {
 	newest, _, _ := g.host.snapshots.Latest(g.id)
 	switch {
-	case !t.reads && newest.Index >= t.least:
+	case !t.reads && !t.streams && newest.Index >= t.least:
 		t.settle(newest, nil, nil)
 		return
 	case !g.canPin() || g.taken < t.least:
@@ -153,8 +160,12 @@ func (a *Applier) take(g *Group, t *Taking) {
 		return
 	}
 	i, term := g.taken, g.termTaken()
-	if t.reads {
-		a.pinCopy(g, t, snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.machineAt})
+	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.machineAt}); {
+	case t.streams:
+		a.pinStream(g, t, m)
+		return
+	case t.reads:
+		a.pinCopy(g, t, m)
 		return
 	}
 	if g.sole != nil && a.pinSmall(g, i, term) {

@@ -195,5 +195,5 @@ func (g *Group) compact(i raft.Index, s spare) {
 	case s.after[1] >= first:
 		i = min(i, s.after[1])
 	}
-	g.raft.Compact(i)
+	g.raft.Compact(g.holdForArchive(i, s))
 }

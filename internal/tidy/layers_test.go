@@ -71,6 +71,7 @@ var layers = []layer{
 	{path: "internal/checkpoint", only: []string{"vfs", "raft"}, tests: []string{"vfs/memfs"}}, // ADR 22
 	{path: "internal/pagecache", only: []string{}},
 	{path: "internal/uvarint", only: []string{}},
+	{path: "internal/archive", only: []string{"vfs", "raft", "wire", "internal/uvarint"}}, // ADR 30
 	{path: "wal"},
 	{path: "snapshot"},
 	{path: "host/internal/queue", only: []string{"internal/must"}},

@@ -1,0 +1,173 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+)
+
+// ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for concurrent
+// use, and return when ctx ends. Balsa retries failed requests, and verifies all data.
+//
+// Names consist of letters, digits, "-" and "/". An object has up to about 8 MiB, or one larger command.
+type ObjectStore interface {
+	// Put stores an object atomically and durably. A name is only ever stored with the same data.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get returns an object. If there is none, its error wraps fs.ErrNotExist.
+	Get(ctx context.Context, name string) ([]byte, error)
+	// List returns the full names of the objects in the directory prefix, which ends with a slash, in any order. It may
+	// omit those that do not sort after the name after. If the store cannot be reached, it must return an error.
+	List(ctx context.Context, prefix, after string) ([]string, error)
+	// Delete removes an object. A missing one is no error.
+	Delete(ctx context.Context, name string) error
+}
+
+// DirStore returns an ObjectStore in a directory, which the first backup creates. Any member can be the leader, so all
+// of them need the same directory, such as an NFS mount.
+func DirStore(dir string) ObjectStore { return archive.NewDir(dir) }
+
+// Archive configures continuous backup: the leader takes full backups on a schedule, and archives the committed log.
+// RestoreArchive restores any moment in it. Only Store is required.
+//
+//	config.Archive = &balsa.Archive{Store: balsa.DirStore("/mnt/backup")}
+//
+// Writes never wait for the archive. A full backup streams from StateMachine.Snapshot to the store: it needs no disk
+// space, but the member takes no other snapshot meanwhile. See docs/embed/backup-restore.md.
+type Archive struct {
+	Store ObjectStore
+	// FullInterval is the time between full backups. The default is 6 hours. One is also taken after 512 MiB of log, or
+	// twice the size of the state if that is more.
+	FullInterval time.Duration
+	// LogInterval is the time between uploads of new log entries, and so about how much is lost with all disks. The
+	// default is 2 seconds.
+	LogInterval time.Duration
+	// Retention is how far back a restore can go. The default is 7 days. At least two full backups are kept.
+	Retention time.Duration
+	// LogBytesMax is how much additional log each member keeps while the archive lags. Beyond it the archive gets a
+	// gap, and continues with a full backup. The default is 256 MiB.
+	LogBytesMax int64
+	// Encrypt, if set, wraps the writer of each object's compressed data, as age.Encrypt does. Decrypt reverses that,
+	// and is needed only for a restore. Indexes, times and the member list are not encrypted.
+	Encrypt func(io.Writer) (io.WriteCloser, error)
+	Decrypt func(io.Reader) (io.Reader, error)
+}
+
+// ArchiveStatus is a member's view of its Archive. That of a follower lags by up to four LogIntervals.
+type ArchiveStatus struct {
+	Enabled bool
+	History string // see ArchiveRange
+	Index   Index  // the newest restorable entry
+	// Newest is the newest restorable moment. It is the current time if everything is archived, and zero if this member
+	// knows no backup. Alert on its age.
+	Newest   time.Time
+	LastFull time.Time // of the newest full backup
+	// Gaps, Failures and UploadedBytes count since this member started.
+	Gaps, Failures, UploadedBytes uint64
+	Error                         string // why backups currently fail, or empty
+}
+
+// open returns the objects of a group of a Host or, for zero, those of a cluster that Open has started.
+func (a *Archive) open(group GroupID) (*archive.Archive, error) {
+	switch {
+	case a == nil || a.Store == nil:
+		return nil, errors.New("balsa: Archive.Store is nil: set it, for example to a DirStore")
+	case min(a.FullInterval, a.LogInterval, a.Retention) < 0 || a.LogBytesMax < 0:
+		return nil, errors.New("balsa: the intervals and limits of an Archive cannot be negative")
+	}
+	o := &archive.Archive{Store: archive.Timeouts{Store: a.Store}, Prefetch: true}
+	o.Encrypt, o.Decrypt = a.Encrypt, a.Decrypt
+	o.Zstd, _ = a.Store.(archive.Zstd)
+	if group != 0 {
+		o.Prefix = fmt.Sprintf("groups/%d/", group)
+	}
+	return o, nil
+}
+
+// validate accepts nil.
+func (a *Archive) validate() (err error) {
+	if a != nil {
+		_, err = a.open(0)
+	}
+	return err
+}
+
+// revision returns a function for the revision of the server's state machine, or nil for any other.
+func (m *machine[C, R]) revision() func() int64 {
+	store, ok := m.user.(interface {
+		Revision() (current, compacted int64)
+	})
+	if !ok {
+		return nil
+	}
+	return func() int64 {
+		current, _ := store.Revision()
+		return current
+	}
+}
+
+// prepareArchive comes before the group is joined, so that no entry is applied or compacted unnoticed. a may be nil.
+func (m *machine[C, R]) prepareArchive(a *Archive) {
+	if a != nil {
+		bytesMax := cmp.Or(a.LogBytesMax, 256<<20)
+		m.timeline = &archive.Timeline{Now: time.Now, Revision: m.revision(), LogBytesMax: bytesMax}
+	}
+}
+
+// Timeline tells the host whether the group is archived.
+func (m *machine[C, R]) Timeline() *archive.Timeline { return m.timeline }
+
+// SnapshotForArchive bypasses Config.MaySnapshot: a full disk must not prevent a backup.
+func (m *machine[C, R]) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
+	_, concurrent = m.user.(interface{ ConcurrentSnapshots() })
+	write, err = m.user.Snapshot()
+	return write, concurrent, err
+}
+
+// fullBackupsMax bounds the concurrent full backups of a Host's groups. Others wait.
+const fullBackupsMax = 4
+
+// startArchive starts the uploader of a joined group. a is valid, or nil.
+func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
+	if a == nil {
+		return
+	}
+	objects, _ := a.open(group)
+	cluster := n.host.Identity().ClusterID
+	o := archive.Options{
+		Cluster: cluster, Member: n.config.ID, Former: n.host.Former(),
+		Origin:       archive.ReadOrigin(n.config.FS, n.config.Dir, cluster),
+		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
+		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
+		Logger: n.config.Logger,
+	}
+	if group != 0 {
+		o.Logger = o.Logger.With("group", uint64(group))
+	}
+	u := archive.NewUploader(objects, n.group.ArchiveSource(awaitDone), n.machine.timeline, o)
+	r := archive.Start(n.ctx, u, n.fullBackups)
+	n.uploader.Store(r)
+	n.uploaders.Store(n.number, r)
+	r.Wake() // an election may have ended before the line above
+}
+
+func awaitDone(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// stopArchive must come before the group is left: a full backup reads the state machine.
+func (p *process) stopArchive(r *replica) {
+	if u := r.uploader.Load(); u != nil {
+		u.Stop()
+		p.uploaders.CompareAndDelete(r.number, u)
+	}
+}

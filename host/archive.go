@@ -1,0 +1,163 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// archived is a Machine whose group may be archived.
+type archived interface {
+	// Timeline returns nil if the group is not archived.
+	Timeline() *archive.Timeline
+	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
+	// other snapshots can be taken before write returns.
+	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
+}
+
+// markApplied records a batch in the timeline. It must come before the batch is visible to reads: the uploader compares
+// the timeline with the archive after a read barrier.
+func (g *Group) markApplied(es []raft.Entry) {
+	switch last := &es[len(es)-1]; {
+	case g.timeline == nil || last.Index < g.kept: // the state is that of a later entry
+	case es[0].Index <= g.kept:
+		g.timeline.Skipped(last.Index, last.Term)
+	default:
+		g.timeline.Applied(es[0].Index, last.Index, last.Term, sumDigests(g.entries))
+	}
+}
+
+// markRestored is markApplied for a snapshot.
+func (g *Group) markRestored(i raft.Index, t raft.Term) {
+	if g.timeline != nil && i >= g.kept {
+		g.timeline.Skipped(i, t)
+	}
+}
+
+// sumDigests is stored in archives, so it must not change.
+func sumDigests(batch []Entry) (sum archive.Digest) {
+	for i := range batch {
+		if d := batch[i].Digest; d.Version != 0 {
+			sum.Version = max(sum.Version, d.Version)
+			sum.Sum += mix64(d.Sum + mix64(uint64(batch[i].Index)))
+		}
+	}
+	return sum
+}
+
+// holdForArchive lowers the index of a log compaction to keep what is not archived, while the log is within its bound.
+// A repair, or a shared WAL beyond its bound, leaves a group one byte of log, and must not wait for the archive.
+func (g *Group) holdForArchive(i raft.Index, s spare) raft.Index {
+	if g.timeline == nil || s.upTo == 1 {
+		return i
+	}
+	c := &g.compaction
+	usual := max(c.options.LogBytes, c.snapshotSize.Load(), s.upTo) + c.options.TailBytes
+	if g.host.log.GroupBytes(g.id)-usual > g.timeline.LogBytesMax {
+		return i
+	}
+	return min(i, max(g.timeline.Archived(), 1)-1)
+}
+
+// ArchiveSource returns the group as an uploader reads it. wait blocks until done is closed, or fails.
+func (g *Group) ArchiveSource(wait func(ctx context.Context, done <-chan struct{}) error) archive.Source {
+	return archiveSource{g, wait}
+}
+
+type archiveSource struct {
+	group *Group
+	wait  func(context.Context, <-chan struct{}) error
+}
+
+func (s archiveSource) Leads() raft.Term {
+	if g := s.group; g.Err() == nil && raft.NodeID(g.leader.Load()) == g.host.config.ID {
+		return raft.Term(g.term.Load())
+	}
+	return 0
+}
+
+func (s archiveSource) Incarnations() []uint64 {
+	all := []uint64{s.group.host.identity.Incarnation}
+	for _, m := range s.group.Configuration().Members {
+		if m.Incarnation != 0 && !slices.Contains(all, m.Incarnation) {
+			all = append(all, m.Incarnation)
+		}
+	}
+	return all
+}
+
+func (s archiveSource) Barrier(ctx context.Context) error {
+	r, err := s.group.Read(Linearizable)
+	if err != nil {
+		return err
+	}
+	if err := s.wait(ctx, r.Done()); err != nil {
+		r.Abandon()
+		return err
+	}
+	_, err = r.Index()
+	return err
+}
+
+func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
+	g := s.group
+	if err := g.Err(); err != nil {
+		return nil, err
+	}
+	es, err := g.host.log.Entries(g.id, from, to, bytesMax)
+	g.host.checkLog(err)
+	if errors.Is(err, wal.ErrNotFound) {
+		return nil, archive.ErrCompacted
+	}
+	return es, err
+}
+
+func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {
+	t := &Taking{ending: newEnding(), group: s.group, least: max(s.group.timeline.Last().Index, 1), streams: true}
+	s.group.wait(t)
+	defer t.Close()
+	if err := s.wait(ctx, t.Done()); err != nil {
+		return archive.Pinned{}, err
+	}
+	if t.Err() != nil {
+		return archive.Pinned{}, t.Err()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	pinned := *t.pinned
+	t.pinned = nil
+	return pinned, nil
+}
+
+// pinStream pins the state at m for a caller that writes it on its own goroutine.
+func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
+	write, concurrent, err := g.machine.(archived).SnapshotForArchive()
+	if err != nil {
+		t.settle(m, nil, err)
+		return
+	}
+	write = withSessions(g.sessions.Pin(), write)
+	p := &archive.Pinned{Configuration: m.Configuration, Write: write}
+	p.Index, p.Term, p.Time = m.Index, m.Term, g.timeline.Now().UTC().Truncate(time.Microsecond)
+	if g.timeline.Revision != nil {
+		p.Revision = g.timeline.Revision()
+	}
+	if !concurrent {
+		g.compaction.busy.Store(true)
+		p.Write = func(w io.Writer) error {
+			defer g.compaction.done(0)
+			return write(w)
+		}
+	}
+	t.mu.Lock()
+	t.pinned = p
+	t.mu.Unlock()
+	t.settle(m, nil, nil)
+}

@@ -1,0 +1,129 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Dir is a Store in a directory.
+type Dir struct {
+	root  string
+	calls chan struct{} // a semaphore
+}
+
+// dirCallsMax bounds the calls in flight, abandoned ones included. Further ones wait.
+const dirCallsMax = 16
+
+// NewDir returns the Store in a directory, which the first Put creates.
+func NewDir(root string) *Dir { return &Dir{root, make(chan struct{}, dirCallsMax)} }
+
+// interruptible abandons call when ctx ends. Otherwise an unreachable NFS server would block a shutdown.
+func interruptible[V any](ctx context.Context, d *Dir, name string, call func(path string) (V, error)) (v V, _ error) {
+	if name != "" && !filepath.IsLocal(name) {
+		return v, fmt.Errorf("invalid object name %q", name)
+	}
+	select {
+	case d.calls <- struct{}{}:
+	case <-ctx.Done():
+		return v, ctx.Err()
+	}
+	result := make(chan fetched[V], 1)
+	go func() {
+		value, err := call(filepath.Join(d.root, filepath.FromSlash(name)))
+		<-d.calls
+		result <- fetched[V]{value, err}
+	}()
+	select {
+	case got := <-result:
+		return got.value, got.err
+	case <-ctx.Done():
+	}
+	select { // a healthy disk finishes, so that no file appears after Close
+	case got := <-result:
+		return got.value, got.err
+	case <-time.After(time.Second):
+		return v, ctx.Err()
+	}
+}
+
+// Put implements Store.
+func (d *Dir) Put(ctx context.Context, name string, data []byte) error {
+	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, writeFile(path, data) })
+	return err
+}
+
+// writeFile names its temporary file after the object, so that it is pruned with it if a crash leaves it behind.
+func writeFile(path string, data []byte) error {
+	dir := filepath.Dir(path)
+	create := func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*.tmp") }
+	f, err := create()
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = vfs.OS().MkdirAll(dir); err == nil {
+			f, err = create()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(data); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		os.Remove(f.Name())
+		return err
+	}
+	return vfs.OS().SyncDir(dir)
+}
+
+// Get implements Store.
+func (d *Dir) Get(ctx context.Context, name string) ([]byte, error) {
+	return interruptible(ctx, d, name, os.ReadFile)
+}
+
+// List implements Store. A missing root is an error: it may be a volume that is not mounted.
+func (d *Dir) List(ctx context.Context, prefix, after string) ([]string, error) {
+	return interruptible(ctx, d, prefix, func(path string) (names []string, err error) {
+		f, err := os.Open(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			_, err = os.Stat(d.root)
+			return nil, err
+		}
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		for {
+			page, err := f.Readdirnames(1 << 10)
+			if err == io.EOF {
+				return names, nil
+			} else if err != nil {
+				return nil, err
+			}
+			for _, name := range page {
+				if prefix+name > after {
+					names = append(names, prefix+name)
+				}
+			}
+		}
+	})
+}
+
+// Delete implements Store.
+func (d *Dir) Delete(ctx context.Context, name string) error {
+	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, os.Remove(path) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,12 @@
+// Package archive keeps full backups and the committed log of a Raft group in an object store, and restores the state
+// at any archived index. docs/internals/formats.md has the format, and ADR 30 the reasons.
+//
+// The applier records in a Timeline when it applied what. On the leader an Uploader copies applied entries from the WAL
+// to the store. On other members it follows the archive's progress, so that they keep the entries that a next leader
+// must upload. Archive.Replay reads it all back.
+//
+// Only committed entries are archived, and no object ever changes. So two uploaders can overlap without a lock.
+//
+// The simulator runs this package. Goroutines and timers are in run.go and dir.go; everything else blocks only in a
+// Store or a Source.
+package archive

@@ -1,0 +1,184 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// history is the backups of one unbroken Raft log. A restore, a recovery and a revert each start a new one.
+type history struct {
+	id       string
+	fulls    []object      // intact manifests, by ascending index
+	lastFull raft.Index    // of all manifests, intact or not
+	corrupt  error         // about the manifests that are not
+	segments []segmentName // see loadLog
+}
+
+const fullDir = "full/"
+
+// manifestPattern matches full/HISTORY-INDEX-TIME-CHECKSUM.
+var manifestPattern = regexp.MustCompile(`^full/([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{16}-[0-9a-f]{32}$`)
+
+// backupID starts the names of the objects of one full backup.
+func backupID(p Point) string {
+	return fmt.Sprintf("%016x-%016x", uint64(p.Index), uint64(p.Time.UnixMicro()))
+}
+
+func dataDir(history string) string { return "data/" + history + "/" }
+
+// histories reads all manifests.
+func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
+	names, err := a.list(ctx, fullDir, "")
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !manifestPattern.MatchString(name) })
+	for name, got := range prefetch(ctx, a.Prefetch, smallAhead, names, a.get) {
+		m := manifestPattern.FindStringSubmatch(name)
+		if len(all) == 0 || all[len(all)-1].id != m[1] {
+			all = append(all, &history{id: m[1]})
+		}
+		h := all[len(all)-1]
+		h.lastFull = raft.Index(parseHex(m[2]))
+		switch {
+		case errors.Is(got.err, ErrCorrupt):
+			h.corrupt = got.err
+		case got.err != nil:
+			return nil, got.err
+		case got.value.History != h.id || got.value.Last.Index != h.lastFull:
+			h.corrupt = corrupt(name, "its name does not match its content")
+		default:
+			h.fulls = append(h.fulls, got.value)
+		}
+	}
+	return all, nil
+}
+
+func (h *history) newest() *object { return &h.fulls[len(h.fulls)-1] }
+
+// loadLog lists the segments after a full backup.
+func (a *Archive) loadLog(ctx context.Context, h *history, full *object) (err error) {
+	h.segments, err = a.listSegments(ctx, h.id, full.Last.Index)
+	return err
+}
+
+// lastIndex returns the highest index in any name, also beyond a gap.
+func (h *history) lastIndex() raft.Index {
+	last := h.lastFull
+	for _, s := range h.segments {
+		last = max(last, s.last)
+	}
+	return last
+}
+
+func (h *history) drop(s segmentName) {
+	h.segments = slices.DeleteFunc(h.segments, func(o segmentName) bool { return o == s })
+}
+
+// reach returns the header of the last object that continues a full backup without a gap.
+func (a *Archive) reach(ctx context.Context, h *history, full *object) (header, error) {
+	return a.lastIntact(ctx, h, full, func() []segmentName {
+		linked, _ := chain(h.segments, full.Last.Index)
+		return linked
+	})
+}
+
+// head returns the header of the object with the highest index.
+func (a *Archive) head(ctx context.Context, h *history) (header, error) {
+	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })
+}
+
+// lastIntact drops corrupt segments from the end: an uploader may have died before it read its last one back.
+func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, of func() []segmentName) (header, error) {
+	for all := of(); len(all) > 0; all = of() {
+		last := slices.MaxFunc(all, func(a, b segmentName) int { return cmp.Compare(a.last, b.last) })
+		if last.last <= full.Last.Index {
+			break
+		}
+		if o, err := a.getSegment(ctx, last); !errors.Is(err, ErrCorrupt) {
+			return o.header, err
+		}
+		h.drop(last)
+	}
+	return full.header, nil
+}
+
+// pick returns the history whose ID starts with id. Without an id it is the one that has replaced all others.
+func (a *Archive) pick(ctx context.Context, all []*history, id string) (*history, error) {
+	if len(all) == 0 {
+		return nil, ErrEmpty
+	}
+	var ids []string
+	all = slices.DeleteFunc(slices.Clone(all), func(h *history) bool {
+		ids = append(ids, h.id)
+		return !strings.HasPrefix(h.id, strings.ToLower(id))
+	})
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%w: the archive has no history %q, only %s",
+			ErrNotArchived, id, strings.Join(ids, ", "))
+	}
+	for _, h := range all {
+		if len(h.fulls) == 0 { // it may be the newest history
+			return nil, h.corrupt
+		}
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	return a.current(ctx, all)
+}
+
+// span is a history and its last point.
+type span struct {
+	*history
+	end Point
+}
+
+func (a *Archive) current(ctx context.Context, all []*history) (*history, error) {
+	var spans, left []span
+	for _, h := range all {
+		if err := a.loadLog(ctx, h, h.newest()); err != nil {
+			return nil, err
+		}
+		head, err := a.head(ctx, h)
+		if err != nil {
+			return nil, err
+		}
+		spans = append(spans, span{h, head.Last.Point})
+	}
+	var texts []string
+	for _, s := range spans {
+		if !slices.ContainsFunc(spans, s.isReplacedBy) {
+			left, texts = append(left, s), append(texts, fmt.Sprintf("%s (up to %v)", s.id, s.end))
+		}
+	}
+	if len(left) != 1 {
+		return nil, fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", "))
+	}
+	return left[0].history, nil
+}
+
+// overlapMax is how long a history can seem to continue after its successor has started, because clocks differ. Beyond
+// it both clusters ran at once, such as a test restore beside the original, and only an operator can choose.
+const overlapMax = 10 * time.Second
+
+func (s span) isReplacedBy(o span) bool {
+	old, next := s.newest(), o.newest()
+	switch {
+	case slices.Contains(next.Replaces, s.id):
+		return !o.end.Time.Before(s.end.Time) && s.end.Time.Sub(next.Started) <= overlapMax
+	case slices.Contains(old.Replaces, o.id):
+		return false
+	}
+	// Two leaders of one cluster have each started a history, because the store did not list the other's yet.
+	return old.Cluster == next.Cluster && old.hasMemberOf(next.Incarnations) &&
+		cmp.Or(cmp.Compare(s.end.Index, o.end.Index), cmp.Compare(s.id, o.id)) < 0
+}

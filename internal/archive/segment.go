@@ -1,0 +1,173 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/uvarint"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// segmentName is the parsed name of a log segment, log/HISTORY/LAST-FIRST-TIME-CHECKSUM. The last index comes first, so
+// that a listing can skip the segments before a full backup.
+type segmentName struct {
+	name        string
+	first, last raft.Index
+	micros      int64 // of its first mark
+}
+
+var segmentPattern = regexp.MustCompile(`^([0-7][0-9a-f]{15})-([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{32}$`)
+
+func logDir(history string) string { return "log/" + history + "/" }
+
+func parseHex(digits string) uint64 {
+	n, _ := strconv.ParseUint(digits, 16, 64)
+	return n
+}
+
+// listSegments lists the segments of a history that have entries after an index, by ascending first index.
+func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) (all []segmentName, err error) {
+	names, err := a.list(ctx, logDir(history), fmt.Sprintf("%016x", uint64(after+1)))
+	for _, name := range names {
+		if m := segmentPattern.FindStringSubmatch(path.Base(name)); m != nil {
+			first, last := raft.Index(parseHex(m[2])), raft.Index(parseHex(m[1]))
+			all = append(all, segmentName{name, first, last, int64(parseHex(m[3]))})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b segmentName) int { return cmp.Compare(a.first, b.first) })
+	return all, err
+}
+
+// chain returns segments that continue the log after an index without a gap, and the last index that they reach.
+func chain(all []segmentName, after raft.Index) (linked []segmentName, end raft.Index) {
+	for end = after; ; {
+		best := segmentName{last: end}
+		for ; len(all) > 0 && all[0].first <= end+1; all = all[1:] {
+			if all[0].last > best.last {
+				best = all[0]
+			}
+		}
+		if best.last == end {
+			return linked, end
+		}
+		linked, end = append(linked, best), best.last
+	}
+}
+
+// segment is consecutive entries, and what the uploader observed when it applied them. Its payload is:
+//
+//	entries (wire.AppendEntries) | mark count | marks: index, time, revision | digest: after, last, version, sum
+//
+// All numbers are uvarints. Those of a mark are differences to the previous mark, modulo 2^64.
+type segment struct {
+	header
+	entries []raft.Entry
+	marks   []mark // the last one is at the last entry
+	digest  rangeDigest
+}
+
+// rangeDigest is the sum of the digests of the entries in (after, last].
+type rangeDigest struct {
+	after, last raft.Index
+	Digest
+}
+
+func (s *segment) name(data []byte) string {
+	return fmt.Sprintf("%s%016x-%016x-%016x-%s", logDir(s.History),
+		uint64(s.Last.Index), uint64(s.After.Index+1), uint64(s.marks[0].micros), checksum(data))
+}
+
+func (s *segment) encode() []byte {
+	size := uint64(8 * len(s.marks))
+	for _, e := range s.entries {
+		size += e.Size()
+	}
+	b := wire.AppendEntries(make([]byte, 0, size), s.entries)
+	put := func(numbers ...uint64) {
+		for _, n := range numbers {
+			b = binary.AppendUvarint(b, n)
+		}
+	}
+	put(uint64(len(s.marks)))
+	previous := mark{index: s.After.Index}
+	for _, m := range s.marks {
+		put(uint64(m.index-previous.index), uint64(m.micros-previous.micros), uint64(m.revision-previous.revision))
+		previous = m
+	}
+	put(uint64(s.digest.after), uint64(s.digest.last), uint64(s.digest.Version), s.digest.Sum)
+	return b
+}
+
+func decodeSegment(h header, plain []byte) (*segment, error) {
+	s, d := &segment{header: h}, uvarint.Reader{}
+	s.entries, d.Rest, d.Err = wire.Entries(plain)
+	if n := len(s.entries); n == 0 || s.entries[0].Index != h.After.Index+1 || s.entries[n-1].Index != h.Last.Index {
+		d.Fail("its entries do not match its header")
+	}
+	m := mark{index: h.After.Index}
+	for range d.Count(3) {
+		step := raft.Index(d.Number(uint64(h.Last.Index - m.index)))
+		if step == 0 {
+			d.Fail("its marks do not ascend")
+			break
+		}
+		m.index += step
+		m.micros += int64(d.Number(math.MaxUint64))
+		m.revision += int64(d.Number(math.MaxUint64))
+		s.marks = append(s.marks, m)
+	}
+	s.digest.after, s.digest.last = raft.Index(d.Number(math.MaxUint64)), raft.Index(d.Number(uint64(h.Last.Index)))
+	s.digest.Digest = Digest{uint32(d.Number(math.MaxUint32)), d.Number(math.MaxUint64)}
+	if m.index != h.Last.Index || len(d.Rest) > 0 {
+		d.Fail("its marks do not match its header")
+	}
+	return s, d.Err
+}
+
+// getSegment reads a segment's object. It rejects one that was renamed, or copied from another history.
+func (a *Archive) getSegment(ctx context.Context, n segmentName) (object, error) {
+	o, err := a.get(ctx, n.name)
+	switch {
+	case err != nil:
+	case logDir(o.History)+path.Base(n.name) != n.name:
+		err = corrupt(n.name, fmt.Sprintf("it belongs to another history, %q", o.History))
+	case o.After.Index+1 != n.first || o.Last.Index != n.last:
+		err = corrupt(n.name, "its name does not match its content")
+	}
+	return o, err
+}
+
+func (a *Archive) readSegment(ctx context.Context, n segmentName) (*segment, error) {
+	o, err := a.getSegment(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := a.plain(o)
+	if err != nil {
+		return nil, err
+	}
+	s, err := decodeSegment(o.header, plain)
+	if err != nil {
+		return nil, corrupt(n.name, err)
+	}
+	return s, nil
+}
+
+// positionAt returns the position of entry i, which is in the segment or just before it.
+func (s *segment) positionAt(i raft.Index) position {
+	if i == s.After.Index {
+		return s.After
+	}
+	p := positionOf(s.entries[i-s.After.Index-1])
+	p.Time = time.UnixMicro(s.marks[searchMarks(s.marks, i)].micros).UTC()
+	return p
+}

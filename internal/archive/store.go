@@ -1,0 +1,130 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+)
+
+// Store is an object store: see balsa.ObjectStore.
+type Store interface {
+	Put(ctx context.Context, name string, data []byte) error
+	Get(ctx context.Context, name string) ([]byte, error)
+	List(ctx context.Context, prefix, after string) ([]string, error)
+	Delete(ctx context.Context, name string) error
+}
+
+// Zstd is the server's compression. The standard library has none, so the library uses gzip.
+type Zstd interface {
+	CompressZstd(dst, src []byte) []byte
+	// DecompressZstd must not grow dst beyond its capacity.
+	DecompressZstd(dst, src []byte) ([]byte, error)
+}
+
+// Archive is the objects of one group in a Store.
+type Archive struct {
+	Store    Store
+	Prefix   string // of all names: empty, or ends with a slash
+	Zstd     Zstd   // nil: gzip
+	Encrypt  func(io.Writer) (io.WriteCloser, error)
+	Decrypt  func(io.Reader) (io.Reader, error)
+	Prefetch bool // read ahead, on other goroutines
+}
+
+// The errors of reading an archive. Package balsa documents them.
+var (
+	ErrCorrupt     = errors.New("invalid backup")
+	ErrEmpty       = errors.New("the archive has no full backup")
+	ErrNotArchived = errors.New("the target is not restorable")
+	ErrAmbiguous   = errors.New("the archive has several histories, and none replaces the others")
+	ErrEncrypted   = errors.New("the archive is encrypted")
+)
+
+func corrupt(name string, why any) error {
+	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, why)
+}
+
+// attemptsMax is how often a request is made before its error is returned.
+const attemptsMax = 3
+
+func retry(ctx context.Context, request func() error) (err error) {
+	for range attemptsMax {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err = request(); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// put stores an object, and reads it back.
+func (a *Archive) put(ctx context.Context, name string, data []byte) error {
+	return retry(ctx, func() error {
+		if err := a.Store.Put(ctx, a.Prefix+name, data); err != nil {
+			return fmt.Errorf("upload %s: %w", name, err)
+		}
+		stored, err := a.Store.Get(ctx, a.Prefix+name)
+		if err != nil {
+			return fmt.Errorf("read back %s: %w", name, err)
+		}
+		if !bytes.Equal(stored, data) {
+			return corrupt(name, "it differs from what was uploaded")
+		}
+		return nil
+	})
+}
+
+// get reads an object, and verifies it against the checksum in its name. A missing object counts as corrupt.
+func (a *Archive) get(ctx context.Context, name string) (object, error) {
+	var data []byte
+	err := retry(ctx, func() (err error) {
+		switch data, err = a.Store.Get(ctx, a.Prefix+name); {
+		case errors.Is(err, fs.ErrNotExist):
+			return corrupt(name, "it is missing, or was pruned meanwhile")
+		case err != nil:
+			return fmt.Errorf("download %s: %w", name, err)
+		case !strings.HasSuffix(name, checksum(data)):
+			return corrupt(name, "checksum mismatch")
+		}
+		return nil
+	})
+	if err != nil {
+		return object{}, err
+	}
+	return decodeObject(name, data)
+}
+
+// list returns the sorted names in dir that come after dir+after.
+func (a *Archive) list(ctx context.Context, dir, after string) (names []string, err error) {
+	var all []string
+	err = retry(ctx, func() (err error) {
+		all, err = a.Store.List(ctx, a.Prefix+dir, a.Prefix+dir+after)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the archive: %w", err)
+	}
+	for _, name := range all {
+		if name = strings.TrimPrefix(name, a.Prefix); name > dir+after {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+func (a *Archive) delete(ctx context.Context, names ...string) error {
+	for _, name := range names {
+		if err := retry(ctx, func() error { return a.Store.Delete(ctx, a.Prefix+name) }); err != nil {
+			return fmt.Errorf("delete %s: %w", name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Target is the state to restore. Without Index, Time and Revision it is the newest one.
+type Target struct {
+	History  string
+	Index    raft.Index
+	Time     time.Time
+	Revision int64
+}
+
+func (t Target) isNewest() bool { return t.Index == 0 && t.Time.IsZero() && t.Revision == 0 }
+
+func (t Target) validate() error {
+	if t.Revision < 0 || t.Index != 0 && t.Revision != 0 || !t.Time.IsZero() && (t.Index != 0 || t.Revision != 0) {
+		return errors.New("invalid target: set at most one of an index, a time and a positive revision")
+	}
+	return nil
+}
+
+func (t Target) isBefore(p Point) bool {
+	return t.Index != 0 && t.Index < p.Index || t.Revision != 0 && t.Revision < p.Revision ||
+		!t.Time.IsZero() && t.Time.Before(p.Time)
+}
+
+func (t Target) isAfter(p Point) bool {
+	return t.Index > p.Index || t.Revision > p.Revision || t.Time.After(p.Time)
+}
+
+// plan is how to reach a target.
+type plan struct {
+	*history
+	base     int        // in fulls
+	last     raft.Index // the replay ends here
+	revision int64      // or at this revision, if it is not zero
+}
+
+func (a *Archive) plan(ctx context.Context, t Target) (p plan, err error) {
+	if err := t.validate(); err != nil {
+		return p, err
+	}
+	all, err := a.histories(ctx)
+	if err != nil {
+		return p, err
+	}
+	if p.history, err = a.pick(ctx, all, t.History); err != nil {
+		return p, err
+	}
+	if p.base, p.revision = p.baseFor(t), t.Revision; p.base < 0 {
+		err = fmt.Errorf("%w: history %s starts later, with %v", ErrNotArchived, p.id, p.fulls[0].Last)
+		if len(all) > 1 {
+			err = fmt.Errorf("%w; another history of the archive may have it", err)
+		}
+		return p, errors.Join(err, p.corrupt)
+	}
+	return p, a.resolve(ctx, &p, t)
+}
+
+// baseFor returns the last full backup that is not after the target, or -1.
+func (h *history) baseFor(t Target) int {
+	base := -1
+	for i, full := range h.fulls {
+		// Otherwise one backup with a clock in the far past would be the base for all earlier times.
+		wrongClock := base >= 0 && !t.Time.IsZero() && full.Last.Time.Before(h.fulls[base].Last.Time)
+		if !t.isBefore(full.Last.Point) && !wrongClock {
+			base = i
+		}
+	}
+	return base
+}
+
+// resolve sets p.last, or rejects a target that the log after the base does not reach.
+func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
+	full := &p.fulls[p.base]
+	if err := a.loadLog(ctx, p.history, full); err != nil {
+		return err
+	}
+	named := p.lastIndex()
+	end, err := a.reach(ctx, p.history, full)
+	if err != nil {
+		return err
+	}
+	for _, later := range p.fulls[p.base:] {
+		if later.Last.Index == end.Last.Index { // the cluster was idle until then
+			end = later.header
+		}
+	}
+	switch p.last = end.Last.Index; {
+	case t.Index != 0:
+		p.last = min(p.last, t.Index)
+	case t.Revision != 0 && t.Revision == full.Last.Revision:
+		p.last = full.Last.Index
+	case !t.Time.IsZero():
+		p.last, err = a.indexAt(ctx, p.history, full, t.Time)
+	}
+	beyond := p.last == end.Last.Index && t.isAfter(end.Last.Point)
+	switch {
+	case err != nil:
+		return err
+	case named > end.Last.Index && (beyond || t.isNewest()):
+		return p.gapAfter(end.Last.Point)
+	case beyond:
+		return fmt.Errorf("%w: the last restorable moment of history %s is %v", ErrNotArchived, p.id, end.Last)
+	}
+	return nil
+}
+
+func (h *history) gapAfter(end Point) error {
+	err := fmt.Errorf("%w: history %s has a gap, where objects are missing or corrupt; the last restorable moment "+
+		"before it is %v", ErrNotArchived, h.id, end)
+	if i := slices.IndexFunc(h.fulls, func(o object) bool { return o.Last.Index > end.Index }); i >= 0 {
+		return fmt.Errorf("%w, and the first one after it is %v", err, h.fulls[i].Last)
+	}
+	return err
+}
+
+// indexAt returns the last index after a full backup that was applied by the time at.
+func (a *Archive) indexAt(ctx context.Context, h *history, full *object, at time.Time) (raft.Index, error) {
+	linked, _ := chain(h.segments, full.Last.Index)
+	earliest := full.Last.Time.Add(-overlapMax).UnixMicro()
+	for i, name := range slices.Backward(linked) {
+		if name.micros > at.UnixMicro() || i > 0 && name.micros < earliest { // the latter is a wrong clock
+			continue
+		}
+		s, err := a.readSegment(ctx, name)
+		if err != nil {
+			return 0, err
+		}
+		last := max(full.Last.Index, s.After.Index)
+		for _, m := range s.marks {
+			if m.micros > at.UnixMicro() {
+				break
+			}
+			last = max(last, m.index)
+		}
+		return last, nil
+	}
+	return full.Last.Index, nil
+}

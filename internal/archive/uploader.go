@@ -1,0 +1,167 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Source is the member whose log is archived.
+type Source interface {
+	// Leads returns the term in which this member is the leader, or zero.
+	Leads() raft.Term
+	// Incarnations returns the IDs of the members' data directories.
+	Incarnations() []uint64
+	// Barrier waits until this member has applied everything that was committed before the call.
+	Barrier(ctx context.Context) error
+	// Entries reads at least one applied entry, or fails with ErrCompacted.
+	Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+	// Pin captures the current state.
+	Pin(ctx context.Context) (Pinned, error)
+}
+
+// ErrCompacted reports that a Source no longer has an entry.
+var ErrCompacted = errors.New("the entries were compacted")
+
+// Pinned is the sessions and the state after an entry.
+type Pinned struct {
+	Point
+	Configuration []byte
+	Write         func(io.Writer) error // must be called exactly once
+}
+
+// Options are the settings of an Uploader. balsa.Archive has the meaning and the defaults of the durations.
+type Options struct {
+	Cluster uint64
+	Member  raft.NodeID
+	Former  []uint64 // the cluster's IDs before a restore or a recovery
+	Origin  string   // the history from which it was restored, if any
+
+	FullInterval, LogInterval, Retention time.Duration
+	// PartBytes is the size of a part of a full backup. A segment has up to half as much.
+	PartBytes int
+	Rand      func() uint64
+	Logger    *slog.Logger
+}
+
+// Uploader archives one group on one member. One goroutine calls StepLog every LogInterval, and another one StepFull,
+// so that the log is archived during a full backup.
+type Uploader struct {
+	archive  *Archive
+	source   Source
+	timeline *Timeline
+	options  Options
+
+	// Owned by StepLog.
+	locatedAt time.Time
+	stale     bool       // the cursor must be checked against the store
+	rounds    int        // as a follower
+	lastGap   raft.Index // the cursor's index when the last gap was reported
+
+	// Owned by StepFull.
+	failedAt time.Time
+	backoff  time.Duration
+
+	mu sync.Mutex
+	cursor
+	backingUp       bool
+	logBytes        int64 // archived since the last full backup
+	status          Status
+	logErr, fullErr error
+}
+
+// cursor is where a history continues.
+type cursor struct {
+	term    raft.Term // in which this member has located it as the leader
+	full    header    // the newest manifest; a template with index zero before the first
+	shipped position  // the log is archived up to here
+	gapEnd  raft.Index
+}
+
+// isRestorable reports whether the archived log continues a full backup.
+func (c *cursor) isRestorable() bool { return c.full.Last.Index >= max(c.gapEnd, 1) }
+
+// Status is as balsa.ArchiveStatus.
+type Status struct {
+	Enabled                       bool
+	History                       string
+	Index                         raft.Index
+	Newest, LastFull              time.Time
+	Gaps, Failures, UploadedBytes uint64
+	Error                         string
+}
+
+// NewUploader returns an uploader. It makes no request before its first step.
+func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
+	return &Uploader{archive: a, source: source, timeline: t, options: o, stale: true}
+}
+
+// Status returns what this member knows about the archive.
+func (u *Uploader) Status() Status {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	s := u.status
+	s.Enabled, s.History, s.LastFull = true, u.full.History, u.full.Last.Time
+	if until, ok := u.timeline.currentUntil(s.Index); ok && until.After(s.Newest) {
+		s.Newest = until
+	}
+	if err := errors.Join(u.logErr, u.fullErr); err != nil {
+		s.Error = err.Error()
+	}
+	return s
+}
+
+// update changes the guarded state, and derives the newest restorable moment from it.
+func (u *Uploader) update(change func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	change()
+	newest := u.full.Last
+	if u.isRestorable() && u.shipped.Index > newest.Index {
+		newest = u.shipped
+	}
+	if u.isRestorable() || newest.Index == 0 || newest.Index > u.status.Index {
+		u.status.Index, u.status.Newest = newest.Index, newest.Time
+	}
+	u.timeline.setArchived(u.shipped.Index)
+}
+
+func (u *Uploader) snapshot() (c cursor, backingUp bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.cursor, u.backingUp
+}
+
+// report stores the outcome of a step, and logs when failures start and end.
+func (u *Uploader) report(ctx context.Context, operation string, last *error, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	var was error
+	u.update(func() {
+		if was, *last = *last, err; err != nil {
+			u.status.Failures++
+		}
+	})
+	if err != nil && was == nil {
+		u.options.Logger.Warn("backup failed; will retry", "operation", operation, "error", err)
+	} else if err == nil && was != nil {
+		u.options.Logger.Info("backup resumed", "operation", operation)
+	}
+}
+
+func (u *Uploader) put(ctx context.Context, name string, data []byte) error {
+	err := u.archive.put(ctx, name, data)
+	if err == nil {
+		u.update(func() { u.status.UploadedBytes += uint64(len(data)) })
+	}
+	return err
+}
+
+// since is the absolute time since t. Otherwise a clock that was once far ahead would suspend a schedule until then.
+func (u *Uploader) since(t time.Time) time.Duration { return u.timeline.Now().Sub(t).Abs() }
