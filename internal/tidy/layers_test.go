@@ -88,6 +88,8 @@ var layers = []layer{
 	{path: "internal/arena", only: []string{}},
 	{path: "internal/codec", only: []string{}},
 	{path: root},
+	{path: "internal/archiveurl", only: []string{"internal/must", root}, thirdParty: []string{"filippo.io/age",
+		"github.com/minio/minio-go/v7", "github.com/klauspost/compress/zstd", "gopkg.in/ini.v1"}},
 	{path: "internal/released/member", only: []string{root}},                          // built with each release
 	{path: "balsatest", only: []string{"vfs", "vfs/memfs", "transport/memnet", root}}, // for embedders' own tests
 	// The rooms of the simulator: each imports only those above it.

@@ -1,0 +1,75 @@
+package archiveurl
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"filippo.io/age"
+)
+
+// HasPrivateKey reports whether text contains an age private key, and so must not be printed.
+func HasPrivateKey(text string) bool {
+	return strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-")
+}
+
+// encrypter returns nil if there are no recipients.
+func encrypter(keysOrFiles []string) (func(io.Writer) (io.WriteCloser, error), error) {
+	if len(keysOrFiles) == 0 {
+		return nil, nil
+	}
+	var all []age.Recipient
+	for _, item := range keysOrFiles {
+		recipients, err := readRecipients(item)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, recipients...)
+	}
+	if _, err := age.Encrypt(io.Discard, all...); err != nil { // post-quantum and classic keys cannot be mixed
+		return nil, fmt.Errorf("invalid age recipients: %w", err)
+	}
+	return func(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, all...) }, nil
+}
+
+func readRecipients(item string) ([]age.Recipient, error) {
+	const advice = `use a public key (age1...), as "age-keygen -y" prints it, or a file with one on each line`
+	if HasPrivateKey(item) {
+		return nil, errors.New("a recipient is a private key: " + advice)
+	}
+	if recipients, err := age.ParseRecipients(strings.NewReader(item)); err == nil {
+		return recipients, nil
+	}
+	text, err := os.ReadFile(item)
+	if err != nil {
+		return nil, fmt.Errorf("a recipient is neither a valid key nor a readable file (%v): %s", err, advice)
+	}
+	recipients, err := age.ParseRecipients(bytes.NewReader(text))
+	if err != nil { // err may quote the file
+		return nil, fmt.Errorf("%s is not a file of age recipients: %s", item, advice)
+	}
+	return recipients, nil
+}
+
+// decrypter returns nil if there is no file.
+func decrypter(file string) (func(io.Reader) (io.Reader, error), error) {
+	if file == "" {
+		return nil, nil
+	}
+	if HasPrivateKey(file) {
+		return nil, errors.New("the identity is a private key: put it in a file, and pass the file's name")
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the age identity file: %v", err)
+	}
+	identities, err := age.ParseIdentities(bytes.NewReader(text))
+	if err != nil { // err may quote the file
+		return nil, fmt.Errorf("%s is not an age identity file: use the output of age-keygen, without a passphrase",
+			file)
+	}
+	return func(r io.Reader) (io.Reader, error) { return age.Decrypt(r, identities...) }, nil
+}

@@ -1,0 +1,85 @@
+package archiveurl
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
+)
+
+const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE; for an " +
+	"instance role or a web identity, add ?credentials=iam to the URL"
+
+// credentialsTTL is how soon a rotated credentials file takes effect.
+const credentialsTTL = time.Minute
+
+func newCredentials(iam bool) (*credentials.Credentials, error) {
+	if iam {
+		return credentials.NewIAM(""), nil
+	}
+	creds := credentials.New(&staticProvider{})
+	_, err := creds.GetWithContext(nil)
+	return creds, err
+}
+
+// staticProvider reads the environment, or else the shared credentials file. minio-go's provider for that file would
+// also call SSO services and run programs, and its errors quote lines of the file.
+type staticProvider struct{ credentials.Expiry }
+
+func (p *staticProvider) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return p.Retrieve()
+}
+
+func (p *staticProvider) Retrieve() (v credentials.Value, err error) {
+	if v = credentialsFrom(os.Getenv); v.AccessKeyID == "" && v.SecretAccessKey == "" {
+		if v, err = readSharedCredentials(); err != nil {
+			// Without %w: fs.ErrNotExist would pass for a missing object.
+			return v, fmt.Errorf("found no S3 credentials (%v): %s", err, credentialsAdvice)
+		}
+	}
+	if v.AccessKeyID == "" || v.SecretAccessKey == "" {
+		return v, fmt.Errorf("the S3 credentials lack the access key ID or the secret key: %s", credentialsAdvice)
+	}
+	p.SetExpiration(time.Now().Add(credentialsTTL), 0)
+	return v, nil
+}
+
+// credentialsFrom trims the values, because a secret that was created from a file often ends in a newline.
+func credentialsFrom(get func(string) string) credentials.Value {
+	return credentials.Value{
+		AccessKeyID:     strings.TrimSpace(get("AWS_ACCESS_KEY_ID")),
+		SecretAccessKey: strings.TrimSpace(get("AWS_SECRET_ACCESS_KEY")),
+		SessionToken:    strings.TrimSpace(get("AWS_SESSION_TOKEN")),
+		SignerType:      credentials.SignatureV4,
+	}
+}
+
+func readSharedCredentials() (v credentials.Value, err error) {
+	name := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
+	if name == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return v, err
+		}
+		name = filepath.Join(home, ".aws", "credentials")
+	}
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return v, err
+	}
+	file, err := ini.LoadSources(ini.LoadOptions{InsensitiveKeys: true, SpaceBeforeInlineComment: true}, text)
+	if err != nil {
+		return v, fmt.Errorf("%s is not a valid INI file", name)
+	}
+	profile := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
+	section, err := file.GetSection(profile)
+	if err != nil {
+		return v, fmt.Errorf("%s has no profile [%s]", name, profile)
+	}
+	return credentialsFrom(func(key string) string { return section.Key(key).Value() }), nil
+}

@@ -1,0 +1,96 @@
+// Package archiveurl opens the backup archive that a URL names: a directory, or a prefix in an S3 bucket. It adds what
+// the library cannot link: the S3 client, zstd compression and age encryption.
+package archiveurl
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// Options has the keys of an encrypted archive.
+type Options struct {
+	// Recipients are age public keys, or files that list them. If there are any, new objects are encrypted.
+	Recipients []string
+	// IdentityFile is a file of age private keys, for reading encrypted objects.
+	IdentityFile string
+}
+
+// Open returns the archive at file:///path, a plain path, or s3://bucket/prefix?option=value. It reads keys and
+// credentials, but does not access the archive. Its errors contain no secrets.
+func Open(url string, o Options) (*balsa.Archive, error) {
+	l, err := parse(url)
+	if err != nil {
+		return nil, err
+	}
+	var store balsa.ObjectStore
+	if l.dir != "" {
+		store = balsa.DirStore(l.dir)
+	} else if store, err = openS3(l.s3); err != nil {
+		return nil, err
+	}
+	a := &balsa.Archive{Store: zstdStore{store}}
+	if a.Encrypt, err = encrypter(o.Recipients); err != nil {
+		return nil, err
+	}
+	if a.Decrypt, err = decrypter(o.IdentityFile); err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// Dir validates a URL, and returns the absolute path of its directory, or "" if it names a bucket.
+func Dir(url string) (string, error) {
+	l, err := parse(url)
+	return l.dir, err
+}
+
+// Redact returns a URL for display. A valid one has no secrets, but an invalid one may.
+func Redact(url string) string {
+	if _, err := parse(url); err != nil && url != "" {
+		return "(invalid)"
+	}
+	return url
+}
+
+// location is a parsed URL. One of its fields is set.
+type location struct {
+	dir string
+	s3  s3Location
+}
+
+const forms = "use file:///path or s3://bucket/prefix"
+
+// hasScheme also matches s3:/bucket and s3:bucket, which would otherwise become local directories.
+var hasScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*:/|(?i:s3|file):)`)
+
+func parse(text string) (l location, err error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return l, errors.New("the archive URL is empty: " + forms)
+	}
+	if !hasScheme.MatchString(text) {
+		l.dir, err = filepath.Abs(text)
+		return l, err
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Opaque != "" || u.Fragment != "": // err quotes the URL
+		return l, errors.New("the archive URL is malformed: " + forms + ", without credentials")
+	case u.User != nil:
+		return l, errors.New("the archive URL contains credentials: " + credentialsAdvice)
+	case u.Scheme == "s3":
+		l.s3, err = parseS3(u)
+		return l, err
+	case u.Scheme != "file":
+		return l, fmt.Errorf("the archive URL has the unsupported scheme %s: %s, with ?endpoint=URL for a provider "+
+			"other than AWS", u.Scheme, forms)
+	case u.Host != "" && u.Host != "localhost" || u.Path == "" || u.RawQuery != "":
+		return l, errors.New("a file URL needs an absolute path and takes no options: use file:///path")
+	}
+	return location{dir: filepath.Clean(u.Path)}, nil
+}

@@ -1,0 +1,32 @@
+package archiveurl
+
+import (
+	"sync"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/klauspost/compress/zstd"
+)
+
+// zstdStore implements archive.Zstd, so that objects are compressed with zstd instead of gzip.
+type zstdStore struct{ balsa.ObjectStore }
+
+// The encoder's concurrency lets the log be compressed during a full backup. Objects have their own checksums.
+var encoder = sync.OnceValue(func() *zstd.Encoder {
+	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2),
+		zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false))
+	must.Be(err == nil, "the encoder's options are valid: %v", err)
+	return e
+})
+
+var decoder = sync.OnceValue(func() *zstd.Decoder {
+	d, err := zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxMemory(objectBytesMax))
+	must.Be(err == nil, "the decoder's options are valid: %v", err)
+	return d
+})
+
+func (zstdStore) CompressZstd(dst, src []byte) []byte { return encoder().EncodeAll(src, dst) }
+
+func (zstdStore) DecompressZstd(dst, src []byte) ([]byte, error) {
+	return decoder().DecodeAll(src, dst)
+}
