@@ -42,6 +42,7 @@ type Options struct {
 type Result struct {
 	Cluster uint64
 	Content
+	From balsa.Replayed // set by FromArchive
 }
 
 // portableBytesMax is the size up to which the directory gets a full snapshot even without Options.Memory. That takes
