@@ -41,6 +41,11 @@ const (
 	// MetadataLevelInUse (balsa-level-in-use) in the headers of Status is the feature level that a member must support
 	// to read the cluster's data.
 	MetadataLevelInUse = etcdapi.MetadataLevelInUse
+	// MetadataBackupAge (balsa-backup-age) in the headers of Status is the age of the newest restorable moment, such as
+	// 1m5s, or "unknown". Only a member with Config.Archive sends it.
+	MetadataBackupAge = etcdapi.MetadataBackupAge
+	// MetadataBackupError (balsa-backup-error) in the headers of Status says why the archive is failing, if it is.
+	MetadataBackupError = etcdapi.MetadataBackupError
 
 	// MetadataReason (balsa-reason) in a trailer adds detail to etcd's error text, for example when a membership change
 	// is rejected or a request is too large.

@@ -132,6 +132,10 @@ type Config struct {
 	OpenStore       func() (kv.Disk, error)
 	StoreCacheBytes int64
 
+	// Archive enables continuous backup: see balsa.Config.Archive. The default of its LogBytesMax is lower on a small
+	// or nearly full disk.
+	Archive *balsa.Archive
+
 	// HeartbeatInterval and ElectionTimeout are Raft's timeouts; 100 ms and 1 s by default. See balsa.Config.
 	HeartbeatInterval, ElectionTimeout time.Duration
 
@@ -428,6 +432,7 @@ func (c Config) memberConfig() member.Config {
 		CompactionRevisions:      c.CompactionRevisions,
 		CorruptCheckInterval:     c.CorruptCheckInterval,
 		CompactHashCheckInterval: c.CompactHashCheckInterval,
+		BackupInterval:           c.backupInterval(),
 		SlowRequest:              c.SlowRequest,
 		WatchProgressInterval:    c.WatchProgressInterval,
 		AuthTokenTTL:             c.AuthTokenTTL,

@@ -91,7 +91,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
 		PendingBytesMax: config.pendingBytes(),
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
-		AutoReplace: config.AutoReplace,
+		AutoReplace: config.AutoReplace, Archive: config.archive(),
 		MaySnapshot: config.disk.MaySnapshot, ScrubInterval: config.ScrubInterval,
 	}, machine)
 	if err != nil {

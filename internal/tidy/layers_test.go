@@ -198,7 +198,7 @@ var (
 	testPackages = []string{"internal/loopback", "internal/papers", "internal/released", "internal/rights",
 		"internal/long", "internal/randomcalls", "internal/script", "vfs/vfstest", "vfs/memfs", "sim", "balsatest",
 		program + "clitest"}
-	testThirdParty = []string{"github.com/anishathalye/porcupine", "pgregory.net/rapid"}
+	testThirdParty = []string{"github.com/anishathalye/porcupine", "pgregory.net/rapid", "filippo.io/age"}
 )
 
 func TestLayers(t *testing.T) { expectNone(t, checkLayers(loadModule(t))) }

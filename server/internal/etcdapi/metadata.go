@@ -10,6 +10,8 @@ const (
 	MetadataPending     = "balsa-pending"
 	MetadataLevel       = "balsa-level"
 	MetadataLevelInUse  = "balsa-level-in-use"
+	MetadataBackupAge   = "balsa-backup-age"
+	MetadataBackupError = "balsa-backup-error"
 	MetadataReason      = "balsa-reason"
 )
 

@@ -51,6 +51,8 @@ type Config struct {
 	Signer  authn.Signer
 	Audit   *auditing.Auditor // nil without an audit log
 
+	BackupInterval time.Duration // between full backups
+
 	// Scrubber is the store's, or nil.
 	Scrubber interface {
 		ScrubStatus() (bytes int64, completed time.Time)

@@ -59,6 +59,9 @@ func (s *Member) problems(n balsa.Status) (all []string) {
 			all = append(all, text)
 		}
 	}
+	if n.Archive.Error != "" {
+		all = append(all, "the backup archive is failing: "+n.Archive.Error)
+	}
 	if err := s.Node.Behind(); err != nil {
 		all = append(all, err.Error())
 	}

@@ -70,6 +70,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	}
 	s.SetMembershipHeader(ctx)
 	s.SetLevelHeader(ctx)
+	member.SetBackupHeader(ctx, st.Archive)
 	response.Header.RaftTerm = response.RaftTerm // the header's may be older by ViewAgeMax
 	if st.Leader == 0 {
 		response.Errors = append(response.Errors, "etcdserver: no leader")

@@ -41,6 +41,9 @@ type memberStatus struct {
 	// server.Brings.
 	Level      int `json:"Level,omitempty"`
 	LevelInUse int `json:"LevelInUse,omitempty"`
+	// See server.MetadataBackupAge and server.MetadataBackupError.
+	BackupAge   string `json:"BackupAge,omitempty"`
+	BackupError string `json:"BackupError,omitempty"`
 
 	Error string `json:"Error,omitempty"`
 
@@ -184,6 +187,8 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
+		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
+		m.BackupError = strings.Join(header.Get(server.MetadataBackupError), "")
 		return err
 	})
 	if err != nil {

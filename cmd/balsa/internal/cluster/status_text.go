@@ -102,9 +102,11 @@ func printStatusText(p *client.Printer, all []*memberStatus) {
 		rows = append(rows, []string{m.title(), m.state(all), applied, size, m.Endpoint})
 	}
 	p.Columns([]string{"NAME", "STATE", "APPLIED", "DB SIZE", "ENDPOINT"}, rows)
-	if text := levelText(all); text != "" {
-		fmt.Fprintln(p.W)
-		p.Paragraph("", text)
+	for _, text := range []string{backupText(all), levelText(all)} {
+		if text != "" {
+			fmt.Fprintln(p.W)
+			p.Paragraph("", text)
+		}
 	}
 }
 
@@ -196,7 +198,7 @@ func problems(all []*memberStatus) (found []string) {
 	if waits != "" {
 		found = append(found, fmt.Sprintf("A membership change is pending: %s.", waits))
 	}
-	return found
+	return append(found, backupProblems(all)...)
 }
 
 // alarmText explains an alarm from a status response. It returns "" if text is not an alarm.

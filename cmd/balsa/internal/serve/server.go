@@ -78,6 +78,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	if err := c.ConfigureTLS(); err != nil {
 		return err
 	}
+	if err := c.ConfigureBackup(); err != nil {
+		return err
+	}
 	if err := c.Config.LimitMemory(); err != nil {
 		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -47,6 +48,9 @@ Exit codes: 0 the settings are valid, 3 the server would not start.`,
 			}
 			r := load(a, cmd.Flags(), path)
 			r.checkDataDirState()
+			if len(r.errs) == 0 {
+				r.fail(r.settings.ConfigureBackup())
+			}
 			return printResult(a, r, write)
 		},
 	}
@@ -98,6 +102,10 @@ func (r *loadResult) used() (all []UsedSetting) {
 func (r *loadResult) valueOf(name string) string {
 	c, value := r.settings, r.values[name].value
 	switch {
+	case name == "backup-url":
+		return archiveurl.Redact(c.Backup.URL)
+	case archiveurl.HasPrivateKey(value):
+		return "(invalid)"
 	case value != "" || len(r.errs) > 0:
 		return value
 	case name == "data-dir":

@@ -108,6 +108,7 @@ func (r *loadResult) checkTogether() {
 		r.fail(err)
 		return
 	}
+	r.fail(c.checkBackup(r.values))
 	again := c.HasDataDir()
 	err := c.readCluster(r.values)
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
@@ -233,7 +234,7 @@ func (c *Server) checkFirstStart(values map[string]sourcedValue) error {
 		if err := c.Bootstrap().Check(); err != nil {
 			return cli.InputError("%s %w", g.where, err)
 		}
-	case g.value != "":
+	case g.value != "" && !c.Backup.AutoRestore: // a restore needs the list
 		return cli.InputError("%s and %s are mutually exclusive: the first lists the members, the second fetches "+
 			"them from a running cluster", g.where, values["join"].where)
 	case len(c.PeerURLs) == 0:

@@ -60,7 +60,8 @@ var overrideRisks = func() map[string]func(override) risk {
 	add(func(o override) risk { return unless(!o.inFile(o.name), redirects) }, `
 		initial-cluster initial-cluster-token initial-cluster-state join auto-tls peer-auto-tls
 		auto-compaction-mode auto-compaction-retention corrupt-check-time compact-hash-check-time feature-gates
-		audit-log audit-log-calls audit-log-bytes scrub-interval`)
+		audit-log audit-log-calls audit-log-bytes scrub-interval
+		backup-url backup-interval backup-retention backup-identity-file backup-history`)
 	add(override.advertiseRisk, "advertise-client-urls initial-advertise-peer-urls")
 	stricter := func(is func(override) bool, names string) {
 		add(func(o override) risk { return unless(is(o), weakens) }, names)
@@ -70,7 +71,7 @@ var overrideRisks = func() map[string]func(override) risk {
 	stricter(func(o override) bool { return o.value == "false" || o.value == "off" },
 		"enable-grpc-gateway enable-pprof force-new-cluster page unsafe-no-fsync")
 	stricter(func(o override) bool { return o.base == "" },
-		"trusted-ca-file client-crl-file peer-trusted-ca-file peer-crl-file")
+		"trusted-ca-file client-crl-file peer-trusted-ca-file peer-crl-file backup-recipients")
 	stricter(func(o override) bool { // with --page, * allows more origins than the default
 		return o.base == "*" || o.base == "" && !strings.Contains(o.value, "*") || o.subsetOf(items(o.base))
 	}, `

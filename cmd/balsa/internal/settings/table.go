@@ -151,6 +151,7 @@ var groups = []group{
 	authentication,
 	clientLimits,
 	maintenance,
+	continuousBackup,
 	auditLog,
 	{"Logging and profiling", []Setting{
 		{"log-level", "info", "debug, info, warn or error", kindWord, []string{"debug", "info", "warn", "error"},
@@ -402,6 +403,7 @@ type Server struct {
 	joinTLS        func(host string) *tls.Config
 	joinUser       *client.Login // who this server is for them
 	ForceNew       bool          // --force-new-cluster
+	Backup         Backup
 	LogLevel       slog.Level
 	LogFormat      string
 	LogOutputs     []string

@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestBackupStatus(t *testing.T) {
+	all := []*memberStatus{answeringMember(1, 2), answeringMember(2, 2), answeringMember(3, 2)}
+	all[0].BackupAge, all[0].BackupError = "9s", "list failed"
+	all[1].BackupAge, all[1].BackupError = "2s", "put failed"
+	if got := backupText(all); !strings.Contains(got, " 2s old") {
+		t.Errorf("not the leader's view: %s", got)
+	}
+	if got := problems(all); !slices.Equal(got, []string{
+		"n3 has no --backup-url, so backups stop while it is the leader.",
+		"The backup archive is failing on n1, n2: put failed.",
+	}) {
+		t.Errorf("%q", got)
+	}
+}
