@@ -1,0 +1,64 @@
+package api_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// bucket is an ObjectStore in memory.
+type bucket struct {
+	objects    sync.Map
+	down, hung atomic.Bool
+}
+
+var errBucketDown = errors.New("connection refused")
+
+func (b *bucket) request(ctx context.Context) error {
+	if b.hung.Load() {
+		<-ctx.Done()
+	}
+	if b.down.Load() {
+		return errBucketDown
+	}
+	return ctx.Err()
+}
+
+func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
+	err := b.request(ctx)
+	if err == nil {
+		b.objects.Store(name, bytes.Clone(data))
+	}
+	return err
+}
+
+func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
+	if data, ok := b.objects.Load(name); ok {
+		return data.([]byte), b.request(ctx)
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (b *bucket) List(ctx context.Context, prefix, _ string) ([]string, error) {
+	return b.names(prefix), b.request(ctx)
+}
+
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	b.objects.Delete(name)
+	return b.request(ctx)
+}
+
+func (b *bucket) names(prefix string) (names []string) {
+	for name := range b.objects.Range {
+		if strings.HasPrefix(name.(string), prefix) {
+			names = append(names, name.(string))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
