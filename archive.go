@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 )
 
-// ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for concurrent
-// use, and return when ctx ends. Balsa retries failed requests, and verifies all data.
+// ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for
+// concurrent use, and return when ctx ends. Balsa retries failed requests, and verifies all data.
 //
 // Names consist of letters, digits, "-" and "/". An object has up to about 8 MiB, or one larger command.
 type ObjectStore interface {

@@ -85,7 +85,9 @@ var metrics = []metric{
 		func(s *measured) float64 { return truth(s.Repair != "") }),
 	gauge("balsa_groups_backup_overdue",
 		"Groups with an archive whose newest restorable moment is more than 5 minutes old, or unknown.",
-		func(s *measured) float64 { return truth(s.Archive.Enabled && time.Since(s.Archive.Newest) > 5*time.Minute) }),
+		func(s *measured) float64 {
+			return truth(s.Archive.Enabled && time.Since(s.Archive.Newest) > 5*time.Minute)
+		}),
 	gauge("balsa_corruptions_total", "Corrupt files that this member has found.",
 		func(s *measured) float64 { return float64(s.Corruptions) }).shared().counter(),
 	gauge("balsa_disk_trouble", "1 if this member's disk is full or stalled, 0 otherwise.",

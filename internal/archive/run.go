@@ -147,9 +147,9 @@ func prefetch[K, V any](
 type Timeouts struct{ Store }
 
 const (
-	requestTimeMax = 10 * time.Second
-	transferRate   = 128 << 10 // bytes per second that an upload is allowed on top
-	downloadMax    = 2 * time.Minute
+	requestTimeMax = 10 * time.Second // then a Put or Delete is retried
+	transferRate   = 128 << 10        // bytes per second that an upload is allowed on top
+	downloadMax    = 2 * time.Minute  // then a Get is retried
 )
 
 // Put implements Store.
