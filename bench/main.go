@@ -8,10 +8,11 @@
 //	go run . groups
 //	go run . server
 //	go run . compare
+//	go run . backup
 //
 // The first three lines measure systems beside each other. The fourth one measures Balsa alone, with more of
-// everything: see parts.go. The fifth measures many groups in one process: see groups.go. The last two run servers
-// as processes: beside etcd (server.go), and beside another commit (compare.go).
+// everything: see parts.go. The fifth measures many groups in one process: see groups.go. The last three run servers
+// as processes: beside etcd (server.go), beside another commit (compare.go), and with backups (backup.go).
 //
 // Three members run in one process. Each has its own log, and TCP over loopback connects them. A majority syncs
 // every write before it is acknowledged. A caller waits for each answer before it calls again (a closed loop), and
@@ -75,6 +76,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return runGroups(ctx, args[1:], stdout, stderr)
 		case "server":
 			return runServer(ctx, args[1:], stdout, stderr)
+		case "backup":
+			return runBackup(ctx, args[1:], stdout, stderr)
 		case "compare":
 			return runCompare(ctx, args[1:], stdout, stderr)
 		case childCommand:
@@ -136,7 +139,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		fmt.Fprint(stderr, "Measure Balsa beside other Raft libraries, and beside the floor: "+
 			"the same disks and sockets with no protocol.\n\n"+
 			"  go run .\n  go run . -systems floor,balsa -ops write -conc 1,64 -seconds 5 -rounds 5\n"+
-			"\nOther commands, each with its own -help: server, compare, scale, groups.\n\nFlags:\n")
+			"\nOther commands, each with its own -help: server, compare, backup, scale, groups.\n\nFlags:\n")
 		fs.PrintDefaults()
 	}
 	which := fs.String("systems", strings.Join(names, ","), "what to measure; there is balsa-tls, too")

@@ -54,6 +54,14 @@ func TestServer(t *testing.T) {
 			t.Errorf("profiles: %v", files)
 		}
 	})
+	t.Run("backup", func(t *testing.T) {
+		var out bytes.Buffer
+		err := run(t.Context(), []string{"backup", "-balsa", program, "-etcdutl", "none", "-megabytes", "1",
+			"-seconds", "0.3", "-rounds", "1", "-dir", t.TempDir()}, &out, io.Discard)
+		if err != nil || !strings.Contains(out.String(), "until archived") || !strings.Contains(out.String(), "1 MB") {
+			t.Errorf("%v:\n%s", err, &out)
+		}
+	})
 	t.Run("failed operation", func(t *testing.T) {
 		limited := filepath.Join(t.TempDir(), "limited")
 		script := "#!/bin/sh\nexec '" + program + "' \"$@\" --max-request-bytes=65536\n"
