@@ -40,7 +40,7 @@ type run struct {
 
 const (
 	headerBytes = 8
-	ioBytesMax  = 256 << 10
+	ioBytesMax  = 256 << 10 // of a read or write buffer; a larger record bypasses it
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -260,7 +260,8 @@ func (s *store) options() *pebble.Options {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // it has most keys, and Pebble would not ask
-	if o.SortDir != "" { // a flush waits for two fsyncs per table
+	if o.SortDir != "" {
+		// A flush waits for two fsyncs per table.
 		for i := range p.TargetFileSizes {
 			p.TargetFileSizes[i] = o.MemtableBytes
 		}

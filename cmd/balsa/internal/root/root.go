@@ -94,7 +94,8 @@ To try it, run "balsa dev".`,
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),
 		cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a), keys.CompactCommand(a),
-		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.FolderCommand(a))
+		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.BackupCommand(a),
+		snapshot.FolderCommand(a))
 	group("Recover from failures", undo.Command(a), snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
 	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),

@@ -110,7 +110,8 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
 	}
 	if c.HasDataDir() { // an existing data directory changes what some settings mean
-		return nil, dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
+		return nil, dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed",
+			c.Config.Dir))
 	}
 	start := c.Bootstrap()
 	if start.Existing { // kubeadm and kubespray leave it in the settings of a running member
@@ -119,8 +120,8 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 			"cluster, so --initial-cluster must list all of its members, and be the same for each")
 	}
 	if len(start.Join) > 0 {
-		return nil, cli.InputError("a server with --join gets its data from the cluster, not from a backup: to bootstrap " +
-			"a new cluster from this backup, remove --join")
+		return nil, cli.InputError("a server with --join gets its data from the cluster, not from a backup: to " +
+			"bootstrap a new cluster from this backup, remove --join")
 	}
 	config, err := start.Founder()
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package snapshot implements "balsa snapshot", "balsa folder", "balsa data" and "balsa recover": backup, restore, and
-// the inspection and recovery of stopped members.
+// Package snapshot implements "balsa snapshot", "balsa backup", "balsa folder", "balsa data" and "balsa recover":
+// backup, restore, and the inspection and recovery of stopped members.
 package snapshot
 
 import (
@@ -16,8 +16,8 @@ import (
 // Command returns "balsa snapshot".
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "snapshot", Aliases: []string{"backup"},
-		Short: "Back up and restore a cluster",
+		Use:   "snapshot",
+		Short: "Save and restore snapshot files",
 		Long: `Back up a cluster, and restore a backup into a new cluster.
 
 The files have etcd's format: etcdutl reads what "balsa snapshot save" writes,

@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+)
+
+// backupCommand runs "balsa backup", and expects an exit code and a text in its output.
+func backupCommand(t *testing.T, code int, want string, args ...string) string {
+	t.Helper()
+	got := try(t, "", append([]string{"backup"}, args...)...)
+	if got.code != code || !strings.Contains(got.out+got.err, want) {
+		t.Fatalf("%v: %+v; want code %d and %q", args, got, code, want)
+	}
+	return got.out
+}
+
+// awaitListed waits until the archive can restore a revision, and returns the time of its newest point.
+func awaitListed(t *testing.T, url string, revision int64) string {
+	t.Helper()
+	type point struct {
+		Revision int64
+		Time     string
+	}
+	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
+		var list struct {
+			Histories []struct{ Ranges []struct{ To point } }
+		}
+		got := try(t, "", "backup", "list", url, "-w", "json")
+		if json.Unmarshal([]byte(got.out), &list) == nil && list.Histories[0].Ranges[0].To.Revision >= revision {
+			return list.Histories[0].Ranges[0].To.Time
+		}
+		if time.Now().After(until) {
+			t.Fatalf("revision %d is not listed: %+v", revision, got)
+		}
+	}
+}
+
+func TestBackupCommands(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	url, c := filepath.Join(t.TempDir(), "archive"), newTestCluster(t, 2)
+	p := c.make("--backup-url", url)
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	c.start(p)
+	p.awaitReady(t)
+	awaitListed(t, url, 1)
+	lease := strings.Fields(p.at(t, "lease", "grant", "600"))[1]
+	for _, command := range []string{
+		"user add alice:secret", "put a 1 --lease " + lease, "put b 2 --lease " + lease, "put c 3",
+		"lease revoke " + lease, "put c 4",
+	} {
+		p.at(t, strings.Fields(command)...)
+	}
+	newest := awaitListed(t, url, 6)
+	backupCommand(t, cli.ExitOK, "(current)\n  revisions 1 to 6,", "list", "file://"+url)
+	for revision := int64(2); revision <= 6; revision++ {
+		dir := t.TempDir()
+		backupCommand(t, cli.ExitOK, fmt.Sprintf("state of revision %d at", revision), "restore", url,
+			"--data-dir", dir, "--revision", fmt.Sprint(revision), "--bump-revision", "0")
+		st := statusOf(t, dir)
+		if st.HashKV != hashKV(t, c.c.conns[0], revision).Hash || st.Users != 1 || (st.Leases == 1) != (revision < 5) {
+			t.Errorf("revision %d: %+v", revision, st)
+		}
+	}
+
+	member := func(name, port string, more ...string) []string {
+		return append([]string{"restore", url, "--data-dir", t.TempDir(), "--name", name,
+			"--initial-cluster", "a=http://127.0.0.1:1,b=http://127.0.0.1:2",
+			"--initial-advertise-peer-urls", "http://127.0.0.1:" + port}, more...)
+	}
+	out := backupCommand(t, cli.ExitOK, "at revision 1000000006", member("a", "1", "--time", newest)...)
+	pin := regexp.MustCompile(`with (--history .*) first.*(cluster \w+)`).FindStringSubmatch(out)
+	backupCommand(t, cli.ExitOK, pin[2], member("b", "2", strings.Fields(pin[1])...)...)
+
+	for flags, code := range map[string]int{
+		"--revision 7": cli.ExitFailure, "--time 2001-01-01": cli.ExitFailure, "--history 12": cli.ExitFailure,
+		"--revision 0": cli.ExitInput, "--time=": cli.ExitInput, "--revision 2 --index 2": cli.ExitInput,
+	} {
+		dir := filepath.Join(t.TempDir(), "new")
+		backupCommand(t, code, "", append([]string{"restore", url, "--data-dir", dir}, strings.Fields(flags)...)...)
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s left a directory", flags)
+		}
+	}
+
+	p.at(t, "compaction", "5")
+	backupCommand(t, cli.ExitOK, "same HashKV", "verify", url, "--revision", "5", "--endpoints", p.client)
+	backupCommand(t, cli.ExitFailure, "has compacted", "verify", url, "--revision", "2", "--endpoints", p.client)
+	other := c.bootstrap()
+	other.at(t, "put", "a", "other")
+	backupCommand(t, cli.ExitFailure, "HashKV mismatch", "verify", url, "--revision", "2", "--endpoints", other.client)
+
+	file := filepath.Join(t.TempDir(), "db") // the spelling of 0.2.0
+	p.at(t, "backup", "save", file)
+	p.kill()
+	backupCommand(t, cli.ExitOK, "It has 1 user", "status", file, "-w", "text")
+	for _, source := range []string{file, c.dataDir(p)} {
+		backupCommand(t, cli.ExitOK, "has 1 key", "restore", source, "--data-dir", t.TempDir())
+		backupCommand(t, cli.ExitInput, "not an archive", "restore", source, "--revision", "2")
+	}
+
+	noError(t, filepath.WalkDir(url, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			err = os.Truncate(path, 9)
+		}
+		return err
+	}))
+	backupCommand(t, cli.ExitFailure, "checksum mismatch", "verify", url)
+}
+
+func TestBackupCommandsEncrypted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	const ( // a test key: 32 bytes of 0x42
+		identity  = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"
+		recipient = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj"
+	)
+	url, key, dir, c := t.TempDir(), filepath.Join(t.TempDir(), "key"), t.TempDir(), newTestCluster(t, 1)
+	noError(t, os.WriteFile(key, []byte(identity), 0o600))
+	p := c.make("--backup-url", url, "--backup-recipients", recipient)
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	c.start(p)
+	awaitListed(t, url, 1)
+	backupCommand(t, cli.ExitOK, "only the checksums", "verify", url)
+	backupCommand(t, cli.ExitInput, "--identity", "verify", url, "--endpoints", p.client)
+	backupCommand(t, cli.ExitOK, `"hash":`, "verify", url, "--identity", key, "-w", "json")
+	backupCommand(t, cli.ExitInput, "--identity", "restore", url, "--data-dir", dir)
+	backupCommand(t, cli.ExitOK, "restored", "restore", url, "--data-dir", dir, "--identity", key)
+}

@@ -1,0 +1,88 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/internal/restore"
+	"github.com/spf13/cobra"
+)
+
+func backupRestoreCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore URL",
+		Short: "Restore a point in time into a new data directory",
+		Long: `Create the data directory for a member of a new cluster from an archive: at
+--revision, at --time, or by default at the newest point.
+
+For several members, run the command on each host with the same
+--initial-cluster, and with the --history and --index that the first one prints.
+Or restore one member and let the others join it. The command reads the flags,
+variables and configuration file of "balsa server": pass the ones that the
+server will start with.
+
+The revision is bumped and older revisions are compacted, so that clients of the
+old cluster reload their caches. --bump-revision 0 keeps the revisions.`,
+		Args: cli.ArgCount(1, 1, "backup restore URL --data-dir DIR [flags]"),
+	}
+	r := &restoreFlags{}
+	r.register(cmd)
+	f := addArchiveFlags(cmd.Flags())
+	cmd.Flags().Lookup("skip-hash-check").Hidden = true
+	cmd.Flags().Lookup("etcd-wal-dir").Hidden = true
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case !isSnapshot(args[0]):
+			return explainArchive(a, restoreArchive(a, cmd, args[0], r, f))
+		case len(f.points()) > 0 || f.history != "":
+			return cli.InputError("%s is not an archive, so it has only one point to restore: omit --revision, "+
+				"--time, --index and --history, or pass the --backup-url of the servers", args[0])
+		}
+		return restoreSnapshot(a, cmd, args[0], r)
+	}
+	return cmd
+}
+
+// isSnapshot reports whether source is a file or a data directory, which "backup restore" takes in 0.2.0.
+func isSnapshot(source string) bool {
+	info, err := os.Stat(source)
+	if err != nil || strings.Contains(source, "://") {
+		return false
+	}
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(source, name))
+		return err == nil
+	}
+	return !info.IsDir() || etcddata.IsDir(source) || slices.ContainsFunc([]string{"identity", "wal"}, has)
+}
+
+func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags, f *archiveFlags) error {
+	m, err := r.newMember(a, cmd)
+	if err != nil {
+		return err
+	}
+	f.identity = cmp.Or(f.identity, m.server.Backup.Keys.IdentityFile)
+	archive, target, err := f.open(url)
+	if err != nil {
+		return err
+	}
+	progress := newByteProgress(a, "")
+	target.Progress = replayProgress(progress)
+	result, err := m.create(cmd.Context(), a, progress, func(o restore.Options) (restore.Result, error) {
+		return restore.FromArchive(cmd.Context(), m.config, archive, target, o)
+	})
+	if err != nil {
+		return err
+	}
+	from := result.From
+	fmt.Fprintf(a.Stdout, "That is the state of %s.\n", describePoint(from))
+	// A revision or a time is not enough: leases and users change without a revision, and the archive may grow.
+	m.printNextSteps(a, cmd, result.Cluster, fmt.Sprintf("with --history %s --index %d", from.History, from.Index))
+	return nil
+}

@@ -1,0 +1,160 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/restore"
+	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+)
+
+func backupVerifyCommand(a *cli.App) *cobra.Command {
+	v := &verifier{a: a, client: &client.Client{}}
+	cmd := &cobra.Command{
+		Use:   "verify URL",
+		Short: "Verify an archive with a trial restore",
+		Long: `Verify the checksums of all objects in an archive. Then restore the newest point,
+or the one that the flags select, into a temporary directory in TMPDIR, and
+compare the applied entries with the digests that the cluster recorded.
+
+With --endpoints, also compare HashKV with the running cluster. An encrypted
+archive needs --identity for everything but the checksums.`,
+		Args: cli.ArgCount(1, 1, "backup verify URL [flags]"),
+		// An endpoint in the environment may be another cluster's, and RunE cannot tell it from the flag.
+		PreRun: func(cmd *cobra.Command, _ []string) { v.live = cmd.Flags().Changed("endpoints") },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("command-timeout") {
+				v.client.Timeout = saveTimeout
+			}
+			return explainArchive(a, v.run(cmd.Context(), args[0]))
+		},
+	}
+	v.flags = addArchiveFlags(cmd.Flags())
+	client.AddFlags(a, cmd, v.client)
+	endpoints := cmd.Flags().Lookup("endpoints")
+	endpoints.Usage, endpoints.DefValue = "compare with the cluster at these endpoints", "[]"
+	cmd.Flags().Lookup("write-out").Usage = "output format: simple or json"
+	return cmd
+}
+
+type verifier struct {
+	a      *cli.App
+	flags  *archiveFlags
+	client *client.Client
+	live   bool
+
+	text   io.Writer
+	result struct {
+		Objects int        `json:"objects"`
+		Trial   *trialJSON `json:"restore"` // null without the key
+	}
+}
+
+type trialJSON struct {
+	History string `json:"history"`
+	pointJSON
+	Keys      int64  `json:"keys"`
+	Entries   uint64 `json:"entries"`
+	Compared  uint64 `json:"digests_compared"`
+	HashKV    uint32 `json:"hash"`
+	Compacted int64  `json:"compact_revision"`
+	Matches   bool   `json:"matches_cluster,omitempty"`
+}
+
+func (v *verifier) run(ctx context.Context, url string) error {
+	archive, target, err := v.flags.open(url)
+	if err != nil {
+		return err
+	}
+	if v.text = v.a.Stdout; v.client.Format == "json" {
+		v.text = io.Discard
+	}
+	if v.result.Objects, err = archive.Verify(ctx, 0); err != nil {
+		return err
+	}
+	fmt.Fprintf(v.text, "Checksums: %s verified.\n", counted(int64(v.result.Objects), "object"))
+	temp := &tempDir{}
+	if err := temp.make(); err != nil {
+		return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
+	}
+	err = withTempDir(ctx, temp, func() error { return v.try(ctx, temp.dir, archive, target) })
+	needsTrial := v.live || len(v.flags.points()) > 0 || v.flags.identity != ""
+	if errors.Is(err, balsa.ErrArchiveEncrypted) && !needsTrial {
+		_, err = fmt.Fprintln(v.a.Stderr, "Warning: the archive is encrypted, so only the checksums were verified. "+
+			"Decryption, the trial restore, the digests and HashKV were not checked: pass --identity.")
+	}
+	if err != nil || v.client.Format != "json" {
+		return err
+	}
+	return (&client.Printer{W: v.a.Stdout}).JSON(v.result)
+}
+
+func (v *verifier) try(ctx context.Context, dir string, archive *balsa.Archive, target balsa.ArchiveTarget) error {
+	progress := newByteProgress(v.a, "")
+	target.Progress = replayProgress(progress)
+	trial, err := restore.Try(ctx, dir, archive, target)
+	if progress.Clear(); err != nil {
+		return err
+	}
+	defer trial.Store.Close()
+	from := trial.From
+	fmt.Fprintf(v.text, "Trial restore: %s, %s.\nLog entries after the full backup: %d applied, %d compared with "+
+		"the cluster's digests.\n", describePoint(from), counted(trial.Keys, "key"), from.Entries, from.Compared)
+	v.result.Trial = &trialJSON{
+		History: from.History, pointJSON: pointOf(from.ArchivePoint), Keys: trial.Keys, Entries: from.Entries,
+		Compared: from.Compared,
+	}
+	return v.hash(ctx, trial)
+}
+
+// hash prints the trial's HashKV, and compares it with the cluster's if that was requested.
+func (v *verifier) hash(ctx context.Context, trial *restore.Trial) (err error) {
+	live := &pb.HashKVResponse{CompactRevision: -1}
+	if v.live {
+		if live, err = v.clusterHash(ctx, trial.Revision); err != nil {
+			return err
+		}
+	}
+	h, err := trial.HashKV(live.CompactRevision)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(v.text, "HashKV: %d at revision %d, compact revision %d.\n", h.Hash, h.HashRevision, h.CompactRevision)
+	v.result.Trial.HashKV, v.result.Trial.Compacted, v.result.Trial.Matches = h.Hash, h.CompactRevision, v.live
+	if !v.live {
+		return nil
+	}
+	if h.Hash != live.Hash {
+		return fmt.Errorf("HashKV mismatch at revision %d: the archive has %d, and cluster %x has %d: check that "+
+			`--endpoints is the archived cluster, and compare its members with "%s endpoint hashkv --cluster"`,
+			h.HashRevision, h.Hash, live.GetHeader().GetClusterId(), live.Hash, v.a.Program)
+	}
+	fmt.Fprintln(v.text, "The running cluster has the same HashKV.")
+	return nil
+}
+
+func (v *verifier) clusterHash(ctx context.Context, revision int64) (h *pb.HashKVResponse, err error) {
+	var rejected error
+	err = v.client.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		h, err = pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
+		rejected = rpctypes.Error(err)
+		return err
+	})
+	switch {
+	case errors.Is(rejected, rpctypes.ErrCompacted):
+		return nil, fmt.Errorf("HashKV was not compared, because the cluster has compacted revision %d: verify a "+
+			"newer point, or omit --endpoints", revision)
+	case errors.Is(rejected, rpctypes.ErrFutureRev):
+		return nil, fmt.Errorf("HashKV was not compared, because the member has not reached revision %d: check that "+
+			"--endpoints is a healthy member of the archived cluster", revision)
+	}
+	return h, err
+}
