@@ -25,20 +25,17 @@ func backupCommand(t *testing.T, code int, want string, args ...string) string {
 	return got.out
 }
 
-// awaitListed waits until the archive can restore a revision, and returns the time of its newest point.
-func awaitListed(t *testing.T, url string, revision int64) string {
+// awaitListed waits until the archive can restore a revision.
+func awaitListed(t *testing.T, url string, revision int64) {
 	t.Helper()
-	type point struct {
-		Revision int64
-		Time     string
-	}
+	type point struct{ Revision int64 }
 	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
 		var list struct {
 			Histories []struct{ Ranges []struct{ To point } }
 		}
 		got := try(t, "", "backup", "list", url, "-w", "json")
 		if json.Unmarshal([]byte(got.out), &list) == nil && list.Histories[0].Ranges[0].To.Revision >= revision {
-			return list.Histories[0].Ranges[0].To.Time
+			return
 		}
 		if time.Now().After(until) {
 			t.Fatalf("revision %d is not listed: %+v", revision, got)
@@ -64,8 +61,9 @@ func TestBackupCommands(t *testing.T) {
 	} {
 		p.at(t, strings.Fields(command)...)
 	}
-	newest := awaitListed(t, url, 6)
-	backupCommand(t, cli.ExitOK, "(current)\n  revisions 1 to 6,", "list", "file://"+url)
+	awaitListed(t, url, 6)
+	listed := backupCommand(t, cli.ExitOK, "(current)\n  revisions 1 to 6,", "list", "file://"+url)
+	newest := regexp.MustCompile(`Z to (\S+),`).FindStringSubmatch(listed)[1]
 	for revision := int64(2); revision <= 6; revision++ {
 		dir := t.TempDir()
 		backupCommand(t, cli.ExitOK, fmt.Sprintf("state of revision %d at", revision), "restore", url,

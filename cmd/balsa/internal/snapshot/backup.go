@@ -131,10 +131,8 @@ func replayProgress(p *byteProgress) func(balsa.Progress) {
 	return func(at balsa.Progress) { p.phase(fmt.Sprint(at.Phase))(at.Done, at.Total) }
 }
 
-// formatTime rounds up: --time with the result must not select an earlier point.
-func formatTime(t time.Time) string {
-	return t.Add(time.Millisecond - 1).UTC().Format("2006-01-02T15:04:05.000Z")
-}
+// formatTime has the archive's precision: --time would reject a rounded end of a range.
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
 
 func describePoint(r balsa.Replayed) string {
 	return fmt.Sprintf("revision %d at %s (history %s, index %d)", r.Revision, formatTime(r.Time), r.History, r.Index)
