@@ -8,10 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/etcdtest"
 )
 
 // TestUndo: a user with access to one prefix restores it, on servers with low limits, while the leader is killed.
@@ -67,6 +69,36 @@ func TestUndo(t *testing.T) {
 	run(0, "undo --prefix p/ --revision 201 -y --from "+dir+user)
 	if run(0, "get --prefix p/"+user) != want {
 		t.Error("the keys differ after the undo from the killed member's data directory")
+	}
+}
+
+func TestUndoFromArchive(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	dir := t.TempDir()
+	endpoint := startCluster(t, "--backup-url=file://"+dir).processes[0].client
+	run := func(line string) outcome {
+		return try(t, "", append(strings.Fields(line), "--endpoints", endpoint)...)
+	}
+	archived := func(target string) {
+		await(t, "the archive has "+target, func() bool { return run("undo p --dry-run --from "+dir+target).code == 0 })
+	}
+	run("put p old")
+	archived(" --revision 2")
+	at := time.Now().Format(time.RFC3339Nano)
+	run("del p")
+	run("compact 3")
+	archived(" --revision 3")
+	for _, source := range []string{dir + " --revision 2", "file://" + dir + " --time " + at} {
+		if got := run("undo p -y --from " + source); got.code != 0 || got.err != "" || run("get p").out != "p\nold\n" {
+			t.Errorf("%s: %+v", source, got)
+		}
+		run("del p")
+	}
+	endpoint = etcdtest.Start(t)
+	if got := run("undo p -y --revision 2 --from " + dir); got.code == 0 || !strings.Contains(got.err, "cluster ID") {
+		t.Errorf("another cluster: %+v", got)
 	}
 }
 

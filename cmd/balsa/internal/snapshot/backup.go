@@ -111,8 +111,8 @@ func openArchive(url, identity string) (*balsa.Archive, error) {
 	return archive, nil
 }
 
-// explainArchive adds to an error of the library what to do on the command line.
-func explainArchive(a *cli.App, err error) error {
+// ExplainArchive adds to an error of the library what to do on the command line.
+func ExplainArchive(a *cli.App, err error) error {
 	switch {
 	case errors.Is(err, balsa.ErrArchiveEncrypted):
 		return cli.InputError("%w: set --identity to a file with the private key of one of --backup-recipients", err)

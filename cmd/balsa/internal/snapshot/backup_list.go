@@ -32,7 +32,7 @@ current one, unless --history names another. Listing needs no decryption key.`,
 			err = balsa.ErrArchiveEmpty
 		}
 		if err != nil {
-			return explainArchive(a, err)
+			return ExplainArchive(a, err)
 		}
 		histories := historiesOf(ranges)
 		if isJSON() {

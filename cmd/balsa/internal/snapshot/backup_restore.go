@@ -39,7 +39,7 @@ old cluster reload their caches. --bump-revision 0 keeps the revisions.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case !isSnapshot(args[0]):
-			return explainArchive(a, restoreArchive(a, cmd, args[0], r, f))
+			return ExplainArchive(a, restoreArchive(a, cmd, args[0], r, f))
 		case len(f.points()) > 0 || f.history != "":
 			return cli.InputError("%s is not an archive, so it has only one point to restore: omit --revision, "+
 				"--time, --index and --history, or pass the --backup-url of the servers", args[0])

@@ -34,7 +34,7 @@ archive needs --identity for everything but the checksums.`,
 			if !cmd.Flags().Changed("command-timeout") {
 				v.client.Timeout = saveTimeout
 			}
-			return explainArchive(a, v.run(cmd.Context(), args[0]))
+			return ExplainArchive(a, v.run(cmd.Context(), args[0]))
 		},
 	}
 	v.flags = addArchiveFlags(cmd.Flags())

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"strings"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -30,6 +30,9 @@ func (u *undo) readBackup(ctx context.Context, now *pb.ResponseHeader) error {
 		progress := u.progressLine()
 		defer progress.Clear()
 		progress.Show("reading the backup")
+		if isArchive(u.from) {
+			return u.loadArchive(ctx, b, openDisk)
+		}
 		return u.loadSnapshot(b, openDisk)
 	}
 	return snapshot.WithStore(ctx, load, func(store *kv.Store) error {
@@ -49,7 +52,7 @@ func (u *undo) readBackup(ctx context.Context, now *pb.ResponseHeader) error {
 
 // loadSnapshot loads a snapshot file or a data directory.
 func (u *undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
-	path := strings.TrimPrefix(u.from, "file://")
+	path, _ := archiveurl.Dir(u.from) // isArchive has validated it
 	if _, err := os.Stat(path); err != nil {
 		return nil, cli.InputError("--from: %w: pass an archive URL, a snapshot file or a data directory", err)
 	}

@@ -59,7 +59,11 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
 			if o.revision == 0 && o.timeText == "" && o.from == "" {
 				return u.listDeletes(cmd.Context())
 			}
-			return u.run(cmd.Context())
+			err := u.run(cmd.Context())
+			if err != nil && cmd.Context().Err() != nil && u.report.UndoRevision == 0 {
+				return cli.ErrInterrupted
+			}
+			return err
 		},
 	}
 	o.register(cmd.Flags())

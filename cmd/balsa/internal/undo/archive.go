@@ -1,0 +1,62 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+const storeCacheBytes = 32 << 20
+
+// isArchive tells an archive from a snapshot file or a data directory. Any of them may be a path or a file URL.
+func isArchive(from string) bool {
+	dir, err := archiveurl.Dir(from)
+	if err != nil || dir == "" {
+		return true
+	}
+	_, err = os.Stat(filepath.Join(dir, "full"))
+	return err == nil
+}
+
+// loadArchive replays an archive up to the target.
+func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.OpenDisk) (*kv.Store, error) {
+	archive, err := archiveurl.Open(u.from, archiveurl.Options{IdentityFile: u.identity})
+	if err != nil {
+		return nil, cli.InputError("%w", err)
+	}
+	if u.revision == 0 && u.at.IsZero() {
+		return nil, cli.InputError("an archive needs --revision or --time: its newest state includes the mistake")
+	}
+	ranges, err := archive.Ranges(ctx, 0)
+	if err != nil {
+		return nil, snapshot.ExplainArchive(u.app, err)
+	}
+	disk, err := openDisk("", math.MaxInt64) // the log may add any amount to the full backup
+	if err != nil {
+		return nil, err
+	}
+	store, err := kv.Open(disk, storeCacheBytes)
+	if err != nil {
+		return nil, err
+	}
+	target := balsa.ArchiveTarget{History: u.history, Revision: u.revision, Time: u.at}
+	replayed, err := balsa.ReplayArchive(ctx, archive, target, store, nil)
+	if err != nil {
+		return nil, errors.Join(snapshot.ExplainArchive(u.app, err), store.Close())
+	}
+	for _, r := range ranges {
+		if r.History == replayed.History {
+			b.cluster = r.Cluster
+		}
+	}
+	return store.Store, nil
+}
