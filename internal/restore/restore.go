@@ -32,6 +32,8 @@ type Options struct {
 	// Memory is for a server that cannot use the disk store as the only copy, such as one with --store memory. The
 	// directory gets a full snapshot instead.
 	Memory bool
+	// Check, if set, sees the state of the source cluster, with its members. An error fails the restore.
+	Check func(*kv.Store) error
 	// Verifying, if set, reports how many bytes have been read back, and an estimate of the total.
 	Verifying func(done, total int64)
 
@@ -113,6 +115,11 @@ func (j *job) install(load source) error {
 
 // detach turns the source's state into that of a new cluster.
 func (j *job) detach(store kv.DurableStore) (summary, error) {
+	if j.Check != nil {
+		if err := j.Check(store.Store); err != nil {
+			return summary{}, err
+		}
+	}
 	if j.WithoutUsers {
 		store.ForgetUsers()
 	}

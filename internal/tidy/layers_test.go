@@ -164,6 +164,7 @@ var layers = []layer{
 	{path: "internal/restore"},
 	{path: "internal/dial", only: []string{"internal/endpoint"}, thirdParty: []string{grpc}},
 	{path: "server/bootstrap", thirdParty: []string{grpc, etcdAPI}}, // which member a server is when it starts
+	{path: "internal/autorestore"},
 	{path: program + "cli", only: []string{"vfs"}, thirdParty: []string{cobra, pflag, "golang.org/x/term"}},
 	{path: program + "clitest", only: []string{"certs", program + "cli"}, thirdParty: []string{yaml}},
 	{path: program + "logging", only: []string{program + "cli"}},

@@ -13,7 +13,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
 )
 
@@ -125,7 +124,7 @@ var errReplace = errors.New("the data directory must be replaced")
 
 // runMember runs the member once.
 func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifier) error {
-	member, err := bootstrap.Open(ctx, c.Bootstrap())
+	member, err := openMember(ctx, c, notifier)
 	if err != nil {
 		notifier.Stopping(err, server.IsDiskFull(err))
 		if ctx.Err() != nil {

@@ -1,0 +1,94 @@
+package autorestore
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+func TestMayCommit(t *testing.T) {
+	at := func(state peerState, cluster uint64) peer {
+		return peer{state: state, Place: balsa.Place{Cluster: cluster}}
+	}
+	for name, c := range map[string]struct {
+		staged, reported uint64
+		peers            []peer
+		want             bool
+	}{
+		"all prepared":              {7, 7, []peer{at(empty, 7), at(empty, 7)}, true},
+		"sole member":               {7, 7, nil, true},
+		"restart after a commit":    {7, 0, []peer{at(running, 7), at(unreachable, 0)}, true},
+		"restart before any commit": {7, 0, []peer{at(empty, 7)}, false},
+		"nobody prepared":           {0, 0, []peer{at(empty, 0)}, false},
+		"only a quorum":             {7, 7, []peer{at(empty, 7), at(unreachable, 7)}, false},
+		"one still restores":        {7, 7, []peer{at(empty, 7), at(empty, 0)}, false},
+		"different states":          {7, 7, []peer{at(empty, 7), at(empty, 9)}, false},
+		"another cluster":           {7, 7, []peer{at(running, 9)}, false},
+	} {
+		r := &restorer{listener: &listener{}}
+		r.listener.prepared.Store(c.reported)
+		if got := r.mayCommit(c.peers, c.staged); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestCheckListed(t *testing.T) {
+	listed := []server.Member{{Name: "a"}, {Name: "b"}}
+	for second, ok := range map[string]bool{"b": true, "": true, "a": false, "c": false} {
+		if err := checkListed([]kv.MemberAttributes{{Name: "a"}, {Name: second}}, listed); (err == nil) != ok {
+			t.Errorf("a and %q: %v", second, err)
+		}
+	}
+}
+
+func restoreEmpty(dir string) error {
+	return balsa.RestoreFolder(balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}}},
+		balsa.State{Write: func(io.Writer) error { return nil }})
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestInterruptedCommit stops a commit after each rename.
+func TestInterruptedCommit(t *testing.T) {
+	for moved, names := 0, []string(nil); moved <= len(names); moved++ {
+		dir := t.TempDir()
+		s := staging(dir)
+		check(t, s.prepare("outdated", restoreEmpty))
+		check(t, s.prepare("plan", restoreEmpty))
+		if check(t, s.finishCommit()); !lacksIdentity(dir) || !s.has("plan") {
+			t.Fatal("a restart has not kept the prepared directory staged")
+		}
+		want := s.cluster()
+		check(t, s.rename(s.prepared(), committedName))
+		names, _ = vfs.OS().List(s.path(committedName))
+		for _, name := range names[:moved] {
+			check(t, os.Rename(filepath.Join(s.path(committedName), name), filepath.Join(dir, name)))
+		}
+		check(t, s.finishCommit())
+		got, _ := vfs.OS().List(dir)
+		if cluster, _, err := balsa.FolderOwner(dir); cluster != want || !slices.Equal(got, names) {
+			t.Errorf("after %d renames: %q, %v", moved, got, err)
+		}
+	}
+}
+
+func TestDirectoryWithoutIdentity(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
+	if staging(dir).prepare("plan", restoreEmpty) == nil {
+		t.Error("restored beside a WAL")
+	}
+}

@@ -1,0 +1,91 @@
+package autorestore
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// Config configures Open.
+type Config struct {
+	// Start needs Server.Archive and Server.Logger. Its InitialCluster lists all members, even with Join or Existing.
+	Start bootstrap.Config
+	// History limits the choice to one history and its successors.
+	History string
+	// Status receives a line for the service manager whenever the member starts to wait or to restore.
+	Status func(string)
+}
+
+// Open is bootstrap.Open, but first restores the data directory if the cluster has lost all of them.
+func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
+	dir := c.Start.Server.Dir
+	if err := staging(dir).finishCommit(); err != nil {
+		return nil, err
+	}
+	onlyJoins := len(c.Start.InitialCluster) == 0 && (len(c.Start.Join) > 0 || c.Start.Existing)
+	for !onlyJoins && lacksIdentity(dir) {
+		r, err := newRestorer(c)
+		if err != nil {
+			return nil, err
+		}
+		survivor, err := r.run(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if survivor == nil {
+			break
+		}
+		if m, err := r.join(ctx, *survivor); err != errSurvivorGone {
+			return m, err
+		}
+	}
+	return bootstrap.Open(ctx, c.Start)
+}
+
+func lacksIdentity(dir string) bool {
+	_, _, err := balsa.FolderOwner(dir)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+var errSurvivorGone = errors.New("the surviving member is gone")
+
+// join opens the member in the survivor's cluster. That can wait forever, so it gives up if the survivor also loses its
+// data, as when all pods and volumes are deleted within seconds.
+func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, error) {
+	start := r.Start
+	if lateFounder := survivor.Cluster == r.founder.Cluster() && survivor.Member == r.founder.ID &&
+		survivor.Incarnation == 0; !lateFounder {
+		start.Existing = true // or it would bootstrap an empty cluster if the survivor stopped now
+		start.InitialCluster = append(slices.Clone(start.InitialCluster),
+			server.Member{PeerURLs: []string{transport.URLOf(survivor.address, start.Server.PeerTLS != nil)}})
+	}
+	opening, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for sleep(opening, time.Second) == nil {
+			if r.query(opening, survivor.address).state != running && lacksIdentity(start.Server.Dir) {
+				cancel(errSurvivorGone)
+			}
+		}
+	}()
+	m, err := bootstrap.Open(opening, start)
+	if err != nil && context.Cause(opening) == errSurvivorGone {
+		return nil, errSurvivorGone
+	}
+	return m, err
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,134 @@
+package autorestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server"
+)
+
+const (
+	pollInterval = 200 * time.Millisecond
+	// listenTime is longer than a peer's backoff between two dials, and than the interval between two uploads.
+	listenTime = 2500 * time.Millisecond
+	// recheckInterval is how often the archive is read again while members have prepared different states.
+	recheckInterval = 5 * time.Second
+)
+
+// restorer runs the protocol for one member.
+type restorer struct {
+	Config
+	log      *slog.Logger
+	founder  balsa.Config    // this member of the restored cluster
+	members  []server.Member // including this one
+	staging  staging
+	listener *listener
+
+	archiveReadAt time.Time
+	waitsFor      string
+	loggedAt      time.Time
+}
+
+func newRestorer(c Config) (*restorer, error) {
+	fresh := c.Start
+	fresh.Join, fresh.Existing = nil, false
+	founder, err := fresh.Founder()
+	members, _ := fresh.Members()
+	return &restorer{
+		Config: c, log: c.Start.Server.Logger, founder: founder, members: members, staging: staging(founder.Dir),
+	}, err
+}
+
+// run returns a member of a surviving cluster, or nil if the archive is empty or has been restored.
+func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
+	if r.listener, err = listen(r.Start.Server, r.founder.ID); err != nil {
+		return nil, err
+	}
+	defer r.listener.close()
+	for {
+		peers := r.queryAll(ctx)
+		staged := r.staging.cluster()
+		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
+			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
+			return &peers[i], r.staging.discard()
+		}
+		if r.mayCommit(peers, staged) {
+			return nil, r.commit(staged)
+		}
+		err := r.step(ctx, peers)
+		if errors.Is(err, balsa.ErrArchiveEmpty) && staged == 0 {
+			r.log.Info("skipped the automatic restore: the archive is empty")
+			return nil, r.staging.discard()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
+				"cluster, start without --backup-auto-restore", err)
+		}
+		if err := sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayCommit reports whether all members have prepared the staged cluster. A member that runs in it has seen that.
+func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
+	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
+	unprepared := func(p peer) bool { return p.state != empty || p.Cluster != staged }
+	return staged != 0 && (slices.ContainsFunc(peers, committed) ||
+		r.listener.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
+}
+
+func (r *restorer) commit(cluster uint64) error {
+	if err := r.staging.commit(); err != nil {
+		return err
+	}
+	r.log.Warn("restored the data directory from the backup archive; writes that were not archived are lost",
+		"cluster-id", fmt.Sprintf("%x", cluster))
+	return nil
+}
+
+// step prepares the restore if all peers are empty, and otherwise reports what it waits for.
+func (r *restorer) step(ctx context.Context, peers []peer) error {
+	prepared := r.listener.prepared.Load()
+	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
+		if r.archiveReadAt.IsZero() { // an empty or unusable archive must not wait for the peers
+			if _, err := r.newest(ctx); err != nil {
+				return err
+			}
+		}
+		r.wait(peers[i].obstacle(), peers[i].err)
+		return nil
+	}
+	if prepared == 0 {
+		return r.prepare(ctx)
+	}
+	i := slices.IndexFunc(peers, func(p peer) bool { return p.Cluster != 0 && p.Cluster != prepared })
+	if i < 0 {
+		r.wait("other members are still restoring", nil)
+		return nil
+	}
+	r.wait(peers[i].address+" has restored a different cluster: give all members the same version, "+
+		"--initial-cluster, --initial-cluster-token and backup settings", nil)
+	if time.Since(r.archiveReadAt) < recheckInterval {
+		return nil
+	}
+	return r.prepare(ctx)
+}
+
+func (r *restorer) wait(cause string, err error) {
+	if cause == r.waitsFor && time.Since(r.loggedAt) < time.Minute {
+		return
+	}
+	r.waitsFor, r.loggedAt = cause, time.Now()
+	log := r.log
+	if err != nil {
+		log = log.With("error", err)
+	}
+	log.Warn("waiting to restore from the backup archive", "cause", cause)
+	r.Status("waiting to restore: " + cause)
+}
