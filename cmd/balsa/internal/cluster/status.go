@@ -241,6 +241,9 @@ func printStatus(p *client.Printer, all []*memberStatus) error {
 	if pending := pending(all); pending != "" && p.Format == "table" {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", pending)
 	}
+	if text := backupText(all); text != "" && p.Format == "table" {
+		fmt.Fprintln(p.W, strings.Join(append([]string{text}, backupProblems(all)...), "\n"))
+	}
 	return nil
 }
 
