@@ -32,7 +32,7 @@ type storedServer struct {
 	stop   func()
 }
 
-func startStored(t *testing.T, dir string) *storedServer {
+func startStored(t *testing.T, dir string, flags ...string) *storedServer {
 	t.Helper()
 	p := &process{name: dir, client: loopback.Address(t), peer: "http://" + loopback.Address(t), log: &syncBuffer{}}
 	a := clitest.NewApp(nil)
@@ -40,8 +40,9 @@ func startStored(t *testing.T, dir string) *storedServer {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan int)
 	go func() {
-		ended <- root.Run(ctx, a, []string{"server", "--data-dir", dir, "--listen-client-urls", "http://" + p.client,
-			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer, "--bcrypt-cost", "4"})
+		args := []string{"server", "--data-dir", dir, "--listen-client-urls", "http://" + p.client,
+			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer, "--bcrypt-cost", "4"}
+		ended <- root.Run(ctx, a, append(args, flags...))
 	}()
 	s := &storedServer{t: t, client: p.client, conn: dialProcess(t, p)}
 	s.stop = sync.OnceFunc(func() {

@@ -1,0 +1,274 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/long"
+)
+
+// backedUpCluster is a cluster with --backup-auto-restore.
+type backedUpCluster struct {
+	*testCluster
+	login []string // flags for client commands
+}
+
+func newBackedUpCluster(t *testing.T, size int, env []string, flags ...string) *backedUpCluster {
+	n := &backedUpCluster{testCluster: newTestCluster(t, size+1)}
+	var all []*process
+	var initial []string
+	for range size {
+		p := n.make(flags...)
+		if slices.Contains(flags, "--peer-auto-tls") {
+			p.peer = strings.Replace(p.peer, "http:", "https:", 1)
+			p.args[slices.Index(p.args, "--listen-peer-urls")+1] = p.peer
+		}
+		all, initial = append(all, p), append(initial, p.name+"="+p.peer)
+	}
+	for _, p := range all {
+		p.env, p.args = env, append(p.args, "--backup-auto-restore", "--initial-advertise-peer-urls", p.peer,
+			"--initial-cluster", strings.Join(initial, ","))
+		n.start(p)
+		t.Cleanup(func() {
+			if t.Failed() {
+				t.Logf("%s:\n%s", p.name, p.log)
+			}
+		})
+	}
+	n.c.awaitReady(t)
+	return n
+}
+
+func (n *backedUpCluster) awaitOutput(want string, args ...string) (out string) {
+	n.t.Helper()
+	await(n.t, fmt.Sprintf("%q from %q", want, args), func() bool {
+		out = try(n.t, "", slices.Concat(args, n.login, []string{"--endpoints", n.endpoints()})...).out
+		return strings.Contains(out, want)
+	})
+	return out
+}
+
+func (n *backedUpCluster) put(value string) (revision int64) {
+	n.t.Helper()
+	var response struct{ Header struct{ Revision int64 } }
+	if err := json.Unmarshal([]byte(n.awaitOutput("revision", "put", "key", value, "-wjson")), &response); err != nil {
+		n.t.Fatal(err)
+	}
+	return response.Header.Revision
+}
+
+// expect waits until all members are in one cluster that has the value.
+func (n *backedUpCluster) expect(value string) {
+	n.t.Helper()
+	n.c.awaitReady(n.t) // which needs a quorum
+	n.awaitOutput(value, "get", "key")
+}
+
+// gauge returns a metric without labels, or +Inf.
+func (p *process) gauge(name string) float64 {
+	value := math.Inf(1)
+	if r, err := http.Get("http://" + p.client + "/metrics"); err == nil {
+		defer r.Body.Close()
+		text, _ := io.ReadAll(r.Body)
+		_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
+		fmt.Sscan(rest, &value)
+	}
+	return value
+}
+
+func (n *backedUpCluster) leader() *process {
+	n.t.Helper()
+	var i int
+	await(n.t, "a leader", func() bool {
+		i = slices.IndexFunc(n.c.processes, func(p *process) bool { return p.gauge("etcd_server_is_leader") == 1 })
+		return i >= 0
+	})
+	return n.c.processes[i]
+}
+
+// awaitArchived waits until the metrics claim that this moment is restorable.
+func (n *backedUpCluster) awaitArchived() {
+	n.t.Helper()
+	start := time.Now()
+	await(n.t, "the archive to catch up", func() bool {
+		time.Sleep(100 * time.Millisecond)
+		waited := time.Since(start).Seconds()
+		return n.leader().gauge("balsa_backup_age_seconds") < waited
+	})
+}
+
+func (n *backedUpCluster) wipe(all ...*process) {
+	for _, p := range all {
+		p.kill()
+		if err := os.RemoveAll(n.dataDir(p)); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+func (n *backedUpCluster) restart(all ...*process) {
+	for _, p := range all {
+		p.kill()
+		p.start(n.t)
+	}
+}
+
+func (n *backedUpCluster) awaitLog(want string, all ...*process) {
+	n.t.Helper()
+	for _, p := range all {
+		await(n.t, p.name+" to log "+want, func() bool { return strings.Contains(p.log.String(), want) })
+	}
+}
+
+// expectFailure starts the first member with more flags.
+func (n *backedUpCluster) expectFailure(code int, want string, flags ...string) {
+	n.t.Helper()
+	p := *n.c.processes[0]
+	p.args = slices.Concat(p.args, flags)
+	if got := p.end(n.t); got != code || !strings.Contains(p.log.String(), want) {
+		n.t.Fatalf("exit code %d, want %d and %q:\n%s", got, code, want, p.log)
+	}
+}
+
+// stopAndWipe relies on a graceful stop to archive the last write of a sole member.
+func (n *backedUpCluster) stopAndWipe(value string) {
+	n.t.Helper()
+	p := n.c.processes[0]
+	n.awaitLog("took a full backup", p)
+	n.put(value)
+	p.cmd.Process.Signal(syscall.SIGTERM)
+	p.wait()
+	n.wipe(p)
+}
+
+func TestAutoRestore(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	n := newBackedUpCluster(t, 3, nil, "--backup-url", t.TempDir(), "--auto-replace", "--peer-auto-tls")
+	all := n.c.processes
+	n.put("first")
+	n.awaitArchived()
+	n.awaitOutput("Backup: the newest restorable moment is", "status", "-wtable")
+
+	t.Log("A majority has lost its disks. The survivor is down, returns, and then loses its disk too.")
+	all[2].kill()
+	n.wipe(all[:2]...)
+	n.restart(all[:2]...)
+	n.awaitLog("may still have its data", all[:2]...)
+	n.restart(all[2])
+	n.awaitLog("another member has data", all[:2]...)
+	n.wipe(all[2])
+	n.restart(all[2])
+
+	t.Log("One member crashes during the restore.")
+	n.awaitLog("restoring from the backup archive", all[0])
+	n.restart(all[0])
+	n.expect("first")
+
+	t.Log("One lost disk is replaced from the restored cluster.")
+	n.put("second")
+	n.wipe(all[1])
+	n.restart(all[1])
+	n.awaitLog("another member has data", all[1])
+	n.expect("second")
+	n.awaitArchived()
+
+	t.Log("A second total loss, with the flags of the Helm chart, restores the newer history.")
+	n.wipe(all...)
+	for _, p := range all {
+		p.args = append(p.args, "--join", n.endpoints())
+	}
+	n.restart(all...)
+	n.expect("second")
+}
+
+// TestAutoRestoreSoleMember: a sole member restores, but no longer once its cluster has grown.
+func TestAutoRestoreSoleMember(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	archive := t.TempDir()
+	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive, "--store=memory")
+	founder := n.c.processes[0]
+	n.stopAndWipe("flushed at the stop")
+	n.expectFailure(cli.ExitFailure, "automatic restore failed", "--backup-url", filepath.Join(archive, "missing"))
+	n.restart(founder)
+	n.expect("flushed at the stop")
+
+	joiner := n.make("--join", founder.client, "--backup-url", archive)
+	n.start(joiner)
+	n.awaitVoters(2)
+	n.awaitArchived()
+	n.wipe(founder)
+	n.expectFailure(cli.ExitReplaced, "another member has data")
+	joiner.kill()
+	n.expectFailure(cli.ExitFailure, "members that --initial-cluster lacks")
+}
+
+// TestAutoRestoreHistory: an encrypted archive with two unrelated histories needs a choice and a key.
+func TestAutoRestoreHistory(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	recipient, identity := newAgeKey(t)
+	n := newBackedUpCluster(t, 1, nil, "--backup-url", t.TempDir(), "--backup-recipients", recipient,
+		"--backup-identity-file", identity)
+	p := n.c.processes[0]
+	n.stopAndWipe("original")
+	_, history, _ := strings.Cut(p.log.String(), `"history":"`)
+	n.expectFailure(cli.ExitFailure, "--backup-identity-file", "--backup-recipients=", "--backup-identity-file=")
+	p.args = append(p.args, "--backup-auto-restore=false")
+	n.restart(p)
+	n.stopAndWipe("unrelated")
+	p.args = p.args[:len(p.args)-1]
+	n.expectFailure(cli.ExitFailure, "with --backup-history")
+	p.args = append(p.args, "--backup-history", history[:8])
+	n.restart(p)
+	n.expect("original")
+	n.stopAndWipe("successor")
+	n.restart(p)
+	n.expect("successor")
+}
+
+// TestAutoRestoreLateMember: a member returns after the others have started a new history, with its staged directory or
+// without it.
+func TestAutoRestoreLateMember(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	archive := t.TempDir()
+	n := newBackedUpCluster(t, 3, nil, "--backup-url", archive)
+	all, late := n.c.processes, n.c.processes[2]
+	for _, want := range []string{"restored the data directory", "another member has data"} {
+		n.awaitArchived()
+		n.wipe(all...)
+		for _, p := range all {
+			args := append([]string{"backup", "restore", archive}, p.args[1:]...)
+			if p == late {
+				args = append(args, "--data-dir", filepath.Join(n.dataDir(p), "auto-restore", "prepared-0"))
+			}
+			if got := try(t, "", args...); got.code != cli.ExitOK {
+				t.Fatalf("%+v", got)
+			}
+		}
+		if want == "another member has data" {
+			n.wipe(late)
+		}
+		n.restart(all[:2]...)
+		n.put(want)
+		n.awaitArchived()
+		n.restart(late)
+		n.awaitLog(want, late)
+		n.expect(want)
+		all[0].kill()
+		n.put("the late member votes")
+	}
+}
