@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
@@ -63,4 +64,23 @@ func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation u
 		Reset: true,
 	}})
 	return errors.Join(err, log.Close())
+}
+
+// FillSnapshot replaces the metadata-only snapshot of a restored member that has never run with a full one, so that a
+// state machine that is no SoleKeeper can start from it. In any other directory it does nothing.
+func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
+	err = withDir(fsys, dir, func(o datadir.Manifest) error {
+		f, err := readDir(fsys, dir, o)
+		if err != nil || len(f.Groups) != 1 || !f.Groups[0].Snapshot.Small || f.Groups[0].Log.Last != 1 {
+			return err
+		}
+		m := f.Groups[0].Snapshot
+		b := Beginning{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
+		if b.Members, err = raft.DecodeConfiguration(m.Configuration); err == nil {
+			_, err = b.writeState(fsys, path.Join(dir, "snapshots"))
+		}
+		filled = err == nil
+		return err
+	})
+	return filled, err
 }

@@ -183,7 +183,7 @@ func (a *Archive) plain(o object) ([]byte, error) {
 			err = io.ErrUnexpectedEOF
 		}
 	default:
-		return nil, fmt.Errorf("object %s is compressed with %q: read it with the balsa command", o.name, o.Compression)
+		return nil, fmt.Errorf("object %s is compressed with %q: use \"balsa backup\"", o.name, o.Compression)
 	}
 	if err != nil {
 		return nil, corrupt(o.name, err)

@@ -13,7 +13,7 @@ import (
 )
 
 // TestRestoreInPlace restores so much that the disk store is the only copy. That member forms a cluster with one that
-// was restored for --store memory, and another joins.
+// starts with --store memory, and another joins.
 func TestRestoreInPlace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
@@ -36,12 +36,13 @@ func TestRestoreInPlace(t *testing.T) {
 	all := []*process{c.make(), c.make(), c.make()}
 	for i, store := range []string{"disk", "memory"} {
 		p := all[i]
-		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--store", store,
+		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer,
 			"--initial-cluster", all[0].name+"="+all[0].peer+","+all[1].name+"="+all[1].peer)
 		c.restore(p, file, "--skip-hash-check")
-		if _, err := os.Stat(filepath.Join(c.dataDir(p), "store")); (err == nil) != (store == "disk") {
+		if _, err := os.Stat(filepath.Join(c.dataDir(p), "store")); err != nil {
 			t.Errorf("--store %s: the disk store: %v", store, err)
 		}
+		p.args = append(p.args, "--store", store)
 		c.start(p)
 	}
 	all[0].awaitReady(t)

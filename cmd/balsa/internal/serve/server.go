@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/restore"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/spf13/cobra"
 )
@@ -93,6 +94,9 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	c.Config.Progress = notifier.Progress
 	if err = migrate(ctx, c, notifier); err == nil {
 		err = forceNewCluster(ctx, c, c.Config.Logger)
+	}
+	if err == nil && c.InMemory() {
+		err = restore.ForMemory(ctx, c.Config.Dir)
 	}
 	if err != nil {
 		if ctx.Err() != nil {
