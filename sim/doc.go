@@ -97,6 +97,7 @@
 //	internal/fault     fault injection: a table of faults
 //	internal/scene     scripted scenarios on a healed cluster: a table of scenes
 //	internal/groups    further groups on the same hosts, with their own clients, operator and checks
+//	internal/archives  continuous backup to a simulated object store, with its own faults and checks
 //	internal/hand      manual actions on a run, between two of its steps
 //	internal/shrink    smaller runs that fail in the same way
 //	internal/whole     a run from start to end

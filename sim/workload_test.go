@@ -24,16 +24,31 @@ func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(30)) }
 
 // TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
 func TestGroupsCoverage(t *testing.T) {
-	missing := []string{
+	demandStories(t, "groups",
 		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
 		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
 		": version 2 is proposed: <nil>", "with the newer binary", "injected failure", "is paused", "loses power",
-	}
+	)
+}
+
+// TestArchive runs clusters that back up continuously to an object store with faults.
+func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(15)) }
+
+func TestArchiveCoverage(t *testing.T) {
+	demandStories(t, "archive",
+		": unavailable", ": completes late", ": response lost", "store: corrupts log/", "store: delete full/",
+		"crashes after the upload of data/", "the archive has a gap", "was pruned meanwhile",
+		"(forced: true)", "(forced: false)",
+	)
+}
+
+// demandStories runs seeds of a workload until each text has been in a story. It runs the first seed twice.
+func demandStories(t *testing.T, workload string, missing ...string) {
 	for seed := uint64(1); seed <= 100 && len(missing) > 0; seed++ {
 		var story strings.Builder
-		told := runSeed(t, Options{Seed: seed, Workload: "groups", Story: &story, All: true})
+		told := runSeed(t, Options{Seed: seed, Workload: workload, Story: &story, All: true})
 		if seed == 1 {
-			compareRuns(t, told, runSeed(t, Options{Seed: seed, Workload: "groups"}))
+			compareRuns(t, told, runSeed(t, Options{Seed: seed, Workload: workload}))
 		}
 		missing = slices.DeleteFunc(missing, func(line string) bool { return strings.Contains(story.String(), line) })
 	}

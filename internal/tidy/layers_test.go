@@ -103,6 +103,7 @@ var layers = []layer{
 	{path: "sim/internal/fault"},
 	{path: "sim/internal/scene"},
 	{path: "sim/internal/groups"},
+	{path: "sim/internal/archives"},
 	{path: "sim/internal/hand"},
 	{path: "sim/internal/shrink", only: []string{"raft", "sim/plan", "sim/record"}},
 	{path: "sim/internal/whole"},

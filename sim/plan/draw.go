@@ -68,6 +68,8 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		k.drawRemovals(o)
 	case workloadGroups:
 		k.drawGroups(o)
+	case workloadArchive:
+		k.Archive = !embedder
 	}
 	var ids []raft.NodeID
 	for id := 1; id <= k.Members; id++ {

@@ -20,6 +20,8 @@ type Knobs struct {
 	Groups       int           // that the hosts start with, besides the first; zero: there is only the first
 	OperateEvery time.Duration // on average, an operator does something to one of these
 
+	Archive bool // the members back up to an object store
+
 	RemovalEvery  time.Duration // on average, a host removes the group and joins it again; zero: none does
 	Sleep         time.Duration // as in host.Config
 	Raft          raft.Config   // without ID, Epoch and Rand, which the host sets

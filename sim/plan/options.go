@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -64,6 +65,9 @@ func (o Options) Check() error {
 	if o.Workload != "" && !slices.Contains(Workloads, o.Workload) {
 		return fmt.Errorf("sim: Options.Workload is %q: there are %s", o.Workload, strings.Join(Workloads, ", "))
 	}
+	if o.Workload == workloadArchive && !HasArchive {
+		return fmt.Errorf("sim: the workload %q does not run in a browser: use balsa sim", o.Workload)
+	}
 	if o.Only.faults != 0 || o.Only.calls || o.Only.simple != 0 || len(o.Only.messageFaults) > 0 {
 		return fmt.Errorf("sim: Options.Only is %v: it accepts only numbered decisions", o.Only)
 	}
@@ -108,7 +112,15 @@ const membersMax = 9
 // Workloads are the names of what clients can do: mostly write, mostly read, give commands of sessions, do next to
 // nothing, or come so seldom that the group quiesces. With "removals", clients do as the seed decides, and hosts remove
 // the group and join it again. With "groups", each host runs many groups, which are created, moved and removed.
-var Workloads = []string{"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups}
+// With "archive", the members back up continuously to an object store.
+var Workloads = []string{
+	"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups, workloadArchive,
+}
+
+const workloadArchive = "archive"
+
+// HasArchive is false in a browser, where the workload "archive" would only add to the playground's download.
+const HasArchive = runtime.GOOS != "js"
 
 // workloadGroups has hosts with many groups.
 const workloadGroups = "groups"

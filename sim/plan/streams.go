@@ -46,4 +46,5 @@ const (
 	OfGroups
 	OfRepairs
 	OfDigests
+	OfArchive
 )

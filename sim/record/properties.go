@@ -162,6 +162,11 @@ var Properties = map[string]property{
 			"and applies none of it again.",
 		"host/backup.go", aboutEntry,
 	},
+	"Archive": {
+		"A restore from the archive fails or has the true state and sessions. Whatever is reported as restorable is, " +
+			"and a gap has a cause.",
+		"internal/archive/doc.go", aboutEntry,
+	},
 	"Assertion": {
 		"The code's own assertions hold, and correct members never send messages that others must ignore or " +
 			"cannot decode.",

@@ -58,12 +58,22 @@ func (c *Checker) Refuse(value uint64) {
 // SessionsAt compares the tables of sessions in all snapshots at an index. They differ at most in answers that
 // were lost.
 func (c *Checker) SessionsAt(m *cluster.Member, i raft.Index, table []byte) {
-	was, ok := c.tables[i]
-	if ok && !bytes.Equal(was, table) && (!c.answersMayDiffer() || !host.SameSessions(was, table)) {
+	if !c.MatchesSnapshots(i, table) {
 		c.W.Fail("Snapshot State", "the snapshot of n%d at %d has the sessions %x, and elsewhere it has %x",
-			m.ID, i, table, was)
+			m.ID, i, table, c.tables[i])
 	}
 	c.tables[i] = table
+}
+
+// MatchesSnapshots reports whether a session table is that of the snapshots at an index, if there are any.
+func (c *Checker) MatchesSnapshots(i raft.Index, table []byte) bool {
+	was, ok := c.tables[i]
+	return !ok || c.SameSessions(was, table)
+}
+
+// SameSessions reports whether two session tables differ at most in responses that members may have lost.
+func (c *Checker) SameSessions(a, b []byte) bool {
+	return bytes.Equal(a, b) || c.answersMayDiffer() && host.SameSessions(a, b)
 }
 
 // losesAnswers reports whether the answers to sessions' commands are lost when a member restarts. They are if the

@@ -36,7 +36,7 @@ func (m *Member) config() host.Config {
 		Epoch: m.wallClock(),
 		Tick:  plan.Tick, PendingBytesMax: k.PendingBytes, Compaction: k.Compaction,
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
-		Logger: newLogger(m), Observer: m, ScrubInterval: scrub,
+		Logger: m.Logger(), Observer: m, ScrubInterval: scrub,
 	}
 }
 
@@ -134,7 +134,8 @@ func (s sender) Send(to raft.NodeID, p wire.Packet) {
 // logger is the handler of a member's log. The run fails if a correct member ignores a message of another one.
 type logger struct{ m *Member }
 
-func newLogger(m *Member) *slog.Logger { return slog.New(logger{m}) }
+// Logger returns a logger that writes to the story.
+func (m *Member) Logger() *slog.Logger { return slog.New(logger{m}) }
 
 // Enabled implements slog.Handler.
 func (l logger) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }

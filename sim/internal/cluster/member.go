@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -46,6 +47,8 @@ type Member struct {
 	Machine *Register
 	Started time.Duration
 	Promise time.Duration // how long it promises leaders to vote for nobody else
+
+	Timeline *archive.Timeline // nil unless the group is archived
 
 	// Its clock: see clock.go.
 	Rate     int64          // how fast it goes, in thousandths

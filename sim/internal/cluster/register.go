@@ -8,8 +8,10 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // Register is the state machine of each member: registers by number. It tells the hooks whatever it executes.
@@ -44,6 +46,11 @@ func NewRegister(m *Member) *Register {
 		r.Journal = &Journal{M: m, fs: m.Disk.FS}
 	}
 	return r
+}
+
+// DetachedRegister returns a register that belongs to no run, and so calls no hooks.
+func DetachedRegister() *Register {
+	return NewRegister(&Member{W: &World{Recorder: &record.Recorder{Loop: &loop.Loop{}}}})
 }
 
 // Apply implements host.Machine.
@@ -116,6 +123,15 @@ func (r *Register) Snapshot() (func(io.Writer) error, error) {
 	}
 	r.M.W.Report.Snapshots++
 	return r.withEmbedded(b)
+}
+
+// Timeline tells the host whether the group is archived.
+func (r *Register) Timeline() *archive.Timeline { return r.M.Timeline }
+
+// SnapshotForArchive allows concurrent snapshots in every other process.
+func (r *Register) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
+	write, err = r.Snapshot()
+	return write, (int(r.M.ID)+r.M.Incarnation)%2 == 0, err
 }
 
 // Restore implements host.Machine.

@@ -209,3 +209,17 @@ func (m *Member) interleave() {
 		panic(Died{})
 	}
 }
+
+// StepUntilIdle steps a host that is no member of the run, until it has no work left.
+func StepUntilIdle(h *host.Host, now time.Duration) {
+	h.Step(host.PartShard, now)
+	for again := true; again; {
+		again = false
+		for p := host.PartShard; p < host.PartCount; p++ {
+			if !h.Idle(p) { // the rest is always idle
+				h.Step(p, now)
+				again = true
+			}
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"time"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/recovery"
@@ -170,7 +169,7 @@ func (s *survivor) lead() error {
 	h.Connect(nobody{})
 	now := 0 * plan.Tick
 	for ; now < cluster.RecoveryMax; now += plan.Tick {
-		stepUntilIdle(h, now)
+		cluster.StepUntilIdle(h, now)
 		if err := errors.Join(h.Err(), g.Err()); err != nil {
 			return fmt.Errorf("it stops: %w", err)
 		}
@@ -182,19 +181,6 @@ func (s *survivor) lead() error {
 		}
 	}
 	return fmt.Errorf("after %v it is %v", now, g.Status())
-}
-
-func stepUntilIdle(h *host.Host, now time.Duration) {
-	h.Step(host.PartShard, now)
-	for again := true; again; {
-		again = false
-		for p := host.PartShard; p < host.PartCount; p++ {
-			if !h.Idle(p) { // the rest is always idle
-				h.Step(p, now)
-				again = true
-			}
-		}
-	}
 }
 
 func (s *survivor) machine() host.Machine {

@@ -51,7 +51,7 @@ func (s *survivor) returnOldCluster() error {
 	now := 0 * plan.Tick
 	for range 4 * s.m.W.Knobs.Raft.ElectionTicks {
 		for _, o := range old {
-			stepUntilIdle(o.host, now)
+			cluster.StepUntilIdle(o.host, now)
 		}
 		now += plan.Tick
 	}
@@ -62,7 +62,7 @@ func (s *survivor) returnOldCluster() error {
 		}
 		if o.host.Err() == nil {
 			o.host.MeetCluster(uint64(s.plan.NewCluster))
-			stepUntilIdle(o.host, now)
+			cluster.StepUntilIdle(o.host, now)
 			errs = append(errs, o.checkFenced())
 		}
 		o.host.Close()

@@ -4,6 +4,7 @@
 package whole
 
 import (
+	"github.com/balsa-raft/balsa/sim/internal/archives"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/client"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
@@ -24,6 +25,7 @@ func New(o plan.Options, a plan.Attempt, e cluster.Embedder) *cluster.World {
 // Play plays a run, and fills in its report.
 func Play(w *cluster.World) (*record.Report, record.Extent, error) {
 	defer w.TellStory(howToReplay(w))
+	defer archives.End(w)
 	liveUntilFailure(w)
 	endEmbedder(w)
 	r, e := &w.Report, &w.Extent
@@ -121,6 +123,11 @@ func live(w *cluster.World) {
 	}
 	if w.Failure == nil {
 		scene.DemandProgress(w)
+	}
+	if w.Knobs.Archive { // the scenes expect logs to be compacted on time
+		archives.Finish(w)
+		checkHistory(w)
+		return
 	}
 	if alone {
 		scene.PlayAll(w)

@@ -3,6 +3,7 @@ package whole
 import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/sim/internal/archives"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/client"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
@@ -18,15 +19,15 @@ import (
 //
 // The order in a row is part of every seed's run. What is new comes last in its row.
 var wiring = cluster.Hooks{
-	Created: inOrder(check.BeginChecks, operator.BeginMoves, client.BeginClients),
+	Created: inOrder(check.BeginChecks, operator.BeginMoves, client.BeginClients, archives.Created),
 	Doing:   client.Doing,
 
 	// The life of a process.
-	Starts:   inOrder(plotStarts, operator.Move, fault.AmbushStart, operator.StrikeRemoval),
+	Starts:   inOrder(plotStarts, operator.Move, fault.AmbushStart, operator.StrikeRemoval, archives.Starts),
 	Removes:  inOrder(check.Removes),
 	Removed:  inOrder(check.Removed),
 	Opened:   inOrder(check.Recovered, check.CheckStarted),
-	Started:  inOrder(operator.ListSelf, client.AskAfterStart, companionStarts),
+	Started:  inOrder(operator.ListSelf, client.AskAfterStart, companionStarts, archives.Started),
 	Stops:    inOrder(scene.StopsReverted, scene.StopsDiverged, operator.Stops, fault.StartsDamaged),
 	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByRoom, fault.EmbeddedSaysDamaged),
 	Dies:     inOrder(check.CoverDeath, groups.Dies),
@@ -44,7 +45,7 @@ var wiring = cluster.Hooks{
 	// What the host does.
 	Events: inOrder(check.Event, fault.AmbushAt, fault.CountStall, clientsHearOfLeader, fault.HearAgain,
 		clientsHearOfUnrest),
-	Saving:         inOrder(check.CheckQuota, fault.AmbushSave),
+	Saving:         inOrder(check.CheckQuota, fault.AmbushSave, archives.Saving),
 	Saved:          inOrder(check.SavedAll),
 	Reads:          inOrder(scene.Reads, fault.FailReads),
 	Changes:        inOrder(fault.AmbushLog, check.CheckNamed, fault.AmbushSnapshots, fault.FailNames),

@@ -1,0 +1,12 @@
+// Package archives runs continuous backup (internal/archive) on a simulated cluster, in the workload "archive".
+//
+//	uploader.go   the settings of a run, and each member's uploader and wall clock
+//	task.go       coroutines, for code that blocks
+//	store.go      the object store and its faults
+//	truth.go      the state and the sessions at each index
+//	safety.go     what must hold at all times
+//	liveness.go   what must happen once faults have ended
+//	successor.go  other clusters that then use the same store
+//
+// To follow the requests in the story of a run, search for "store:".
+package archives

@@ -1,0 +1,57 @@
+package archives
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/sim/internal/check"
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/sim/plan"
+)
+
+// Finish requires that the archive of a healed cluster catches up. Then it stops the uploaders, and checks the archive.
+func Finish(w *cluster.World) {
+	if !plan.HasArchive || w.Failure != nil {
+		return
+	}
+	r := runs.Of(w)
+	w.Run(w.MendedAt+lateMax, nil)
+	for end := w.Now + w.Patience(); w.Failure == nil; w.Run(w.Now+2*time.Second, nil) {
+		problem := r.lag()
+		if problem == "" {
+			break
+		}
+		if w.Now > end {
+			w.Fail("Liveness", "all faults ended %v ago, and %s", w.Now-w.MendedAt, problem)
+		}
+	}
+	if End(w); w.Failure != nil {
+		return
+	}
+	r.checkRanges(loop.Pick(r.rand, 20, 20, 20, math.MaxInt))
+	r.checkRot()
+	if err := r.playSuccessors(); err != nil {
+		w.Fail("Archive", "%v", err)
+	}
+}
+
+// lag says what the archive still lacks, or nothing.
+func (r *run) lag() string {
+	last := r.truth.checker.CommittedTo()
+	if leader := r.w.Leader(); leader == nil || leader.Timeline.Archived() != last {
+		return fmt.Sprintf("no leader has archived the log up to entry %d", last)
+	}
+	for _, m := range check.Cluster(r.w) {
+		if s := processes.Of(m).Status(); s.Index != last || s.Error != "" {
+			return fmt.Sprintf("entry %d is committed, and n%d reports %+v", last, m.ID, s)
+		}
+	}
+	if i, err := r.restore(context.Background(), r.store.bucket, archive.Target{}); i != last {
+		return fmt.Sprintf("the default restore reaches entry %d of %d: %v", i, last, err)
+	}
+	return ""
+}

@@ -1,0 +1,134 @@
+package archives
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/sim/plan"
+)
+
+// run is the state of this package in one run.
+type run struct {
+	w     *cluster.World
+	rand  *rand.Rand
+	store *store
+	truth truth
+	stops []func() // of all tasks
+
+	options     archive.Options // that all uploaders share
+	logBytesMax int64
+	clockJump   time.Duration // at most
+
+	claimed map[place]bool // by a Status, and checked
+	resets  []reset
+}
+
+// process is the uploader of a running member.
+type process struct {
+	*archive.Uploader
+	clockError time.Duration
+}
+
+var (
+	runs      = cluster.NewNote[run]()
+	processes = cluster.NewProcessNote[process]()
+)
+
+// unbounded is more log than any run writes.
+const unbounded = 1 << 40
+
+// Created draws the settings of the run, and starts the faults and the checks.
+func Created(w *cluster.World) {
+	if !plan.HasArchive || !w.Knobs.Archive {
+		return
+	}
+	r, rand := runs.Of(w), w.Stream(plan.OfArchive, 0, 0)
+	*r = run{
+		w: w, rand: rand, truth: newTruth(w), claimed: map[place]bool{},
+		store: &store{
+			w: w, rand: rand, bucket: bucket{}, pruned: map[string]bool{}, overtaken: map[place]bool{},
+			latency: loop.Pick[time.Duration](rand, 2, 20, 150) * time.Millisecond,
+		},
+		options: archive.Options{
+			LogInterval:  loop.Pick[time.Duration](rand, 200, 500, 2000) * time.Millisecond,
+			FullInterval: loop.Pick[time.Duration](rand, 5, 15, 3600) * time.Second,
+			Retention:    loop.Pick[time.Duration](rand, 1, 20, 60) * time.Second,
+			PartBytes:    loop.Pick(rand, 500, 2000, 20_000) + 8*w.Knobs.ValueBytes,
+			Rand:         rand.Uint64,
+		},
+		logBytesMax: loop.Pick[int64](rand, 1, 5000, unbounded, unbounded),
+	}
+	if w.Knobs.Faults != plan.FaultNone {
+		r.startFaults()
+	}
+	r.repeat(nil, 5*time.Second, r.restoreUnderFaults)
+	r.repeat(nil, 20*time.Second, func(context.Context) {
+		if w.Chaos {
+			r.checkRanges(4)
+		}
+	})
+}
+
+func (r *run) startFaults() {
+	s, rate := r.store, func() int { return loop.Pick(r.rand, 0, 0, 20, 200) }
+	s.lost, s.late, s.corruptGet, s.corruptPut = rate(), rate(), rate(), rate()
+	s.listLag = loop.Pick(r.rand, 0, 0, time.Second, lateMax)
+	if r.w.Knobs.Faults.Has(plan.FaultKill) {
+		s.crashes = rate() / 3
+	}
+	r.clockJump = loop.Pick(r.rand, 0, 0, 5*time.Second, 1000*time.Hour)
+	outage := loop.Pick(r.rand, 0, 3*time.Second, 40*time.Second)
+	r.repeat(nil, time.Second, func(context.Context) {
+		if s.chance(40) {
+			s.downUntil = r.w.Now + loop.Between(r.rand, 0, outage)
+		}
+		if s.chance(200) {
+			processes.Of(loop.Pick(r.rand, r.w.Members...)).clockError = loop.Between(r.rand, -r.clockJump, r.clockJump)
+		}
+	})
+}
+
+// wallTime is what a correct wall clock shows at a moment of the run.
+func wallTime(at time.Duration) time.Time { return time.Unix(1_800_000_000, 0).Add(at).UTC() }
+
+// Starts gives a process its timeline, before it joins the group.
+func Starts(m *cluster.Member) {
+	if !m.W.Knobs.Archive {
+		return
+	}
+	m.Timeline = &archive.Timeline{
+		LogBytesMax: runs.Of(m.W).logBytesMax,
+		Revision:    func() int64 { return revisionAfter(m.Machine.Applied) },
+		Now: func() time.Time {
+			if m.W.Chaos {
+				return wallTime(m.W.Now + processes.Of(m).clockError)
+			}
+			return wallTime(m.W.Now)
+		},
+	}
+}
+
+// Started starts the uploader of a process.
+func Started(m *cluster.Member) {
+	if !plan.HasArchive || !m.W.Knobs.Archive {
+		return
+	}
+	r := runs.Of(m.W)
+	if log := &m.Disk.Durable; log.First > log.Last() { // the start may have completed the installation of a snapshot
+		r.resets = append(r.resets, reset{r.store.logged, log.Last()})
+	}
+	o := r.options
+	o.Cluster, o.Member, o.Logger = cluster.ClusterID, m.ID, m.Logger()
+	u := archive.NewUploader(archiveIn(r.store), m.Group.ArchiveSource(await), m.Timeline, o)
+	processes.Of(m).Uploader = u
+	for _, step := range []func(context.Context){u.StepLog, u.StepFull} {
+		r.repeat(m, o.LogInterval, func(ctx context.Context) {
+			step(ctx)
+			r.checkStatus(m, u.Status())
+		})
+	}
+}
