@@ -15,17 +15,18 @@ import (
 
 // history is the backups of one unbroken Raft log. A restore, a recovery and a revert each start a new one.
 type history struct {
-	id       string
-	fulls    []object      // intact manifests, by ascending index
-	lastFull raft.Index    // of all manifests, intact or not
-	corrupt  error         // about the manifests that are not
-	segments []segmentName // see loadLog
+	id         string
+	fulls      []object      // intact manifests, by ascending index
+	lastFull   raft.Index    // of all manifests, intact or not
+	lastFullAt time.Time     // of that manifest
+	corrupt    error         // about the manifests that are not intact
+	segments   []segmentName // see loadLog
 }
 
 const fullDir = "full/"
 
 // manifestPattern matches full/HISTORY-INDEX-TIME-CHECKSUM.
-var manifestPattern = regexp.MustCompile(`^full/([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{16}-[0-9a-f]{32}$`)
+var manifestPattern = regexp.MustCompile(`^full/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{32}$`)
 
 // backupID starts the names of the objects of one full backup.
 func backupID(p Point) string {
@@ -47,7 +48,7 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 			all = append(all, &history{id: m[1]})
 		}
 		h := all[len(all)-1]
-		h.lastFull = raft.Index(parseHex(m[2]))
+		h.lastFull, h.lastFullAt = raft.Index(parseHex(m[2])), time.UnixMicro(int64(parseHex(m[3])))
 		switch {
 		case errors.Is(got.err, ErrCorrupt):
 			h.corrupt = got.err
@@ -125,15 +126,40 @@ func (a *Archive) pick(ctx context.Context, all []*history, id string) (*history
 		return nil, fmt.Errorf("%w: the archive has no history %q, only %s",
 			ErrNotArchived, id, strings.Join(ids, ", "))
 	}
-	for _, h := range all {
-		if len(h.fulls) == 0 { // it may be the newest history
-			return nil, h.corrupt
-		}
+	all, err := a.withoutAbandoned(ctx, all)
+	if err != nil {
+		return nil, err
 	}
 	if len(all) == 1 {
 		return all[0], nil
 	}
 	return a.current(ctx, all)
+}
+
+// withoutAbandoned leaves out the histories whose uploader stopped before it had stored an intact manifest, and which
+// another history has outlasted. Any other history without an intact manifest is an error: it may be the newest one.
+func (a *Archive) withoutAbandoned(ctx context.Context, all []*history) ([]*history, error) {
+	intact := slices.DeleteFunc(slices.Clone(all), func(h *history) bool { return len(h.fulls) == 0 })
+	if len(intact) == len(all) {
+		return all, nil
+	}
+	spans, err := a.spans(ctx, intact)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range all {
+		if len(h.fulls) > 0 {
+			continue
+		}
+		log, err := a.listSegments(ctx, h.id, 0)
+		if err != nil {
+			return nil, err
+		}
+		if len(log) > 0 || !slices.ContainsFunc(spans, func(s span) bool { return s.end.Time.After(h.lastFullAt) }) {
+			return nil, h.corrupt
+		}
+	}
+	return intact, nil
 }
 
 // span is a history and its last point.
@@ -142,8 +168,7 @@ type span struct {
 	end Point
 }
 
-func (a *Archive) current(ctx context.Context, all []*history) (*history, error) {
-	var spans, left []span
+func (a *Archive) spans(ctx context.Context, all []*history) (spans []span, _ error) {
 	for _, h := range all {
 		if err := a.loadLog(ctx, h, h.newest()); err != nil {
 			return nil, err
@@ -154,6 +179,15 @@ func (a *Archive) current(ctx context.Context, all []*history) (*history, error)
 		}
 		spans = append(spans, span{h, head.Last.Point})
 	}
+	return spans, nil
+}
+
+func (a *Archive) current(ctx context.Context, all []*history) (*history, error) {
+	spans, err := a.spans(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	var left []span
 	var texts []string
 	for _, s := range spans {
 		if !slices.ContainsFunc(spans, s.isReplacedBy) {

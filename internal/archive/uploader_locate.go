@@ -33,7 +33,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 		return err
 	}
 	// After the listing. Otherwise a deposed leader would take its successor's uploads for a revert.
-	if term != 0 && u.source.Barrier(ctx) != nil {
+	if term != 0 && (u.source.Barrier(ctx) != nil || u.source.Leads() != term) {
 		return errNoQuorum
 	}
 	var c cursor
@@ -83,14 +83,16 @@ func (u *Uploader) candidates(ctx context.Context, all []*history) (own []candid
 
 // continues reports whether the leader's log continues a history. It does not if the cluster's disks were reverted.
 func (u *Uploader) continues(h candidate) bool {
-	if applied := u.timeline.Last(); h.head.Index > applied.Index || h.head.Term > applied.Term {
+	applied := u.timeline.Last()
+	if h.head.Index > applied.Index || h.head.Term > applied.Term {
 		return false
 	}
-	local, ok := u.localPosition(h.head.Index)
-	if !ok { // a gap and a full backup follow, so the entries of two logs cannot be mixed
-		return h.replacedBy == 0
+	if local, ok := u.localPosition(h.head.Index); ok {
+		return local.matches(h.head)
 	}
-	return local.matches(h.head)
+	// A gap and a full backup keep the entries of two logs apart, but only if there is an entry to skip.
+	c, _ := u.snapshot()
+	return h.replacedBy == 0 && (h.head.Index < applied.Index || c.term != 0 && c.full.History == h.id)
 }
 
 func (u *Uploader) localPosition(i raft.Index) (_ position, ok bool) {
@@ -101,6 +103,15 @@ func (u *Uploader) localPosition(i raft.Index) (_ position, ok bool) {
 	return positionOf(entries[0]), true
 }
 
+// hasEntry reports whether an archived entry is in this member's log, or is the last one that it has uploaded.
+func (u *Uploader) hasEntry(p position) bool {
+	if c, _ := u.snapshot(); c.term != 0 && c.isRestorable() && c.shipped.matches(p) {
+		return true
+	}
+	local, ok := u.localPosition(p.Index)
+	return ok && local.matches(p)
+}
+
 // resume returns the cursor at the end of what is restorable in a history.
 func (u *Uploader) resume(ctx context.Context, h *history) (cursor, error) {
 	full := h.newest()
@@ -109,7 +120,7 @@ func (u *Uploader) resume(ctx context.Context, h *history) (cursor, error) {
 		return cursor{}, err
 	}
 	c := cursor{full: full.header, shipped: end.Last}
-	if _, ok := u.localPosition(end.Last.Index); !ok && end.Last.Index < u.timeline.Last().Index {
+	if !u.hasEntry(end.Last) && end.Last.Index < u.timeline.Last().Index {
 		c.gapEnd = end.Last.Index + 1 // nothing proves that this log continues the archived one
 	}
 	if end.Last.Index > full.Last.Index || len(h.fulls) == 1 {

@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -57,7 +56,7 @@ func (u *Uploader) ship(ctx context.Context) error {
 			return nil
 		}
 		entries, err := u.source.Entries(c.shipped.Index+1, applied.Index, uint64(u.options.PartBytes/2))
-		if errors.Is(err, ErrCompacted) {
+		if errors.Is(err, ErrCompacted) || c.gapEnd > c.shipped.Index { // see resume
 			u.skip(c, applied)
 			continue
 		}
@@ -102,7 +101,7 @@ func (u *Uploader) skip(c cursor, applied Point) {
 		"with a full backup", "after-index", uint64(c.shipped.Index), "until-index", uint64(to.Index))
 }
 
-// follow advances a follower's cursor, which releases its log. It costs one request while the leader makes progress,
+// follow advances a follower's cursor, which releases its log. It costs two requests while the leader makes progress,
 // and none while there is nothing to archive.
 func (u *Uploader) follow(ctx context.Context) error {
 	u.update(func() { u.term, u.fullErr = 0, nil })
@@ -117,11 +116,14 @@ func (u *Uploader) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	linked, end := chain(all, c.shipped.Index)
-	if len(linked) == 0 || !c.isRestorable() {
+	// A name is not enough: the object may be corrupt, and then the next leader needs its entries.
+	end, err := u.archive.reach(ctx, &history{segments: all}, &object{header: header{Last: c.shipped}})
+	if err != nil {
+		return err
+	}
+	if end.Last.Index == c.shipped.Index || !c.isRestorable() {
 		return u.locate(ctx, 0)
 	}
-	at := time.UnixMicro(linked[len(linked)-1].micros)
-	u.update(func() { u.shipped = position{Point: Point{Index: end, Time: at}} })
+	u.update(func() { u.shipped = end.Last })
 	return nil
 }
