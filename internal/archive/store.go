@@ -52,13 +52,18 @@ func corrupt(name string, why any) error {
 // attemptsMax is how often a request is made before its error is returned.
 const attemptsMax = 3
 
+// retry reports corruption only if every attempt has. Callers give up on a corrupt object, but not after a timeout.
 func retry(ctx context.Context, request func() error) (err error) {
 	for range attemptsMax {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err = request(); err == nil {
-			break
+		failed := request()
+		if failed == nil {
+			return nil
+		}
+		if err == nil || !errors.Is(failed, ErrCorrupt) {
+			err = failed
 		}
 	}
 	return err

@@ -69,8 +69,9 @@ func (a *Archive) plan(ctx context.Context, t Target) (p plan, err error) {
 func (h *history) baseFor(t Target) int {
 	base := -1
 	for i, full := range h.fulls {
-		// Otherwise one backup with a clock in the far past would be the base for all earlier times.
-		wrongClock := base >= 0 && !t.Time.IsZero() && full.Last.Time.Before(h.fulls[base].Last.Time)
+		// Otherwise one backup with a clock in the far past would be the base for all earlier times. A small
+		// step back is normal: a deposed leader can pin an older state after its successor has pinned a newer one.
+		wrongClock := base >= 0 && !t.Time.IsZero() && h.fulls[base].Last.Time.Sub(full.Last.Time) > overlapMax
 		if !t.isBefore(full.Last.Point) && !wrongClock {
 			base = i
 		}
@@ -132,6 +133,12 @@ func (a *Archive) indexAt(ctx context.Context, h *history, full *object, at time
 			continue
 		}
 		s, err := a.readSegment(ctx, name)
+		if errors.Is(err, ErrCorrupt) { // other segments may have the same entries
+			h.drop(name)
+			if _, end := chain(h.segments, full.Last.Index); end >= name.last {
+				return a.indexAt(ctx, h, full, at)
+			}
+		}
 		if err != nil {
 			return 0, err
 		}

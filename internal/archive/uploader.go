@@ -120,12 +120,13 @@ func (u *Uploader) Status() Status {
 func (u *Uploader) update(change func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	history := u.full.History
 	change()
 	newest := u.full.Last
 	if u.isRestorable() && u.shipped.Index > newest.Index {
 		newest = u.shipped
 	}
-	if u.isRestorable() || newest.Index == 0 || newest.Index > u.status.Index {
+	if u.isRestorable() || newest.Index == 0 || history != u.full.History || newest.Index > u.status.Index {
 		u.status.Index, u.status.Newest = newest.Index, newest.Time
 	}
 	u.timeline.setArchived(u.shipped.Index)

@@ -42,14 +42,14 @@ func (m *mutant) room() room {
 // alsoIn lists further packages whose mutants and tests count as those of a room, by its dir.
 var alsoIn = map[string][]string{
 	".":      {"internal/arena", "internal/codec", "test/api"},
-	"host":   {"host/internal/...", "internal/checkpoint"},
+	"host":   {"host/internal/...", "internal/checkpoint", "internal/archive"},
 	"backup": {"internal/etcddata", "internal/migration", "internal/recovery"},
 	"server": {"server/internal/..."},
 }
 
 // mutants are in the order of rooms. A fault that nobody could ever observe is not here.
 var mutants = slices.Concat(ofCore, ofReverts, ofRepairs, ofDigests,
-	ofSleep, ofRemovals, ofMachines, ofCheckpoints, ofTransport, ofBalsa, ofKV,
+	ofSleep, ofRemovals, ofMachines, ofCheckpoints, ofArchive, ofTransport, ofBalsa, ofKV,
 	ofDisk, ofAuth, ofWatch, ofLease, ofRequests, ofBackup, ofAudit, ofServer, ofClients)
 
 // ofCore are what can go wrong in raft, host, wal and snapshot.

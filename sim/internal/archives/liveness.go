@@ -3,7 +3,6 @@ package archives
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -32,7 +31,7 @@ func Finish(w *cluster.World) {
 	if End(w); w.Failure != nil {
 		return
 	}
-	r.checkRanges(loop.Pick(r.rand, 20, 20, 20, math.MaxInt))
+	r.checkRanges(loop.Pick(r.rand, 20, 20, 20, 300)) // each restore reads the log again, so the cost is quadratic
 	r.checkRot()
 	if err := r.playSuccessors(); err != nil {
 		w.Fail("Archive", "%v", err)

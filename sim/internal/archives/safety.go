@@ -1,6 +1,7 @@
 package archives
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -53,6 +54,9 @@ func (r *run) checkRanges(samples int) {
 				r.demand(in, archive.Target{Index: i})
 			}
 		}
+		if k+1 < len(ranges) && ranges[k+1].From.Time.Before(in.To.Time) { // a lagging member has uploaded its end
+			in.To.Time = ranges[k+1].From.Time
+		}
 		for range 3 {
 			r.checkOtherTargets(in)
 		}
@@ -98,6 +102,7 @@ func (r *run) checkGap(before, after archive.Range) {
 	end := before.To.Index
 	switch {
 	case r.logBytesMax != unbounded, r.store.misled, r.hasExpired(place{before.History, end}):
+	case r.isFirstBackup(place{after.History, after.From.Index}): // an earlier attempt has only seemed to fail
 	case r.w.Chaos && r.store.logged <= after.From.Index: // the log may yet catch up with the full backup
 	case slices.ContainsFunc(r.resets, func(s reset) bool { return s.archived <= end && end <= s.snapshot }):
 	case slices.ContainsFunc(r.w.Members, func(m *cluster.Member) bool { return m.Disk.MayReport }): // repairs compact
@@ -105,6 +110,12 @@ func (r *run) checkGap(before, after archive.Range) {
 		r.w.Fail("Archive", "no log has exceeded its bound, and there is a gap between entries %d and %d",
 			end, after.From.Index)
 	}
+}
+
+func (r *run) isFirstBackup(p place) bool {
+	return slices.ContainsFunc(r.store.bucket.names("full/"), func(name string) bool {
+		return placeOf(name) == p && bytes.Contains(r.store.bucket[name].data, []byte(`"reason":"first"`))
+	})
 }
 
 // restoreUnderFaults runs beside uploads and pruning. It may fail, but must not be wrong.

@@ -110,7 +110,8 @@ func (s *successor) join() (err error) {
 }
 
 func (s *successor) write(ctx context.Context) error {
-	p := &host.Proposal{Data: append(binary.LittleEndian.AppendUint64(make([]byte, host.HeaderBytes), s.rand.Uint64()), 0)}
+	p := &host.Proposal{Data: make([]byte, host.HeaderBytes+cluster.CommandBytes)}
+	binary.LittleEndian.PutUint64(p.Data[host.HeaderBytes:], s.rand.Uint64())
 	if err := s.group.Propose(p); err != nil {
 		return err
 	}

@@ -74,11 +74,11 @@ func Created(w *cluster.World) {
 }
 
 func (r *run) startFaults() {
-	s, rate := r.store, func() int { return loop.Pick(r.rand, 0, 0, 20, 200) }
+	s, rate := r.store, func() int { return loop.Pick(r.rand, 0, 0, 30, 200, 450) }
 	s.lost, s.late, s.corruptGet, s.corruptPut = rate(), rate(), rate(), rate()
 	s.listLag = loop.Pick(r.rand, 0, 0, time.Second, lateMax)
 	if r.w.Knobs.Faults.Has(plan.FaultKill) {
-		s.crashes = rate() / 3
+		s.crashes = rate() / 4
 	}
 	r.clockJump = loop.Pick(r.rand, 0, 0, 5*time.Second, 1000*time.Hour)
 	outage := loop.Pick(r.rand, 0, 3*time.Second, 40*time.Second)
