@@ -1,8 +1,11 @@
 package archives
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -49,8 +52,24 @@ func (r *run) lag() string {
 			return fmt.Sprintf("entry %d is committed, and n%d reports %+v", last, m.ID, s)
 		}
 	}
-	if i, err := r.restore(context.Background(), r.store.bucket, archive.Target{}); i != last {
+	i, err := r.restore(context.Background(), r.store.bucket, archive.Target{})
+	if errors.Is(err, archive.ErrAmbiguous) && r.hasReplacedAllMembers() {
+		history := processes.Of(r.w.Leader()).Status().History
+		i, err = r.restore(context.Background(), r.store.bucket, archive.Target{History: history})
+	}
+	if i != last {
 		return fmt.Sprintf("the default restore reaches entry %d of %d: %v", i, last, err)
 	}
 	return ""
+}
+
+// hasReplacedAllMembers reports whether some manifest names none of the members' data directories. Its history can then
+// look like that of another cluster.
+func (r *run) hasReplacedAllMembers() bool {
+	return slices.ContainsFunc(r.store.bucket.names("full/"), func(name string) bool {
+		o := r.store.bucket[name]
+		return !o.corrupt && !slices.ContainsFunc(check.Cluster(r.w), func(m *cluster.Member) bool {
+			return bytes.Contains(o.data, fmt.Append(nil, m.Identity.Incarnation))
+		})
+	})
 }
