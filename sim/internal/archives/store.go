@@ -108,6 +108,9 @@ func (s *store) chance(n int) bool { return s.w.Chaos && s.rand.IntN(1000) < n }
 func (s *store) request(ctx context.Context, verb, name string, effect func(*task)) error {
 	t, err, outcome := ctx.Value(taskKey{}).(*task), errTimeout, "ok"
 	t.sleep(loop.Between(s.rand, 0, s.latency))
+	if t.member == nil && strings.HasPrefix(name, "data/") && s.rand.IntN(3) == 0 {
+		t.sleep(2 * lateMax) // so that pruning overtakes the restore
+	}
 	switch {
 	case s.w.Chaos && s.w.Now < s.downUntil:
 		outcome = "unavailable"

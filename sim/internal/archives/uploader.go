@@ -65,7 +65,9 @@ func Created(w *cluster.World) {
 	if w.Knobs.Faults != plan.FaultNone {
 		r.startFaults()
 	}
-	r.repeat(nil, 5*time.Second, r.restoreUnderFaults)
+	for range 2 {
+		r.repeat(nil, 3*time.Second, r.restoreUnderFaults)
+	}
 	r.repeat(nil, 20*time.Second, func(context.Context) {
 		if w.Chaos {
 			r.checkRanges(4)
