@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,10 +22,8 @@ type history struct {
 	segments   []segmentName // see loadLog
 }
 
+// fullDir has the manifests, full/HISTORY-INDEX-TIME-CHECKSUM.
 const fullDir = "full/"
-
-// manifestPattern matches full/HISTORY-INDEX-TIME-CHECKSUM.
-var manifestPattern = regexp.MustCompile(`^full/([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{32}$`)
 
 // backupID starts the names of the objects of one full backup.
 func backupID(p Point) string {
@@ -41,14 +38,17 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return !manifestPattern.MatchString(name) })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		_, ok := parseName(fullDir, name)
+		return !ok
+	})
 	for name, got := range prefetch(ctx, a.Prefetch, smallAhead, names, a.get) {
-		m := manifestPattern.FindStringSubmatch(name)
-		if len(all) == 0 || all[len(all)-1].id != m[1] {
-			all = append(all, &history{id: m[1]})
+		n, _ := parseName(fullDir, name)
+		if id := fmt.Sprintf("%016x", n[0]); len(all) == 0 || all[len(all)-1].id != id {
+			all = append(all, &history{id: id})
 		}
 		h := all[len(all)-1]
-		h.lastFull, h.lastFullAt = raft.Index(parseHex(m[2])), time.UnixMicro(int64(parseHex(m[3])))
+		h.lastFull, h.lastFullAt = raft.Index(n[1]), time.UnixMicro(int64(n[2]))
 		switch {
 		case errors.Is(got.err, ErrCorrupt):
 			h.corrupt = got.err

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/uvarint"
@@ -25,22 +25,28 @@ type segmentName struct {
 	micros      int64 // of its first mark
 }
 
-var segmentPattern = regexp.MustCompile(`^([0-7][0-9a-f]{15})-([0-9a-f]{16})-([0-9a-f]{16})-[0-9a-f]{32}$`)
-
 func logDir(history string) string { return "log/" + history + "/" }
 
-func parseHex(digits string) uint64 {
-	n, _ := strconv.ParseUint(digits, 16, 64)
-	return n
+// parseName returns the numbers in the name of a manifest or segment: three of 16 hexadecimal digits, then a checksum.
+// It avoids package regexp, which would be linked into the playground.
+func parseName(dir, name string) (numbers [3]uint64, ok bool) {
+	isHex := func(s string, digits int) bool { return len(s) == digits && strings.Trim(s, "0123456789abcdef") == "" }
+	rest, ok := strings.CutPrefix(name, dir)
+	for i := range numbers {
+		var field string
+		field, rest, _ = strings.Cut(rest, "-")
+		ok = ok && isHex(field, 16)
+		numbers[i], _ = strconv.ParseUint(field, 16, 64)
+	}
+	return numbers, ok && isHex(rest, 32)
 }
 
 // listSegments lists the segments of a history that have entries after an index, by ascending first index.
 func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) (all []segmentName, err error) {
 	names, err := a.list(ctx, logDir(history), fmt.Sprintf("%016x", uint64(after+1)))
 	for _, name := range names {
-		if m := segmentPattern.FindStringSubmatch(path.Base(name)); m != nil {
-			first, last := raft.Index(parseHex(m[2])), raft.Index(parseHex(m[1]))
-			all = append(all, segmentName{name, first, last, int64(parseHex(m[3]))})
+		if n, ok := parseName(logDir(history), name); ok && n[0] <= math.MaxInt64 {
+			all = append(all, segmentName{name, raft.Index(n[1]), raft.Index(n[0]), int64(n[2])})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b segmentName) int { return cmp.Compare(a.first, b.first) })
