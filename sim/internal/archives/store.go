@@ -174,7 +174,9 @@ func (s *store) Get(ctx context.Context, name string) ([]byte, error) {
 			t.corruptReads = 0
 			return
 		}
-		data = corrupted(s.rand, data)
+		if again := corrupted(s.rand, data); !s.bucket[name].corrupt { // a second flip could undo the first
+			data = again
+		}
 		t.corruptReads++
 		s.misled = s.misled || t.member != nil && t.corruptReads >= 3
 	})
