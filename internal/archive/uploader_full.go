@@ -94,7 +94,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	}
 	u.update(func() { u.completed(m.header) })
 	u.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
-		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond))
+		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond).String())
 	return nil
 }
 
