@@ -296,7 +296,9 @@ func (s *Salvaged) read(id raft.GroupID, x extent) ([]raft.Entry, error) {
 // WriteSummary stores Groups and Complete in a new summary, for a later Salvage of the same segments.
 func (s *Salvaged) WriteSummary(name string) error {
 	all := s.summary
-	all.sealed = s.Complete
+	if all.sealed = s.Complete; !s.Complete {
+		all.position += positionLeap // or the later Salvage would find the last frame, and miss a lost one before it
+	}
 	b := all.encode(s.id)
 	f, err := writeSummaryFile(s.fs, name, b, int64(len(b)))
 	if err != nil {
