@@ -118,6 +118,11 @@ func TestSalvageKnowsWhatWasPromised(t *testing.T) {
 		if !s.Complete {
 			incomplete++
 		}
+		noError(t, s.WriteSummary("data/rebuilding"))
+		again, err := Salvage(fsys, "data/wal", Options{ID: 3, Summary: "data/rebuilding"})
+		if noError(t, err); again.Complete != s.Complete {
+			t.Fatalf("seed %d: complete %v, and %v when the rebuild reads it again", seed, s.Complete, again.Complete)
+		}
 		for _, w := range want {
 			g := s.Group(w.Group)
 			is, _ := g.Term(w.LastIndex)
