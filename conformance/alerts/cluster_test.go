@@ -85,10 +85,13 @@ func startBalsa(t *testing.T, flags ...string) *cluster {
 	return startCluster(t, append([]string{path, "server"}, flags...)...)
 }
 
-// startSecure starts a cluster of Balsa whose members have certificates, and so metrics of these.
-func startSecure(t *testing.T, flags ...string) *cluster {
+// backupFlag gives a cluster an archive in its own directory.
+const backupFlag = "--backup-url=file://$DIR/archive"
+
+// startComplete starts a cluster of Balsa with certificates and backups, and so with all metrics.
+func startComplete(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	return startBalsa(t, append(flags, "--listen-metrics-urls=https://127.0.0.1:0", "--auto-tls")...)
+	return startBalsa(t, append(flags, "--listen-metrics-urls=https://127.0.0.1:0", "--auto-tls", backupFlag)...)
 }
 
 // startEtcd starts a cluster of the real etcd.
@@ -104,7 +107,10 @@ func startEtcd(t *testing.T, flags ...string) *cluster {
 
 func startCluster(t *testing.T, program ...string) *cluster {
 	t.Helper()
-	c := &cluster{dir: t.TempDir(), program: program}
+	c := &cluster{dir: t.TempDir()}
+	for _, arg := range program {
+		c.program = append(c.program, strings.ReplaceAll(arg, "$DIR", c.dir))
+	}
 	ports := freePorts(t, 2*members)
 	url := func(address string) string { return "http://" + address }
 	var initial []string

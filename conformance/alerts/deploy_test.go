@@ -51,13 +51,14 @@ func allRules(t *testing.T) []*alert {
 // checkRules checks that all metrics in the rules exist: a rule about nothing never fires.
 func checkRules(t *testing.T, h *history, rules []*alert) {
 	t.Helper()
+	const alarms = "etcd_debugging_server_alarms" // it exists only while an alarm is raised
 	for _, r := range rules {
 		expr, err := syntax.ParseExpr(r.Expr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		parser.Inspect(expr, func(n parser.Node, _ []parser.Node) error {
-			if s, ok := n.(*parser.VectorSelector); ok && len(h.lines(t, s.Name)) == 0 {
+			if s, ok := n.(*parser.VectorSelector); ok && s.Name != alarms && len(h.lines(t, s.Name)) == 0 {
 				t.Errorf("%s can never fire: there is no %s", r.name(), s.Name)
 			}
 			return nil

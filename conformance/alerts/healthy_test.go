@@ -21,7 +21,7 @@ func TestHealthy(t *testing.T) {
 		dashboards []dashboard
 	}{
 		{"etcd", startEtcd, 70 * time.Second, etcdRules, etcds},
-		{"balsa", startSecure, 0, allRules(t), append(etcds, own)},
+		{"balsa", startComplete, 0, allRules(t), append(etcds, own)},
 	}
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) {

@@ -31,9 +31,8 @@ type fault struct {
 	fires, may []string
 }
 
-// faults has the faults that each alert is for. All are played with real members, and their samples are evaluated
-// as they are. Only the samples of the last two faults are altered: Balsa's store has no free pages, so it is never
-// fragmented, and a certificate that it makes itself is renewed in time.
+// faults has the faults that each alert is for. All are played with real members. Samples are altered only where Balsa
+// cannot have the fault, such as fragmentation, or where it would take hours or root privileges.
 //
 // The disk is slow only in the measurements of a member, because its process is suspended in the middle of a sync.
 // To make the machine's own disk slow, a test would need rights that it does not have.
@@ -127,6 +126,56 @@ var faults = []fault{
 		fires: []string{"etcdExcessiveDatabaseGrowth warning"},
 	},
 	{
+		name:  "the NOSPACE alarm is raised",
+		flags: []string{"--quota-backend-bytes=1048576"},
+		begin: func(s *scene) {
+			s.put("fits", 950<<10)
+			if _, err := s.c.members[0].calls.Put(s.t.Context(), "k", strings.Repeat("v", 200<<10)); err == nil {
+				s.t.Fatal("a write beyond the quota succeeded")
+			}
+		},
+		fires: []string{"BalsaAlarmRaised critical"},
+	},
+	{
+		name:   "a disk is nearly full",
+		change: setTo(map[string]float64{"balsa_disk_free_bytes": 900 << 20, "balsa_disk_needed_bytes": 512 << 20}),
+		fires:  []string{"BalsaDiskSpaceLow warning"},
+	},
+	{
+		name:   "a disk is full",
+		change: setTo(map[string]float64{"balsa_disk_free_bytes": 0}),
+		fires:  []string{"BalsaDiskSpaceLow warning", "BalsaDiskFull critical"},
+	},
+	{
+		name:   "the archive is stale",
+		flags:  []string{backupFlag},
+		change: setTo(map[string]float64{"balsa_backup_age_seconds": 301}),
+		fires:  []string{"BalsaBackupStale critical"},
+	},
+	{
+		name:  "the archive has no recent full backup",
+		flags: []string{backupFlag, "--backup-interval=1h"},
+		change: setTo(map[string]float64{
+			"balsa_backup_last_full_timestamp_seconds": float64(newHistory().began.Add(-2 * time.Hour).Unix()),
+		}),
+		fires: []string{"BalsaFullBackupOverdue warning"},
+	},
+	{
+		name:  "the archive has gaps",
+		flags: []string{backupFlag},
+		change: func() func(labels.Labels, float64) float64 {
+			gaps := 0.0
+			return func(series labels.Labels, v float64) float64 {
+				if series.Get("__name__") != "balsa_backup_gaps_total" {
+					return v
+				}
+				gaps++
+				return gaps
+			}
+		}(),
+		fires: []string{"BalsaBackupGap warning"},
+	},
+	{
 		name: "the store is fragmented",
 		change: func(series labels.Labels, v float64) float64 {
 			switch series.Get("__name__") {
@@ -170,6 +219,16 @@ var faults = []fault{
 		},
 		fires: []string{"BalsaMemberCorrupt critical", "BalsaCorruptionRepaired warning", "BalsaScrubOverdue warning"},
 	},
+}
+
+// setTo returns a change that gives metrics fixed values.
+func setTo(values map[string]float64) func(labels.Labels, float64) float64 {
+	return func(series labels.Labels, v float64) float64 {
+		if fixed, ok := values[series.Get("__name__")]; ok {
+			return fixed
+		}
+		return v
+	}
 }
 
 // whenBusy are alerts that can fire at any time on a machine that is short of processors.

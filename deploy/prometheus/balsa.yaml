@@ -92,3 +92,73 @@ groups:
           description: >-
             Cluster {{ $labels.job }}: {{ $labels.instance }} has completed no scrub for three days. Check its log and
             its --scrub-interval.
+      - alert: BalsaDiskSpaceLow
+        expr: |
+          balsa_disk_free_bytes < 2 * balsa_disk_needed_bytes
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member's disk is nearly full.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes stop below
+            balsa_disk_needed_bytes. Grow the disk, remove other files from it, or delete keys and compact.
+      - alert: BalsaDiskFull
+        expr: |
+          balsa_disk_free_bytes < balsa_disk_needed_bytes
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member has less free disk space than it needs.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free, so it rejects
+            writes or suspends itself. Grow the disk, or take a backup, delete keys and compact. The member recovers by
+            itself.
+      - alert: BalsaAlarmRaised
+        expr: |
+          max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: An alarm is raised, and the cluster rejects writes.
+          description: >-
+            Cluster {{ $labels.job }}: member {{ $labels.server_id }} has the {{ $labels.alarm_type }} alarm. NOSPACE:
+            take a backup, then delete keys and compact, or add space. CORRUPT: replace that member. "balsa status"
+            shows its name.
+      - alert: BalsaBackupStale
+        expr: |
+          max by (job) (balsa_backup_age_seconds) > 300
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Recent writes are not backed up.
+          description: >-
+            Cluster {{ $labels.job }}: the newest restorable moment is {{ $value | humanizeDuration }} old.
+            "balsa status" and the members' logs have the error. Check the archive's availability, free space and
+            credentials.
+      - alert: BalsaFullBackupOverdue
+        expr: |
+          time() - max by (job) (balsa_backup_last_full_timestamp_seconds > 0)
+          > 2 * max by (job) (balsa_backup_interval_seconds)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: No full backup has completed for two intervals.
+          description: >-
+            Cluster {{ $labels.job }}: the last full backup is {{ $value | humanizeDuration }} old, so a restore has
+            more log to replay. The leader's log has the error.
+      - alert: BalsaBackupGap
+        expr: |
+          max by (job) (increase(balsa_backup_gaps_total[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup archive has a new gap.
+          description: >-
+            Cluster {{ $labels.job }}: log entries were discarded before they were archived, so that period cannot be
+            restored. Check with "balsa backup list URL" that a new range has started, and find out why the archive was
+            slow or unavailable.
