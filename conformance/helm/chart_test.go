@@ -27,6 +27,14 @@ func TestLint(t *testing.T) {
 		"settings.initial-cluster=x":            "remove it",
 		"auth.users.app.roles={absent}":         "define it under auth.roles",
 		"tls.enabled=false,tls.clientAuth=true": "needs TLS",
+
+		"backup.url=gs://bucket":     "backup/url",
+		"backup.url=file:///backup":  "set both or neither",
+		"backup.autoRestore=true":    "set backup.url",
+		"settings.backup-url=s3://b": "use those",
+
+		"backup.url=file:///var/lib/balsa/b,backup.existingClaim=c":           "own volumes",
+		"backup.url=s3://b,backup.autoRestore=true,backup.recipients={age1x}": "set backup.identitySecret",
 	} {
 		_, err := tool(t, nil, "helm", "template", chart, "--set", "image.repository=balsa,tls.existingSecret=x",
 			"--set", values)
@@ -40,7 +48,7 @@ func TestChart(t *testing.T) {
 	t.Parallel()
 	api := startControlPlane(t)
 	for namespace, test := range map[string]func(*testing.T, *kubelet){
-		"lifecycle": testLifecycle, "secrets": testExistingSecrets, "plaintext": testPlaintext,
+		"lifecycle": testLifecycle, "secrets": testExistingSecrets, "plaintext": testPlaintext, "backup": testBackup,
 	} {
 		t.Run(namespace, func(t *testing.T) {
 			t.Parallel()

@@ -23,12 +23,15 @@ type podSpec struct {
 		Name      string
 		Secret    struct{ SecretName string }
 		ConfigMap struct{ Name string }
+
+		PersistentVolumeClaim struct{ ClaimName string }
 	}
 }
 
 type container struct {
 	Command, Args []string
 	EnvFrom       []struct {
+		SecretRef    struct{ Name string }
 		ConfigMapRef struct {
 			Name     string
 			Optional bool
@@ -109,7 +112,11 @@ func (k *kubelet) resolve(p *pod, text string) string {
 func (k *kubelet) variables(p *pod, c container) (map[string]string, error) {
 	all := map[string]string{}
 	for _, from := range c.EnvFrom {
-		data, err := k.configMap(from.ConfigMapRef.Name)
+		read, name := k.secret, from.SecretRef.Name
+		if name == "" {
+			read, name = k.configMap, from.ConfigMapRef.Name
+		}
+		data, err := read(name)
 		if err != nil && !(from.ConfigMapRef.Optional && errors.Is(err, errNotFound)) {
 			return nil, err
 		}
@@ -150,6 +157,11 @@ func (k *kubelet) mount(p *pod, c container) (*strings.Replacer, error) {
 		dir := filepath.Join(root, m.Name)
 		if m.Name == "data" {
 			dir = k.volume(p.name)
+		}
+		for _, v := range p.spec.Volumes {
+			if claim := v.PersistentVolumeClaim.ClaimName; v.Name == m.Name && claim != "" {
+				dir = k.volume(claim)
+			}
 		}
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, err

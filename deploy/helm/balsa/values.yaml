@@ -57,6 +57,23 @@ persistence:
   size: 10Gi
   storageClass: ""
 
+backup:
+  # Turns on continuous backup: s3://bucket/prefix, or file:///path with existingClaim.
+  url: ""
+  # The time between full backups, and how far back a restore can go, such as 6h. If empty, the server's defaults apply.
+  interval: ""
+  retention: ""
+  # age public keys. Without any, the archive is not encrypted.
+  recipients: []
+  # A Secret with an age private key under "identity". Only autoRestore of an encrypted archive needs it.
+  identitySecret: ""
+  # For s3://: a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All its keys become environment variables.
+  credentialsSecret: ""
+  # For file://: a PersistentVolumeClaim that all members share. It is mounted at the URL's path.
+  existingClaim: ""
+  # If all members start on empty volumes, they restore the newest moment in the archive.
+  autoRestore: false
+
 service:
   type: ClusterIP
   annotations: {}
@@ -86,6 +103,8 @@ nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
+# An existing ServiceAccount for the members, such as one with an IAM role for backups.
+serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}
 

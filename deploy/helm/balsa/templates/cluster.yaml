@@ -21,6 +21,11 @@ change of replicas. As a hook, NAME-joined survives a rollback and an uninstall,
 {{- fail (printf "the installation has not completed: upgrade with replicas=%s first, and scale afterwards" .) }}
 {{- end }}
 {{- end }}
+{{- $members := list }}
+{{- range $i := until (int $replicas) }}
+{{- $pod := printf "%s-%d" $name $i }}
+{{- $members = append $members (printf "%s=%s" $pod (include "balsa.podURL" (list $ $pod 2380))) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "balsa.metadata" (list . "-cluster") | nindent 2 }}
@@ -32,13 +37,17 @@ data:
   {{- if $bootstrapped }}
   BALSA_JOIN: {{ $url }}
   {{- else }}
-  {{- $members := list }}
-  {{- range $i := until (int $replicas) }}
-  {{- $pod := printf "%s-%d" $name $i }}
-  {{- $members = append $members (printf "%s=%s" $pod (include "balsa.podURL" (list $ $pod 2380))) }}
-  {{- end }}
   BALSA_INITIAL_CLUSTER: {{ join "," $members }}
   {{- end }}
+{{- if (.Values.backup).autoRestore }}
+---
+# A restore needs the list of members, which NAME-joined clears. Beside --join, the list bootstraps no empty cluster.
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "balsa.metadata" (list . "-restore") | nindent 2 }}
+data:
+  BALSA_INITIAL_CLUSTER: {{ join "," $members }}
+{{- end }}
 {{- if not $bootstrapped }}
 ---
 apiVersion: v1

@@ -1,4 +1,9 @@
 {{- $name := include "balsa.name" . -}}
+{{- /* After "helm upgrade --reuse-values" from an earlier chart, .Values.backup does not exist. */ -}}
+{{- $backup := dict -}}
+{{- if (.Values.backup).url }}{{ $backup = .Values.backup }}{{ else if (.Values.backup).autoRestore -}}
+{{- fail "backup.autoRestore has no archive to restore: set backup.url" -}}
+{{- end -}}
 {{- /* The pod template must not depend on replicas, or scaling would restart members during a membership change. */ -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -17,6 +22,9 @@ spec:
       annotations: {{ toJson . }}
       {{- end }}
     spec: {{- include "balsa.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints: {{ toJson . }}
       {{- end }}
@@ -76,17 +84,27 @@ spec:
             - {{ printf "--peer-cert-allowed-cn=%s" (join "," .Values.tls.peerCommonNames) | quote }}
             {{- end }}
             {{- end }}
+            {{- with $backup }}{{ include "balsa.backupArgs" . | indent 12 }}{{ end }}
             {{- range $setting, $value := .Values.settings }}
             {{- if regexMatch "^(name|data-dir|join|force-new-cluster|initial-(adv|cluster).*|listen-.*)$" $setting }}
             {{- fail (printf "settings.%s would conflict with the chart's own settings: remove it" $setting) }}
+            {{- end }}
+            {{- if regexMatch "^backup-(url|interval|retention|recipients|identity-file|auto-restore)$" $setting }}
+            {{- fail (printf "settings.%s would conflict with the values under backup: use those" $setting) }}
             {{- end }}
             {{- /* Without toJson, a large number would be printed with an exponent. */}}
             - {{ printf "--%s=%s" $setting (ternary $value (toJson $value) (kindIs "string" $value)) | quote }}
             {{- end }}
           # The order matters: see cluster.yaml.
           envFrom:
+            {{- with $backup.credentialsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
             - configMapRef: {name: {{ $name }}-cluster}
             - configMapRef: {name: {{ $name }}-joined, optional: true}
+            {{- if $backup.autoRestore }}
+            - configMapRef: {name: {{ $name }}-restore, optional: true}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -117,7 +135,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/balsa}
             {{- include "balsa.tlsMount" . | indent 12 }}
+            {{- include "balsa.backupMounts" $backup | indent 12 }}
       volumes: {{- include "balsa.tlsVolume" . | indent 8 }}
+        {{- include "balsa.backupVolumes" $backup | indent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
