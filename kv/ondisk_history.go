@@ -1,6 +1,9 @@
 package kv
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // changesPerReader is how many changes are read before a reader is given back, and the rest of their last revision.
 // Package disk reads them in parts of 16, 32 and so on: after 4,080 it would read a large one in vain.
@@ -91,7 +94,7 @@ func (d *onDisk) someChanges(v *view, from, to int64, visit func(changeReaders, 
 	d.read(v, to, func(changes DiskReader) error {
 		return readFrom(d.disk, func(versions DiskReader) (err error) {
 			n, last := 0, int64(-1)
-			read := changes.Changes(from, to, true, func(key []byte, s *Stored) bool {
+			read := changes.Changes(from, to, !v.blankValues, func(key []byte, s *Stored) bool {
 				if n++; n > changesPerReader && s.ModRevision != last {
 					next = s.ModRevision
 					return false
@@ -143,6 +146,7 @@ func (v *view) keeps(ver, newest *Stored) bool {
 // That can take an hour, so it ends when the store is closed.
 func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Change) error) error {
 	var stopped error
+	var blank []byte
 	kept := func(r changeReaders, key string, s *Stored) (bool, error) {
 		if d.closing.Load() {
 			stopped = errClosed
@@ -153,7 +157,12 @@ func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Cha
 				return true, err
 			}
 		}
-		stopped = visit(r.versions, &Change{Key: key, Sub: s.Sub, Now: s.Version})
+		c := &Change{Key: key, Sub: s.Sub, Now: s.Version}
+		if v.blankValues {
+			blank = slices.Grow(blank, s.Length)
+			c.Now.Value = blank[:s.Length]
+		}
+		stopped = visit(r.versions, c)
 		return stopped == nil, nil
 	}
 	for from, goOn := int64(0), true; goOn && from <= revision; {

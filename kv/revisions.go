@@ -73,6 +73,13 @@ func (r *Revisions) Each(visit func(*Change) error) error {
 	return r.eachNew(visit)
 }
 
+// EachSize is a faster Each for a caller that needs only the length of each value. Its bytes are unspecified.
+func (r *Revisions) EachSize(visit func(*Change) error) error {
+	r.view.blankValues = true
+	defer func() { r.view.blankValues = false }()
+	return r.Each(visit)
+}
+
 // old is a version that was made up to the last compaction. Each key has one at most.
 type old struct {
 	moment

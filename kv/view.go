@@ -22,6 +22,8 @@ type view struct {
 	ops       int   // how many operations were done
 	err       error // of the disk: what was read is of no use
 	meter     meter // of the response
+
+	blankValues bool // see Revisions.EachSize
 }
 
 // scanChunk is how many keys a scan visits before it lets others have the lock: about 50 us.

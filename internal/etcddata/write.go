@@ -27,8 +27,9 @@ type Stream struct {
 
 // NewStream lays out the file. r must stay open until Send has returned.
 func NewStream(ctx context.Context, version string, r *kv.Revisions) (_ *Stream, err error) {
-	s := &Stream{encoder: encoder{version: version, history: r}}
-	s.head, s.Size, err = s.encoder.encode(checkedWriter{io.Discard, ctx.Err})
+	s := &Stream{encoder: encoder{version: version, history: r, each: r.Each}}
+	layout := encoder{version: version, history: r, each: r.EachSize}
+	s.head, s.Size, err = layout.encode(checkedWriter{io.Discard, ctx.Err})
 	return s, err
 }
 
@@ -56,7 +57,7 @@ func Write(path, version string, r *kv.Revisions, before func(versions int64) er
 	if err != nil {
 		return 0, fmt.Errorf("backup: write %s: %w", path, err)
 	}
-	e := encoder{version: version, history: r}
+	e := encoder{version: version, history: r, each: r.Each}
 	var out io.Writer = io.NewOffsetWriter(f, metaPages*boltPageBytes)
 	if before != nil {
 		out = checkedWriter{out, func() error { return before(e.versions) }}
@@ -91,7 +92,8 @@ type encoder struct {
 	*boltWriter
 	version  string
 	history  *kv.Revisions
-	versions int64 // encoded so far
+	each     func(visit func(*kv.Change) error) error // of history
+	versions int64                                    // encoded so far
 }
 
 // encode writes all but the start of the file, and returns what boltWriter.finish does.
@@ -115,7 +117,7 @@ func (w *encoder) encode(out io.Writer) (head []byte, size int64, err error) {
 
 func (w *encoder) putKeys() {
 	var key, value []byte
-	w.err = w.history.Each(func(c *kv.Change) error {
+	w.err = w.each(func(c *kv.Change) error {
 		key = appendRevision(key[:0], c.Now.ModRevision, c.Sub)
 		version := c.Now
 		if version.Version == 0 {
