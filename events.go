@@ -43,6 +43,8 @@ const (
 	// EventRepair reports that this member has found corruption in Config.Dir, and is repairing it. Event.Err wraps
 	// ErrCorrupt, and is nil once the repair is complete.
 	EventRepair = EventKind(host.NoticeRepair)
+	// EventPeer reports that the member Event.Peer is down or, if Event.Err is nil, back. See Connection.Down.
+	EventPeer = EventRepair + 1
 )
 
 // Event is a change that a member has observed: see Node.Events.
@@ -55,6 +57,7 @@ type Event struct {
 	Index  Index        // the entry that the event refers to; zero if none
 	Err    error        // the problem; nil if there is none, or it is resolved
 	Missed int          // how many events were dropped before this one: see EventNow
+	Peer   NodeID       // of an EventPeer
 }
 
 // String returns a human-readable description.
@@ -74,6 +77,8 @@ func (e Event) String() string {
 		b.WriteString("the disk has recovered")
 	case EventRepair:
 		b.WriteString("repair complete")
+	case EventPeer:
+		fmt.Fprintf(&b, "member %x is back", uint64(e.Peer))
 	case EventLag:
 		b.WriteString("caught up")
 	case EventSnapshotTaken:

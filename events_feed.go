@@ -3,6 +3,7 @@ package balsa
 import (
 	"context"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,9 +21,10 @@ type feed struct {
 
 // source is a group whose events are published. Its fields after the first block are guarded by feed.mu.
 type source struct {
-	feed   *feed
-	group  raft.GroupID
-	status func() Status
+	feed        *feed
+	group       raft.GroupID
+	status      func() Status
+	leaderships sync.Map // the keys are *leadership
 
 	subscribers []*subscriber // to the events of this source alone
 	stopped     *Event        // the last event
@@ -44,10 +46,22 @@ func (f *feed) join(s *source) {
 
 // notice publishes a notice of the host.
 func (f *feed) notice(group raft.GroupID, n host.Notice) {
+	f.send(group, Event{Kind: EventKind(n.Kind), Term: n.Term, Leader: n.Leader, Index: n.Index, Err: n.Err})
+}
+
+// groups returns the groups that have not stopped.
+func (f *feed) groups() []raft.GroupID {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.sources))
+}
+
+// send publishes an event of a group, unless that has stopped.
+func (f *feed) send(group raft.GroupID, e Event) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s := f.sources[group]; s != nil {
-		f.publish(s, Event{Kind: EventKind(n.Kind), Term: n.Term, Leader: n.Leader, Index: n.Index, Err: n.Err})
+		f.publish(s, e)
 	}
 }
 
@@ -64,6 +78,7 @@ func (f *feed) stop(s *source, why error) {
 // publish sends an event to the subscribers, and returns it as sent. It is called with mu held.
 func (f *feed) publish(s *source, e Event) *Event {
 	e.At, e.Group = time.Now(), idOf(s.group)
+	s.endLeaderships(e)
 	for _, to := range s.subscribers {
 		to.put(s, e)
 	}

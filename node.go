@@ -28,6 +28,7 @@ type replica struct {
 	group    *host.Group
 	number   raft.GroupID
 	versions *versions
+	fences   atomic.Bool                    // Lead has returned a context
 	uploader atomic.Pointer[archive.Runner] // nil without an Archive
 	source   *source                        // of this node's events; nil for the group of all hosts
 	in       *Host                          // nil if the process was started with this group: the two end together
@@ -214,9 +215,11 @@ func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
 // propose hands in a proposal and waits for its outcome.
 func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, error) {
 	if err := ctx.Err(); err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotCommitted, err)
+		return 0, withLeadershipLoss(ctx, fmt.Errorf("%w: %w", ErrNotCommitted, err))
 	}
-	return n.group.Do(ctx, p)
+	p.LeaderTerm = n.leaderTerm(ctx)
+	index, err := n.group.Do(ctx, p)
+	return index, withLeadershipLoss(ctx, err)
 }
 
 // Read is a read barrier: it waits until this member's state machine is as fresh as level requires. The caller then

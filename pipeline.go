@@ -55,10 +55,11 @@ func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
 	}
 	if err != nil {
 		group.BreakOrder(&p.order, err)
-		c.refused = err
+		c.refused = withLeadershipLoss(ctx, err)
 		return c
 	}
 	c.waiter.Owner, c.waiter.Data, c.size = &c.waiter, data, len(data)
+	c.waiter.LeaderTerm = p.node.leaderTerm(ctx)
 	c.refused = group.ProposeInOrder(&p.order, &c.waiter.Proposal, func() bool { return p.waitForOldest(ctx) == nil })
 	if c.refused == nil {
 		p.open, p.bytes = append(p.open, c), p.bytes+c.size
@@ -131,7 +132,7 @@ func (p *Pending[R]) Wait(ctx context.Context) (Result[R], error) {
 		index, err = p.group.Outcome(&p.waiter.Proposal)
 	case <-ctx.Done():
 		if index, err = p.group.Abandon(&p.waiter.Proposal); err != nil {
-			err = fmt.Errorf("%w: %w", err, ctx.Err())
+			err = withLeadershipLoss(ctx, fmt.Errorf("%w: %w", err, ctx.Err()))
 		}
 	}
 	if err != nil {

@@ -38,6 +38,7 @@ type process struct {
 	unmet unmetFounders
 
 	replacer *replacer
+	down     sync.Map // the keys are the IDs of the peers that are down
 
 	uploaders   sync.Map      // *archive.Runner by raft.GroupID
 	fullBackups chan struct{} // a semaphore
@@ -129,6 +130,7 @@ func (p *process) connect(members *host.Group) (err error) {
 	p.host.Connect(p.transport)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.host.Start()
+	p.running.Go(p.watchPeers)
 	if s := members.Status().Configuration; s.Index > 0 {
 		self, _ := s.Member(p.config.ID)
 		p.wasAt = self.Address

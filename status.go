@@ -1,6 +1,10 @@
 package balsa
 
-import "github.com/balsa-raft/balsa/transport"
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/transport"
+)
 
 // Status is a member's local view of the cluster at one moment.
 type Status struct {
@@ -111,6 +115,13 @@ type Connection struct {
 	SendFailures uint64
 	// ReceiveFailures counts connections that were closed because the peer sent corrupt or malformed data.
 	ReceiveFailures uint64
+
+	// LastContact is when the peer last responded, which a healthy one does at least twice per second. It is zero if
+	// the peer has not responded since this member started.
+	LastContact time.Time
+	// Down means that the peer has not responded for an ElectionTimeout, or a second longer while it is Connected.
+	// EventPeer reports each change.
+	Down bool
 }
 
 // Connections returns the connections to all peers, by ascending ID. Config.Meter receives their round-trip times.
@@ -122,6 +133,7 @@ func (n *Node[C, R]) Connections() []Connection {
 			continue
 		}
 		c := Connection{ID: p.ID, Connected: p.Connected, TLS: p.TLS, Lost: p.Lost}
+		c.LastContact, c.Down = p.LastContact, n.isDown(p.ID)
 		for _, lane := range []transport.LaneStats{p.LaneStats, p.Bulk} {
 			c.Waiting += lane.OutboxBytes
 			c.SentBytes += lane.SentBytes

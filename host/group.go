@@ -66,6 +66,7 @@ type shardSide struct {
 	// Proposals that wait to be given to the core.
 	held        []*Proposal
 	heldBytes   int
+	heldFenced  bool            // some may have a LeaderTerm
 	ordered     int             // how many of them may have an Order
 	passes      uint64          // calls of apart that have looked at them
 	batcher     batcher         // those that other members forward

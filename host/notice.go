@@ -29,6 +29,7 @@ const (
 	_ // balsa.EventStopped has this number
 	// NoticeRepair: Err describes the corruption that this member is repairing. It is nil once the repair is complete.
 	NoticeRepair
+	_ // balsa.EventPeer has this number
 )
 
 // Notice is a change of a group's state on this member that its program may want to know of.

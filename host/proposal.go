@@ -38,6 +38,8 @@ type Proposal struct {
 	Data []byte
 	// Owner is for the caller's Machine. The host does not look at it.
 	Owner any
+	// LeaderTerm, if set, rejects the proposal unless this member appends it as the leader of that term.
+	LeaderTerm raft.Term
 
 	session *sessionProposal // nil if it does not concern sessions
 	order   *Order           // nil if it may take effect before or after any other
@@ -235,6 +237,7 @@ func (g *Group) holdProposed() {
 // hold keeps a proposal until the core can be given it. Called by the shard.
 func (g *Group) hold(p *Proposal) {
 	g.heldBytes += p.size()
+	g.heldFenced = g.heldFenced || p.LeaderTerm != 0
 	if p.order != nil {
 		g.holdInOrder(p)
 		return
@@ -265,6 +268,7 @@ const proposeBytesMax = 1 << 20
 // proposeHeld gives the core the proposals that are held, if a leader is known that takes them. Called by the
 // shard.
 func (g *Group) proposeHeld() {
+	g.rejectDeposed()
 	if g.leaderTakes() {
 		wait := g.apart()
 		defer func() { g.held = append(g.held, wait...) }()

@@ -310,11 +310,13 @@ func (l *lane) watch(conn net.Conn) {
 	var b [64]byte
 	asked := time.Now()
 	l.pinged.Store(0) // that one was lost with its connection
+	l.peer.noteContact()
 	for silent := 0; ; {
 		conn.SetReadDeadline(time.Now().Add(interval))
 		n, err := conn.Read(b[:])
 		if n > 0 {
 			silent = 0
+			l.peer.noteContact()
 			if l.answered(b[:n]) && time.Since(asked) >= askInterval {
 				asked = time.Now()
 				l.out.wantPing()

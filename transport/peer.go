@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -27,6 +28,7 @@ type peer struct {
 	moves       int      // how often address has changed
 	others      []string // other places at which it may be reached, the newest first
 	incarnation uint64   // as the peer last gave it
+	lastContact time.Time
 
 	conversations map[*conversation]struct{} // those that have not ended; nil until there is one
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -23,6 +24,7 @@ type PeerStats struct {
 	Incarnation uint64    // as the peer last gave it; zero if it never did
 	LaneStats             // of everything but snapshots
 	Bulk        LaneStats // of snapshots
+	LastContact time.Time // of its last handshake or keepalive response; zero if there was none
 }
 
 // LaneStats is what goes to and comes from a peer on the connections of one class.
@@ -59,6 +61,12 @@ func (t *Transport) Stats() Stats {
 	return s
 }
 
+func (p *peer) noteContact() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastContact = time.Now()
+}
+
 func (p *peer) stats() PeerStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,6 +77,7 @@ func (p *peer) stats() PeerStats {
 		Incarnation: p.incarnation,
 		LaneStats:   p.lanes[wire.Main].stats(),
 		Bulk:        p.lanes[wire.Bulk].stats(),
+		LastContact: p.lastContact,
 	}
 }
 

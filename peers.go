@@ -1,0 +1,93 @@
+package balsa
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/transport"
+)
+
+const (
+	peerCheckInterval = 100 * time.Millisecond
+	// keepaliveSlack is added to the timeout of a peer that is still connected: an idle one is pinged twice per second.
+	keepaliveSlack = time.Second
+)
+
+// peerHealth is the failure detector's state of one peer.
+type peerHealth struct {
+	known   time.Time // since when the peer is a member
+	suspect bool      // it was overdue at the last check
+}
+
+// watchPeers is a failure detector on the transport's keepalives, so it works between followers and for idle groups.
+func (p *process) watchPeers() {
+	ticker := time.NewTicker(max(peerCheckInterval, p.config.ElectionTimeout/4))
+	defer ticker.Stop()
+	var peers map[NodeID]peerHealth
+	for {
+		peers = p.checkPeers(peers)
+		select {
+		case <-ticker.C:
+		case <-p.ctx.Done():
+			return
+		}
+	}
+}
+
+func (p *process) checkPeers(last map[NodeID]peerHealth) map[NodeID]peerHealth {
+	next := map[NodeID]peerHealth{}
+	for _, peer := range p.transport.Stats().Peers {
+		if peer.Guest {
+			continue
+		}
+		h, ok := last[peer.ID]
+		if !ok {
+			h.known = time.Now()
+		}
+		timeout := p.config.ElectionTimeout
+		if peer.Connected {
+			timeout += keepaliveSlack
+		}
+		overdue := min(time.Since(h.known), time.Since(peer.LastContact)) > timeout
+		// It takes two checks, or a member that was paused itself would report all of its peers.
+		p.setDown(peer, overdue && h.suspect)
+		next[peer.ID] = peerHealth{h.known, overdue}
+	}
+	for id := range last {
+		if _, ok := next[id]; !ok {
+			p.down.Delete(id)
+		}
+	}
+	return next
+}
+
+func (p *process) isDown(id NodeID) bool {
+	_, down := p.down.Load(id)
+	return down
+}
+
+func (p *process) setDown(peer transport.PeerStats, down bool) {
+	if down == p.isDown(peer.ID) {
+		return
+	}
+	e := Event{Kind: EventPeer, Peer: peer.ID}
+	if down {
+		since := "this member started"
+		if !peer.LastContact.IsZero() {
+			since = peer.LastContact.UTC().Format(time.RFC3339)
+		}
+		e.Err = fmt.Errorf("member %x at %s is down: no contact since %s", uint64(peer.ID), peer.Address, since)
+		p.down.Store(peer.ID, nil)
+	} else {
+		p.down.Delete(peer.ID)
+	}
+	for _, id := range p.feed.groups() {
+		if g := p.host.Group(id); g != nil {
+			if _, ok := g.Configuration().Member(peer.ID); ok {
+				s := g.Status()
+				e.Term, e.Leader = s.Term, s.Leader
+				p.feed.send(id, e)
+			}
+		}
+	}
+}
