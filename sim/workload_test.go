@@ -31,6 +31,8 @@ func TestGroupsCoverage(t *testing.T) {
 	)
 }
 
+func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(20)) }
+
 // TestArchive runs clusters that back up continuously to an object store with faults.
 func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(15)) }
 

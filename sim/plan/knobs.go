@@ -21,6 +21,7 @@ type Knobs struct {
 	OperateEvery time.Duration // on average, an operator does something to one of these
 
 	Archive bool // the members back up to an object store
+	Fenced  bool // half of the plain writes are only for the leader of the current or previous term
 
 	RemovalEvery  time.Duration // on average, a host removes the group and joins it again; zero: none does
 	Sleep         time.Duration // as in host.Config
@@ -73,7 +74,7 @@ const Tick = 100 * time.Millisecond
 func (k *Knobs) setWorkload(name string) {
 	switch name {
 	case "writes":
-		k.ReadPart = 5
+		k.ReadPart, k.Fenced = 5, true
 	case "reads":
 		k.ReadPart = 95
 	case "sessions":

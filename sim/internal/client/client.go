@@ -166,6 +166,9 @@ func (c *Clients) WriteInOrder(
 	binary.LittleEndian.PutUint64(data[host.HeaderBytes:], op.Value)
 	data[host.HeaderBytes+8] = byte(key)
 	op.Proposal = &host.Proposal{Data: data}
+	if c.W.Knobs.Fenced && client >= 0 && c.W.Chaos && op.Value%2 == 0 {
+		op.Proposal.LeaderTerm = max(m.Group.Status().Term, 2) - raft.Term(op.Value/2%2)
+	}
 	c.W.TellCall(&op.Call, false)
 	if err := propose(m.Group, o, op.Proposal); err != nil {
 		c.EndWrite(op, 0, err)
@@ -308,10 +311,23 @@ func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 	}
 	if op.Outcome == record.OutcomeApplied {
 		check.CheckerOf(c.W).Shown(op.M, i)
+		c.checkFence(op)
 	}
 	c.W.TellCall(&op.Call, true)
 	if !op.Control && op.Command == nil {
 		check.CheckerOf(c.W).Wrote(&op.Call)
+	}
+}
+
+// checkFence checks that an applied write with a LeaderTerm was appended by its own member in that term.
+func (c *Clients) checkFence(op *Operation) {
+	if op.Proposal == nil || op.Proposal.LeaderTerm == 0 {
+		return
+	}
+	checker, want := check.CheckerOf(c.W), op.Proposal.LeaderTerm
+	if got := checker.CommittedEntry(op.Index).Term; got != want || checker.Leaders[got].Member != op.M.ID {
+		c.W.Fail("Outcome", "a write for n%d as the leader of term %d is entry %d of term %d, which n%d led",
+			op.M.ID, want, op.Index, got, checker.Leaders[got].Member)
 	}
 }
 
