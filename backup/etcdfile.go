@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/kv"
@@ -17,37 +19,50 @@ const sectorBytes = 512
 func readEtcdFile(path string, o Options) (*kv.Store, Info, error) {
 	info := Info{Kind: EtcdFile}
 	var err error
-	if info.Bytes, info.Verified, err = checkSum(path); err != nil {
+	if info.Bytes, info.Verified, err = checkSize(path); err != nil {
 		return nil, Info{}, err
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	checked := make(chan error, 1)
+	go func() {
+		_, _, err := checkSum(path)
+		if checked <- err; err != nil {
+			cancel()
+		}
+	}()
+	store, err := loadEtcdFile(ctx, path, &info, o)
+	return o.described(store, info, cmp.Or(<-checked, err)) // a wrong checksum explains any other error
+}
+
+func loadEtcdFile(ctx context.Context, path string, info *Info, o Options) (*kv.Store, error) {
 	db, err := etcddata.OpenDB(path)
 	if err != nil {
-		return nil, Info{}, err
+		return nil, err
 	}
 	defer db.Close()
 	info.Version, info.Corrupt = db.Version, db.Corrupt()
 	if o.SkipHistory && info.Verified { // without a checksum, only a gap in the history reveals a lost page
 		db.Compacted = db.Revision
 	}
-	store, err := loadEtcd(db, o)
-	return o.described(store, info, err)
+	return loadEtcd(ctx, db, o)
 }
 
 // loadEtcd reads the leases, the users and the keys.
-func loadEtcd(db *etcddata.DB, o Options) (*kv.Store, error) {
+func loadEtcd(ctx context.Context, db *etcddata.DB, o Options) (*kv.Store, error) {
 	l, end, err := o.OpenDisk.loader(db.Compacted, db.Bytes)
 	if err != nil {
 		return nil, err
 	}
-	store, err := db.Load(context.Background(), l, o.progress)
+	store, err := db.Load(ctx, l, o.progress)
 	if err != nil {
 		end()
 	}
 	return store, err
 }
 
-// checkSum checks the sha256 that a saved file ends with, if there is one.
-func checkSum(path string) (size int64, verified bool, err error) {
+// checkSize rejects a file that cannot be a snapshot, and reports whether it ends with a checksum.
+func checkSize(path string) (size int64, hasSum bool, err error) {
 	f, size, err := etcddata.OpenSized(path)
 	if err != nil {
 		return 0, false, err
@@ -60,10 +75,23 @@ func checkSum(path string) (size int64, verified bool, err error) {
 	case 0:
 		return size, false, nil
 	case sha256.Size:
+		return size, true, nil
 	default:
 		return 0, false, fmt.Errorf("%d bytes is not a valid size for an etcd snapshot: the file is truncated or is "+
 			"not a snapshot; use another copy", size)
 	}
+}
+
+// checkSum checks the sha256 that a saved file ends with, if there is one.
+func checkSum(path string) (size int64, verified bool, err error) {
+	if size, verified, err = checkSize(path); !verified {
+		return size, false, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, false, err
+	}
+	defer f.Close()
 	sum := sha256.New()
 	if _, err := io.CopyN(sum, f, size-sha256.Size); err != nil {
 		return 0, false, err

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"context"
+
 	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -13,7 +15,7 @@ func readEtcdFolder(path string, o Options) (*kv.Store, Info, error) {
 	}
 	defer dir.Close()
 	info := Info{Kind: EtcdFolder, Version: dir.Version, Bytes: dir.Bytes}
-	store, err := loadEtcd(dir.DB, o)
+	store, err := loadEtcd(context.Background(), dir.DB, o)
 	if err != nil {
 		return nil, Info{}, err
 	}
