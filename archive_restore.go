@@ -98,7 +98,7 @@ func archiveError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("balsa: %w", err)
+	return errorf("balsa: %w", err)
 }
 
 // ReplayArchive loads the state at a target into an empty state machine: a full backup, and the log after it. If backup
@@ -144,7 +144,7 @@ func RestoreArchive[C, R any](
 ) (r Replayed, err error) {
 	files := config.withDefaults().FS
 	if _, err := host.ReadIdentity(files, config.Dir); err == nil {
-		return r, fmt.Errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrFolderInUse)
+		return r, errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrFolderInUse)
 	}
 	if _, err := config.beginning(State{Write: func(io.Writer) error { return nil }}); err != nil {
 		return r, err

@@ -61,22 +61,22 @@ func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level Level) (Back
 	began := time.Now()
 	least, err := n.Read(ctx, level)
 	if err != nil {
-		return Backup{}, fmt.Errorf("balsa: backup failed: %w", err)
+		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
 	t, err := n.group.Copy(least)
 	if err != nil {
-		return Backup{}, fmt.Errorf("balsa: backup failed: %w", err)
+		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
 	defer t.Close()
 	if err := await(ctx, t); err != nil {
-		return Backup{}, fmt.Errorf("balsa: backup failed: %w", err)
+		return Backup{}, errorf("balsa: backup failed: %w", err)
 	}
 	b, err := t.Backup(fmt.Sprintf("%T", n.machine.user), began)
 	if err == nil {
 		err = b.Write(w, &untilDone{Reader: t, ctx: ctx, stopped: n.Err})
 	}
 	if err != nil {
-		return Backup{}, fmt.Errorf("balsa: the backup is incomplete: %w", err)
+		return Backup{}, errorf("balsa: the backup is incomplete: %w", err)
 	}
 	return backupOf(b), nil
 }
@@ -90,7 +90,7 @@ func (n *Node[C, R]) Compact(ctx context.Context) (Index, error) {
 	t := n.group.Compact()
 	defer t.Close()
 	if err := await(ctx, t); err != nil {
-		return 0, fmt.Errorf("balsa: log compaction failed: %w", err)
+		return 0, errorf("balsa: log compaction failed: %w", err)
 	}
 	return t.Index(), nil
 }
@@ -177,7 +177,7 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	}
 	release, err := h.claim(id)
 	if err != nil {
-		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, id)
+		return Backup{}, errorf("%w: group %d", ErrGroupExists, id)
 	}
 	defer release()
 	if err := h.deleteEmpty(id); err != nil {

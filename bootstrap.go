@@ -61,7 +61,7 @@ func (p *process) vet(m transport.Meeting) error {
 	case m.Called && p.alone.still.Load():
 		p.host.BegunTwice(m.Peer)
 	}
-	return fmt.Errorf("%w: the logs of members %x and %x are from different bootstraps",
+	return errorf("%w: the logs of members %x and %x are from different bootstraps",
 		ErrBegunTwice, uint64(p.config.ID), uint64(m.Peer))
 }
 

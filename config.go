@@ -219,13 +219,13 @@ func (c Config) validate() error {
 		return errors.New("balsa: Config.SnapshotLogBytes and Config.LogTailBytes cannot be negative")
 	}
 	if err := c.TLS.transport().Check(); err != nil {
-		return fmt.Errorf("balsa: Config.%w", err)
+		return errorf("balsa: Config.%w", err)
 	}
 	if err := validateMembers("Config.Members", c.Members, false); err != nil {
 		return err
 	}
 	if err := transport.CheckAdvertise(c.Advertise); c.Advertise != "" && err != nil {
-		return fmt.Errorf("balsa: this member's address is not reachable by peers: set Config.Advertise, or its "+
+		return errorf("balsa: this member's address is not reachable by peers: set Config.Advertise, or its "+
 			"address in Config.Members: %w", err)
 	}
 	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }) {

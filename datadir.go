@@ -71,7 +71,7 @@ func ReadFolder(config Config) (Folder, error) {
 // noFolder explains an error that means that dir has no identity file.
 func noFolder(dir string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("balsa: %s is not the data directory of a member: %w", dir, err)
+		return errorf("balsa: %s is not the data directory of a member: %w", dir, err)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package balsa
 
 import (
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -91,3 +92,6 @@ var (
 	// the existing cluster. Move the directory aside, replace the member, and start it with Config.Join.
 	ErrBegunTwice = host.ErrBegunTwice
 )
+
+// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
+func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -92,7 +93,7 @@ func (e Event) String() string {
 		return b.String()
 	}
 	if e.Kind == EventSnapshotTaken {
-		return fmt.Sprintf("no %s: %v", b.String(), e.Err)
+		return fmt.Sprintf("no %s: %s", b.String(), errprefix.Trim(e.Err))
 	}
 	return e.Err.Error()
 }

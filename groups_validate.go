@@ -17,7 +17,7 @@ func (h *Host) claim(id GroupID) (release func(), _ error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.claimed[id] || h.joined[h.numbers[id]] != nil {
-		return nil, fmt.Errorf("%w: group %d; close its Node first", host.ErrJoined, id)
+		return nil, errorf("%w: group %d; close its Node first", host.ErrJoined, id)
 	}
 	h.claimed[id] = true
 	return func() {
@@ -73,7 +73,7 @@ func (h *Host) deleteEmpty(id GroupID) error {
 	case err != nil:
 		return err
 	case entries:
-		return fmt.Errorf("%w: group %d", ErrGroupExists, id)
+		return errorf("%w: group %d", ErrGroupExists, id)
 	}
 	return h.delete(number)
 }

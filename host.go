@@ -213,7 +213,7 @@ func (h *Host) Remove(id GroupID) error {
 	r := h.joined[number]
 	h.mu.Unlock()
 	if !known {
-		return fmt.Errorf("%w: group %d", ErrNoGroup, id)
+		return errorf("%w: group %d", ErrNoGroup, id)
 	}
 	if r != nil {
 		r.retire()

@@ -3,7 +3,6 @@ package balsa
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/balsa-raft/balsa/host"
 )
@@ -95,7 +94,7 @@ func (r *replica) leaderTerm(ctx context.Context) (term Term) {
 // withLeadershipLoss adds ErrNotLeader to the error of a call whose context has ended for that reason.
 func withLeadershipLoss(ctx context.Context, err error) error {
 	if err != nil && context.Cause(ctx) == ErrNotLeader && !errors.Is(err, ErrNotLeader) {
-		return fmt.Errorf("%w: %w", err, ErrNotLeader)
+		return errorf("%w: %w", err, ErrNotLeader)
 	}
 	return err
 }

@@ -135,11 +135,11 @@ func (m *machine[C, R]) apply(batch []host.Entry) error {
 	m.call = applyCall{}
 	switch {
 	case err == nil && c.bad != nil:
-		return fmt.Errorf("apply: %w", c.bad)
+		return errorf("apply: %w", c.bad)
 	case err != nil && c.ended && len(batch) > 1:
-		return fmt.Errorf("apply entries %d to %d: %w", batch[0].Index, batch[c.given].Index, err)
+		return errorf("apply entries %d to %d: %w", batch[0].Index, batch[c.given].Index, err)
 	case err != nil:
-		return fmt.Errorf("apply entry %d: %w", batch[c.given].Index, err)
+		return errorf("apply entry %d: %w", batch[c.given].Index, err)
 	}
 	m.keepAnswers()
 	return c.stopped
@@ -241,7 +241,7 @@ func (m *machine[C, R]) decode(e *host.Entry) (Entry[C, R], error) {
 	c, err := m.codec.Decode(e.Command)
 	if err != nil {
 		// Skipping it would make this member differ from those that can read it.
-		return Entry[C, R]{}, fmt.Errorf("this binary cannot decode the command in entry %d: %w", e.Index, err)
+		return Entry[C, R]{}, errorf("this binary cannot decode the command in entry %d: %w", e.Index, err)
 	}
 	entry := Entry[C, R]{Index: e.Index, Term: e.Term, Command: c, digest: &e.Digest}
 	if e.Proposal != nil {

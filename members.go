@@ -101,7 +101,7 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	unsure := c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now))
 	if unsure && !n.group.Status().LacksState { // without state no read ends, and c may be the way to get it back
 		if _, err := n.Read(ctx, Linearizable); err != nil {
-			return fmt.Errorf("balsa: the members are not changed: failed to read the current membership: %w", err)
+			return errorf("balsa: the members are not changed: failed to read the current membership: %w", err)
 		}
 		now = n.group.Configuration().Configuration
 		want = n.resolve(c, now)
@@ -172,7 +172,7 @@ func (n *Node[C, R]) submitChange(ctx context.Context, c Change, change raft.Cha
 	if wish.Err() == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", wish.Err(), ctx.Err())
+	return errorf("%w: %w", wish.Err(), ctx.Err())
 }
 
 // checkAddresses returns an error if there is a new member without an address. Nobody could reach it.
@@ -218,7 +218,7 @@ func validateMembers(what string, members []Member, keep bool) error {
 				what, m.ID, m.Address)
 		case keep:
 			if err := transport.CheckAdvertise(m.Address); err != nil {
-				return fmt.Errorf("balsa: %s: the address of member %x is not reachable by peers: %w", what, m.ID, err)
+				return errorf("balsa: %s: the address of member %x is not reachable by peers: %w", what, m.ID, err)
 			}
 		}
 		ids[m.ID], addresses[m.Address] = true, true

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -203,10 +202,10 @@ func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
 	defer arena.Put(a)
 	data, err := n.machine.codec.Append(a.Reserve(room), command)
 	if err != nil {
-		return nil, fmt.Errorf("%w: encode the command: %w", ErrNotCommitted, err)
+		return nil, errorf("%w: encode the command: %w", ErrNotCommitted, err)
 	}
 	if len(data) < room || !bytes.Equal(data[:room], noHeader[:room]) {
-		return nil, fmt.Errorf("%w: encode the command: Codec.Append must append to the bytes that it is given",
+		return nil, errorf("%w: encode the command: Codec.Append must append to the bytes that it is given",
 			ErrNotCommitted)
 	}
 	return a.Commit(data), nil
@@ -215,7 +214,7 @@ func (n *Node[C, R]) encode(room int, command C) ([]byte, error) {
 // propose hands in a proposal and waits for its outcome.
 func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, error) {
 	if err := ctx.Err(); err != nil {
-		return 0, withLeadershipLoss(ctx, fmt.Errorf("%w: %w", ErrNotCommitted, err))
+		return 0, withLeadershipLoss(ctx, errorf("%w: %w", ErrNotCommitted, err))
 	}
 	p.LeaderTerm = n.leaderTerm(ctx)
 	index, err := n.group.Do(ctx, p)
@@ -240,7 +239,7 @@ func (n *Node[C, R]) Transfer(ctx context.Context, to NodeID) error {
 	case <-t.Done():
 		return t.Err()
 	case <-ctx.Done():
-		return fmt.Errorf("balsa: the leadership transfer is still in progress: %w", ctx.Err())
+		return errorf("balsa: the leadership transfer is still in progress: %w", ctx.Err())
 	}
 }
 

@@ -2,7 +2,6 @@ package balsa
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/balsa-raft/balsa/host"
 )
@@ -70,7 +69,7 @@ func (p *Pipeline[C, R]) Propose(ctx context.Context, command C) *Pending[R] {
 // makeRoom waits until a command of so many bytes can be under way, too.
 func (p *Pipeline[C, R]) makeRoom(ctx context.Context, size int) error {
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotCommitted, err)
+		return errorf("%w: %w", ErrNotCommitted, err)
 	}
 	for len(p.open) > 0 && (len(p.open) >= pipelineMax || p.bytes+size > pipelineBytesMax) {
 		if err := p.waitForOldest(ctx); err != nil {
@@ -88,7 +87,7 @@ func (p *Pipeline[C, R]) waitForOldest(ctx context.Context) error {
 	select {
 	case <-p.open[0].Done():
 	case <-ctx.Done():
-		return fmt.Errorf("%w: the pipeline is full: %w", ErrNotCommitted, ctx.Err())
+		return errorf("%w: the pipeline is full: %w", ErrNotCommitted, ctx.Err())
 	}
 	p.bytes -= p.open[0].size
 	p.open[0] = nil // whoever waits for it has it
@@ -132,7 +131,7 @@ func (p *Pending[R]) Wait(ctx context.Context) (Result[R], error) {
 		index, err = p.group.Outcome(&p.waiter.Proposal)
 	case <-ctx.Done():
 		if index, err = p.group.Abandon(&p.waiter.Proposal); err != nil {
-			err = withLeadershipLoss(ctx, fmt.Errorf("%w: %w", err, ctx.Err()))
+			err = withLeadershipLoss(ctx, errorf("%w: %w", err, ctx.Err()))
 		}
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"sync"
@@ -86,7 +85,7 @@ func openFolder(ctx context.Context, config Config) (*process, error) {
 		err = bindErr
 	}
 	if canceled := files.Detach(); canceled != nil { // an interrupted read says nothing about the file
-		err = fmt.Errorf("balsa: recovery of %s was interrupted: %w", config.Dir, canceled)
+		err = errorf("balsa: recovery of %s was interrupted: %w", config.Dir, canceled)
 	}
 	if err != nil {
 		return nil, p.abandon(err)
@@ -108,7 +107,7 @@ func (p *process) abandon(err error) error {
 func (p *process) connect(members *host.Group) (err error) {
 	// Before any peer hears of this member: its identity must be durable by then.
 	if err := p.stage.Commit(); err != nil {
-		return fmt.Errorf("balsa: write to the data directory: %w", err)
+		return errorf("balsa: write to the data directory: %w", err)
 	}
 	p.members = members
 	t := p.config.transport(p.host)

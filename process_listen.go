@@ -3,7 +3,6 @@ package balsa
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 
 	"github.com/balsa-raft/balsa/transport"
@@ -43,7 +42,7 @@ func (c Config) bind() (*prebound, error) {
 		}
 		if err != nil {
 			b.close()
-			return b, fmt.Errorf("transport: cannot listen on %s for peers: %w", address, err)
+			return b, errorf("transport: cannot listen on %s for peers: %w", address, err)
 		}
 	}
 	return b, nil

@@ -55,7 +55,7 @@ func openOrReplace[C, R any](
 		return n, err
 	}
 	if _, durable := user.(Durable); durable { // its files are open, and would be ahead of the empty log
-		return nil, fmt.Errorf("%w; close the state machine, call balsa.Replace, and open the member with an empty "+
+		return nil, errorf("%w; close the state machine, call balsa.Replace, and open the member with an empty "+
 			"state machine", err)
 	}
 	config.withDefaults().Logger.Error("the data directory is unusable; replacing it", "error", err)
@@ -217,11 +217,11 @@ func (r *replacer) awaitQuorum(ctx context.Context) error {
 	for start := time.Now(); ; {
 		switch peers := r.peers(ctx); {
 		case len(peers) == 0 && time.Since(start) > callerPatience:
-			return fmt.Errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
+			return errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
 		case len(peers) > 0 && r.request(ctx, peers):
 			return nil
 		case !r.pause(ctx):
-			return fmt.Errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
+			return errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
 				cmp.Or(r.waitsFor, waitsForQuorum))
 		}
 	}
@@ -320,7 +320,7 @@ func (h *Host) awaitReplaced(ctx context.Context) error {
 		<-h.Done()
 		return h.Err()
 	case <-ctx.Done():
-		return fmt.Errorf("balsa: this host has lost its data directory, and a quorum of the hosts has not replaced "+
+		return errorf("balsa: this host has lost its data directory, and a quorum of the hosts has not replaced "+
 			"it yet: %w", ctx.Err())
 	}
 }

@@ -79,7 +79,7 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 	// All members are given the same addresses, so none of them can know better where it is reached.
 	for _, m := range c.Members {
 		if err := transport.CheckAdvertise(m.Address); err != nil {
-			return host.Beginning{}, fmt.Errorf("balsa: the address of member %x is not reachable by peers: set it "+
+			return host.Beginning{}, errorf("balsa: the address of member %x is not reachable by peers: set it "+
 				"in Config.Members: %w", uint64(m.ID), err)
 		}
 	}

@@ -58,7 +58,7 @@ func (n *Node[C, R]) NewSession(ctx context.Context) (*Session[C, R], error) {
 		// After ErrSkipped nobody has the ID of the session that may have been registered. That session will be
 		// forgotten.
 		case !errors.Is(err, host.ErrSkipped):
-			return nil, fmt.Errorf("balsa: failed to register the session: %w", err)
+			return nil, errorf("balsa: failed to register the session: %w", err)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (s *Session[C, R]) Ticket(command C) (*Ticket[C, R], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.closed) == openMax {
-		return nil, fmt.Errorf("%w: %w: command %d of the session is open, and the next would be %d: complete or "+
+		return nil, errorf("%w: %w: command %d of the session is open, and the next would be %d: complete or "+
 			"release it first", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
 	}
 	s.closed = append(s.closed, false)
@@ -205,7 +205,7 @@ func (t *Ticket[C, R]) Propose(ctx context.Context) (Result[R], error) {
 			return Result[R]{}, err
 		case t.uncertain:
 			return Result[R]{}, host.Outcome(ErrUnknownOutcome,
-				fmt.Errorf("an earlier attempt may have taken effect; the last did not: %w", err))
+				errorf("an earlier attempt may have taken effect; the last did not: %w", err))
 		default:
 			return Result[R]{}, err
 		}
@@ -231,7 +231,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	case errors.Is(err, ErrAnswerLost):
 		t.err = err
 		if why := n.machine.unstored.Load(); why != nil {
-			t.err = fmt.Errorf("%w; the latest result that could not be stored: %v", err, *why)
+			t.err = errorf("%w; the latest result that could not be stored: %v", err, *why)
 		}
 	case err != nil:
 		return err
@@ -240,7 +240,7 @@ func (t *Ticket[C, R]) try(ctx context.Context) error {
 	if b, kept, answered := w.Answer(); answered && kept {
 		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
 		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
-			t.err = fmt.Errorf("%w: it cannot be decoded: %w", ErrAnswerLost, err)
+			t.err = errorf("%w: it cannot be decoded: %w", ErrAnswerLost, err)
 		}
 	}
 	t.Release()

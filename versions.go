@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 
 // Versioned is implemented by a state machine whose commands have changed since its first release, with new kinds or
@@ -78,7 +79,7 @@ func (n *Node[C, R]) mayPropose(ctx context.Context, version int) error {
 	case version <= int(n.group.CommandVersion()):
 		return nil
 	case version > int(n.machine.CommandVersion()):
-		return fmt.Errorf("%w: %w: it is of version %d, and this binary's CommandVersion is %d",
+		return errorf("%w: %w: it is of version %d, and this binary's CommandVersion is %d",
 			ErrNotCommitted, ErrNotUnderstood, version, n.machine.CommandVersion())
 	}
 	select {
@@ -138,7 +139,7 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 	if len(todo) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %w: it is of version %d: %s",
+	return errorf("%w: %w: it is of version %d: %s",
 		ErrNotCommitted, ErrNotUnderstood, version, strings.Join(todo, "; "))
 }
 
@@ -156,7 +157,7 @@ func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) st
 		err = fmt.Errorf("member %x is at its address", uint64(is.Member))
 	}
 	if err != nil && m.Incarnation != 0 {
-		return fmt.Sprintf("start member %x, which does not respond: %v", uint64(m.ID), err)
+		return fmt.Sprintf("start member %x, which does not respond: %s", uint64(m.ID), errprefix.Trim(err))
 	}
 	return ""
 }

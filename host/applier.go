@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -106,10 +105,10 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 		g.broken = true // at once: more batches may wait here before the shard hears of the failure
 		// The commands are committed, but some or all were not applied here.
 		if stopped := g.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
-			g.endApplied(fmt.Errorf("%w: %w", ErrUnknownOutcome, stopped))
+			g.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
 			return
 		}
-		g.endApplied(fmt.Errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
+		g.endApplied(errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
 		a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
@@ -255,7 +254,7 @@ func (g *Group) tellConfiguration(i raft.Index) {
 func (g *Group) restore(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
-		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	g.machineAt = r.Meta().Configuration
 	if !r.Meta().Small {
@@ -273,7 +272,7 @@ func (g *Group) restore(m snapshot.Meta) error {
 		err = g.restoreCheckpoint(m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
-		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
 	return nil

@@ -118,9 +118,9 @@ var ErrBadBackup = archive.ErrCorrupt
 func badBackup(format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) { // the backup may be fine
-		return fmt.Errorf("balsa: reading the backup was interrupted: %w", err)
+		return errorf("balsa: reading the backup was interrupted: %w", err)
 	}
-	return fmt.Errorf("balsa: %w: %w", ErrBadBackup, err)
+	return errorf("balsa: %w: %w", ErrBadBackup, err)
 }
 
 // BackupReader reads the state and the sessions of a backup. They are complete, and what was written, only where Read
@@ -248,7 +248,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	defer h.registry.giveUp(id)
 	if slices.Contains(h.Stored(), id) {
-		return Backup{}, fmt.Errorf("%w: group %d", ErrGroupExists, publicID(id))
+		return Backup{}, errorf("%w: group %d", ErrGroupExists, publicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.identity.Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
@@ -259,7 +259,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	if _, err := begins.writeTo(h.snapshots); err != nil {
 		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
-		return r.Backup, fmt.Errorf("balsa: restore group %d: %w", publicID(id), err)
+		return r.Backup, errorf("balsa: restore group %d: %w", publicID(id), err)
 	}
 	return r.Backup, nil
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"path"
@@ -70,7 +69,7 @@ func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 
 func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: create the data directory: %w", err)
+		return Identity{}, errorf("balsa: create the data directory: %w", err)
 	}
 	if err := checkEmpty(fsys, dir); err != nil { // locking would make a file
 		return Identity{}, err
@@ -88,18 +87,18 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 		Former:   []uint64{b.ClusterID}, Restoring: true,
 	}
 	if err := o.Write(fsys, dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
+		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	sum, err := b.fill(fsys, dir, o.Incarnation)
 	if err != nil {
-		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
+		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
-		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
+		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	o.ClusterID, o.Restoring = b.newID(sum, o.Incarnation), false
 	if err := o.Write(fsys, dir); err != nil {
-		return Identity{}, fmt.Errorf("balsa: restore into %s: %w", dir, err)
+		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
 	return Identity(o.Identity), nil
 }
@@ -131,19 +130,19 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	case errors.Is(err, datadir.ErrPartialRestore):
 		return nil
 	case err == nil:
-		return fmt.Errorf("balsa: %s is the data directory of member %x of cluster %x, and was not changed: %w",
+		return errorf("balsa: %s is the data directory of member %x of cluster %x, and was not changed: %w",
 			dir, uint64(o.Member), o.ClusterID, ErrFolderInUse)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
 	names, err := fsys.List(dir)
 	if err != nil {
-		return fmt.Errorf("balsa: list %s: %w", dir, err)
+		return errorf("balsa: list %s: %w", dir, err)
 	}
 	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
 	mayBe := []string{"lock", datadir.IdentityName + ".new", "lost+found"}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
-		return fmt.Errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
+		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"path"
 
@@ -21,7 +20,7 @@ import (
 // one member of the cluster, and use the directory only after Adopt has succeeded.
 func Adopt(fsys vfs.FS, dir string, b Beginning) error {
 	if err := b.adopt(fsys, dir); err != nil {
-		return fmt.Errorf("balsa: create the data directory %s: %w", dir, err)
+		return errorf("balsa: create the data directory %s: %w", dir, err)
 	}
 	return nil
 }

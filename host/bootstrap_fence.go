@@ -3,7 +3,6 @@ package host
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
@@ -41,7 +40,7 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 }
 
 func errFenced(dir string, cluster, successor uint64) error {
-	return fmt.Errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x. If that command was `+
+	return errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x. If that command was `+
 		"interrupted on this host, run it again. Otherwise move %s aside, because it may have writes that the new "+
 		"cluster lacks, and join the new cluster with an empty directory (balsa server --join, or Config.Join)",
 		ErrFenced, cluster, successor, dir)

@@ -59,7 +59,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		if len(f.Groups) > 0 && !f.Groups[0].Log.IsOutgrown() {
 			return false, f.Groups[0].Incomplete()
 		}
-		return false, fmt.Errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
+		return false, errorf("balsa: %s cannot become a new cluster: %w", dir, ErrNothingToSave)
 	}
 	if len(o.Former) == datadir.FormerMax {
 		return false, fmt.Errorf("balsa: %s has become a new cluster %d times, which is the limit",
@@ -71,7 +71,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	o.Former, o.ClusterID = o.Clusters(), clusterID
 	o.Unfinished, o.Forced = true, true
 	if err := o.Write(fsys, dir); err != nil {
-		return false, fmt.Errorf("balsa: make %s a new cluster: %w", dir, err)
+		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
 	return true, finishNewCluster(fsys, dir, &o)
 }
@@ -114,7 +114,7 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	// The process that replaced the identity may have been killed before that was durable. If the entry became
 	// durable first, a loss of power could bring the old id back beside it.
 	if err := fsys.SyncDir(dir); err != nil {
-		return fmt.Errorf("balsa: make %s a new cluster: %w", dir, err)
+		return errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
 	f, err := readDir(fsys, dir, *o)
 	if err != nil {

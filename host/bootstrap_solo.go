@@ -3,7 +3,6 @@ package host
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
@@ -38,7 +37,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 		return false, err
 	}
 	if witness := raft.NodeID(binary.LittleEndian.Uint64(body)); witness != 0 {
-		return false, fmt.Errorf("%w: %w", ErrFailed, h.errBegunTwice(witness))
+		return false, errorf("%w: %w", ErrFailed, h.errBegunTwice(witness))
 	}
 	return true, nil
 }
@@ -68,7 +67,7 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 }
 
 func (h *Host) errBegunTwice(witness raft.NodeID) error {
-	return fmt.Errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
+	return errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
 		"the original one: keep that member's data. The writes that were acknowledged here are not in the original "+
 		"cluster: move this directory aside. Then replace this member, and let it join with an empty directory. If "+
 		"the original cluster has lost its quorum, run \"balsa recover plan\" on its survivors first",
@@ -86,7 +85,7 @@ func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isFounder()) {
 		return false // this member is catching up with a log that another incarnation started
 	}
-	g.fail(fmt.Errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
+	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
 		"The writes that were acknowledged here are not in that group. Remove the group here, and join it without "+
 		"its initial members",
 		ErrBegunTwice, uint64(from)))

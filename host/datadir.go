@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -40,7 +39,7 @@ func (d GroupData) Incomplete() error {
 	if d.Log.IsOutgrown() {
 		return nil
 	}
-	return fmt.Errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
+	return errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
 		`its peers, or keep what is readable with "balsa recover plan"`, ErrCorrupt, publicID(d.ID), d.Log.Last)
 }
 
@@ -75,10 +74,10 @@ func withDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
 func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, "lock"))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, fmt.Errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
+		return nil, errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("balsa: lock the data directory %s: %w", dir, err)
+		return nil, errorf("balsa: lock the data directory %s: %w", dir, err)
 	}
 	return lock, nil
 }
@@ -95,7 +94,7 @@ func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	if summary, err := unfinishedRebuild(fsys, dir); err != nil {
 		return stored{}, err
 	} else if summary != "" {
-		return stored{}, fmt.Errorf("%w: the WAL repair in %s was interrupted: start the member", ErrCorrupt, dir)
+		return stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", ErrCorrupt, dir)
 	}
 	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{
 		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, summaryName),
@@ -205,7 +204,7 @@ func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapsho
 		}
 		base, err := raft.DecodeConfiguration(newest.Configuration)
 		if err != nil {
-			return d, fmt.Errorf("balsa: %s: the snapshot at %d: %w", dir, newest.Index, err)
+			return d, errorf("balsa: %s: the snapshot at %d: %w", dir, newest.Index, err)
 		}
 		d.Log.Applied, d.Snapshot = newest.Index, newest
 		d.Log.Base = raft.ConfigurationAt{Index: newest.Index, Configuration: base}

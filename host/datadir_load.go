@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
@@ -60,7 +59,7 @@ type loading struct {
 func (l *loading) run() error {
 	if l.group.Snapshot.Index > 0 {
 		if err := l.restore(); err != nil {
-			return fmt.Errorf("balsa: %s: restore from the snapshot at %d: %w", l.dir, l.group.Snapshot.Index, err)
+			return errorf("balsa: %s: restore from the snapshot at %d: %w", l.dir, l.group.Snapshot.Index, err)
 		}
 	}
 	const pageBytes = 1 << 20
@@ -71,7 +70,7 @@ func (l *loading) run() error {
 			err = l.execute(es)
 		}
 		if err != nil {
-			return fmt.Errorf("balsa: %s: replay the log from entry %d: %w", l.dir, from, err)
+			return errorf("balsa: %s: replay the log from entry %d: %w", l.dir, from, err)
 		}
 		from = es[len(es)-1].Index + 1
 		l.tell(ExecutingLog, int64(from-first), int64(last-first+1))

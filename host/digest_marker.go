@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
@@ -13,7 +12,7 @@ import (
 var ErrDiverged = errors.New("balsa: this member's state has diverged from the majority")
 
 func divergedError(dir string, d datadir.Divergence) error {
-	return fmt.Errorf("%w, at %v of group %d. Keep the data directory %s as evidence, and replace the member",
+	return errorf("%w, at %v of group %d. Keep the data directory %s as evidence, and replace the member",
 		ErrDiverged, entryRange{d.After, d.Last}, publicID(d.Group), dir)
 }
 
@@ -40,7 +39,7 @@ func (y *history) checkDiverged(id raft.GroupID) error {
 	y.marking.Lock()
 	defer y.marking.Unlock()
 	if i := y.findDiverged(id); i >= 0 {
-		return fmt.Errorf("%w: %w", ErrFailed, divergedError(y.host.config.Dir, y.stopped.Divergences[i]))
+		return errorf("%w: %w", ErrFailed, divergedError(y.host.config.Dir, y.stopped.Divergences[i]))
 	}
 	return nil
 }

@@ -2,12 +2,12 @@ package host
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 
-var errLeaderOverloaded = fmt.Errorf("%w: %w: the leader has too many uncommitted entries",
+var errLeaderOverloaded = errorf("%w: %w: the leader has too many uncommitted entries",
 	ErrNotCommitted, ErrOverloaded)
 
 // Outcome is the error of a command that ended because something else did, with the error why. It wraps outcome, which
@@ -16,7 +16,7 @@ func Outcome(outcome, why error) error { return &outcomeError{outcome, why} }
 
 type outcomeError struct{ outcome, why error }
 
-func (e *outcomeError) Error() string { return fmt.Sprintf("%v: %v", e.outcome, e.why) }
+func (e *outcomeError) Error() string { return errorf("%v: %v", e.outcome, e.why).Error() }
 
 func (e *outcomeError) Is(target error) bool {
 	if target == ErrNotCommitted || target == ErrUnknownOutcome {
@@ -27,7 +27,7 @@ func (e *outcomeError) Is(target error) bool {
 
 // ErrSkipped is an ErrUnknownOutcome. This member continued from a snapshot while the proposal was under way, and
 // the proposal may be part of the snapshot.
-var ErrSkipped = fmt.Errorf("%w: this member installed a snapshot while the proposal was in flight", ErrUnknownOutcome)
+var ErrSkipped = errorf("%w: this member installed a snapshot while the proposal was in flight", ErrUnknownOutcome)
 
 var (
 	// ErrNotCommitted says that a command has certainly not taken effect, and never will. It is safe to propose it
@@ -65,3 +65,6 @@ var (
 	// ErrFailed is wrapped by every call once the host, or the group, has stopped by itself.
 	ErrFailed = errors.New("balsa: stopped after a failure")
 )
+
+// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
+func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -270,7 +269,7 @@ func (g *Group) stop(err error) {
 	close(g.halted)
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		if p := g.waiting[id]; p != nil { // else its order was broken by one before it
-			g.finish(p, 0, fmt.Errorf("%w: %w", g.undecided(p), err))
+			g.finish(p, 0, errorf("%w: %w", g.undecided(p), err))
 		}
 	}
 }
@@ -286,7 +285,7 @@ func (g *Group) fail(err error) {
 	if g.Err() != nil {
 		return
 	}
-	err = fmt.Errorf("%w: %w", ErrFailed, markCorrupt(err))
+	err = errorf("%w: %w", ErrFailed, markCorrupt(err))
 	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
 	g.stop(err)
 	g.endCalls(err)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math"
 	"sync"
 
@@ -149,7 +148,7 @@ func keptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, foun
 		return c, false, err
 	}
 	if c, err = raft.DecodeConfiguration(founders); err != nil {
-		return c, false, fmt.Errorf("balsa: read the initial members of group %d: %w", publicID(id), err)
+		return c, false, errorf("balsa: read the initial members of group %d: %w", publicID(id), err)
 	}
 	return c, true, nil
 }

@@ -87,7 +87,7 @@ func (g *Group) resume(s *raft.LogState, m snapshot.Meta) error {
 	g.resumed = m
 	base, err := raft.DecodeConfiguration(g.machineAt)
 	if err != nil {
-		return fmt.Errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, m.Index, err)
+		return errorf("balsa: %s: the snapshot at %d: %w", g.host.config.Dir, m.Index, err)
 	}
 	s.Base = raft.ConfigurationAt{Index: m.Index, Configuration: base}
 	if err := g.findConfigurations(s); err != nil {
@@ -146,7 +146,7 @@ func findConfigurations(log recoveredLog, dir string, id raft.GroupID, s *raft.L
 		}
 		c, err := raft.DecodeConfiguration(es[0].Data)
 		if err != nil {
-			return fmt.Errorf("balsa: %s: entry %d: %w", dir, i, err)
+			return errorf("balsa: %s: entry %d: %w", dir, i, err)
 		}
 		s.Configurations = append(s.Configurations, raft.ConfigurationAt{Index: i, Configuration: c})
 	}

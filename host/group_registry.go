@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"slices"
 	"sync"
 
@@ -43,7 +42,7 @@ func (d *registry) claim(id raft.GroupID) error {
 		return ErrClosed
 	}
 	if _, taken := d.byID[id]; taken {
-		return fmt.Errorf("%w: group %d", ErrJoined, publicID(id))
+		return errorf("%w: group %d", ErrJoined, publicID(id))
 	}
 	d.byID[id] = nil
 	d.joining.Add(1)

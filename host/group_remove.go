@@ -52,7 +52,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 			err = h.markRemoved(id, &r)
 		}
 		if err != nil {
-			return fmt.Errorf("balsa: remove group %d: %w", publicID(id), err)
+			return errorf("balsa: remove group %d: %w", publicID(id), err)
 		}
 	}
 	h.endRepair(id)
@@ -77,11 +77,11 @@ func (h *Host) removedDir() string { return path.Join(h.config.Dir, removedDir) 
 func (h *Host) delete(id raft.GroupID) error {
 	if err := errors.Join(h.log.Remove(id), h.forgetFounders(id)); err != nil {
 		h.checkLog(err)
-		return fmt.Errorf("balsa: remove the log of group %d: %w", publicID(id), err)
+		return errorf("balsa: remove the log of group %d: %w", publicID(id), err)
 	}
 	h.history.forget(id)
 	if err := h.deleteSnapshots(id); err != nil {
-		return fmt.Errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
+		return errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
 	}
 	h.preparer.poke() // some WAL segments may be obsolete now
 	h.history.forgetDiverged(id)
@@ -116,16 +116,16 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		}
 		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
 		if err := fsys.SyncDir(path.Join(h.config.Dir, "snapshots")); err != nil {
-			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
+			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		if err := h.renameTombstone(removedName(id), rejoinedName(id)); err != nil {
-			return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
+			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		h.registry.noteRemoved(id, true)
 	}
 	// Before the new member stores anything: with the old name, the next start would delete that.
 	if err := fsys.SyncDir(dir); err != nil {
-		return r, fmt.Errorf("balsa: rejoin group %d: %w", publicID(id), err)
+		return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 	}
 	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
 		h.logger.Info("this member cannot lead until it has caught up with its former log",
@@ -150,12 +150,12 @@ func (h *Host) renameTombstone(from, to string) error {
 // errNoLeader returns ErrNoLeader, with the likely reason if the group was removed from this host and is still empty.
 func (g *Group) errNoLeader() error {
 	if err := g.fetch.err.Load(); err != nil {
-		return fmt.Errorf("%w: %v", ErrNoLeader, *err)
+		return errorf("%w: %v", ErrNoLeader, *err)
 	}
 	if !g.cameBack || g.Executed() > 0 {
 		return ErrNoLeader
 	}
-	return fmt.Errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
+	return errorf("%w: the group was removed from this host, and needs a leader that still has its data; "+
 		"if too many members have removed it, start a group with a new ID", ErrNoLeader)
 }
 
@@ -178,7 +178,7 @@ func (h *Host) finishRemovals() error {
 	// The process that gave a file its name may have been killed before that was durable. If the group's data went
 	// first, a loss of power could bring the group back without its votes. Or it could restart a completed repair.
 	if err := h.config.FS.SyncDir(h.removedDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("balsa: finish the removal of groups: %w", err)
+		return errorf("balsa: finish the removal of groups: %w", err)
 	}
 	for _, id := range rejoined {
 		h.registry.noteRemoved(id, true)
@@ -205,7 +205,7 @@ func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("balsa: list removed groups: %w", err)
+		return nil, nil, errorf("balsa: list removed groups: %w", err)
 	}
 	for _, name := range names {
 		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see datadir.File

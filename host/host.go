@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"path"
@@ -175,7 +174,7 @@ func Open(config Config) (_ *Host, err error) {
 	config = config.withDefaults()
 	fsys, dir := config.FS, config.Dir
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("balsa: create the data directory: %w", err)
+		return nil, errorf("balsa: create the data directory: %w", err)
 	}
 	lock, err := lockDir(fsys, dir)
 	if err != nil {
@@ -449,7 +448,7 @@ func (h *Host) halt(message string, err error) (first bool) {
 	h.mu.Lock()
 	first = h.err == nil
 	if first {
-		h.err = fmt.Errorf("%w: %w", ErrFailed, err)
+		h.err = errorf("%w: %w", ErrFailed, err)
 	}
 	h.mu.Unlock()
 	if first {

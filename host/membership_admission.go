@@ -72,7 +72,7 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	if verdict != wire.WrongIncarnation {
 		return
 	}
-	err := fmt.Errorf("%w: member %x says: %s", ErrReplaced, uint64(peer), reason)
+	err := errorf("%w: member %x says: %s", ErrReplaced, uint64(peer), reason)
 	for _, g := range h.registry.all() {
 		h.shard.inbox.Put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
 	}
@@ -106,7 +106,7 @@ func (g *Group) unknownTo(member raft.NodeID) {
 	g.stranger = member
 	s := g.raft.Status()
 	if s.LastIndex == 0 && s.Leader == 0 { // there is no leader, too, once the connection to it has broken
-		g.fail(fmt.Errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
+		g.fail(errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
 			"it a member again, empty its data directory, add it, and let it join",
 			ErrRemoved, uint64(member)))
 	}

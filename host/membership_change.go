@@ -89,7 +89,7 @@ func (c *MembersChange) begin(g *Group) {
 		waiting++
 	}
 	if waiting >= changesMax {
-		c.end(fmt.Errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
+		c.end(errorf("%w: %d membership changes are pending on this member", ErrOverloaded, changesMax))
 		return
 	}
 	if c.follows = c.change.ID != 0 && c.change.ID == c.change.Base; c.follows {
@@ -160,7 +160,7 @@ func (c *MembersChange) answered(g *Group, err error) {
 	case errors.As(err, &e) && e.Reason == raft.ChangeStale && (c.taken || c.asks > 1):
 		// A leader has accepted this change, or may have, and its response was lost. So this change may have been made,
 		// and then another one. The log will show that, unless a snapshot replaces that part of it.
-		c.stale = fmt.Errorf("%w: the membership change may have been made before another one: %w",
+		c.stale = errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
 		if g.committed.Change != c.change.Base {
 			c.end(c.stale) // a later configuration is applied here already: the log may show nothing more
@@ -195,7 +195,7 @@ func (c *MembersChange) observe(at raft.ConfigurationAt) {
 	case at.Change == c.change.ID:
 		c.hasBegun()
 	case c.seen:
-		c.end(fmt.Errorf("%w before it completed", ErrSuperseded))
+		c.end(errorf("%w before it completed", ErrSuperseded))
 	case c.stale != nil && at.Change != c.change.Base:
 		c.end(c.stale)
 	}
@@ -241,7 +241,7 @@ func (g *Group) checkRemoval() {
 	case g.member && !in && known:
 		g.fail(ErrRemoved)
 	case g.stranger != 0:
-		g.fail(fmt.Errorf("%w, as member %x says", ErrRemoved, uint64(g.stranger)))
+		g.fail(errorf("%w, as member %x says", ErrRemoved, uint64(g.stranger)))
 	}
 }
 
@@ -252,9 +252,9 @@ func (c *MembersChange) abandon(g *Group) {
 	case c.seen:
 		c.end(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s", g.raft.ChangeWaits()))
 	case c.taken:
-		c.end(fmt.Errorf("%w: the leader has accepted the membership change, but it is not committed yet",
+		c.end(errorf("%w: the leader has accepted the membership change, but it is not committed yet",
 			ErrUnknownOutcome))
 	default:
-		c.end(errors.Join(fmt.Errorf("%w: the membership change was not started", ErrUnknownOutcome), c.why))
+		c.end(errors.Join(errorf("%w: the membership change was not started", ErrUnknownOutcome), c.why))
 	}
 }

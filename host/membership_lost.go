@@ -32,7 +32,7 @@ func (h *Host) Replacing() bool { return h.replacing.Load() }
 // when a committed configuration in the local log records this directory.
 func (h *Host) SetReplacing(replacing bool) error {
 	if err := setMarker(h.config.FS, h.config.Dir, replacingName, replacing); err != nil {
-		return fmt.Errorf("balsa: write to the data directory: %w", err)
+		return errorf("balsa: write to the data directory: %w", err)
 	}
 	h.replacing.Store(replacing)
 	return nil
@@ -55,7 +55,7 @@ func setMarker(fsys vfs.FS, dir, name string, present bool) (err error) {
 func readReplacing(fsys vfs.FS, dir string) (bool, error) {
 	names, err := fsys.List(dir)
 	if slices.Contains(names, discardingName) {
-		err = fmt.Errorf("%w: the replacement of %s was interrupted; start with --auto-replace, or call balsa.Replace",
+		err = errorf("%w: the replacement of %s was interrupted; start with --auto-replace, or call balsa.Replace",
 			ErrReplaced, dir)
 	}
 	return slices.Contains(names, replacingName), err
@@ -91,7 +91,7 @@ func (h *Host) Expect(id raft.GroupID) error {
 // After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
 func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return fmt.Errorf("balsa: create the data directory: %w", err)
+		return errorf("balsa: create the data directory: %w", err)
 	}
 	lock, err := lockDir(fsys, dir)
 	if err != nil {
@@ -115,7 +115,7 @@ func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 		err = setMarker(fsys, dir, discardingName, false)
 	}
 	if err != nil {
-		return fmt.Errorf("balsa: replace the data directory %s: %w", dir, err)
+		return errorf("balsa: replace the data directory %s: %w", dir, err)
 	}
 	return nil
 }

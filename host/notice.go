@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -68,7 +67,7 @@ var (
 	errDiskStuck = errors.New("balsa: the disk is stalled: one write has taken longer than an election timeout")
 	errLags      = errors.New("balsa: this member lags: it applies commands more than an election timeout after " +
 		"their commit, because its disk, state machine or connection to the leader is slow")
-	errAwaitsState = fmt.Errorf("balsa: %w, and applies nothing until it has restored a snapshot from another member: "+
+	errAwaitsState = errorf("balsa: %w, and applies nothing until it has restored a snapshot from another member: "+
 		"start a member that has the state; if none has, restore a backup", ErrStateLost)
 )
 

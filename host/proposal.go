@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -72,7 +71,7 @@ func (g *Group) Propose(p *Proposal) error {
 	}
 	if n := len(p.Data) - header; n > g.host.config.CommandBytesMax {
 		g.countRefused()
-		return fmt.Errorf("%w: %w: %d bytes, the limit is %d",
+		return errorf("%w: %w: %d bytes, the limit is %d",
 			ErrNotCommitted, ErrTooLarge, n, g.host.config.CommandBytesMax)
 	}
 	first, alone, err := g.register(p, p.Data[mark:])
@@ -124,14 +123,14 @@ func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err err
 func (g *Group) admit(p *Proposal) error {
 	switch waits := g.pendingBytes; {
 	case g.stopped != nil:
-		return fmt.Errorf("%w: %w", ErrNotCommitted, g.stopped)
+		return errorf("%w: %w", ErrNotCommitted, g.stopped)
 	case g.draining:
-		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrClosed)
+		return errorf("%w: %w", ErrNotCommitted, ErrClosed)
 	case waits > 0 && waits+p.size() > g.host.config.PendingBytesMax:
-		return fmt.Errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
+		return errorf("%w: %w: %d bytes of proposals are pending on this member, the limit is %d",
 			ErrNotCommitted, ErrOverloaded, waits, g.host.config.PendingBytesMax)
 	case !g.host.pending.allows(waits, p.size()):
-		return fmt.Errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
+		return errorf("%w: %w: %d bytes of proposals are pending in this group, and %d in all groups "+
 			"together, the limit is %d",
 			ErrNotCommitted, ErrOverloaded, waits, g.host.pending.used.Load(), g.host.pending.max)
 	}
@@ -158,7 +157,7 @@ func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
 	case <-ctx.Done():
 		index, err := g.Abandon(p)
 		if err != nil {
-			err = fmt.Errorf("%w: %w", err, ctx.Err())
+			err = errorf("%w: %w", err, ctx.Err())
 		}
 		return index, err
 	}
@@ -184,7 +183,7 @@ func (g *Group) undecided(p *Proposal) error {
 	case p.term != 0:
 		return ErrUnknownOutcome
 	case g.leader.Load() == 0:
-		return fmt.Errorf("%w: %w", ErrNotCommitted, g.errNoLeader())
+		return errorf("%w: %w", ErrNotCommitted, g.errNoLeader())
 	}
 	return ErrNotCommitted
 }

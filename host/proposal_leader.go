@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 )
 
 // ErrNotLeader rejects a proposal whose LeaderTerm is over.
@@ -22,4 +21,4 @@ func (g *Group) rejectDeposed() {
 	g.heldFenced = g.heldFenced && leads
 }
 
-var errDeposed = fmt.Errorf("%w: %w", ErrNotCommitted, ErrNotLeader)
+var errDeposed = errorf("%w: %w", ErrNotCommitted, ErrNotLeader)

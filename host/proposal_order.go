@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -60,7 +59,7 @@ func (g *Group) BreakOrder(o *Order, err error) {
 
 // failure is how the proposals end after the one that has failed.
 func (o *Order) failure() error {
-	return Outcome(ErrNotCommitted, fmt.Errorf("an earlier command in the pipeline has failed: %w", o.err))
+	return Outcome(ErrNotCommitted, errorf("an earlier command in the pipeline has failed: %w", o.err))
 }
 
 // assignPosition gives a new proposal its position in its sequence. Called with mu held.

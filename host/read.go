@@ -130,7 +130,7 @@ func (g *Group) isAnswered(level Level) (raft.Index, bool) {
 func (g *Group) beginWaiting(level Level) (*sharedRead, error) {
 	if g.readsWaiting.Add(1) > readsMax {
 		g.readsWaiting.Add(-1)
-		return nil, fmt.Errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
+		return nil, errorf("%w: %d reads are pending", ErrOverloaded, readsMax)
 	}
 	r, first := g.joinRead(level)
 	switch {
@@ -194,7 +194,7 @@ func (g *Group) DoRead(ctx context.Context, level Level) (raft.Index, error) {
 		return r.index, r.err
 	case <-ctx.Done():
 		r.leave()
-		return 0, fmt.Errorf("%w: %w", r.awaited(), ctx.Err())
+		return 0, errorf("%w: %w", r.awaited(), ctx.Err())
 	}
 }
 

@@ -59,7 +59,7 @@ func (g *Group) Behind() error {
 	executed, to := g.Executed(), raft.Index(c.to.Load())
 	switch {
 	case g.leader.Load() == 0:
-		return fmt.Errorf("%w: this member has not learned the commit index since its start, and could serve stale "+
+		return errorf("%w: this member has not learned the commit index since its start, and could serve stale "+
 			"reads", ErrNoLeader)
 	case executed < to:
 		return fmt.Errorf("balsa: this member is catching up after its start: it has applied entry %d, and could "+

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"path"
@@ -94,7 +93,7 @@ func markCorrupt(err error) error {
 
 // errLastCopy is the error of a member that has lost data, and has no peer.
 func errLastCopy(cause error) error {
-	return fmt.Errorf("%w: %w; there is no other member to repair it from, and nothing was changed: salvage what is "+
+	return errorf("%w: %w; there is no other member to repair it from, and nothing was changed: salvage what is "+
 		"readable, or restore a backup", ErrCorrupt, cause)
 }
 
@@ -104,8 +103,8 @@ type promisesLostError struct{ cause error }
 func (e promisesLostError) Unwrap() []error { return []error{e.cause, ErrCorrupt, ErrReplaced} }
 
 func (e promisesLostError) Error() string {
-	return fmt.Sprintf("%v: %v; this member cannot tell what it has promised, and must not vote: if the other members "+
-		"have a quorum, replace this member, and otherwise restore a backup", ErrCorrupt, e.cause)
+	return errorf("%v: %v; this member cannot tell what it has promised, and must not vote: if the other members "+
+		"have a quorum, replace this member, and otherwise restore a backup", ErrCorrupt, e.cause).Error()
 }
 
 // beginRepair ends the staging of a start's changes (package stagefs), which would hold a whole WAL in memory. It is

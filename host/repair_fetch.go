@@ -54,7 +54,7 @@ func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	if !s.IsOutgrown() && len(s.Former.Members.Members) > 0 && g.host.isAlone(s.Former.Members) {
 		return errLastCopy(lost)
 	}
-	err := fmt.Errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
+	err := errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
 	g.fetch.err.Store(&err)
 	g.fetch.active, g.fetch.former, g.fetch.epoch = true, s.Former, epoch
 	if len(s.Former.Members.Members) > 0 {

@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -112,7 +111,7 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 		err = h.log.Remove(had.Group)
 	}
 	if err != nil {
-		return fmt.Errorf("balsa: move the log of group %d to %s: %w", publicID(had.Group), dir, err)
+		return errorf("balsa: move the log of group %d to %s: %w", publicID(had.Group), dir, err)
 	}
 	return nil
 }

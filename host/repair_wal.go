@@ -83,7 +83,7 @@ func (h *Host) openLog() (*wal.Log, error) {
 		return nil, err
 	}
 	if err := h.rebuild(options, summary); err != nil {
-		return nil, fmt.Errorf("balsa: rebuild the WAL from %s: %w", path.Dir(summary), markCorrupt(err))
+		return nil, errorf("balsa: rebuild the WAL from %s: %w", path.Dir(summary), markCorrupt(err))
 	}
 	return wal.Open(fsys, h.walDir(), options)
 }

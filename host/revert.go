@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -72,7 +71,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 		return err
 	}
 	if err := y.revertError(); err != nil {
-		return fmt.Errorf("%w: %w", ErrFailed, err)
+		return errorf("%w: %w", ErrFailed, err)
 	}
 	stored, err := datadir.ReadHistory(fsys, dir, id)
 	if errors.Is(err, ErrCorrupt) {

@@ -108,7 +108,7 @@ func (y *history) checkLostWrite(id raft.GroupID) error {
 	defer y.marking.Unlock()
 	for _, lost := range y.stopped.LostWrites {
 		if lost.Group == id {
-			return fmt.Errorf("%w: %w", ErrFailed, lostWriteError(y.host.config.Dir, lost))
+			return errorf("%w: %w", ErrFailed, lostWriteError(y.host.config.Dir, lost))
 		}
 	}
 	return nil
@@ -118,7 +118,7 @@ func lostWriteError(dir string, lost datadir.LostWrite) error {
 	violation := &raft.SafetyError{Property: "Leader Completeness", Detail: fmt.Sprintf(
 		"member %x leads group %d without some of the committed entries up to %d",
 		uint64(lost.Leader), publicID(lost.Group), lost.Committed)}
-	return fmt.Errorf("%w, probably because another member's disk was reverted (%w). Keep the data directory %s, "+
+	return errorf("%w, probably because another member's disk was reverted (%w). Keep the data directory %s, "+
 		"and do not replace this member: it may have the only copy of these writes. Compare the members' histories "+
 		"with \"balsa recover plan\", or export this one with \"balsa data salvage\" (in an application: LoadFolder)",
 		ErrLostWrite, violation, dir)
@@ -151,7 +151,7 @@ func keepLostWrites(c Config, err error) error {
 	}
 	manifest, _ := datadir.ReadManifest(c.FS, c.Dir)
 	if stopped, _ := datadir.ReadStopped(c.FS, c.Dir, manifest.Identity); len(stopped.LostWrites) > 0 {
-		return fmt.Errorf("%w: %w", ErrFailed, lostWriteError(c.Dir, stopped.LostWrites[0]))
+		return errorf("%w: %w", ErrFailed, lostWriteError(c.Dir, stopped.LostWrites[0]))
 	}
 	return err
 }

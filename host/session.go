@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
@@ -138,12 +137,12 @@ func (g *Group) prepareSession(e *raft.Entry) error {
 func rejection(v session.Verdict) error {
 	switch v {
 	case session.Expired:
-		return fmt.Errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
+		return errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
 	case session.WindowFull:
-		return fmt.Errorf("%w: %w: the session still has an open command too far back; complete or release it first",
+		return errorf("%w: %w: the session still has an open command too far back; complete or release it first",
 			ErrNotCommitted, ErrOverloaded)
 	}
-	return fmt.Errorf("%w: the session has released the command", ErrUnknownOutcome)
+	return errorf("%w: the session has released the command", ErrUnknownOutcome)
 }
 
 func (g *Group) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
@@ -195,7 +194,7 @@ func (g *Group) lookUp(p *Proposal) bool {
 	case session.Duplicate:
 		g.endAnswered(p, a.Index(), a, nil)
 	case session.Expired: // it may have been executed while the session lived
-		g.finish(p, 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
+		g.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
 	default:
 		g.finish(p, 0, rejection(what))
 	}

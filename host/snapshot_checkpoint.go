@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path"
 
@@ -96,7 +95,7 @@ func (g *Group) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error
 func (g *Group) restoreCheckpoint(m snapshot.Meta) error {
 	files, err := g.host.checkpoints().Open(entryOf(m))
 	if files == nil {
-		return cmp.Or(err, fmt.Errorf("%w: its checkpoint lacks a file or a valid header", snapshot.ErrCorrupt))
+		return cmp.Or(err, errorf("%w: its checkpoint lacks a file or a valid header", snapshot.ErrCorrupt))
 	}
 	// The state gets the applied index that the snapshot records, which the next start expects. If this member
 	// wrote the snapshot itself, the sender's may differ by entries that are not commands.

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -47,10 +46,10 @@ func (g *Group) checkOthers(s *raft.LogState) error {
 	}
 	lost := ErrStateLost
 	if d, ok := g.machine.(interface{ Diagnosis() string }); ok && d.Diagnosis() != "" { // it names a file
-		lost = fmt.Errorf("%w (%s)", lost, d.Diagnosis())
+		lost = errorf("%w (%s)", lost, d.Diagnosis())
 	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
-		return fmt.Errorf("balsa: %s: %w, and there is no other member: put the state machine's files back, or "+
+		return errorf("balsa: %s: %w, and there is no other member: put the state machine's files back, or "+
 			"restore a backup", g.host.config.Dir, lost)
 	}
 	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
@@ -124,7 +123,7 @@ func (g *Group) refilled() {
 func (g *Group) restoreMachine(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
-		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
@@ -134,7 +133,7 @@ func (g *Group) restoreMachine(m snapshot.Meta) error {
 		err = g.restoreState(state, m)
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
-		return fmt.Errorf("restore from the snapshot at %d: %w", m.Index, err)
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
 	}
 	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
 	return nil

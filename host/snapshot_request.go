@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -57,7 +56,7 @@ func (g *Group) Compact() *Taking { return g.take(g.Executed(), false) }
 func (g *Group) Copy(least raft.Index) (*Taking, error) {
 	if g.copies.Add(1) > copiesMax {
 		g.copies.Add(-1)
-		return nil, fmt.Errorf("%w: %d backups of this member are already in progress", ErrOverloaded, copiesMax)
+		return nil, errorf("%w: %d backups of this member are already in progress", ErrOverloaded, copiesMax)
 	}
 	return g.take(max(least, 1), true), nil
 }

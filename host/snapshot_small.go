@@ -64,7 +64,7 @@ func readApplied(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error
 		err = fmt.Errorf("the snapshot's applied index has %d bytes", len(b))
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
-		return p, fmt.Errorf("read the snapshot at %d: %w", m.Index, err)
+		return p, errorf("read the snapshot at %d: %w", m.Index, err)
 	}
 	le := binary.LittleEndian
 	return place{raft.Index(le.Uint64(b)), raft.Term(le.Uint64(b[8:]))}, nil
@@ -77,7 +77,7 @@ func (p place) canResume(had place, m snapshot.Meta) error {
 	case p == had || p.index > m.Index:
 		return nil
 	case p.index < had.index:
-		return fmt.Errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, had.index, p.index)
+		return errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, had.index, p.index)
 	}
 	return fmt.Errorf("the state machine is at entry %d, term %d, and had synced entry %d, term %d: it is of another "+
 		"history; put back the state that belongs to this data directory, or replace this member",
@@ -104,7 +104,7 @@ func (g *Group) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapsh
 		case err == nil:
 			return m, true, nil
 		case !errors.Is(err, ErrStateLost):
-			return m, false, fmt.Errorf("balsa: %s: %w", g.host.config.Dir, err)
+			return m, false, errorf("balsa: %s: %w", g.host.config.Dir, err)
 		}
 	}
 	if s.First == 1 {

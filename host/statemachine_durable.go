@@ -57,15 +57,15 @@ func (g *Group) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 	}
 	index, term, err := g.durable.Applied()
 	if err != nil {
-		return fmt.Errorf("balsa: read the state machine's applied index: %w", err)
+		return errorf("balsa: read the state machine's applied index: %w", err)
 	}
 	switch err := belongs(s, index, term); {
 	case err == nil, g.mayBeAhead && !s.IsOutgrown():
 	case g.mayBeAhead: // a new cluster was forced during the repair
-		return fmt.Errorf("%w: %s: the state machine is at entry %d, which the log has lost: keep its files, which "+
+		return errorf("%w: %s: the state machine is at entry %d, which the log has lost: keep its files, which "+
 			"may be the last copy, and bootstrap a new cluster from that state", ErrCorrupt, g.host.config.Dir, index)
 	default:
-		return fmt.Errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this log: %w; the "+
+		return errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this log: %w; the "+
 			"two were not copied or restored together: put back the state that belongs to this data directory, or "+
 			"delete the state, or replace this member",
 			g.host.config.Dir, index, term, err)
@@ -145,7 +145,7 @@ func (g *Group) sync() error {
 		return nil
 	}
 	if err := g.durable.Sync(); err != nil {
-		return fmt.Errorf("sync the state machine: %w", err)
+		return errorf("sync the state machine: %w", err)
 	}
 	return nil
 }

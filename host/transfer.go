@@ -44,7 +44,7 @@ func (t *Transfer) begin(g *Group) {
 // who leads.
 func (t *Transfer) tick(g *Group) {
 	if t.ticks++; t.ticks >= 2*g.raft.ElectionTicks() {
-		t.end(fmt.Errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
+		t.end(errorf("%w: this member has stepped down, and knows no new leader", ErrNoLeader))
 	}
 }
 

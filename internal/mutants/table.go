@@ -657,8 +657,8 @@ func (c Configuration) ids`,
 			responses = append(responses, *a)`,
 		"who was restored from a snapshot executes a command twice"},
 	{"session-that-expired-says-no", "host/session.go",
-		`fmt.Errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired)`,
-		`fmt.Errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)`,
+		`errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired)`,
+		`errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)`,
 		"a client is told that its command was not executed, and it was"},
 	{"executed-again-after-a-restart", "host/statemachine_durable.go",
 		`batch[n].Index <= i {`, `batch[n].Index < i {`,
@@ -894,7 +894,7 @@ func (c Configuration) ids`,
 		"the disk of a member that lags again and again fills up"},
 	{"new-cluster-under-the-old-id", "host/bootstrap_force.go",
 		`	if err := o.Write(fsys, dir); err != nil {
-		return false, fmt.Errorf("balsa: make %s a new cluster: %w", dir, err)
+		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
 	return true`, `	return true`,
 		"a crash leaves a cluster of one under the old id, and members that come back are a second half of it"},

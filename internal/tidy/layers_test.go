@@ -39,6 +39,7 @@ var commandImports = []string{grpc, etcdAPI, cobra, pflag, "github.com/dustin/go
 // embedder downloads no third-party package, and kv proves that the root package is enough to build on.
 var layers = []layer{
 	{path: "internal/endpoint", only: []string{}},
+	{path: "internal/errprefix", only: []string{}},
 	{path: "internal/extsort", only: []string{}},
 	{path: "internal/latency", only: []string{}},
 	{path: "internal/lineage", only: []string{}},
@@ -76,7 +77,7 @@ var layers = []layer{
 	{path: "snapshot"},
 	{path: "host/internal/queue", only: []string{"internal/must"}},
 	{path: "host/internal/session", only: []string{"internal/must", "raft", "internal/uvarint"}},
-	{path: "host/internal/datadir", only: []string{"vfs", "raft", "internal/stamp"}},
+	{path: "host/internal/datadir", only: []string{"internal/errprefix", "vfs", "raft", "internal/stamp"}},
 	{path: "host"},
 	{path: "certs", only: []string{}},                  // for embedders, too
 	{path: "internal/long"},                            // for tests

@@ -5,11 +5,11 @@ package datadir
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io/fs"
 	"path"
 
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -39,7 +39,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func (f *File) decode(content []byte) (body []byte, err error) {
 	bodyBytes := len(content) - len(f.Magic) - 4
 	if bodyBytes < 0 || bodyBytes != f.BodyBytes && !f.Varies || !f.hasMagic(content) {
-		return nil, fmt.Errorf("it is not %s file of this version, %w", f.Noun, errFormat)
+		return nil, errorf("it is not %s file of this version, %w", f.Noun, errFormat)
 	}
 	content, sum := content[:len(content)-4], binary.LittleEndian.Uint32(content[len(content)-4:])
 	if crc32.Checksum(content, castagnoli) != sum {
@@ -75,7 +75,7 @@ func (f *File) WrapError(dir string, err error) error {
 	if errors.Is(err, ErrChecksum) || errors.Is(err, errFormat) {
 		err = AdviseOnCorrupt(err)
 	}
-	return fmt.Errorf("balsa: %s: %w", path.Join(dir, f.Name), err)
+	return errorf("balsa: %s: %w", path.Join(dir, f.Name), err)
 }
 
 // readIn reads the file in dir. Of one that is too long it reads one extra byte, so that decode rejects it.
@@ -143,6 +143,9 @@ func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
 
 // AdviseOnCorrupt adds the operator's next step to an error about a corrupt file.
 func AdviseOnCorrupt(err error) error {
-	return fmt.Errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
+	return errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
 		Corrupt(err))
 }
+
+// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
+func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

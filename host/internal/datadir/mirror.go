@@ -3,7 +3,6 @@ package datadir
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path"
 	"syscall"
@@ -111,7 +110,7 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 	case isValid(content) && bytes.Equal(content, copied):
 	case isValid(content):
 		if errCopy == nil && !isValid(copied) { // one that is missing may just not have been written yet
-			report(fmt.Errorf("%s: %w", path.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
+			report(errorf("%s: %w", path.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
 		}
 		// A process may have been killed before the original was durable.
 		if err := fsys.SyncDir(dir); err != nil {
@@ -120,7 +119,7 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 		return f.writeCopy(fsys, dir, content)
 	case isValid(copied):
 		if err == nil {
-			err = fmt.Errorf("%s: %w", path.Join(dir, f.Name), ErrChecksum)
+			err = errorf("%s: %w", path.Join(dir, f.Name), ErrChecksum)
 		}
 		report(err)
 		return f.writeIn(fsys, dir, copied)
