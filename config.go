@@ -231,7 +231,7 @@ func (c Config) validate() error {
 	if len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Learner }) {
 		return errors.New("balsa: Config.Members are all learners: at least one must be a voter")
 	}
-	return c.Archive.validate()
+	return cmp.Or(c.validateLabelBytes(), c.Archive.validate())
 }
 
 // commandBytesLimit is the most that a frame between members can carry.

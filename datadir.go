@@ -114,11 +114,11 @@ func (f *Folder) describe(g host.GroupData) {
 	f.StateElsewhere = g.Snapshot.Small
 }
 
-// addGroups fills Groups of a host's directory. The members get the addresses of their hosts.
+// addGroups fills Groups of a host's directory. The members get the addresses, names and data of their hosts.
 func (f *Folder) addGroups(groups []host.GroupData) {
-	addresses := map[NodeID]string{}
+	hosts := map[NodeID]Member{}
 	for _, m := range f.Members {
-		addresses[m.ID] = m.Address
+		hosts[m.ID] = m
 	}
 	for _, g := range groups {
 		// 0.2.0 leaves the vote of a mistaken Join beside the group that has the ID now.
@@ -128,7 +128,8 @@ func (f *Folder) addGroups(groups []host.GroupData) {
 		group := Folder{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
 		group.describe(g)
 		for i := range group.Members {
-			group.Members[i].Address = addresses[group.Members[i].ID]
+			m := &group.Members[i]
+			m.Address, m.Name, m.Data = hosts[m.ID].Address, hosts[m.ID].Name, hosts[m.ID].Data
 		}
 		f.Groups[idOf(g.ID)] = group
 	}

@@ -28,7 +28,7 @@ type GroupConfig struct {
 	// are part of the group's identity, so the list stays the same after membership changes (Node.ChangeMembers).
 	// Groups with the same ID and other initial members are unrelated.
 	//
-	// Addresses are ignored, because the hosts know each other's. So the list of all hosts can be passed as it is. If
+	// Address, Name and Data are ignored: they are the hosts'. So the list of all hosts can be passed as it is. If
 	// no member has a Priority, SpreadLeaders sets them.
 	Members []Member
 	// Join is for a host that was, or will be, added to an existing group. Set it instead of Members, to the
@@ -157,11 +157,11 @@ func preferred(c raft.Configuration) (id NodeID) {
 	return id
 }
 
-// withoutAddresses returns the members of a group as it knows them: where they are is known by the hosts.
+// withoutAddresses returns the members of a group as it knows them: addresses, names and data are the hosts'.
 func withoutAddresses(members []Member) []Member {
 	members = slices.Clone(members)
 	for i := range members {
-		members[i].Address = ""
+		members[i].Address, members[i].Name, members[i].Data = "", "", ""
 	}
 	return members
 }
@@ -210,13 +210,13 @@ func (n *Node[C, R]) cluster() uint64 {
 	return n.host.Identity().ClusterID
 }
 
-// located adds to the members of a group where their hosts are.
+// located adds to the members of a group the addresses, names and data of their hosts.
 func (n *Node[C, R]) located(members []Member) []Member {
 	if n.in != nil {
-		hosts := n.members.Configuration()
+		hosts := n.members.Configuration().WithLabels(n.config.labels())
 		for i := range members {
 			at, _ := hosts.Member(members[i].ID)
-			members[i].Address = at.Address
+			members[i].Address, members[i].Name, members[i].Data = at.Address, at.Name, at.Data
 		}
 	}
 	return members

@@ -1,9 +1,11 @@
 package balsa
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/balsa-raft/balsa/host"
@@ -12,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Member is a server of the cluster. Callers set the first four fields; Status sets all of them. An entry of
+// Member is a server of the cluster. Callers set the first six fields; Status sets all of them. An entry of
 // Status.Members that is passed to Node.ChangeMembers unedited changes nothing, even while a change is in progress.
 type Member struct {
 	ID NodeID
@@ -24,6 +26,11 @@ type Member struct {
 	// Priority is the leader preference: a leader transfers leadership to a healthy voter with a higher priority. Zero
 	// is the default, and the lowest.
 	Priority uint8
+	// Name is an optional name, unique in the cluster. Data is for the application, such as the member's HTTP address.
+	// Each has at most 255 bytes, and is replicated with the membership. Config.Members supplies them for a member that
+	// has neither, and Node.AddMember updates them. The members of a Host's groups have those of their hosts. All
+	// members need a release after 0.2.0: see docs/embed/membership.md.
+	Name, Data string
 
 	// Status sets the rest. Open and Join do not read it.
 
@@ -39,8 +46,8 @@ type Member struct {
 
 // Change is the desired membership, for Node.ChangeMembers. Only Members is required.
 type Change struct {
-	// Members is the complete new member list: a member that is not in it is removed. An empty Address keeps the
-	// current one. Incarnation is ignored.
+	// Members is the complete new member list: a member that is not in it is removed. An empty Address, Name or
+	// Data keeps the current one. Incarnation is ignored.
 	Members []Member
 	// Base is the Status.MembersVersion on which this change is based. If the members have changed since, the change is
 	// rejected with ChangeStale. Zero means the version at the start of the call.
@@ -99,9 +106,9 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	// member. In a joint configuration a read needs both quorums, and c may be meant to replace one that is lost.
 	leaving := slices.ContainsFunc(c.Members, isLeaving)
 	unsure := c.Base != membersVersion(now) || !now.Joint() && (leaving || want.changesNothing(now))
-	if unsure && !n.group.Status().LacksState { // without state no read ends, and c may be the way to get it back
-		if _, err := n.Read(ctx, Linearizable); err != nil {
-			return errorf("balsa: the members are not changed: failed to read the current membership: %w", err)
+	if unsure {
+		if err := n.syncMembers(ctx); err != nil {
+			return err
 		}
 		now = n.group.Configuration().Configuration
 		want = n.resolve(c, now)
@@ -127,7 +134,13 @@ func (n *Node[C, R]) startChange(ctx context.Context, c Change, now raft.Configu
 			return err
 		}
 	}
-	return n.awaitChange(ctx, c, c.raft())
+	if err := n.checkLabelSupport(ctx, c.Members, now); err != nil {
+		return err
+	}
+	change := c.raft()
+	// Without a Base, a member that was added during the check would be removed.
+	change.ID, change.Base = rand.Uint64(), cmp.Or(c.Base, membersVersion(now))
+	return n.awaitChange(ctx, c, change)
 }
 
 // following returns the request that only waits for the change that has led to now.
@@ -138,13 +151,18 @@ func following(now raft.Configuration) raft.Change {
 // awaitChange submits change, and waits until the members are those of c, also if another change with the same goal
 // replaces it.
 func (n *Node[C, R]) awaitChange(ctx context.Context, c Change, change raft.Change) error {
+	before := n.group.Configuration().Configuration
 	err := n.submitChange(ctx, c, change)
 	for errors.Is(err, ErrSuperseded) && ctx.Err() == nil {
 		now := n.group.Configuration().Configuration
+		if amends(now, change.ID) {
+			return n.awaitAmended(ctx, c, before)
+		}
 		if !leadsTo(now, c.Members) {
 			break
 		}
-		next := n.submitChange(ctx, c, following(now))
+		change = following(now)
+		next := n.submitChange(ctx, c, change)
 		if errors.As(next, new(*ChangeError)) {
 			break // a ChangeError would claim that nothing has changed
 		}
@@ -189,6 +207,7 @@ func (c Change) raft() raft.Change {
 	change := raft.Change{Base: c.Base, Force: c.Force, Ready: c.Ready, Apart: c.Apart}
 	for _, m := range c.Members {
 		member := raft.Member{ID: m.ID, Address: m.Address, Priority: m.Priority, Suffrage: raft.Voter}
+		member.Name, member.Data = m.Name, m.Data
 		if m.Learner {
 			member.Suffrage = raft.Learner
 		}
@@ -223,14 +242,14 @@ func validateMembers(what string, members []Member, keep bool) error {
 		}
 		ids[m.ID], addresses[m.Address] = true, true
 	}
-	return nil
+	return validateLabels(what, members)
 }
 
 // membersOf returns the members of a configuration as Status shows them.
 func membersOf(c raft.Configuration) (members []Member) {
 	for _, m := range c.Members {
 		members = append(members, Member{
-			ID: m.ID, Address: m.Address, Priority: m.Priority, Incarnation: m.Incarnation,
+			ID: m.ID, Address: m.Address, Priority: m.Priority, Name: m.Name, Data: m.Data, Incarnation: m.Incarnation,
 			Learner:   m.Suffrage != raft.Voter,
 			Promoting: m.Suffrage == raft.Learner && m.Target == raft.Voter,
 			Leaving:   m.Target < m.Suffrage || m.Suffrage < m.Old,

@@ -22,6 +22,7 @@ func (n *Node[C, R]) resolve(c Change, now raft.Configuration) Change {
 		c.Base = membersVersion(now)
 	}
 	c.Members = targets(c.Members, now)
+	n.config.dropUnrecordedLabels(c.Members, now)
 	if n.in != nil && !leadsTo(now, c.Members) {
 		c.Members = preferring(idOf(n.number), c.Members)
 	}
@@ -68,8 +69,7 @@ func leadsTo(now raft.Configuration, members []Member) bool {
 			continue
 		}
 		i := slices.IndexFunc(wanted, func(m raft.Member) bool {
-			return m.ID == is.ID && m.Suffrage == is.Target && m.Priority == is.Priority &&
-				(m.Address == "" || m.Address == is.Address)
+			return m.ID == is.ID && m.Suffrage == is.Target && m.Priority == is.Priority && keepsTexts(is, m)
 		})
 		if i < 0 {
 			return false

@@ -127,6 +127,7 @@ func (n *Node[C, R]) begin(ctx context.Context, id raft.GroupID) (err error) {
 		return err
 	}
 	config := n.config.raft()
+	config.Labels = n.config.labels()
 	if config.Configuration, err = n.founders(config.Configuration); err != nil {
 		return err
 	}

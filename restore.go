@@ -87,7 +87,7 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 		return host.Beginning{}, err
 	}
 	return host.Beginning{
-		Group: soleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration(),
+		Group: soleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration().WithLabels(c.labels()),
 		Index: s.Index, Term: s.Term, State: s.Write, Check: s.Check, Install: s.Install, Rand: newRand(),
 	}, nil
 }

@@ -85,7 +85,7 @@ func (n *Node[C, R]) Status() Status {
 		CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, DurableIndex: s.DurableIndex,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
 		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
-		Members:        n.located(membersOf(s.Configuration.Configuration)),
+		Members:        n.located(membersOf(s.Configuration.WithLabels(n.config.labels()))),
 		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: s.ChangeWaits,
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
 		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: said(s.Divergence),

@@ -397,7 +397,8 @@ func messageBytes(m raft.Message) int {
 		}
 	case raft.ForwardChange:
 		for i := range m.Change.Members {
-			size += uint64(len(m.Change.Members[i].Address)) + 64
+			member := &m.Change.Members[i]
+			size += uint64(len(member.Address)+len(member.Name)+len(member.Data)) + 64
 		}
 	case raft.Digests:
 		size += uint64(len(m.Report))

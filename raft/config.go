@@ -17,6 +17,8 @@ type Config struct {
 	// Configuration is the set of servers with which the group first started. It counts as long as the log has
 	// none. A server that is to join an existing group has the empty one: it waits for a leader.
 	Configuration Configuration
+	// Labels has a Name and Data for members that have neither. A leader records them once all members can read them.
+	Labels []Member
 	// Incarnation is the number of this server's data folder; see Member.Incarnation. Zero is none: such a server
 	// cannot be added to a group as a voter.
 	Incarnation uint64

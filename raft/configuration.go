@@ -41,6 +41,8 @@ type Member struct {
 	Target      Suffrage // what the change under way makes of the server; the same as Suffrage if there is none
 	// Priority: a leader hands over to a voter of a higher priority.
 	Priority uint8
+	// Name and Data are the application's: see labels.go.
+	Name, Data string
 }
 
 // Configuration is the set of servers that take part (ch. 4). A change goes through up to three of them:
@@ -190,7 +192,7 @@ func (c Configuration) validate() error {
 	if newVoters == 0 {
 		return errors.New("no voters")
 	}
-	return nil
+	return c.checkLabelSizes()
 }
 
 // The bytes of a configuration:
@@ -198,9 +200,13 @@ func (c Configuration) validate() error {
 //	version u8 = 1 | flags u8 (1: forced, 2: apart) | change u64 | count u8, and for each member
 //	id u64 | incarnation u64 | suffrage, old, target 2 bits each | priority u8 | address length u8 | address
 //
-// little-endian.
+// little-endian. If any member has a label, the version is 2, and for each member there follows
+//
+//	name length u8 | name | data length u8 | data
 const (
-	configurationVersion = 1
+	configurationVersion, labeledVersion = 1, 2
+
+	configurationHeadBytes, memberFixedBytes = 11, 19
 
 	flagForced, flagApart = 1, 2
 )
@@ -214,6 +220,7 @@ func AppendConfiguration(b []byte, c Configuration) []byte {
 	if c.Apart {
 		flags |= flagApart
 	}
+	start := len(b)
 	b = append(b, configurationVersion, flags)
 	b = binary.LittleEndian.AppendUint64(b, c.Change)
 	b = append(b, byte(len(c.Members)))
@@ -223,19 +230,24 @@ func AppendConfiguration(b []byte, c Configuration) []byte {
 		b = append(b, byte(m.Suffrage)|byte(m.Old)<<2|byte(m.Target)<<4, m.Priority, byte(len(m.Address)))
 		b = append(b, m.Address...)
 	}
+	if c.labeled() {
+		b[start] = labeledVersion
+		b = appendLabels(b, c.Members)
+	}
 	return b
 }
 
 // DecodeConfiguration is the inverse of AppendConfiguration. It fails unless b is one whole configuration and
 // nothing else.
 func DecodeConfiguration(b []byte) (c Configuration, err error) {
-	const head, member = 11, 19
+	const head, member = configurationHeadBytes, memberFixedBytes
 	if len(b) < head {
 		return c, fmt.Errorf("raft: a configuration of %d bytes is too short", len(b))
 	}
-	if b[0] != configurationVersion || b[1] > flagForced|flagApart {
+	labeled := b[0] == labeledVersion
+	if b[0] != configurationVersion && !labeled || b[1] > flagForced|flagApart {
 		return c, fmt.Errorf("raft: a configuration of version %d, flags %d: this is version %d",
-			b[0], b[1], configurationVersion)
+			b[0], b[1], labeledVersion)
 	}
 	c.Forced, c.Apart = b[1]&flagForced != 0, b[1]&flagApart != 0
 	c.Change = binary.LittleEndian.Uint64(b[2:])
@@ -249,6 +261,11 @@ func DecodeConfiguration(b []byte) (c Configuration, err error) {
 		m.Priority, m.Address = b[17], string(b[member:member+int(b[18])])
 		c.Members = append(c.Members, m)
 		b = b[member+len(m.Address):]
+	}
+	if labeled {
+		if b, labeled = decodeLabels(b, c.Members); !labeled {
+			return c, errors.New("raft: a configuration of version 2 lacks its names and data")
+		}
 	}
 	if len(b) > 0 {
 		return c, fmt.Errorf("raft: %d bytes follow a configuration", len(b))

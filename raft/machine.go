@@ -110,6 +110,8 @@ func (r *Raft) tooOld(m Member, p *peer) string {
 	case known == 0 && inUse > 1 && m.Incarnation != 0 && !r.hears(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
 			inUse)
+	case !p.machine.reports && m.Incarnation != 0 && r.members.inForce().labeled():
+		return "has not caught up (if it runs Balsa 0.2.0 or older, upgrade it: the members have names or data)"
 	}
 	return ""
 }

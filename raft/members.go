@@ -227,6 +227,6 @@ func (c ConfigurationAt) orFirst(first Configuration) ConfigurationAt {
 func (r *Raft) isSteady() bool {
 	c := r.members.inForce()
 	me, _ := c.Member(r.config.ID)
-	return c.AtRest() && c.IsVoter(r.config.ID) && r.isMe(me) &&
+	return c.AtRest() && c.IsVoter(r.config.ID) && r.isMe(me) && !r.hasUnrecordedLabels() &&
 		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 })
 }

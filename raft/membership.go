@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +13,8 @@ import (
 type Change struct {
 	// ID is drawn at random by the caller, and never zero. A change with the same ID is the same change.
 	ID uint64
-	// Members is everything that is wanted, in any order. Of each member the core reads ID, Address, Suffrage and
-	// Priority. An empty Address leaves the address of a member as it is.
+	// Members is everything that is wanted, in any order. Of each member the core reads ID, Address, Suffrage,
+	// Priority, Name and Data. An empty Address, Name or Data keeps the current one.
 	Members []Member
 	// Base is Configuration.Change of the configuration that the change was decided on. If another change has come
 	// between, this one is refused.
@@ -156,6 +157,11 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 	if err != nil {
 		return refuse(ChangeInvalid, "%v", err)
 	}
+	if next.labeled() {
+		if e := r.rejectLabels(c.ID); e != nil {
+			return e
+		}
+	}
 	if silent := r.silentVoters(next); len(silent) > 0 && !c.Force {
 		if r.ticks-r.ledSince < uint64(r.config.ElectionTicks) {
 			return refuse(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", names(silent))
@@ -197,6 +203,7 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 		}
 		m := &next.Members[i]
 		m.Target, m.Priority = want.Suffrage, want.Priority
+		m.Name, m.Data = cmp.Or(want.Name, m.Name), cmp.Or(want.Data, m.Data)
 		if want.Address != "" {
 			m.Address = want.Address
 		}
@@ -204,7 +211,7 @@ func (c Configuration) withTargets(change Change) (Configuration, error) {
 	if !slices.ContainsFunc(next.Members, func(m Member) bool { return m.Target == Voter }) {
 		return next, fmt.Errorf("no voters would be left")
 	}
-	return next, next.validate()
+	return next, cmp.Or(next.validate(), next.checkNames())
 }
 
 // oldHalf is the old half of a joint configuration, at rest.
@@ -286,6 +293,7 @@ func (r *Raft) tendMembers() {
 		return // nothing is appended during a transfer
 	}
 	r.recordIncarnations()
+	r.recordLabels()
 	c := r.members.inForce()
 	// The next step waits until the configuration in force is committed, and an entry of this term too. Suppose
 	// that an earlier leader has appended a joint configuration. If this leader went on from it sooner, the new

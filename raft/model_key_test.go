@@ -371,7 +371,11 @@ var notInKey = map[string]string{
 	".members.quorum":                                    "of members.history: asserted",
 	".disk.withheld[].Envelope.Message":                  "written by message",
 	".members.history[].Configuration.Members[].Address": "no model has any",
+	".members.history[].Configuration.Members[].Name":    "no model has any",
+	".members.history[].Configuration.Members[].Data":    "no model has any",
 	".former.Members.Members[].Address":                  "no model has any",
+	".former.Members.Members[].Name":                     "no model has any",
+	".former.Members.Members[].Data":                     "no model has any",
 }
 
 // TestKeyHasEverything fails when a core has got a new field that the key of a state leaves out. Then different

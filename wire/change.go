@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -9,34 +10,43 @@ import (
 // The messages of membership changes. Bytes of a member that a change wants:
 //
 //	uvarint id | suffrage u8 | priority u8 | uvarint length | address
+//
+// and with flagLabels, which is set only if some member has a name or data:
+//
+//	uvarint length | name | uvarint length | data
 
 // detailBytesMax bounds the text of a ForwardChangeReply. What is longer is cut.
 const detailBytesMax = 4 << 10
 
 func appendChange(b []byte, m raft.ForwardChange) []byte {
 	c := m.Change
-	b = append(b, bit(c.Force, flagForce)|bit(c.Ready, flagReady)|bit(c.Apart, flagApart))
+	labeled := slices.ContainsFunc(c.Members, raft.Member.Labeled)
+	b = append(b, bit(c.Force, flagForce)|bit(c.Ready, flagReady)|bit(c.Apart, flagApart)|bit(labeled, flagLabels))
 	b = uvarints(b, uint64(m.Term), c.ID, c.Base, uint64(len(c.Members)))
 	for _, member := range c.Members {
 		b = binary.AppendUvarint(b, uint64(member.ID))
 		b = append(b, byte(member.Suffrage), member.Priority)
 		b = binary.AppendUvarint(b, uint64(len(member.Address)))
 		b = append(b, member.Address...)
+		if labeled {
+			b = append(binary.AppendUvarint(b, uint64(len(member.Name))), member.Name...)
+			b = append(binary.AppendUvarint(b, uint64(len(member.Data))), member.Data...)
+		}
 	}
 	return b
 }
 
 func changeBytes(c raft.Change) int {
-	const fixed = 2*binary.MaxVarintLen64 + 2
+	const fixed = 2*binary.MaxVarintLen64 + 2 // the three lengths fit into one MaxVarintLen64
 	n := 0
 	for i := range c.Members {
-		n += fixed + len(c.Members[i].Address)
+		n += fixed + len(c.Members[i].Address) + len(c.Members[i].Name) + len(c.Members[i].Data)
 	}
 	return n
 }
 
 func (r *reader) change() raft.Message {
-	flags := r.flags(flagForce | flagReady | flagApart)
+	flags := r.flags(flagForce | flagReady | flagApart | flagLabels)
 	m := raft.ForwardChange{Term: r.term("term")}
 	m.Change = raft.Change{
 		ID: r.uint("change"), Base: r.uint("base"),
@@ -51,10 +61,16 @@ func (r *reader) change() raft.Message {
 		member := raft.Member{ID: raft.NodeID(r.uint("member id"))}
 		member.Suffrage, member.Priority = raft.Suffrage(r.byte("suffrage")), r.byte("priority")
 		member.Address = r.text("address", raft.AddressBytesMax)
+		if flags&flagLabels != 0 {
+			member.Name, member.Data = r.text("name", raft.LabelBytesMax), r.text("data", raft.LabelBytesMax)
+		}
 		if r.err != nil {
 			return m
 		}
 		m.Change.Members = append(m.Change.Members, member)
+	}
+	if flags&flagLabels != 0 && !slices.ContainsFunc(m.Change.Members, raft.Member.Labeled) {
+		r.fail("flags announce names or data, but no member has any")
 	}
 	return m
 }

@@ -48,6 +48,7 @@ const (
 	flagForce       byte = 1 << 0 // ForwardChange
 	flagReady       byte = 1 << 1 // ForwardChange
 	flagApart       byte = 1 << 2 // ForwardChange
+	flagLabels      byte = 1 << 3 // ForwardChange
 )
 
 // AppendPacket appends the bytes of p to b:

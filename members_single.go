@@ -1,0 +1,221 @@
+package balsa
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// AddMember and RemoveMember are compare-and-swap loops over the configuration. Each submits an amendment: a change
+// with Apart that edits one member, and repeats the targets of all others.
+
+// AddMember adds m to the cluster, or updates the member with its ID. It returns nil once m is a voter, or a learner if
+// m.Learner is set. A new voter has caught up by then. A zero Address, Name, Data or Priority keeps the current value.
+//
+// It works on every member, is idempotent, and retries across leader changes. Concurrent calls for different members do
+// not affect each other, even if a server never starts. A ChangeMembers in progress keeps its targets: if it is forced,
+// or atomically removes or demotes a member, AddMember waits for it; otherwise it continues as with Change.Apart.
+//
+// An error may wrap a ChangeError, or ErrSuperseded if a later call has changed the same member. If ctx ends first, the
+// change may still complete: retry, or call RemoveMember.
+func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
+	one := []Member{m}
+	one[0].Learner = m.Learner && !m.Promoting
+	if n.in != nil {
+		one = withoutAddresses(one)
+	}
+	if err := validateMembers("AddMember", one, true); err != nil {
+		return err
+	}
+	if err := n.syncMembers(ctx); err != nil {
+		return err
+	}
+	if err := n.checkLabelSupport(ctx, one, n.group.Configuration().Configuration); err != nil {
+		return err
+	}
+	return n.changeMember(ctx, Change{Members: one}.raft().Members[0])
+}
+
+// RemoveMember removes a member, which may be this one or the leader, and returns nil once that is committed. The
+// member then stops with ErrRemoved. An absent member is not an error. The last voter is rejected with ChangeInvalid,
+// and a removal that would leave no reachable quorum with ChangeUnreachable. In all else it is like AddMember.
+func (n *Node[C, R]) RemoveMember(ctx context.Context, id NodeID) error {
+	err := n.syncMembers(ctx)
+	if err == nil {
+		err = n.changeMember(ctx, raft.Member{ID: id, Suffrage: raft.NonMember})
+	}
+	if id == n.config.ID && (errors.Is(err, ErrRemoved) || errors.Is(n.Err(), ErrRemoved)) {
+		return nil
+	}
+	return err
+}
+
+// syncMembers waits until this member knows every change that has completed.
+func (n *Node[C, R]) syncMembers(ctx context.Context) error {
+	if n.group.Status().LacksState { // without state no read ends, and a change may be the way to get it back
+		return ctx.Err()
+	}
+	if _, err := n.Read(ctx, Linearizable); err != nil {
+		return errorf("balsa: the members are not changed: failed to read the current membership: %w", err)
+	}
+	return nil
+}
+
+// changeMember makes one member what want says.
+func (n *Node[C, R]) changeMember(ctx context.Context, want raft.Member) error {
+	started := false
+	return n.pollMembers(ctx, func(now raft.Configuration) (waits string, err error) {
+		switch is, _ := now.Member(want.ID); {
+		case hasTarget(is, want) && is.Suffrage == is.Target:
+			return "", nil
+		case hasTarget(is, want) && (started || now.Apart || !amendable(now)):
+			started = true
+			return fmt.Sprintf("member %x to become a %v", want.ID, want.Suffrage), nil
+		case started: // another attempt would undo the later call
+			return "", errorf("%w: member %x was changed again", ErrSuperseded, want.ID)
+		case !amendable(now):
+			return "the ChangeMembers in progress to complete or be canceled", nil
+		}
+		if err := n.checkAmendment(now, want); err != nil {
+			return "", err
+		}
+		err = n.submitChange(ctx, Change{Begin: true}, amendment(now, want))
+		started = err == nil
+		var rejected *ChangeError
+		if errors.Is(err, ErrSuperseded) {
+			started, err = true, nil
+		} else if errors.As(err, &rejected) && rejected.Reason == ChangeStale && ctx.Err() == nil {
+			err = nil
+		}
+		return "the leader", err
+	})
+}
+
+// hasTarget reports whether the member is, or is going to be, what want says.
+func hasTarget(is, want raft.Member) bool {
+	return is.Target == want.Suffrage && cmp.Or(want.Priority, is.Priority) == is.Priority && keepsTexts(is, want)
+}
+
+// keepsTexts reports whether want leaves the member's address, name and data as they are.
+func keepsTexts(is, want raft.Member) bool {
+	return cmp.Or(want.Address, is.Address) == is.Address && cmp.Or(want.Name, is.Name) == is.Name &&
+		cmp.Or(want.Data, is.Data) == is.Data
+}
+
+func isOutgoing(m raft.Member) bool { return m.Target < m.Suffrage }
+
+// amendable reports whether the change in progress, if any, can continue with Apart and without Force. An atomic
+// replacement cannot: the old member would leave before the new one is ready.
+func amendable(now raft.Configuration) bool {
+	return now.AtRest() || !now.Forced && (now.Apart || !slices.ContainsFunc(now.Members, isOutgoing))
+}
+
+func (n *Node[C, R]) checkAmendment(now raft.Configuration, want raft.Member) error {
+	is, known := now.Member(want.ID)
+	if !known && want.Address == "" && n.in == nil {
+		return invalidChange("the new member %x needs an Address", want.ID)
+	}
+	otherVoter := false
+	for _, o := range now.Members {
+		if o.ID == want.ID || o.Target == raft.NonMember {
+			continue
+		}
+		if want.Address != "" && o.Address == want.Address {
+			return invalidChange("member %x has the address %s: remove it first", o.ID, o.Address)
+		}
+		otherVoter = otherVoter || o.Suffrage == raft.Voter && o.Target == raft.Voter
+	}
+	if is.Suffrage == raft.Voter && want.Suffrage != raft.Voter && !otherVoter {
+		return invalidChange("member %x is the last voter: add another voter first", want.ID)
+	}
+	return nil
+}
+
+func invalidChange(format string, args ...any) error {
+	return &ChangeError{Reason: ChangeInvalid, Detail: fmt.Sprintf(format, args...)}
+}
+
+// amendmentBits is how many low bits of an amendment's ID are random. It inherits the others from the change in
+// progress, whose caller can then tell an amendment from a replacement.
+const amendmentBits = 40
+
+func amendment(now raft.Configuration, want raft.Member) raft.Change {
+	change := raft.Change{Base: membersVersion(now), Apart: true}
+	if !now.AtRest() {
+		change.ID = now.Change ^ (1 + rand.Uint64N(1<<amendmentBits-1))
+	}
+	for _, m := range now.Members {
+		if m.ID == want.ID {
+			want.Priority = cmp.Or(want.Priority, m.Priority)
+		} else if m.Target != raft.NonMember {
+			change.Members = append(change.Members, raft.Member{ID: m.ID, Suffrage: m.Target, Priority: m.Priority})
+		}
+	}
+	if want.Suffrage != raft.NonMember {
+		change.Members = append(change.Members, want)
+	}
+	return change
+}
+
+// amends reports whether only amendments have followed the change with this ID.
+func amends(now raft.Configuration, id uint64) bool {
+	return now.Apart && (now.Change^id)>>amendmentBits == 0
+}
+
+// awaitAmended waits for the rest of c after an amendment. before is the configuration from which c started.
+func (n *Node[C, R]) awaitAmended(ctx context.Context, c Change, before raft.Configuration) error {
+	wanted := c.raft().Members
+	for _, m := range before.Members {
+		if !slices.ContainsFunc(wanted, func(w raft.Member) bool { return w.ID == m.ID }) {
+			wanted = append(wanted, raft.Member{ID: m.ID, Suffrage: raft.NonMember})
+		}
+	}
+	return n.pollMembers(ctx, func(now raft.Configuration) (waits string, err error) {
+		for _, want := range wanted {
+			was, _ := before.Member(want.ID)
+			switch is, _ := now.Member(want.ID); {
+			case was.Suffrage == want.Suffrage: // c does not wait for this member
+			case is.Target != want.Suffrage:
+				return "", errorf("%w: member %x was changed again", ErrSuperseded, want.ID)
+			case is.Suffrage != is.Target:
+				waits = fmt.Sprintf("member %x to become a %v", want.ID, want.Suffrage)
+			}
+		}
+		return waits, nil
+	})
+}
+
+// membersPollMax bounds the backoff of pollMembers.
+const membersPollMax = 20 * time.Millisecond
+
+// pollMembers calls step with the configuration, whenever that is committed and not joint, until step fails or waits
+// for nothing.
+func (n *Node[C, R]) pollMembers(ctx context.Context, step func(raft.Configuration) (waits string, err error)) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, membersPollMax) {
+		var err error
+		s, waits := n.group.Status(), "a quorum"
+		if c := s.Configuration; c.Index <= s.CommitIndex && !c.Joint() {
+			if waits, err = step(c.Configuration); waits == "" || err != nil {
+				return err
+			}
+		}
+		select {
+		case <-time.After(pause):
+			continue
+		case <-n.done:
+			err = cmp.Or(n.Err(), ErrClosed)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if s.Role == raft.Leader && s.ChangeWaits != "" {
+			waits += " (" + s.ChangeWaits + ")"
+		}
+		return errorf("%w: the membership change was waiting for %s: %w", ErrUnknownOutcome, waits, err)
+	}
+}

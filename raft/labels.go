@@ -1,0 +1,142 @@
+package raft
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Labels are Member.Name and Member.Data. 0.1.0 and 0.2.0 cannot decode a configuration that has any, so a leader
+// appends the first only when every member with data has shown a later release, by reporting on its state machine. An
+// old server that is added afterwards rejects the entry, so it never catches up and is never promoted.
+
+// LabelBytesMax bounds Member.Name and Member.Data, each.
+const LabelBytesMax = 255
+
+// Labeled reports whether m has a name or data.
+func (m Member) Labeled() bool { return m.Name != "" || m.Data != "" }
+
+func (c Configuration) labeled() bool { return slices.ContainsFunc(c.Members, Member.Labeled) }
+
+// WithLabels returns c with the name and data from defaults for each member that has neither. It skips those that would
+// duplicate a name, or make c too large.
+func (c Configuration) WithLabels(defaults []Member) Configuration {
+	for _, d := range defaults {
+		i, ok := slices.BinarySearchFunc(c.Members, d, byID)
+		if !ok || c.Members[i].Labeled() {
+			continue
+		}
+		next := c
+		next.Members = slices.Clone(c.Members)
+		next.Members[i].Name, next.Members[i].Data = d.Name, d.Data
+		if next.checkNames() == nil && next.checkLabelSizes() == nil {
+			c = next
+		}
+	}
+	return c
+}
+
+// checkNames rejects duplicate names. A member that is being removed may share its name with its replacement.
+func (c Configuration) checkNames() error {
+	for i, m := range c.Members {
+		for _, o := range c.Members[:i] {
+			if m.Name != "" && m.Name == o.Name && m.Target != NonMember && o.Target != NonMember {
+				return fmt.Errorf("members %x and %x would both be named %q: rename or remove one", o.ID, m.ID, m.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// configurationBytesMax is what a snapshot header can store. Only labels can exceed it.
+const configurationBytesMax = 32 << 10
+
+func (c Configuration) checkLabelSizes() error {
+	size := configurationHeadBytes
+	for _, m := range c.Members {
+		if n := max(len(m.Name), len(m.Data)); n > LabelBytesMax {
+			return fmt.Errorf("the name or data of member %x has %d bytes, at most %d", m.ID, n, LabelBytesMax)
+		}
+		size += memberFixedBytes + len(m.Address) + 1 + len(m.Name) + 1 + len(m.Data)
+	}
+	if size > configurationBytesMax {
+		return fmt.Errorf("the members take %d bytes, at most %d: shorten their names or data",
+			size, configurationBytesMax)
+	}
+	return nil
+}
+
+func appendLabels(b []byte, members []Member) []byte {
+	for _, m := range members {
+		b = append(append(b, byte(len(m.Name))), m.Name...)
+		b = append(append(b, byte(len(m.Data))), m.Data...)
+	}
+	return b
+}
+
+// decodeLabels is the inverse of appendLabels. It requires a label, so that a configuration has only one encoding.
+func decodeLabels(b []byte, members []Member) (rest []byte, ok bool) {
+	for i := range members {
+		for _, label := range []*string{&members[i].Name, &members[i].Data} {
+			if len(b) == 0 || len(b) <= int(b[0]) {
+				return nil, false
+			}
+			end := 1 + int(b[0])
+			*label, b = string(b[1:end]), b[end:]
+		}
+	}
+	return b, slices.ContainsFunc(members, Member.Labeled)
+}
+
+// mayNotReadLabels returns the members that keep this leader from appending the first labels.
+func (r *Raft) mayNotReadLabels() []NodeID {
+	c := r.members.inForce()
+	if c.labeled() {
+		return nil
+	}
+	return c.ids(func(m Member) bool {
+		p := r.peer(m.ID)
+		return p != nil && !p.machine.reports && (p.heard || m.Incarnation != 0 || r.incarnationOf(m.ID) != 0)
+	})
+}
+
+// rejectLabels says why the change with this ID cannot have labels, or returns nil.
+func (r *Raft) rejectLabels(change uint64) *ChangeError {
+	unconfirmed := r.mayNotReadLabels()
+	if len(unconfirmed) == 0 {
+		return nil
+	}
+	var old, silent []NodeID
+	for _, id := range unconfirmed {
+		if p := r.peer(id); p.matchIndex > 0 {
+			old = append(old, id)
+		} else if !p.heardWithin(r.ticks, r.config.ElectionTicks) {
+			silent = append(silent, id)
+		}
+	}
+	e := &ChangeError{ID: change, Reason: ChangeBusy, Detail: "waiting for " + names(unconfirmed)}
+	if len(old) > 0 {
+		e.Reason, e.Detail = ChangeInvalid, "upgrade "+names(old)
+	} else if len(silent) > 0 {
+		e.Reason, e.Detail, e.Unreachable = ChangeUnreachable, "start or remove "+names(silent), silent
+	}
+	e.Detail = "member names and data need a release after 0.2.0 on every member: " + e.Detail
+	return e
+}
+
+// hasUnrecordedLabels reports whether Config.Labels adds anything to the configuration in force.
+func (r *Raft) hasUnrecordedLabels() bool {
+	c := r.members.inForce()
+	return len(r.config.Labels) > 0 && !c.equal(c.WithLabels(r.config.Labels))
+}
+
+// recordLabels writes Config.Labels into the configuration. Like recordIncarnations it keeps Configuration.Change, so
+// that no caller's change becomes stale. Before the first commit of the term, too few members may have been heard.
+func (r *Raft) recordLabels() {
+	c := r.members.inForce()
+	if len(r.config.Labels) == 0 || c.Joint() || r.commitIndex < r.proposals.termFirst {
+		return
+	}
+	if len(r.mayNotReadLabels()) == 0 && r.hasUnrecordedLabels() {
+		r.appendConfiguration(c.WithLabels(r.config.Labels))
+	}
+}
