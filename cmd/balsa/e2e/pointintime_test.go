@@ -105,6 +105,7 @@ func TestBackupCommands(t *testing.T) {
 	p.at(t, "backup", "save", file)
 	p.kill()
 	backupCommand(t, cli.ExitOK, "It has 1 user", "status", file, "-w", "text")
+	backupCommand(t, cli.ExitInput, "snapshot status", "verify", file)
 	for _, source := range []string{file, c.dataDir(p)} {
 		backupCommand(t, cli.ExitOK, "has 1 key", "restore", source, "--data-dir", t.TempDir())
 		backupCommand(t, cli.ExitInput, "not an archive", "restore", source, "--revision", "2")

@@ -96,6 +96,9 @@ func TestUndoFromArchive(t *testing.T) {
 		}
 		run("del p")
 	}
+	if got := run("undo p --dry-run --from " + dir + " --time " + at); !strings.Contains(got.out, "(recorded at ") {
+		t.Errorf("the preview lacks the time of the restored point: %+v", got)
+	}
 	endpoint = etcdtest.Start(t)
 	if got := run("undo p -y --revision 2 --from " + dir); got.code == 0 || !strings.Contains(got.err, "cluster ID") {
 		t.Errorf("another cluster: %+v", got)

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"time"
 
@@ -104,6 +105,10 @@ func (f *archiveFlags) open(url string) (*balsa.Archive, balsa.ArchiveTarget, er
 }
 
 func openArchive(url, identity string) (*balsa.Archive, error) {
+	if info, err := os.Stat(url); err == nil && !info.IsDir() {
+		return nil, cli.InputError(`%s is a file, not an archive: pass the --backup-url of the servers, or check a `+
+			`snapshot with "snapshot status"`, url)
+	}
 	archive, err := archiveurl.Open(url, archiveurl.Options{IdentityFile: identity})
 	if err != nil {
 		return nil, cli.InputError("%w", err)

@@ -81,6 +81,11 @@ func (v *verifier) run(ctx context.Context, url string) error {
 		return err
 	}
 	fmt.Fprintf(v.text, "Checksums: %s verified.\n", counted(int64(v.result.Objects), "object"))
+	ranges, err := archive.Ranges(ctx, 0)
+	if err != nil {
+		return err
+	}
+	warnOfGaps(v.a.Stderr, ranges)
 	temp := &tempDir{}
 	if err := temp.make(); err != nil {
 		return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
@@ -95,6 +100,17 @@ func (v *verifier) run(ctx context.Context, url string) error {
 		return err
 	}
 	return (&client.Printer{W: v.a.Stdout}).JSON(v.result)
+}
+
+// warnOfGaps reports missing log segments before the last full backup, which neither checksums nor the trial detect.
+func warnOfGaps(w io.Writer, ranges []balsa.ArchiveRange) {
+	for _, h := range historiesOf(ranges) {
+		for i, next := range h.Ranges[1:] {
+			fmt.Fprintf(w, "Warning: history %s is not restorable between revisions %d and %d. Unless backups were "+
+				"interrupted at %s, check what deletes objects from the archive.\n",
+				h.ID, h.Ranges[i].To.Revision, next.From.Revision, formatTime(h.Ranges[i].To.Time))
+		}
+	}
 }
 
 func (v *verifier) try(ctx context.Context, dir string, archive *balsa.Archive, target balsa.ArchiveTarget) error {

@@ -53,6 +53,7 @@ func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 	if err != nil {
 		return nil, errors.Join(snapshot.ExplainArchive(u.app, err), store.Close())
 	}
+	u.archivedAt = replayed.Time
 	for _, r := range ranges {
 		if r.History == replayed.History {
 			b.cluster = r.Cluster

@@ -96,7 +96,9 @@ func (u *undo) printPreview() error {
 	if u.from != "" {
 		fmt.Fprint(w, " of the backup")
 	}
-	if !u.at.IsZero() {
+	if !u.archivedAt.IsZero() {
+		fmt.Fprintf(w, " (recorded at %s)", formatTime(u.archivedAt))
+	} else if !u.at.IsZero() {
 		fmt.Fprintf(w, " (%s)", formatTime(u.at))
 	}
 	fmt.Fprintln(w, ":")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
@@ -22,6 +23,8 @@ type undo struct {
 	cluster *cluster
 	flags   *pflag.FlagSet
 	args    []string
+
+	archivedAt time.Time // of the target in an archive; it can be long before --time
 
 	old       spool[kv.KeyValue] // the range at the target revision, in key order
 	plan      spool[change]
