@@ -175,6 +175,9 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if id == 0 || id > GroupIDMax {
 		return Backup{}, fmt.Errorf("balsa: group ID %d is not within 1..%d", id, GroupIDMax)
 	}
+	if h.hosts.isWaiting() {
+		return Backup{}, errNotAdded
+	}
 	release, err := h.claim(id)
 	if err != nil {
 		return Backup{}, errorf("%w: group %d", ErrGroupExists, id)

@@ -71,7 +71,7 @@ func CodecsFor[C, R any](m StateMachine[C, R]) (commands Codec[C], results Codec
 // warning, because its log must stay readable. So does one that joins such members.
 func (m *machine[C, R]) checkTypes(c Config) error {
 	_, err := host.ReadIdentity(c.FS, c.Dir)
-	return m.checkLoss(c.Logger, c.Join == 0 && errors.Is(err, fs.ErrNotExist))
+	return m.checkLoss(c.Logger, c.Join == 0 && !c.anyCluster() && errors.Is(err, fs.ErrNotExist))
 }
 
 // checkLoss is checkTypes for a member that is new if strict says so.

@@ -31,8 +31,12 @@ type Index = raft.Index
 // Term is a Raft election term. Each term has at most one leader.
 type Term = raft.Term
 
-// Config sets a member's identity, data directory and peers. Dir and ID are required, and either Members or Join. All
-// other fields have useful defaults. OpenHost takes a Config too: its members are then hosts.
+// Config sets a member's identity, data directory and peers. Dir and ID are required, and Members or Listen. All other
+// fields have useful defaults. OpenHost takes a Config too: its members are then hosts.
+//
+// With neither Members nor Join, a server resumes as the member in Dir. If Dir is empty, Open returns at once, and the
+// server waits to be added: it permanently joins the first cluster that dials it by its ID. Until then Status.Cluster
+// is zero, there is no leader, and Dir has only a lock file. See docs/embed/join.md.
 type Config struct {
 	// Dir is the member's data directory. Open creates it if necessary, and locks it against other processes.
 	//
@@ -45,7 +49,7 @@ type Config struct {
 	// exited and its connections are closed. The first directory that the others see after that becomes the member's,
 	// and any other is rejected.
 	Dir string
-	// ID is this member's ID: one of those in Members or, with Join, the one under which it was added.
+	// ID is this member's ID: one of those in Members or, without them, the one under which it was added.
 	ID NodeID
 	// ClusterID separates clusters whose initial members have the same IDs: messages from another cluster are rejected.
 	// All members that start with Members need the same ClusterID. Zero is a valid value.
@@ -200,7 +204,10 @@ func (c Config) validate() error {
 			"cluster, or Join to join one")
 	case c.Join != 0 && c.Listen == "":
 		return errors.New("balsa: Config.Listen is empty: Config.Join requires a listen address")
-	case c.Join == 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
+	case len(c.Members) == 0 && c.Listen == "":
+		return errors.New("balsa: Config.Members and Config.Listen are empty: set Members to bootstrap a cluster, or " +
+			"Listen to be added to one")
+	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.ID == c.ID }):
 		return fmt.Errorf("balsa: Config.Members does not have this member, id %x", c.ID)
 	case c.HeartbeatInterval < time.Millisecond:
 		return fmt.Errorf("balsa: Config.HeartbeatInterval %v is less than 1ms", c.HeartbeatInterval)
@@ -291,8 +298,10 @@ func (c Config) configuration() raft.Configuration {
 // Data directories and connections carry this ID. It is a hash of ClusterID and the IDs of Members, so members with
 // different lists reject each other. Otherwise one of three members that was started alone would be a quorum by itself,
 // and acknowledge writes that the others do not have.
+//
+// It is zero for a server that has Listen, but neither Members nor Join.
 func (c Config) Cluster() uint64 {
-	if c.Join != 0 {
+	if c.Join != 0 || c.anyCluster() {
 		return c.Join
 	}
 	b := binary.LittleEndian.AppendUint64(nil, c.ClusterID)
@@ -310,7 +319,7 @@ func (c Config) host() host.Config {
 		lease = time.Duration(float64(promise) / (1 + c.ClockDrift))
 	}
 	h := host.Config{
-		Promise: promise, Lease: lease, AutoReplace: c.AutoReplace,
+		Promise: promise, Lease: lease, AutoReplace: c.AutoReplace, AnyCluster: c.anyCluster(),
 		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
 		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,

@@ -86,10 +86,14 @@ func (c GroupConfig) validate() error {
 // group costs one fsync, which concurrent calls share. A closed Node's data is kept for the next Join; Host.Remove
 // deletes it. While a group has no entries here, a Join with another GroupConfig corrects the previous one.
 //
-// Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed.
+// Join rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed. On a host
+// that waits to be added to a cluster (see Config), Join blocks until then.
 func Join[C, R any](ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R]) (*Node[C, R], error) {
 	config.Members = withoutAddresses(config.Members)
 	if err := errors.Join(ctx.Err(), config.validate(), config.Archive.validate()); err != nil {
+		return nil, err
+	}
+	if err := h.awaitAdded(ctx); err != nil {
 		return nil, err
 	}
 	if err := h.awaitReplaced(ctx); err != nil {

@@ -34,8 +34,8 @@ type Host struct {
 const hostsGroup raft.GroupID = 1<<64 - 1
 
 // OpenHost starts a multi-Raft host. config is the same as for Open, with hosts as the members: config.ID is this
-// host's ID, and config.Members are the initial hosts. Further hosts are added with Host.ChangeHosts, and start with
-// config.Join.
+// host's ID, and config.Members are the initial hosts. Further hosts are added with Host.ChangeHosts, and start without
+// config.Members.
 //
 //	host, err := balsa.OpenHost(ctx, balsa.Config{Dir: "data", ID: 1, Members: hosts})
 //	...

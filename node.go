@@ -91,7 +91,7 @@ func open[C, R any](
 	if err := n.begin(ctx, id); err != nil {
 		return nil, p.abandon(err)
 	}
-	n.startArchive(config.Archive, 0)
+	p.onceAdded(func() { n.startArchive(config.Archive, 0) })
 	n.tell()
 	return n, nil
 }

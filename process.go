@@ -24,7 +24,7 @@ import (
 type process struct {
 	config    Config
 	host      *host.Host
-	stage     *stagefs.FS // the host's files; nothing changes on disk until connect commits it
+	stage     *stagefs.FS // the host's files; nothing changes on disk until connect or bindCluster commits it
 	bound     *prebound
 	transport *transport.Transport
 	feed      *feed // of all groups
@@ -106,15 +106,17 @@ func (p *process) abandon(err error) error {
 // connect starts the process, as a member of the cluster that the group members belongs to.
 func (p *process) connect(members *host.Group) (err error) {
 	// Before any peer hears of this member: its identity must be durable by then.
-	if err := p.stage.Commit(); err != nil {
-		return errorf("balsa: write to the data directory: %w", err)
+	if !p.isWaiting() {
+		if err := p.stage.Commit(); err != nil {
+			return errorf("balsa: write to the data directory: %w", err)
+		}
 	}
 	p.members = members
 	t := p.config.transport(p.host)
 	if t.Network != nil {
 		t.Network = p.bound
 	}
-	t.Vet = p.vet
+	t.Vet, t.Bind = p.vet, p.bindCluster
 	t.MeetCluster = p.host.MeetCluster
 	listening := make(chan struct{})
 	t.Find = func(about string) (NodeID, uint64, Index) {
@@ -126,6 +128,7 @@ func (p *process) connect(members *host.Group) (err error) {
 		return err
 	}
 	close(listening)
+	p.logWaiting()
 	p.host.Connect(p.transport)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.host.Start()
@@ -144,6 +147,7 @@ func (p *process) close() error {
 	for _, u := range p.uploaders.Range {
 		u.(*archive.Runner).Stop()
 	}
+	defer p.stage.Discard() // if no cluster has added this server
 	return errors.Join(p.transport.Close(), p.host.Close())
 }
 

@@ -32,6 +32,14 @@ func Replace(ctx context.Context, config Config) error {
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return err
 	}
+	if config.anyCluster() {
+		stored, err := host.ReadIdentity(config.FS, config.Dir)
+		if err != nil {
+			return errorf("balsa: the cluster of %s is unknown: set Config.Join, or open an empty directory with "+
+				"Config.AutoReplace: %w", config.Dir, err)
+		}
+		config.Join = stored.ClusterID
+	}
 	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID, Incarnation: newRand().Uint64() | 1}
 	if former, _ := host.ReadFormer(config.FS, config.Dir); slices.Contains(former, id.ClusterID) {
 		return fmt.Errorf("balsa: the cluster of %s was restored or forced, and has a new ID: to replace this member, "+
@@ -238,6 +246,9 @@ func (noHandler) Refused(NodeID, wire.Verdict, string) {}
 // could elect a leader before the survivor has rejected them.
 func (p *process) checkLost(ctx context.Context) error {
 	p.replacer = newReplacer(p.config, p.host.Identity())
+	if p.isWaiting() {
+		return nil
+	}
 	if p.config.AutoReplace && !p.host.Replacing() && len(p.host.Stored()) == 0 && p.replacer.isLost(ctx) {
 		return p.host.SetReplacing(true)
 	}
@@ -248,6 +259,10 @@ func (p *process) checkLost(ctx context.Context) error {
 func (p *process) replaceSelf(admitted func() error) {
 	r := p.replacer
 	defer close(r.done)
+	if awaitDone(p.ctx, p.host.Bound()) != nil {
+		return
+	}
+	r.self.ClusterID = p.host.Identity().ClusterID // it was zero while this server waited to be added
 	if !p.awaitLost() {
 		return
 	}

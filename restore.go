@@ -72,6 +72,8 @@ func (c Config) beginning(s State) (host.Beginning, error) {
 	switch {
 	case s.Write == nil:
 		return host.Beginning{}, errors.New("balsa: State.Write is nil: nothing would be restored")
+	case c.Join == 0 && len(c.Members) == 0:
+		return host.Beginning{}, errors.New("balsa: Config.Members is empty: set it to the restored cluster's members")
 	case c.Join != 0:
 		return host.Beginning{}, errors.New("balsa: Config.Join is set: a restore bootstraps a new cluster, which " +
 			"needs Config.Members; a member that joins receives the state from the leader")

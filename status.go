@@ -9,7 +9,7 @@ import (
 // Status is a member's local view of the cluster at one moment.
 type Status struct {
 	ID           NodeID
-	Cluster      uint64 // the cluster's ID, for Config.Join
+	Cluster      uint64 // the cluster's ID, for Config.Join; zero while this server waits to be added
 	Leader       NodeID // zero if this member knows no leader
 	Term         Term
 	Role         string // "leader", "follower", "candidate", "pre-candidate"

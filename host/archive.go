@@ -84,7 +84,7 @@ func (s archiveSource) Leads() raft.Term {
 }
 
 func (s archiveSource) Incarnations() []uint64 {
-	all := []uint64{s.group.host.identity.Incarnation}
+	all := []uint64{s.group.host.Identity().Incarnation}
 	for _, m := range s.group.Configuration().Members {
 		if m.Incarnation != 0 && !slices.Contains(all, m.Incarnation) {
 			all = append(all, m.Incarnation)

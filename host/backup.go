@@ -250,7 +250,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	if slices.Contains(h.Stored(), id) {
 		return Backup{}, errorf("%w: group %d", ErrGroupExists, publicID(id))
 	}
-	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.identity.Incarnation}
+	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
 	begins.with(r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
 	begins.Check = func(written io.Reader) error {
@@ -288,7 +288,7 @@ func (b *Beginning) far(i raft.Index) raft.Index {
 
 // Backup returns, after Done of a Copy, what a backup of it says of itself.
 func (t *Taking) Backup(machine string, at time.Time) (Backup, error) {
-	id := t.group.host.identity
+	id := t.group.host.Identity()
 	members, err := raft.DecodeConfiguration(t.meta.Configuration)
 	return Backup{
 		Cluster: id.ClusterID, Member: id.Member, Group: t.group.id, Index: t.meta.Index, Term: t.meta.Term,

@@ -49,7 +49,7 @@ func errFenced(dir string, cluster, successor uint64) error {
 // MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced
 // this one, the host stops, now and at all later starts.
 func (h *Host) MeetCluster(other uint64) {
-	own, dir := h.identity.ClusterID, h.config.Dir
+	own, dir := h.Identity().ClusterID, h.config.Dir
 	if !lineage.Replaces(other, own) || !h.halt("stopped this member permanently", errFenced(dir, own, other)) {
 		return
 	}

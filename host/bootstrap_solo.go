@@ -81,7 +81,7 @@ func (g *Group) leadsTwice(from raft.NodeID, m raft.Message) bool {
 	if len(c.Members) != 1 || c.Change != 0 || g.cameBack || !isLeaders(m) {
 		return false
 	}
-	self, id := c.Members[0], g.host.identity
+	self, id := c.Members[0], g.host.Identity()
 	if self.ID != id.Member || self.Incarnation != id.Incarnation && (self.Incarnation != 0 || !g.isFounder()) {
 		return false // this member is catching up with a log that another incarnation started
 	}

@@ -220,7 +220,7 @@ func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapsho
 }
 
 // Identity names the cluster and the member that a data directory belongs to. It is written when the directory is
-// created, and changes only with ForceNewCluster.
+// created, and changes only with ForceNewCluster. See also Host.Bind.
 type Identity struct {
 	ClusterID uint64
 	Member    raft.NodeID

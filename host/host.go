@@ -85,6 +85,8 @@ type Config struct {
 	Progress func(Progress)
 	// Stray is told of messages for groups that this host has not joined; none by default. It must not block.
 	Stray func(from raft.NodeID, of raft.GroupID)
+	// AnyCluster ignores ClusterID. An existing data directory stays in its cluster, and a new one waits for Bind.
+	AnyCluster bool
 }
 
 // inboxBytesMax bounds the peers' messages that wait for the shard. Further messages are dropped, as if the
@@ -115,9 +117,10 @@ func (c Config) withDefaults() Config {
 type Host struct {
 	config    Config
 	logger    *slog.Logger
-	identity  Identity
-	former    []uint64      // clusters that the folder belonged to before
-	promised  time.Duration // the longest Config.Promise of all starts
+	identity  atomic.Pointer[Identity] // replaced by Bind
+	bound     chan struct{}            // see Bound
+	former    []uint64                 // clusters that the folder belonged to before
+	promised  time.Duration            // the longest Config.Promise of all starts
 	lock      io.Closer
 	log       *wal.Log
 	snapshots *snapshot.Store
@@ -226,15 +229,15 @@ func (h *Host) openMetadata(incarnation uint64) error {
 	if err := h.healMetadata(true, h.reportCorruption); err != nil {
 		return err
 	}
-	want := Identity{ClusterID: config.ClusterID, Member: config.ID, Incarnation: incarnation}
-	identity, err := datadir.Open(fsys, dir, datadir.Identity(want))
+	identity, err := h.openIdentity(incarnation)
 	if err != nil {
 		return err
 	}
 	if err := CheckFence(fsys, dir, identity.ClusterID); err != nil {
 		return err
 	}
-	h.identity, h.former = Identity(identity.Identity), identity.Former
+	h.identity.Store((*Identity)(&identity.Identity))
+	h.former = identity.Former
 	// This also syncs the data directory, and with it the name of the identity file. A process that made that file
 	// may have been killed before it did so. The log will be durable, and is of no use without the identity.
 	if config.Epoch, err = datadir.NextEpoch(fsys, dir, config.Epoch); err != nil {
@@ -252,7 +255,7 @@ func (h *Host) openSnapshots() (err error) {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshot.Options{
-		ClusterID: h.identity.ClusterID, Former: h.former,
+		ClusterID: h.Identity().ClusterID, Former: h.former,
 		Corrupt: h.foundSnapshot, Evidence: h.snapshotEvidence(),
 	})
 	if err == nil {
@@ -314,7 +317,7 @@ func (h *Host) Connect(t Transport) {
 }
 
 // Identity returns the identity of the data folder.
-func (h *Host) Identity() Identity { return h.identity }
+func (h *Host) Identity() Identity { return *h.identity.Load() }
 
 // Former returns the clusters that the data folder belonged to before it became a new one, oldest first; mostly
 // none. The caller must not change them.

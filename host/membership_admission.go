@@ -59,7 +59,7 @@ func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation u
 	self, member := c.Member(h.config.ID)
 	// An entry with this member's ID may be from before it was removed and added again. It means this member only
 	// if it has the same incarnation, or has none while this member is an initial one (raft's isMe).
-	isMe := self.Incarnation == h.identity.Incarnation || self.Incarnation == 0 && g.isFounder()
+	isMe := self.Incarnation == h.Identity().Incarnation || self.Incarnation == 0 && g.isFounder()
 	// A member that leaves counts votes until it knows that this is committed: it may be the only one that
 	// knows of it.
 	return member && isMe || g.takesPart.Load()

@@ -100,7 +100,7 @@ func TestRestartKnowsTheMembersOfItsSnapshot(t *testing.T) {
 func TestAdmit(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
-	known := c.member(2).host.identity.Incarnation
+	known := c.member(2).host.Identity().Incarnation
 	for _, test := range []struct {
 		name        string
 		peer        raft.NodeID
@@ -165,7 +165,7 @@ func TestFoldersAreWrittenDown(t *testing.T) {
 		c.raft.Configuration.Members[i].Incarnation = 0
 	}
 	m := c.startAll().elect(1)
-	folder := c.member(2).host.identity.Incarnation
+	folder := c.member(2).host.Identity().Incarnation
 	if err := m.host.Admit(2, folder); err != nil {
 		t.Fatalf("before any is known: %v", err)
 	}
@@ -181,7 +181,7 @@ func TestFoldersAreWrittenDown(t *testing.T) {
 // vote for it.
 func TestAdmitByOneThatLeaves(t *testing.T) {
 	c := newCluster(t, 3).startAll()
-	m, known := c.member(3), c.member(2).host.identity.Incarnation
+	m, known := c.member(3), c.member(2).host.Identity().Incarnation
 	without3(c, func() bool {
 		_, in := m.group.raft.Configuration().Member(3)
 		return !in

@@ -16,7 +16,7 @@ func TestVouch(t *testing.T) {
 	g := m.group
 	c.elect(1)
 	for id := raft.NodeID(2); id <= 3; id++ {
-		m.host.Admit(id, c.member(id).host.identity.Incarnation)
+		m.host.Admit(id, c.member(id).host.Identity().Incarnation)
 	}
 	c.settle()
 	old := g.Configuration().Members[1].Incarnation

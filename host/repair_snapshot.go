@@ -153,6 +153,6 @@ func (h *Host) dropAside(id raft.GroupID) {
 func (h *Host) snapshotEvidence() string { return path.Join(h.config.Dir, evidenceDir, "snapshot") }
 
 func (h *Host) oldWALOptions(dir string) wal.Options {
-	id := cmp.Or(h.config.Log.ID, h.identity.Incarnation)
+	id := cmp.Or(h.config.Log.ID, h.Identity().Incarnation)
 	return wal.Options{ID: id, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, whenRebuilt)}
 }

@@ -69,7 +69,7 @@ func (h *Host) walDir() string { return path.Join(h.config.Dir, "wal") }
 
 // openLog opens the WAL, after a rebuild if it is corrupt.
 func (h *Host) openLog() (*wal.Log, error) {
-	fsys, options := h.config.FS, h.config.logOptions(h.identity.Incarnation)
+	fsys, options := h.config.FS, h.config.logOptions(h.Identity().Incarnation)
 	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, evidenceDir, "segment")
 	summary, err := unfinishedRebuild(fsys, h.config.Dir)
 	if err == nil && summary == "" {

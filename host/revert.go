@@ -64,7 +64,7 @@ func init() {
 // start would not recognize without that.
 func (y *history) open(h *Host, startID uint64) (err error) {
 	y.host = h
-	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.identity)
+	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.Identity())
 	if y.stopped, err = datadir.ReadStopped(fsys, dir, id); errors.Is(err, ErrCorrupt) {
 		h.logger.Warn("ignored a corrupt file in the data directory", "file", "stopped")
 	} else if err != nil {
@@ -87,7 +87,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 // endHistoryAt records that no start has written the positions that a rebuilt WAL skips. Otherwise a directory that is
 // both reverted and corrupt, as a copy of a running member can be, would pass for current.
 func (h *Host) endHistoryAt(position uint64) error {
-	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.identity)
+	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.Identity())
 	stored, err := datadir.ReadHistory(fsys, dir, id)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
@@ -174,7 +174,7 @@ func (y *history) Verify(peer raft.NodeID, s stamp.Stamp) error {
 
 func (y *history) mark() {
 	h := y.host
-	if err := y.stopped.Write(h.config.FS, h.config.Dir, datadir.Identity(h.identity)); err != nil {
+	if err := y.stopped.Write(h.config.FS, h.config.Dir, datadir.Identity(h.Identity())); err != nil {
 		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
 	}
 }
@@ -224,7 +224,7 @@ func (y *history) flush() {
 	y.dirty = false
 	y.mu.Unlock()
 	h := y.host
-	err := stored.Write(h.config.FS, h.config.Dir, datadir.Identity(h.identity))
+	err := stored.Write(h.config.FS, h.config.Dir, datadir.Identity(h.Identity()))
 	if err != nil && !y.failing {
 		h.logger.Warn("failed to write the history file; a reverted peer may go undetected after a restart",
 			"error", err)

@@ -30,12 +30,21 @@ func (h *Host) Start() {
 	h.shells.stopped.Go(func() { h.loop(h.writer.inbox.Woken(), h.writer.Step) })
 	runPool(h, h.applier.pool)
 	h.shells.stopped.Go(func() { h.loop(h.reader.inbox.Woken(), h.reader.Step) })
-	h.shells.stopped.Go(h.preparer.run)
-	h.shells.stopped.Go(func() { h.scrubber.run(start) })
+	h.shells.stopped.Go(func() { h.onceBound(h.preparer.run) })
+	h.shells.stopped.Go(func() { h.onceBound(func() { h.scrubber.run(start) }) })
 	h.snapshotter.rest = func(g *Group) func() error { return (&rest{group: g, since: time.Now()}).take }
 	runPool(h, h.snapshotter.pool)
 	h.shells.stopped.Go(h.sender.run)
 	h.shells.stopped.Go(func() { h.loop(h.receiver.inbox.Woken(), h.receiver.Step) })
+}
+
+// onceBound delays a part that writes by itself. Until Bind its writes would accumulate in memory.
+func (h *Host) onceBound(run func()) {
+	select {
+	case <-h.bound:
+		run()
+	case <-h.shells.stop:
+	}
 }
 
 // letGo yields to callers that have been told their outcomes.

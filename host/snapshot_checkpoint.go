@@ -81,7 +81,7 @@ func (g *Group) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error
 		return nil, err
 	}
 	source, err := checkpoint.NewSource(checkpoint.Header{
-		Format: g.files.CheckpointFormat(), Cluster: g.host.identity.ClusterID, Entry: entryOf(m),
+		Format: g.files.CheckpointFormat(), Cluster: g.host.Identity().ClusterID, Entry: entryOf(m),
 		Applied: applied.index, AppliedTerm: applied.term, Sender: g.host.config.ID, Epoch: g.host.config.Epoch,
 		Configuration: m.Configuration, Sessions: g.sessions.Pin().Encode(),
 	}, files)

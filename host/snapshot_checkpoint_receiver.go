@@ -82,7 +82,7 @@ func (r *Receiver) receiveCheckpoint(
 	}
 	r.host.logger.Info("receiving checkpoint", "group", uint64(g.id), "index", uint64(meta.Index), "bytes", size)
 	return r.host.checkpoints().Receive(key, size, g.files, func(h *checkpoint.Header) error {
-		if h.Cluster != r.host.identity.ClusterID || !bytes.Equal(h.Configuration, meta.Configuration) {
+		if h.Cluster != r.host.Identity().ClusterID || !bytes.Equal(h.Configuration, meta.Configuration) {
 			return fmt.Errorf("it belongs to cluster %x, or to another configuration", h.Cluster)
 		}
 		sessions := bytes.NewReader(h.Sessions)

@@ -18,7 +18,7 @@ func (h *Host) snapshotMirror() (_ *snapshot.Store, err error) {
 	h.opening.Lock()
 	defer h.opening.Unlock()
 	if h.mirror == nil {
-		options := snapshot.Options{ClusterID: h.identity.ClusterID, Former: h.former}
+		options := snapshot.Options{ClusterID: h.Identity().ClusterID, Former: h.former}
 		h.mirror, err = snapshot.Open(h.config.FS, h.snapshotMirrorDir(), options)
 	}
 	return h.mirror, err

@@ -48,7 +48,7 @@ func (h *Host) openOutgoing() error {
 	if err := removeFiles(h.config.FS, dir); err != nil {
 		return err
 	}
-	offers, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.identity.ClusterID})
+	offers, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.Identity().ClusterID})
 	if err == nil {
 		h.offers.Store(offers)
 	}

@@ -29,9 +29,9 @@ func (s *Store) inspect(p place) (*entry, error) {
 		e.err = err
 	case err != nil:
 		return nil, fmt.Errorf("snapshot: read %s: %w", name, err)
-	case clusterID != s.clusterID && !slices.Contains(s.former, clusterID):
+	case clusterID != s.clusterID.Load() && !slices.Contains(s.former, clusterID):
 		return nil, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: this is another cluster's data directory",
-			name, clusterID, s.clusterID)
+			name, clusterID, s.clusterID.Load())
 	case m.place() != p:
 		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("the file is a renamed snapshot of %v", m)}
 	default:

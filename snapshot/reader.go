@@ -106,7 +106,7 @@ func (st *Stream) Meta() Meta { return st.entry.meta }
 
 // Former reports whether the snapshot was written under a former id of the cluster: members that know only the
 // present one refuse its file.
-func (st *Stream) Former() bool { return st.entry.cluster != st.store.clusterID }
+func (st *Stream) Former() bool { return st.entry.cluster != st.store.clusterID.Load() }
 
 // Size is the file's, in bytes: what Receive needs to know.
 func (st *Stream) Size() int64 { return st.entry.size }

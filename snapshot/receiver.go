@@ -32,7 +32,7 @@ type Receiver struct {
 func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	err := m.validate()
 	m.Configuration = bytes.Clone(m.Configuration)
-	header := appendHeader(nil, m, s.clusterID)
+	header := appendHeader(nil, m, s.clusterID.Load())
 	if err == nil && !isFileSize(int64(len(header)), size) {
 		err = fmt.Errorf("invalid snapshot size of %d bytes", size)
 	}

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
@@ -31,7 +32,7 @@ type Options struct {
 type Store struct {
 	fs        vfs.FS
 	dir       string
-	clusterID uint64
+	clusterID atomic.Uint64
 	former    []uint64
 	corrupt   func(raft.GroupID, error)
 	evidence  string
@@ -102,11 +103,16 @@ func Open(fsys vfs.FS, dir string, o Options) (*Store, error) {
 }
 
 func newStore(fsys vfs.FS, dir string, o Options) *Store {
-	return &Store{
-		fs: fsys, dir: dir, clusterID: o.ClusterID, former: o.Former, syncBytes: syncBytesDefault,
+	s := &Store{
+		fs: fsys, dir: dir, former: o.Former, syncBytes: syncBytesDefault,
 		groups: make(map[raft.GroupID]*group), claimed: make(map[place]bool), corrupt: o.Corrupt, evidence: o.Evidence,
 	}
+	s.SetClusterID(o.ClusterID)
+	return s
 }
+
+// SetClusterID replaces Options.ClusterID. The store must be empty.
+func (s *Store) SetClusterID(id uint64) { s.clusterID.Store(id) }
 
 // found takes in a file of the folder. Names come in ascending order.
 func (s *Store) found(name string) error {
@@ -454,7 +460,7 @@ func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.groupLocked(m.Group).insert(&entry{meta: m, cluster: s.clusterID, size: size})
+	s.groupLocked(m.Group).insert(&entry{meta: m, cluster: s.clusterID.Load(), size: size})
 	return nil
 }
 

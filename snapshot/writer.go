@@ -46,7 +46,7 @@ func (s *Store) Create(m Meta) (*Writer, error) {
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
 	w.file = file
-	w.buf = appendHeader(w.buf, m, s.clusterID)
+	w.buf = appendHeader(w.buf, m, s.clusterID.Load())
 	w.crcOfHeader = headerCRC(w.buf)
 	w.crc = w.crcOfHeader
 	if err := w.writeBuf(); err != nil {

@@ -30,15 +30,15 @@ func (r *refusal) isPeers() bool {
 // judge says whether the sender of h is let in. That it is no peer is no reason: its configuration may be newer than
 // this member's, or this member is new and has none.
 func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
-	c := &t.config
+	c, cluster := &t.config, t.cluster.Load()
 	switch {
 	case slices.Contains(c.Former, h.ClusterID):
 		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x was forced into a new cluster, %x, from its "+
 			"own data or a backup. Member %x belongs to the old cluster and is not a member of the new one. Writes "+
 			"that only its data directory holds are not in the new cluster: keep that directory if you may need "+
 			"them, and rejoin with an empty one (Config.Join, or balsa server --join)",
-			uint64(c.ID), h.ClusterID, c.ClusterID, uint64(h.From))
-	case h.ClusterID != c.ClusterID:
+			uint64(c.ID), h.ClusterID, cluster, uint64(h.From))
+	case h.ClusterID != cluster:
 		hint := ""
 		if len(c.Former) > 0 {
 			hint = ". If both were restored, they used different backups or member lists: restore one of them again"
@@ -46,7 +46,17 @@ func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
 		return wire.WrongCluster, fmt.Errorf("cluster ID mismatch: member %x is in cluster %x, member %x in cluster "+
 			"%x; correct the address that member %x dialed, or restart the misconfigured member with its own "+
 			"cluster's ID and members%s",
-			c.ID, c.ClusterID, h.From, h.ClusterID, h.From, hint)
+			c.ID, cluster, h.From, h.ClusterID, h.From, hint)
+	}
+	if verdict, err := c.checkIDs(h); err != nil {
+		return verdict, err
+	}
+	return t.admit(h.From, h.Incarnation)
+}
+
+// checkIDs returns an error unless h is from another member to this one.
+func (c *Config) checkIDs(h wire.Hello) (wire.Verdict, error) {
+	switch {
 	case h.To != c.ID:
 		return wire.WrongMember, fmt.Errorf("this is member %x, not %x; one of the addresses is wrong", c.ID, h.To)
 	case h.From == c.ID:
@@ -54,7 +64,7 @@ func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
 	case h.From == 0:
 		return wire.UnknownSender, errors.New("invalid member ID 0; IDs start at 1")
 	}
-	return t.admit(h.From, h.Incarnation)
+	return wire.Accepted, nil
 }
 
 // admit asks the configuration. It must be called without a lock that a call of Stats takes, and again after the

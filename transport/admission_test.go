@@ -289,6 +289,7 @@ func TestClustersThatMeet(t *testing.T) {
 // TestFormerCluster: members of the cluster that this member's folder belonged to before are refused, and told why.
 func TestFormerCluster(t *testing.T) {
 	tr := &Transport{config: Config{ID: 0xfedcba9876543210, ClusterID: 9 << 60, Former: []uint64{7 << 60, 8 << 60}}}
+	tr.cluster.Store(tr.config.ClusterID)
 	for cluster, want := range map[uint64]string{
 		7 << 60: "was forced into a new cluster, 9000000000000000",
 		8 << 60: "was forced into a new cluster",

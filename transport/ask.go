@@ -92,7 +92,7 @@ func (t *Transport) answer(conn net.Conn, h wire.Hello) error {
 			return err
 		}
 	}
-	a := wire.Answer{Verdict: wire.Told, ClusterID: t.config.ClusterID}
+	a := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}
 	if t.config.Find != nil {
 		a.Member, a.Incarnation, a.At = t.config.Find(h.Address)
 	}

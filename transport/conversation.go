@@ -236,7 +236,7 @@ const (
 // agree answers the question before a conversation, and returns the hello that follows it, and its group.
 func (t *Transport) agree(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := wire.Answer{
-		Verdict: wire.Told, ClusterID: t.config.ClusterID, Member: t.config.ID, Incarnation: t.config.Incarnation,
+		Verdict: wire.Told, ClusterID: t.cluster.Load(), Member: t.config.ID, Incarnation: t.config.Incarnation,
 		At: routesByGroup,
 	}
 	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {

@@ -213,7 +213,10 @@ func (t *Transport) welcome(conn net.Conn, accepted *stranger) (wire.Hello, erro
 
 // letIn returns nil if the sender of h may come in. Otherwise it says so to the dialler.
 func (t *Transport) letIn(conn net.Conn, h wire.Hello) error {
-	verdict, err := t.judge(h)
+	verdict, err := t.bind(conn, h)
+	if err == nil {
+		verdict, err = t.judge(h)
+	}
 	if err == nil {
 		if err = t.verify(conn, h.From); err != nil {
 			verdict = wire.UnknownSender

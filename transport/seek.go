@@ -32,7 +32,7 @@ func (t *Transport) seek() {
 		case <-t.ctx.Done():
 			return
 		}
-		if !t.missesPeers() {
+		if t.isUnbound() || !t.missesPeers() {
 			pause = seekPauseIdle
 			continue
 		}
@@ -105,7 +105,7 @@ func (t *Transport) whoIsAt(place string) raft.NodeID {
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
 		a, err := t.net.ask(ctx, place, about)
 		cancel()
-		if err != nil || a.Verdict != wire.Told || a.ClusterID != t.config.ClusterID {
+		if err != nil || a.Verdict != wire.Told || a.ClusterID != t.cluster.Load() {
 			return 0
 		}
 		if a.Member != 0 {

@@ -25,6 +25,9 @@ import (
 type Config struct {
 	ID        raft.NodeID
 	ClusterID uint64
+	// Bind, if it is set and ClusterID is zero, makes this member adopt the cluster of the first peer that dials it by
+	// its ID and passes the TLS checks. It is called before that peer is accepted, one call at a time, until it succeeds.
+	Bind func(cluster uint64, peer raft.NodeID) error
 	// Network is how members listen and dial; TCP by default.
 	Network Network
 	// TLS secures the connections with other members. Without it they are in the clear.
@@ -136,6 +139,9 @@ type Transport struct {
 	ctx       context.Context // ends when Close begins
 	cancel    context.CancelFunc
 	running   sync.WaitGroup // every goroutine
+
+	binding chan struct{} // a semaphore, held during Config.Bind
+	cluster atomic.Uint64 // Config.ClusterID, or what Config.Bind has accepted
 
 	// peers are those that can be sent to, guests among them. The map is replaced, never changed, so that Send needs no
 	// lock that others hold.
@@ -275,6 +281,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 	t := &Transport{
 		config:    c,
 		boot:      newBoot(),
+		binding:   make(chan struct{}, 1),
 		handler:   h,
 		started:   time.Now(),
 		listeners: listeners,
@@ -283,6 +290,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*turns{},
 	}
+	t.cluster.Store(c.ClusterID)
 	if t.tracker = stamp.TrackerOf(h); t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32
 	}
@@ -335,7 +343,7 @@ func newBoot() uint64 {
 func (t *Transport) hello(to raft.NodeID, class wire.Class) wire.Hello {
 	c := &t.config
 	return wire.Hello{
-		ClusterID: c.ClusterID, From: c.ID, To: to, Incarnation: c.Incarnation, Boot: t.boot, Class: class,
+		ClusterID: t.cluster.Load(), From: c.ID, To: to, Incarnation: c.Incarnation, Boot: t.boot, Class: class,
 		Address: c.Advertise,
 	}
 }

@@ -195,7 +195,7 @@ var ofTransport = []mutant{
 	// who is let in
 
 	{"another-cluster-is-let-in", "transport/admission.go",
-		`case h.ClusterID != c.ClusterID:`, `case h.ClusterID != c.ClusterID && h.ClusterID == 0:`,
+		`case h.ClusterID != cluster:`, `case h.ClusterID != cluster && h.ClusterID == 0:`,
 		"members of two clusters that share an address overwrite each other's logs"},
 	{"another-member-is-meant", "transport/admission.go",
 		`case h.To != c.ID:`, `case h.To == 0:`,
