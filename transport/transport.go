@@ -26,7 +26,7 @@ type Config struct {
 	ID        raft.NodeID
 	ClusterID uint64
 	// Bind, if it is set and ClusterID is zero, makes this member adopt the cluster of the first peer that dials it by
-	// its ID and passes the TLS checks. It is called before that peer is accepted, one call at a time, until it succeeds.
+	// its ID and passes the TLS checks. It runs before that peer is accepted, one call at a time, until it succeeds.
 	Bind func(cluster uint64, peer raft.NodeID) error
 	// Network is how members listen and dial; TCP by default.
 	Network Network

@@ -272,3 +272,26 @@ func TestWaitingForReleasedLeader(t *testing.T) {
 		openWaiting(t, 3, addresses[2]).expectVoter(t, 5)
 	}
 }
+
+// TestWaitingTwentyAtOnce: each server is added by a call of its own, on the leader or a follower.
+func TestWaitingTwentyAtOnce(t *testing.T) {
+	withWipeable(t, 3, func(t *testing.T, w *wipeable) {
+		w.bootstrap()
+		var added []member
+		results := make(chan error, 20)
+		for id := range balsa.NodeID(cap(results)) {
+			added = append(added, w.startWith(id+4, unbound))
+		}
+		for id := range balsa.NodeID(len(added)) {
+			go func() { results <- w.nodes[id%3+1].AddMember(simulatedMinute(t), servers(id + 4)[0]) }()
+		}
+		for range added {
+			w.must(<-results)
+		}
+		for _, m := range added {
+			if m.expectVoter(t, 5); len(m.Status().Members) != 23 {
+				t.Fatalf("the members are %+v", m.Status().Members)
+			}
+		}
+	})
+}
