@@ -1,0 +1,155 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/hashicorp"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// checkDirectories rejects unusable targets before the replay, which can take long.
+func (c Config) checkDirectories() error {
+	others := slices.Sorted(maps.Values(c.From))
+	for _, dir := range slices.Sorted(maps.Values(c.To)) {
+		if dir == "" || others[0] == "" {
+			return errors.New("a path in Config.From or Config.To is empty: set it")
+		}
+		for _, other := range others {
+			if contains(other, dir) || contains(dir, other) {
+				return fmt.Errorf("%s overlaps %s: use a separate directory in Config.To", dir, other)
+			}
+		}
+		others = append(others, dir)
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+			return fmt.Errorf("%s is not empty; use a new directory in Config.To: %w", dir, balsa.ErrFolderInUse)
+		}
+	}
+	return nil
+}
+
+func contains(dir, path string) bool {
+	relative, err := filepath.Rel(resolve(dir), resolve(path))
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// resolve follows the symbolic links in the part of path that exists.
+func resolve(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// targets returns the configuration of each new member.
+func (c Config) targets(servers []raft.Server) (targets []balsa.Config, err error) {
+	// If To alone chose the members, one import on each server would silently create several clusters.
+	if want, got := serverIDs(servers), slices.Sorted(maps.Keys(c.To)); !slices.Equal(want, got) {
+		return nil, fmt.Errorf("the new cluster has the servers %q, but Config.To has %q: give each server a "+
+			"directory, or set Config.Servers", want, got)
+	}
+	members := make([]balsa.Member, len(servers))
+	for i, s := range servers {
+		if err := transport.CheckAdvertise(string(s.Address)); err != nil {
+			return nil, fmt.Errorf("peers cannot reach server %q; set its address in Config.Servers: %w", s.ID, err)
+		}
+		members[i] = balsa.Member{
+			ID: hashicorp.ID(s.ID), Name: string(s.ID), Address: string(s.Address), Learner: s.Suffrage != raft.Voter,
+		}
+		targets = append(targets, balsa.Config{Dir: c.To[s.ID], ID: members[i].ID, Members: members})
+	}
+	return targets, nil
+}
+
+// persist writes one snapshot of fsm to all targets.
+func persist(ctx context.Context, fsm raft.FSM, targets []balsa.Config, at position) error {
+	snapshot, err := fsm.Snapshot()
+	if err != nil {
+		return fmt.Errorf("FSM.Snapshot failed: %w", err)
+	}
+	if snapshot == nil {
+		return errors.New("FSM.Snapshot returned nil: implement it, or bootstrap a new cluster if there is no state")
+	}
+	defer snapshot.Release()
+	err = restoreAll(targets, at, func(w io.Writer) error {
+		s := &sink{ctx: ctx, to: w}
+		if err := snapshot.Persist(s); err != nil {
+			return fmt.Errorf("FSMSnapshot.Persist failed: %w", err)
+		}
+		return s.err
+	})
+	if err != nil {
+		return fmt.Errorf("%w; delete the directories of Config.To before you retry", err)
+	}
+	return nil
+}
+
+// restoreAll nests the calls of RestoreFolder, so that one call of write streams to all directories. A second call
+// could write other bytes, and members with different initial bytes reject each other.
+func restoreAll(targets []balsa.Config, at position, write func(io.Writer) error) error {
+	if len(targets) == 0 {
+		return write(io.Discard)
+	}
+	var inner error
+	err := balsa.RestoreFolder(targets[0], balsa.State{
+		Index: balsa.Index(at.index), Term: balsa.Term(at.term),
+		Write: func(first io.Writer) error {
+			inner = restoreAll(targets[1:], at, func(rest io.Writer) error {
+				return write(io.MultiWriter(first, rest))
+			})
+			return inner
+		},
+	})
+	return cmp.Or(inner, err)
+}
+
+// sink is a raft.SnapshotSink. Its error is sticky, because some implementations of Persist ignore errors.
+type sink struct {
+	ctx    context.Context
+	to     io.Writer
+	closed bool
+	err    error
+}
+
+func (s *sink) ID() string { return "import" }
+
+func (s *sink) Write(b []byte) (n int, err error) {
+	if s.err = cmp.Or(s.err, s.ctx.Err()); s.err == nil {
+		n, s.err = s.to.Write(b)
+	}
+	return n, s.err
+}
+
+func (s *sink) Close() error {
+	s.closed = true
+	return s.err
+}
+
+// Cancel does nothing after Close, as in FileSnapshotSink.
+func (s *sink) Cancel() error {
+	if !s.closed {
+		s.err = cmp.Or(s.err, errors.New("FSMSnapshot.Persist canceled the snapshot"))
+	}
+	return nil
+}
