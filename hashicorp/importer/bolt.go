@@ -6,8 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -19,7 +21,13 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// isBolt reports whether the file has bbolt's magic number, which follows a page header of 16 bytes.
+// A bbolt file starts with two meta pages: a page header, fields that begin with the magic number, and their FNV-1a.
+const (
+	pageHeaderBytes = 16
+	metaPageBytes   = 56
+	boltMagic       = 0xED0CDAED
+)
+
 func isBolt(path string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -27,10 +35,10 @@ func isBolt(path string) (bool, error) {
 	}
 	defer f.Close()
 	var magic [4]byte
-	if _, err := f.ReadAt(magic[:], 16); err != nil && err != io.EOF {
+	if _, err := f.ReadAt(magic[:], pageHeaderBytes); err != nil && err != io.EOF {
 		return false, err
 	}
-	return binary.NativeEndian.Uint32(magic[:]) == 0xED0CDAED, nil
+	return binary.NativeEndian.Uint32(magic[:]) == boltMagic, nil
 }
 
 // openLog opens a bbolt file of raft-boltdb or raft-wal. It returns nil for any other bbolt file.
@@ -39,7 +47,7 @@ func (s *source) openLog(ctx context.Context, path string) (log *logStore, err e
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: 100 * time.Millisecond})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, fmt.Errorf("%s is locked, so the server is still running: stop all servers first", path)
+		return nil, fmt.Errorf("%s is locked, so the server is still running: stop all old processes first", path)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, err
 	case err != nil:
@@ -49,19 +57,55 @@ func (s *source) openLog(ctx context.Context, path string) (log *logStore, err e
 	if err != nil {
 		return nil, err
 	}
-	if meta := tx.Bucket([]byte("wal-meta")); meta != nil {
-		return s.openWAL(ctx, filepath.Dir(path), meta.Get([]byte("m")))
-	}
-	logs := tx.Bucket([]byte("logs"))
-	if logs == nil || tx.Bucket([]byte("conf")) == nil {
+	meta, logs, stable := tx.Bucket([]byte("wal-meta")), tx.Bucket([]byte("logs")), tx.Bucket([]byte("conf"))
+	switch {
+	case meta != nil:
+		if log, err = s.openWAL(ctx, filepath.Dir(path), meta.Get([]byte("m"))); err != nil {
+			return nil, err
+		}
+	case logs != nil && stable != nil:
+		log = boltLog(path, logs, stable)
+	default:
 		return nil, nil
 	}
+	valid, err := validMetaPages(path, int64(db.Info().PageSize))
+	log.torn = log.torn || !valid
+	return log, err
+}
+
+// validMetaPages checks both meta pages. If one is invalid, bbolt silently uses the other, which can undo the last
+// transaction.
+func validMetaPages(path string, pageBytes int64) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	for page := range int64(2) {
+		var meta [metaPageBytes + 8]byte
+		if _, err := f.ReadAt(meta[:], page*pageBytes+pageHeaderBytes); err != nil {
+			return false, err
+		}
+		sum := fnv.New64a()
+		sum.Write(meta[:metaPageBytes])
+		if sum.Sum64() != binary.NativeEndian.Uint64(meta[metaPageBytes:]) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+func boltLog(path string, logs, stable *bbolt.Bucket) *logStore {
+	term := uint64(math.MaxUint64) // if the StableStore is another file
+	if b := stable.Get([]byte("CurrentTerm")); len(b) == 8 {
+		term = binary.BigEndian.Uint64(b)
+	}
 	first, _ := logs.Cursor().First()
-	return &logStore{empty: first == nil, cursor: func() cursor { return boltCursor(path, logs.Cursor()) }}, nil
+	return &logStore{empty: first == nil, cursor: func() cursor { return boltCursor(path, logs.Cursor(), term) }}
 }
 
 // boltCursor reads raft-boltdb's bucket: the keys are big-endian indexes, and the values are raft.Log in MessagePack.
-func boltCursor(path string, c *bbolt.Cursor) cursor {
+func boltCursor(path string, c *bbolt.Cursor, currentTerm uint64) cursor {
 	step, previous := c.First, uint64(0)
 	return func() (_ *raft.Log, err error) {
 		defer recoverBolt(path, &err, debug.SetPanicOnFault(true))
@@ -77,6 +121,9 @@ func boltCursor(path string, c *bbolt.Cursor) cursor {
 		if len(key) != 8 || binary.BigEndian.Uint64(key) != e.Index || e.Index <= previous {
 			return nil, corrupt("%s: the entry after %d has a wrong index", path, previous)
 		}
+		if e.Term > currentTerm { // it would make a lagging server the most advanced
+			return nil, corrupt("%s: entry %d has term %d, above the server's %d", path, e.Index, e.Term, currentTerm)
+		}
 		step, previous = c.Next, e.Index
 		return e, nil
 	}
@@ -90,6 +137,10 @@ func recoverBolt(path string, err *error, panicOnFault bool) {
 	}
 }
 
-var msgpack codec.MsgpackHandle
+var msgpack = func() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.ErrorIfNoField = true // a corrupt field name would leave the field empty
+	return h
+}()
 
-func decodeMsgpack(b []byte, into any) error { return codec.NewDecoderBytes(b, &msgpack).Decode(into) }
+func decodeMsgpack(b []byte, into any) error { return codec.NewDecoderBytes(b, msgpack).Decode(into) }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -20,6 +21,7 @@ import (
 	boltv1 "github.com/hashicorp/raft-boltdb"
 	boltv2 "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/metadb"
 )
 
 type dirs = map[raft.ServerID]string
@@ -87,6 +89,14 @@ type store interface {
 	io.Closer
 }
 
+// walStore also closes the metadata, which raft-wal 0.4.0 leaves locked.
+type walStore struct {
+	*wal.WAL
+	meta io.Closer
+}
+
+func (w walStore) Close() error { return errors.Join(w.WAL.Close(), w.meta.Close()) }
+
 // openStores opens the real stores in the layout of an application.
 func openStores(layout, dir string) (logs store, snapshots raft.SnapshotStore) {
 	if layout == "dkron" || layout == "consul" {
@@ -100,7 +110,9 @@ func openStores(layout, dir string) (logs store, snapshots raft.SnapshotStore) {
 		return must(boltv1.NewBoltStore(filepath.Join(dir, "raft.db"))), snapshots
 	case "consul":
 		check(os.MkdirAll(filepath.Join(dir, "wal"), 0o700))
-		return must(wal.Open(filepath.Join(dir, "wal"), wal.WithSegmentSize(1024))), snapshots
+		meta := new(metadb.BoltMetaDB)
+		w := must(wal.Open(filepath.Join(dir, "wal"), wal.WithSegmentSize(1024), wal.WithMetaStore(meta)))
+		return walStore{w, meta}, snapshots
 	}
 	check(must(boltv2.NewBoltStore(filepath.Join(dir, "stable.dat"))).Close())
 	options := boltv2.Options{Path: filepath.Join(dir, "raft-log.bolt"), MsgpackUseNewTimeFormat: true}

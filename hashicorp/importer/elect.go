@@ -48,7 +48,7 @@ func checkQuorum(servers []raft.Server, sources []*source) error {
 		case !slices.Contains(voters, s.id):
 			notes += fmt.Sprintf(" (%q is not a voter)", s.id)
 		case s.log.torn:
-			notes += fmt.Sprintf(" (%q does not count: the end of its WAL is torn or corrupt)", s.id)
+			notes += fmt.Sprintf(" (%q does not count: the end of its log is torn or corrupt)", s.id)
 		default:
 			votes++
 		}

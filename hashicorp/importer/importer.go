@@ -21,7 +21,7 @@ type Config struct {
 	// quorum of the voters. A directory does not record its ServerID, so the keys must be right.
 	From map[raft.ServerID]string
 	// To has a new or empty directory for every server of the new cluster. Only directories that were created by the
-	// same call form a cluster.
+	// same call form a cluster. One inside a directory of From must be named "balsa": see hashicorp.Options.Dir.
 	To map[raft.ServerID]string
 	// Servers is the configuration of the new cluster. The default is the latest one of the old cluster.
 	Servers []raft.Server
@@ -38,7 +38,7 @@ type Result struct {
 }
 
 // Import loads the newest snapshot and the log of the most advanced server into fsm, which must be empty, and writes
-// one snapshot of fsm to all directories of config.To. It never writes to the directories of config.From.
+// one snapshot of fsm to all directories of config.To. It writes nowhere else.
 //
 // Like a newly elected leader, it commits that server's whole log, including writes that were never acknowledged.
 //

@@ -101,13 +101,22 @@ func TestRejected(t *testing.T) {
 		"snapshot state":   {bolt, "checksum", flips("snapshots/*/state.bin", "command")},
 		"snapshot meta":    {bolt, "corrupt", flips("snapshots/*/meta.json", "Index")},
 		"bolt command":     {bolt, "entry 4 of term 2 differs", flips("raft.db", "command-4")},
-		"bolt encoding":    {bolt, "corrupt", flips("raft.db", "Index")},
-		"bolt truncated":   {bolt, "corrupt", truncates("raft.db", 2*os.Getpagesize())},
-		"bolt empty":       {bolt, "corrupt", truncates("raft.db", 0)},
-		"wal middle":       {wal, "more batches", flips(segment, "command-5")},
-		"wal end":          {wal, "torn or corrupt", flips(segment, "command-6")},
-		"wal truncated":    {wal, "torn or corrupt", truncates(segment, 0)},
-		"wal missing":      {wal, "torn or corrupt", removes(segment)},
+		"bolt encoding":    {bolt, "corrupt", flips("raft.db", "Extensions")},
+		"bolt term": {bolt, "above the server's", func(c *Config) {
+			logs, _ := openStores(bolt, c.From["b"])
+			check(errors.Join(logs.SetUint64([]byte("CurrentTerm"), 1), logs.Close()))
+		}},
+		"bolt meta page": {bolt, "torn or corrupt", func(c *Config) {
+			f := must(os.OpenFile(first(c.From["a"], "raft.db"), os.O_WRONLY, 0))
+			must(f.WriteAt([]byte("########"), pageHeaderBytes+metaPageBytes))
+			check(f.Close())
+		}},
+		"bolt truncated": {bolt, "corrupt", truncates("raft.db", 2*os.Getpagesize())},
+		"bolt empty":     {bolt, "corrupt", truncates("raft.db", 0)},
+		"wal middle":     {wal, "more batches", flips(segment, "command-5")},
+		"wal end":        {wal, "torn or corrupt", flips(segment, "command-6")},
+		"wal truncated":  {wal, "torn or corrupt", truncates(segment, 0)},
+		"wal missing":    {wal, "torn or corrupt", removes(segment)},
 		"wal sealed": {wal, "invalid batch", func(c *Config) {
 			fill(wal, c.From["a"], "", entries("122222222222222222222222222222"))
 			flip(first(c.From["a"], segment), "command-5")

@@ -26,9 +26,11 @@ func (c Config) checkDirectories() error {
 		if dir == "" || others[0] == "" {
 			return errors.New("a path in Config.From or Config.To is empty: set it")
 		}
-		for _, other := range others {
-			if contains(other, dir) || contains(dir, other) {
-				return fmt.Errorf("%s overlaps %s: use a separate directory in Config.To", dir, other)
+		for i, other := range others {
+			inPlace := i < len(c.From) && filepath.Base(dir) == "balsa" // where hashicorp.Options.Dir expects it
+			if contains(other, dir) && !inPlace || contains(dir, other) {
+				return fmt.Errorf("%s overlaps %s: in Config.To, use a separate directory, or the subdirectory "+
+					`"balsa" of the old one`, dir, other)
 			}
 		}
 		others = append(others, dir)
@@ -88,7 +90,7 @@ func persist(ctx context.Context, fsm raft.FSM, targets []balsa.Config, at posit
 	if err != nil {
 		return fmt.Errorf("FSM.Snapshot failed: %w", err)
 	}
-	if snapshot == nil {
+	if snapshot == nil { // importing it as empty would discard the log of an FSM that does not implement snapshots
 		return errors.New("FSM.Snapshot returned nil: implement it, or bootstrap a new cluster if there is no state")
 	}
 	defer snapshot.Release()
