@@ -1,0 +1,77 @@
+package hashicorp_test
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/hashicorp"
+)
+
+func touch(t *testing.T, name string) {
+	is(t, os.MkdirAll(filepath.Dir(name), 0o700), nil)
+	is(t, os.WriteFile(name, []byte("x"), 0o600), nil)
+}
+
+func TestUnimportedData(t *testing.T) {
+	for name, rejected := range map[string]bool{
+		"raft.db": true, "wal/wal-meta.db": true, "snapshots/1-2-3/state.bin": true, "raft/raft.db": true,
+		"../raft.db": true, "../raft/raft.db": true,
+		"app.db": false, "identity": false, "wal/app": false, "../node2/raft.db": false,
+	} {
+		o := hashicorp.Options{Dir: filepath.Join(t.TempDir(), "node[1]"), Bind: "127.0.0.1:0"}
+		touch(t, filepath.Join(o.Dir, name))
+		r, err := hashicorp.NewRaft(config("a"), &list{}, o)
+		if err == nil {
+			is(t, r.Shutdown().Error(), nil)
+		}
+		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "not imported") {
+			t.Errorf("%s: %v", name, err)
+		}
+		has, err := hashicorp.HasExistingState(o)
+		is(t, has, false)
+		is(t, err != nil, rejected)
+	}
+}
+
+func TestRestoredDirectory(t *testing.T) {
+	for _, sub := range []string{"", "balsa"} {
+		s := (&cluster{t: t, balsa: true, onDisk: true}).server()
+		c := balsa.Config{Dir: filepath.Join(s.options.Dir, sub), ID: hashicorp.ID(s.ID)}
+		c.Members = []balsa.Member{{ID: c.ID, Address: string(s.Address)}}
+		is(t, balsa.RestoreFolder(c, balsa.State{Write: func(w io.Writer) error {
+			_, err := io.WriteString(w, `["a"]`)
+			return err
+		}}), nil)
+		touch(t, filepath.Join(c.Dir, "..", "raft.db"))
+		has, _ := hashicorp.HasExistingState(s.options)
+		is(t, has, true)
+		s.start().in(raft.Leader).put("b")
+		s.has("a", "b")
+		is(t, s.members()[0], s.Server)
+	}
+}
+
+func TestPortZeroAndLargeCommand(t *testing.T) {
+	for _, advertise := range []string{"", "127.0.0.1:0"} {
+		r, err := hashicorp.NewRaft(config("a"), &list{}, hashicorp.Options{
+			InMemory: true, Bind: "127.0.0.1:0", Advertise: advertise,
+			Tune: func(c *balsa.Config) { c.CommandBytesMax = 1000 },
+		})
+		is(t, err, nil)
+		self := raft.Server{ID: "a", Address: r.LocalAddr()}
+		is(t, self.Address == "127.0.0.1:0", advertise != "")
+		is(t, r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error(), nil)
+		<-r.LeaderCh()
+		is(t, r.Leader(), self.Address)
+		is(t, errors.Is(r.Apply(make([]byte, 1000), 0).Error(), balsa.ErrTooLarge), true)
+		is(t, r.Apply(nil, 0).Error(), nil)
+		is(t, r.Shutdown().Error(), nil)
+	}
+}

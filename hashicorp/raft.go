@@ -1,0 +1,160 @@
+package hashicorp
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+type node = balsa.Node[*raft.Log, any]
+
+// Raft replaces raft.Raft. Its methods return that package's errors unwrapped, so == works. It is safe for concurrent
+// use.
+type Raft struct {
+	conf            raft.Config
+	options         Options
+	network         *network
+	machine         *machine
+	commandBytesMax int
+
+	config balsa.Config // owned by run
+
+	node          atomic.Pointer[node] // replaced by a bootstrap or a removal
+	leading       atomic.Pointer[leadership]
+	snapshotIndex atomic.Uint64
+
+	observing sync.Mutex // held during a delivery
+	observers sync.Map   // the keys are *Observer
+	role      struct {   // as last observed
+		sync.Mutex
+		state  raft.RaftState
+		leader raft.ServerID
+	}
+
+	leaderCh   chan bool
+	bootstraps chan bootstrap
+	changing   chan struct{} // a semaphore that orders membership changes
+
+	ctx     context.Context // ends when the shutdown starts
+	stop    context.CancelFunc
+	stopped *future
+}
+
+// NewRaft starts a server. One without state waits for BootstrapCluster, or until a leader adds it.
+func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
+	config, err := o.config(conf)
+	if err != nil {
+		return nil, err
+	}
+	network, err := o.listen()
+	if err != nil {
+		return nil, err
+	}
+	config.Network, config.Listen = network, network.addr().String()
+	if o.Advertise != "" || transport.CheckAdvertise(network.address) == nil {
+		config.Advertise = network.address
+	}
+	r := &Raft{
+		conf: *conf, options: o, network: network, config: config, commandBytesMax: config.CommandBytesMax,
+		machine:  &machine{fsm: fsm, batchMax: conf.MaxAppendEntries},
+		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap), changing: make(chan struct{}, 1),
+	}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	if err := r.open(config); err != nil {
+		r.stop()
+		if o.Stream == nil {
+			network.listener.Close()
+		}
+		return nil, err
+	}
+	go network.accept(r.ctx) // Shutdown does not wait for it: closing a StreamLayer need not interrupt Accept
+	r.stopped = async(func() (uint64, error) { return 0, r.run() })
+	return r, nil
+}
+
+// Shutdown stops the server, and closes its listener. If the server has stopped after a failure, the future returns it.
+func (r *Raft) Shutdown() raft.Future {
+	r.stop()
+	return r.stopped
+}
+
+func (r *Raft) open(c balsa.Config) error {
+	r.machine.seen = 0
+	n, err := balsa.Open(r.ctx, c, r.machine)
+	if err == nil {
+		r.node.Store(n)
+	}
+	return err
+}
+
+// run replaces the node when necessary, until the shutdown.
+func (r *Raft) run() error {
+	defer r.network.listener.Close()
+	defer r.stop()
+	for {
+		n := r.node.Load()
+		ctx, cancel := context.WithCancel(r.ctx)
+		var workers sync.WaitGroup
+		workers.Go(func() { r.lead(n) })
+		workers.Go(func() { r.watch(n) })
+		workers.Go(func() { r.snapshotPeriodically(ctx, n) })
+		workers.Go(func() { r.sendInitialMembers(ctx, n) })
+		workers.Go(func() { r.receiveInitialMembers(ctx, n) })
+		next := r.await(n)
+		cancel()
+		err := n.Abort()
+		workers.Wait()
+		if next == nil {
+			return err
+		}
+		if err := next(); err != nil {
+			if errors.Is(err, context.Canceled) {
+				return nil
+			}
+			r.config.Logger.Error("shut down after a failure", "error", err)
+			return err
+		}
+	}
+}
+
+// await returns when n must be closed, with the function that opens its successor, or nil at the shutdown.
+func (r *Raft) await(n *node) (next func() error) {
+	for {
+		select {
+		case <-r.ctx.Done():
+			return nil
+		case <-n.Done():
+			if !errors.Is(n.Err(), balsa.ErrRemoved) && !errors.Is(n.Err(), balsa.ErrReplaced) {
+				r.stop()
+				return n.Err
+			}
+			return func() error { return r.rejoin(n) }
+		case b := <-r.bootstraps:
+			if r.canBootstrap(n, b) {
+				return func() error { return r.bootstrap(b) }
+			}
+			b.result <- raft.ErrCantBootstrap
+		}
+	}
+}
+
+// rejoin keeps a removed or replaced server running, so that it can become a member again.
+func (r *Raft) rejoin(old *node) error {
+	status := old.Status()
+	if errors.Is(old.Err(), balsa.ErrRemoved) && status.LastIndex > 0 {
+		if err := r.options.setAside(&r.config); err != nil {
+			return err
+		}
+	} else {
+		sleep(r.ctx, r.conf.HeartbeatTimeout) // the same failure may follow at once
+	}
+	// The FSM has this cluster's state, so no other cluster may add the server.
+	r.config.Members, r.config.Join = nil, status.Cluster
+	return r.open(r.config)
+}

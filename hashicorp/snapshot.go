@@ -1,0 +1,80 @@
+package hashicorp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+// snapshotPeriodically needs both SnapshotInterval and SnapshotThreshold to be reached. Each of Balsa's own settings
+// triggers a snapshot by itself, which would be many per second under load.
+func (r *Raft) snapshotPeriodically(ctx context.Context, n *node) {
+	for sleep(ctx, r.conf.SnapshotInterval) {
+		applied, last := uint64(n.Status().AppliedIndex), r.snapshotIndex.Load()
+		if applied > last && applied-last >= r.conf.SnapshotThreshold {
+			n.CompactSoon()
+		}
+	}
+}
+
+// Snapshot takes a snapshot and compacts the log. The future's Open takes another one, and holds it in memory.
+func (r *Raft) Snapshot() raft.SnapshotFuture {
+	return snapshotFuture{r, async(func() (uint64, error) {
+		if r.AppliedIndex() == 0 {
+			return 0, r.translate(raft.ErrNothingNewToSnapshot)
+		}
+		index, err := r.node.Load().Compact(r.ctx)
+		if err == nil {
+			r.snapshotIndex.Store(uint64(index))
+		}
+		return uint64(index), r.translate(err)
+	})}
+}
+
+type snapshotFuture struct {
+	raft *Raft
+	*future
+}
+
+func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if err := f.Error(); err != nil {
+		return nil, nil, err
+	}
+	var file bytes.Buffer
+	backup, err := f.raft.node.Load().Backup(f.raft.ctx, &file, balsa.Local)
+	if err != nil {
+		return nil, nil, f.raft.translate(err)
+	}
+	// A restore strips Balsa's framing from the FSM's bytes.
+	c := balsa.Config{FS: memfs.New(), Dir: dataName, ID: 1, Members: []balsa.Member{{ID: 1, Address: "unused:1"}}}
+	var state rawState
+	if _, err = balsa.Restore(c, &file); err == nil {
+		_, err = balsa.LoadFolder(c, &state)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return &raft.SnapshotMeta{
+		Version: raft.SnapshotVersionMax, ID: fmt.Sprint("balsa-", uint64(backup.Index)), Size: int64(state.Len()),
+		Index: uint64(backup.Index), Term: uint64(backup.Term), Configuration: f.raft.configurationOf(backup.Members),
+	}, io.NopCloser(&state), nil
+}
+
+// rawState is a state machine that only keeps the bytes of a snapshot.
+type rawState struct{ bytes.Buffer }
+
+func (*rawState) Apply(iter.Seq[balsa.Entry[[]byte, []byte]]) error { return nil }
+func (*rawState) Snapshot() (func(io.Writer) error, error)          { return nil, errors.ErrUnsupported }
+
+func (s *rawState) Restore(r io.Reader) error {
+	_, err := s.ReadFrom(r)
+	return err
+}

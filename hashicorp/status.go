@@ -1,0 +1,116 @@
+package hashicorp
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+)
+
+func (r *Raft) status() balsa.Status { return r.node.Load().Status() }
+
+// State returns the server's role. An elected leader is a Candidate until it has applied all earlier terms.
+func (r *Raft) State() raft.RaftState {
+	switch {
+	case r.ctx.Err() != nil:
+		return raft.Shutdown
+	case r.current() != nil:
+		return raft.Leader
+	case r.status().Role == "follower":
+		return raft.Follower
+	}
+	return raft.Candidate
+}
+
+// Leader returns the leader's address, or "" if none is known.
+func (r *Raft) Leader() raft.ServerAddress {
+	address, _ := r.LeaderWithID()
+	return address
+}
+
+// LeaderWithID returns the leader's address and ID, or empty strings if none is known.
+func (r *Raft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
+	leader := r.leaderIn(r.status())
+	return leader.Address, leader.ID
+}
+
+func (r *Raft) leaderIn(s balsa.Status) raft.Server {
+	m, ok := find(s, s.Leader)
+	if !ok || r.ctx.Err() != nil || s.Leader == s.ID && r.current() == nil {
+		return raft.Server{}
+	}
+	return r.serverOf(m)
+}
+
+// LocalAddr returns Options.Advertise, or its default with the actual port. It replaces Transport.LocalAddr.
+func (r *Raft) LocalAddr() raft.ServerAddress {
+	return raft.ServerAddress(cmp.Or(r.options.Advertise, r.network.address))
+}
+
+// CurrentTerm returns the server's term.
+func (r *Raft) CurrentTerm() uint64 { return uint64(r.status().Term) }
+
+// LastIndex returns the index of the last entry in the log.
+func (r *Raft) LastIndex() uint64 { return uint64(r.status().LastIndex) }
+
+// CommitIndex returns the last index that this server knows to be committed.
+func (r *Raft) CommitIndex() uint64 { return uint64(r.status().CommitIndex) }
+
+// AppliedIndex returns the last index that the FSM has applied.
+func (r *Raft) AppliedIndex() uint64 {
+	n := r.node.Load()
+	index, _ := n.Read(r.ctx, balsa.Local) // Status may lag behind a completed Apply
+	return uint64(max(index, n.Status().AppliedIndex))
+}
+
+// LastContact returns when the leader last responded to this server. It is zero on the leader, and without one.
+func (r *Raft) LastContact() time.Time { return lastContact(r.node.Load(), r.status().Leader) }
+
+func lastContact(n *node, peer balsa.NodeID) time.Time {
+	for _, c := range n.Connections() {
+		if c.ID == peer {
+			return c.LastContact
+		}
+	}
+	return time.Time{}
+}
+
+// String returns the server's address and state.
+func (r *Raft) String() string { return fmt.Sprintf("Node at %s [%v]", r.LocalAddr(), r.State()) }
+
+// Stats returns diagnostics under hashicorp/raft's keys, and balsa.Status.MembersPending as "members_pending".
+func (r *Raft) Stats() map[string]string {
+	s, state := r.status(), r.State()
+	servers := r.configurationOf(s.Members).Servers
+	peers, voter := 0, false
+	for _, server := range servers {
+		if server.ID == r.conf.LocalID {
+			voter = server.Suffrage == raft.Voter
+		} else if server.Suffrage == raft.Voter {
+			peers++
+		}
+	}
+	if !voter {
+		peers = 0
+	}
+	contact := "never"
+	if state == raft.Leader {
+		contact = "0"
+	} else if at := r.LastContact(); !at.IsZero() {
+		contact = time.Since(at).String()
+	}
+	stats := map[string]string{}
+	for key, value := range map[string]any{
+		"state": state, "term": s.Term, "num_peers": peers, "last_contact": contact,
+		"last_log_index": s.LastIndex, "commit_index": s.CommitIndex, "applied_index": r.AppliedIndex(),
+		"fsm_pending": s.CommitIndex - min(s.AppliedIndex, s.CommitIndex), "members_pending": s.MembersPending,
+		"last_snapshot_index": r.snapshotIndex.Load(), "protocol_version": r.conf.ProtocolVersion,
+		"latest_configuration": servers, "latest_configuration_index": r.configurationIndex(),
+	} {
+		stats[key] = fmt.Sprintf("%+v", value)
+	}
+	return stats
+}
