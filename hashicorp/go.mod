@@ -3,7 +3,7 @@ module github.com/balsa-raft/balsa/hashicorp
 go 1.26.0
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20261220233311-3a1402d245aa
+	github.com/balsa-raft/balsa v0.0.0-20261227095629-8b8a9e7dd944
 	github.com/hashicorp/raft v1.7.3
 )
 
@@ -20,7 +20,7 @@ require (
 require (
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/fatih/color v1.13.0 // indirect
-	github.com/hashicorp/go-hclog v1.6.2 // indirect
+	github.com/hashicorp/go-hclog v1.6.2
 	github.com/hashicorp/go-immutable-radix v1.3.0 // indirect
 	github.com/hashicorp/go-metrics v0.5.4 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.2

@@ -12,6 +12,12 @@ import (
 // standard library and the root's public packages. Other nested modules only measure and compare.
 var forEmbedders = map[string][]string{
 	"balsaprom": {"github.com/prometheus/client_golang/prometheus"},
+	"hashicorp": {
+		"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/raft-boltdb/v2",
+		"github.com/hashicorp/go-msgpack/v2/codec",
+		"go.etcd.io/bbolt",
+		"go.etcd.io/bbolt/errors",
+	},
 }
 
 // TestNestedModules: what embedders import is kept like the packages of this module, though it is a module of its own.
