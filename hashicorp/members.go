@@ -63,7 +63,8 @@ func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 }
 
 // AddVoter adds a server, promotes it or updates its address. The server need not be running: it counts towards the
-// quorum only once it has caught up. The future waits for that for at most Config.ElectionTimeout.
+// quorum only once it has caught up. The future waits for that for ten election timeouts, or two if the server does
+// not respond, and then succeeds anyway.
 //
 // A prevIndex other than zero must be the Index of the last change. timeout bounds the wait for earlier changes.
 func (r *Raft) AddVoter(
@@ -76,19 +77,35 @@ func (r *Raft) AddVoter(
 		if err := added.Error(); err != nil {
 			return 0, err
 		}
-		ctx, cancel := context.WithTimeout(r.ctx, r.conf.ElectionTimeout)
-		defer cancel()
-		for _, status := range r.node.Load().Events(ctx) {
-			if m, _ := find(status, ID(id)); !m.Promoting {
-				break
-			}
-		}
-		// The first barrier commits the joint configuration, the second the final one. Until then the cluster may
-		// not survive the loss of this server.
-		r.Barrier(0).Error()
-		r.Barrier(0).Error()
+		r.awaitPromotion(ID(id))
 		return added.Index(), nil
 	})
+}
+
+// These bound waits, in election timeouts.
+const (
+	connectTimeouts = 2  // for a new voter to connect
+	changeTimeouts  = 10 // for it to catch up, or for the leader's own removal or demotion
+)
+
+// awaitPromotion lets the caller of AddVoter stop the leader, or transfer leadership, right afterwards.
+func (r *Raft) awaitPromotion(id balsa.NodeID) {
+	n, start := r.node.Load(), time.Now()
+	for {
+		if m, _ := find(n.Status(), id); !m.Promoting {
+			break
+		}
+		limit := changeTimeouts * r.conf.ElectionTimeout
+		if lastContact(n, id).Before(start) {
+			limit = connectTimeouts * r.conf.ElectionTimeout
+		}
+		if time.Since(start) > limit || !sleep(r.ctx, pollInterval) {
+			return
+		}
+	}
+	// The first barrier commits the joint configuration, the second the final one.
+	r.Barrier(0).Error()
+	r.Barrier(0).Error()
 }
 
 // AddNonvoter adds a learner, or updates the address of a server. A voter stays a voter.
@@ -149,13 +166,10 @@ func (r *Raft) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Dur
 	})
 }
 
-// leaveTimeouts is how many election timeouts a leader waits for its own removal or demotion.
-const leaveTimeouts = 10
-
 // leaveContext outlasts the leadership if the change itself ends it.
 func (r *Raft) leaveContext(l *leadership, id raft.ServerID) (context.Context, context.CancelFunc) {
 	if id == r.conf.LocalID {
-		return context.WithTimeout(r.ctx, leaveTimeouts*r.conf.ElectionTimeout)
+		return context.WithTimeout(r.ctx, changeTimeouts*r.conf.ElectionTimeout)
 	}
 	return context.WithCancel(l.ctx)
 }

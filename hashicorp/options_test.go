@@ -75,3 +75,17 @@ func TestPortZeroAndLargeCommand(t *testing.T) {
 		is(t, r.Shutdown().Error(), nil)
 	}
 }
+
+func TestCatchUpFromSnapshot(t *testing.T) {
+	c := &cluster{t: t, balsa: true}
+	a := c.server()
+	a.options.Tune = func(c *balsa.Config) { c.LogTailBytes = 1 }
+	is(t, a.start().BootstrapCluster(c.configuration()).Error(), nil)
+	c.in(raft.Leader).put("a")
+	is(t, a.Snapshot().Error(), nil)
+	b := c.server().start()
+	a.add(b)
+	a.put("b")
+	b.has("a", "b")
+	eventually(t, func() bool { return b.Stats()["last_snapshot_index"] != "0" })
+}

@@ -189,20 +189,28 @@ func TestNotifications(t *testing.T) {
 		a, b := c.bootstrap(1), c.server()
 		notify := make(chan bool, 10)
 		b.conf.NotifyCh = notify
-		is(t, <-a.LeaderCh(), true)
+		is(t, receive(t, a.LeaderCh()), true)
 		a.add(b.start())
 		observed(a, func(o raft.PeerObservation) bool { return o.Peer == b.Server })
+		a.put("first")
+		b.has("first") // hashicorp/raft's target must know the configuration
 		is(t, a.LeadershipTransferToServer(b.ID, b.Address).Error(), nil)
-		is(t, <-a.LeaderCh(), false)
-		is(t, <-notify, true)
+		is(t, receive(t, a.LeaderCh()), false)
+		is(t, receive(t, notify), true)
 		b.put("a")
 		observed(a, func(o raft.LeaderObservation) bool { return o.LeaderID == b.ID })
 		b.add(c.server().start())
 		a.stop()
 		observed(b, func(o raft.FailedHeartbeatObservation) bool { return o.PeerID == a.ID })
 		b.stop()
-		is(t, <-notify, false)
+		is(t, receive(t, notify), false)
 	})
+}
+
+func receive(t *testing.T, c <-chan bool) bool {
+	t.Helper()
+	eventually(t, func() bool { return len(c) > 0 })
+	return <-c
 }
 
 func observed[T any](s *server, match func(T) bool) {
