@@ -100,6 +100,7 @@
 //
 // # Membership changes
 //
+// [Node.AddMember] and [Node.RemoveMember] change one member, and are safe to call concurrently.
 // [Node.ChangeMembers] adds, removes and replaces members while the cluster serves requests. A new server starts with
 // Config.Join.
 //

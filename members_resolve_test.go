@@ -50,7 +50,7 @@ func TestWriteBackChangesNothing(t *testing.T) {
 			read := membersOf(then)
 			for _, now := range steps[i:] {
 				for _, in := range []*Host{nil, {}} {
-					n := &Node[int, int]{replica: replica{in: in, number: 7}}
+					n := &Node[int, int]{process: &process{}, replica: replica{in: in, number: 7}}
 					if c := n.resolve(Change{Members: read}, now); !c.changesNothing(now) {
 						t.Fatalf("seed %d: read at %v and written at %v, it asks for %+v", seed, then, now, c.Members)
 					}

@@ -152,6 +152,14 @@ func hostOf(address string) string {
 func (n *Node[C, R]) listAt(ctx context.Context, address string, version uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, listPauseMax)
 	defer cancel()
+	if now := n.group.Configuration().Configuration; now.Pending() && now.Apart && !now.Forced {
+		// A server that was added and never starts must not block the update.
+		self, _ := now.Member(n.config.ID)
+		want := raft.Member{ID: self.ID, Address: address, Suffrage: self.Target}
+		if membersVersion(now) == version && self.Target != raft.NonMember && n.checkAmendment(now, want) == nil {
+			return n.submitChange(ctx, Change{Begin: true}, amendment(now, want))
+		}
+	}
 	st := n.Status()
 	if st.MembersPending != "" {
 		return errors.New("balsa: another membership change is in progress, and would be superseded")
@@ -192,7 +200,7 @@ const (
 	connectedAt = "@"       // before an address: asks for the member to which there is a connection at that address
 	versionOf   = "%"       // before a group, in hexadecimal: asks for the version of commands that the member itself knows
 	anyEntries  = "!"       // before a group, in hexadecimal: asks whether the member itself has entries of it
-	readsLabels = "&labels" // the whole query: asks whether the member supports Member.Name and Member.Data
+	readsLabels = "&labels" // alone: asks whether the member supports names and data
 )
 
 // answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.

@@ -24,6 +24,11 @@ var configurations = []struct {
 			{ID: 1, Address: "host:1", Incarnation: 0x1122334455667788, Suffrage: Voter, Target: Voter, Priority: 7},
 			{ID: ^NodeID(0), Suffrage: Learner, Target: Learner},
 		}}},
+	{"with labels", `02 00 0000000000000000 02
+		0100000000000000 0000000000000000 22 00 00
+		0200000000000000 0000000000000000 22 00 00
+		01 61 02 00ff 00 00`, "(1 2)",
+		NewConfiguration(1, 2).WithLabels([]Member{{ID: 1, Name: "a", Data: "\x00\xff"}})},
 	{"pending", `01 00 0900000000000000 04
 		0100000000000000 0000000000000000 22 00 00
 		0200000000000000 0000000000000000 02 00 00
@@ -94,6 +99,7 @@ func TestConfigurationsThatCannotBe(t *testing.T) {
 		{"", "too short"},
 		{"01 00 0000000000000000", "too short"},
 		{"02 00 0000000000000000 00", "version 2"},
+		{"03 00 0000000000000000 00", "version 3"},
 		{"01 04 0000000000000000 00", "flags 4"},
 		{head + "01", "is truncated"},
 		{head + "01" + one + zero + "22 00", "is truncated"},

@@ -95,7 +95,10 @@ func (r *Raft) mayNotReadLabels() []NodeID {
 	}
 	return c.ids(func(m Member) bool {
 		p := r.peer(m.ID)
-		return p != nil && !p.machine.reports && (p.heard || m.Incarnation != 0 || r.incarnationOf(m.ID) != 0)
+		// An initial voter may be running, and only slower than the quorum.
+		awaited := m.Suffrage == Voter && r.ticks-r.ledSince < uint64(r.config.ElectionTicks)
+		hasData := m.Incarnation != 0 || r.incarnationOf(m.ID) != 0
+		return p != nil && !p.machine.reports && (p.heard || hasData || awaited)
 	})
 }
 

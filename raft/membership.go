@@ -153,6 +153,10 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 		// configuration" in the package documentation.
 		now.Configuration = now.oldHalf()
 	}
+	if slices.ContainsFunc(c.Members, Member.Labeled) {
+		// Otherwise a change of Data alone, just before recordLabels, would cost the member its configured name.
+		now.Configuration = now.WithLabels(r.config.Labels)
+	}
 	next, err := now.withTargets(c)
 	if err != nil {
 		return refuse(ChangeInvalid, "%v", err)

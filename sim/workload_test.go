@@ -31,6 +31,8 @@ func TestGroupsCoverage(t *testing.T) {
 	)
 }
 
+func TestMemberLabels(t *testing.T) { runWorkload(t, "reads", seedsOr(20)) }
+
 func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(20)) }
 
 // TestArchive runs clusters that back up continuously to an object store with faults.

@@ -115,6 +115,9 @@ var packets = []struct {
 	}}},
 	{"ForwardChange ready", Packet{5, raft.ForwardChange{Term: 7, Change: raft.Change{ID: 99, Base: 98, Ready: true}}}},
 	{"ForwardChange apart", Packet{5, raft.ForwardChange{Term: 7, Change: raft.Change{ID: 99, Base: 98, Apart: true}}}},
+	{"ForwardChange labels", Packet{5, raft.ForwardChange{Term: 7, Change: raft.Change{
+		ID: 99, Base: 98, Members: []raft.Member{{ID: 1, Suffrage: raft.Voter, Name: "a", Data: "bc"}},
+	}}}},
 	{"InstallSnapshotReply", Packet{5, raft.InstallSnapshotReply{Term: 7, LastIncludedIndex: 300, Offset: 4101}}},
 }
 

@@ -63,9 +63,8 @@ func (h *host) admit(ctx context.Context, m balsa.Member) error {
 			return err
 		}
 	}
-	if s := h.node.Status(); !slices.ContainsFunc(s.Members, is) {
-		change := balsa.Change{Members: append(s.Members, m), Base: s.MembersVersion}
-		if err := h.node.ChangeMembers(ctx, change); err != nil {
+	if !slices.ContainsFunc(h.node.Status().Members, is) { // AddMember would demote an initial host
+		if err := h.node.AddMember(ctx, m); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,7 @@ type Knobs struct {
 	OperateEvery time.Duration // on average, an operator does something to one of these
 
 	Archive bool // the members back up to an object store
+	Labels  bool // the members have names, and membership changes update their data
 	Fenced  bool // half of the plain writes are only for the leader of the current or previous term
 
 	RemovalEvery  time.Duration // on average, a host removes the group and joins it again; zero: none does
@@ -76,7 +77,7 @@ func (k *Knobs) setWorkload(name string) {
 	case "writes":
 		k.ReadPart, k.Fenced = 5, true
 	case "reads":
-		k.ReadPart = 95
+		k.ReadPart, k.Labels = 95, true
 	case "sessions":
 		k.SessionClients, k.Clients = max(k.SessionClients, 6), 1
 	case "idle":

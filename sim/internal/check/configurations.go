@@ -237,7 +237,8 @@ func (c *Checker) Changed(m *cluster.Member, id uint64, want []raft.Member) {
 	same := len(got) == len(want)
 	for _, w := range want {
 		i := slices.IndexFunc(got, func(m raft.Member) bool { return m.ID == w.ID })
-		same = same && i >= 0 && got[i].Suffrage == w.Suffrage && got[i].Priority == w.Priority
+		same = same && i >= 0 && got[i].Suffrage == w.Suffrage && got[i].Priority == w.Priority &&
+			(w.Data == "" || got[i].Data == w.Data)
 	}
 	if !same {
 		c.W.Fail("Members", "n%d says that the change to %s is done, and the members are %s",
@@ -292,6 +293,9 @@ func unlawful(before raft.Configuration, known bool, cfg raft.Configuration, lea
 		return "other voters come by a joint configuration alone"
 	}
 	for _, m := range cfg.Members {
+		if was, _ := before.Member(m.ID); was.Name != "" && m.Name != was.Name || was.Data != "" && m.Data == "" {
+			return "a member keeps its name and data"
+		}
 		if m.Suffrage == raft.Voter && !before.IsVoter(m.ID) && m.Incarnation == 0 && m.ID != leader {
 			return "nobody becomes a voter whose data folder is not known"
 		}

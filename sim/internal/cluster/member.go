@@ -165,6 +165,11 @@ func (m *Member) open() {
 	}
 	m.Machine = NewRegister(m)
 	config := m.W.Knobs.Raft
+	if m.W.Knobs.Labels {
+		for _, o := range m.W.Members {
+			config.Labels = append(config.Labels, raft.Member{ID: o.ID, Name: "n" + o.ID.Hex()})
+		}
+	}
 	if m.Joins {
 		config.Configuration = raft.Configuration{}
 	}

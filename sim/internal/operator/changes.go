@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
@@ -107,6 +108,9 @@ func DrawMembers(w *cluster.World, m *cluster.Member) []raft.Member {
 	}
 	if !slices.ContainsFunc(want, func(m raft.Member) bool { return m.Suffrage == raft.Voter }) {
 		want[0].Suffrage = raft.Voter
+	}
+	if w.Knobs.Labels {
+		want[w.Rand.IntN(len(want))].Data = strings.Repeat("d", w.Rand.IntN(raft.LabelBytesMax+1))
 	}
 	return want
 }

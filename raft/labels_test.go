@@ -1,0 +1,57 @@
+package raft
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestLabelsWaitForOldMembers: neither a change nor Config.Labels appends labels while a member runs 0.2.0.
+func TestLabelsWaitForOldMembers(t *testing.T) {
+	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1, Labels: []Member{{ID: 2, Name: "b"}}})
+	for _, s := range c.servers {
+		c.start(s)
+	}
+	l := c.server(1)
+	run := func() {
+		for range 30 {
+			l.raft.Tick()
+			c.settle(l)
+			for len(c.network) > 0 {
+				c.deliver(c.network[0])
+			}
+		}
+	}
+	c.server(3).old = true
+	run()
+	change := Change{ID: 1, Members: NewConfiguration(1, 2, 3).WithLabels([]Member{{ID: 1, Data: "a"}}).Members}
+	if err := l.raft.ChangeMembers(change); err == nil || !strings.Contains(err.Error(), "upgrade member 3") {
+		t.Errorf("with an old member: %v", err)
+	}
+	if l.raft.Configuration().labeled() {
+		t.Fatal("the log has labels that member 3 cannot read")
+	}
+	c.server(3).old = false
+	run()
+	if err := c.change(l, change); err != nil {
+		t.Fatal(err)
+	}
+	run()
+	if got := c.server(3).raft.Configuration().Members; got[0].Data != "a" || got[1].Name != "b" {
+		t.Errorf("after the upgrade: %+v", got)
+	}
+}
+
+// TestLabelsFitASnapshotHeader: the bound on a configuration is exact.
+func TestLabelsFitASnapshotHeader(t *testing.T) {
+	var c Configuration
+	for id := range NodeID(MembersMax) {
+		c.Members = append(c.Members,
+			Member{ID: id + 1, Suffrage: Voter, Target: Voter, Address: strings.Repeat("a", AddressBytesMax)})
+	}
+	for i := 0; c.validate() == nil; i++ {
+		c.Members[i%MembersMax].Data += "d"
+	}
+	if n := len(AppendConfiguration(nil, c)); n != 32<<10+1 {
+		t.Errorf("the smallest rejected configuration has %d bytes", n)
+	}
+}
