@@ -131,6 +131,16 @@ type Config struct {
 	// last snapshot was larger, its size is used instead. The default is 64 MiB. The WAL of a Host takes about 16 times
 	// as much on disk, for all groups together; docs/embed/multi-raft.md lists the exceptions.
 	SnapshotLogBytes int64
+	// SnapshotEntries, if set, also triggers a snapshot once that many entries were applied after the last one, however
+	// large the state is. The count survives a restart. Each group of a Host has its own.
+	SnapshotEntries uint64
+	// SnapshotInterval, if set, also triggers a snapshot that long after the first command that the last one lacks,
+	// even if the group is idle by then. Without new commands none is taken. A restart resets the timer.
+	SnapshotInterval time.Duration
+	// CompressSnapshots compresses the snapshots that this member takes with gzip, on disk and in transfer. Members
+	// read compressed snapshots whatever their own setting. 0.1.0 and 0.2.0 are sent uncompressed ones, but cannot open
+	// a data directory with a compressed one: see docs/embed/state-machine.md before a rollback.
+	CompressSnapshots bool
 	// LogTailBytes is how much log is kept before a snapshot, so that a member that was briefly down can catch up
 	// without one. The default is 16 MiB.
 	LogTailBytes int64
@@ -222,6 +232,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("balsa: Config.ElectionTimeout %v is more than %v", c.ElectionTimeout, electionTimeoutLimit)
 	case c.PendingBytesMax < 0 || c.PendingBytesMax > pendingBytesLimit:
 		return fmt.Errorf("balsa: Config.PendingBytesMax %d is not within 1..%d", c.PendingBytesMax, pendingBytesLimit)
+	case c.SnapshotInterval < 0:
+		return errors.New("balsa: Config.SnapshotInterval is negative: set it to zero to disable snapshots by time")
 	case c.SnapshotLogBytes < 0 || c.LogTailBytes < 0:
 		return errors.New("balsa: Config.SnapshotLogBytes and Config.LogTailBytes cannot be negative")
 	}
@@ -323,7 +335,10 @@ func (c Config) host() host.Config {
 		FS: c.FS, Dir: c.Dir, ID: c.ID, Addresses: c.Addresses, ClusterID: c.Cluster(), Rand: newRand(), Epoch: epoch(),
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
 		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
-		Compaction: host.CompactionOptions{LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes},
+		Compaction: host.CompactionOptions{
+			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes,
+			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
+		},
 	}
 	if c.manyGroups {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout

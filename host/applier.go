@@ -42,6 +42,7 @@ type applyWork struct {
 	share    int64   // the log is to be no longer than this: see wal_shared.go
 
 	checkpoint *checkpointWork
+	scheduled  bool // see snapshot_schedule.go
 
 	barrier bool // see group_leave.go
 }
@@ -71,6 +72,8 @@ func (a *Applier) do(work *applyWork) {
 		a.snapshotNow(work.group, work.damaged)
 	case work.compact:
 		a.snapshotNow(work.group, 1)
+	case work.scheduled:
+		a.takeScheduled(work.group)
 	case work.share > 0:
 		a.squeeze(work.group, work.share)
 	case work.outgoing > 0:
@@ -131,6 +134,7 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	a.host.shard.inbox.EnqueueNoWake(input{kind: inputApplied, group: g, applied: last.Index})
 	a.host.shard.wake(a.pool.Idle())
 	a.again(g, again)
+	g.schedule.noteApplied(es)
 	g.compaction.count(es)
 	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
 	// that of the last entry, but of a later one.
@@ -161,7 +165,7 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 		return err
 	}
 	write = withSessions(g.sessions.Pin(), write)
-	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
+	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Compressed: g.compresses(outgoing)}
 	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
 		g.noteOutgoing(i)
@@ -182,6 +186,11 @@ func (g *Group) canPin() bool {
 
 // outgoing has a whole snapshot made for other members, of entry least or a later one.
 func (a *Applier) outgoing(g *Group, least raft.Index) {
+	if g.schedule.outgoing = 0; g.schedule.writing && g.compaction.busy.Load() {
+		g.schedule.outgoing = least
+		return
+	}
+	g.schedule.writing = false
 	if g.canPin() && g.taken >= least {
 		a.pin(g, g.taken, g.termTaken(), true)
 	}
@@ -273,6 +282,9 @@ func (g *Group) restore(m snapshot.Meta) error {
 	}
 	if err = errors.Join(err, r.Close()); err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
+	}
+	if r.Meta().Compressed { // the cost of a snapshot depends on its size before compression
+		g.compaction.snapshotSize.Store(max(r.Size(), state.done))
 	}
 	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
 	return nil

@@ -52,6 +52,9 @@ type Group struct {
 
 	checkpointing bool // owned by the sender: it has asked for a checkpoint
 
+	schedule         snapshotSchedule
+	sendUncompressed atomic.Bool // set by the sender: see snapshot_compression.go
+
 	shared
 	guarded
 }

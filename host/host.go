@@ -251,6 +251,11 @@ func (h *Host) openMetadata(incarnation uint64) error {
 
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
+	if h.config.Compaction.Compress { // removes the uncompressed snapshots that a crash has left: see Sender.fallBack
+		if err := removeFiles(fsys, path.Join(dir, outgoingName)); err != nil {
+			return err
+		}
+	}
 	if err := removeFiles(fsys, path.Join(dir, copiesName)); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
 )
 
 // Phase is a step of recovery at startup that can be slow. The constants are in chronological order.
@@ -98,8 +99,12 @@ type counted struct {
 func (c *counted) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.done += int64(n)
+	done := c.done
+	if r, ok := c.Reader.(*snapshot.Reader); ok && r.Meta().Compressed {
+		done = r.Offset() // total is the size of the file
+	}
 	// The end is not told here, but when the machine has taken the state in. That may be long after the last byte
 	// was read.
-	c.tell(RestoringSnapshot, min(c.done, c.total-1), c.total)
+	c.tell(RestoringSnapshot, min(done, c.total-1), c.total)
 	return n, err
 }

@@ -236,6 +236,8 @@ func (s *Sender) newest(g *Group, least raft.Index) (*snapshot.Stream, error) {
 		return nil, errors.New("there is none")
 	case !ok || meta.Small || meta.Index < least:
 		return nil, errSmall
+	case g.wouldBeRejected(meta):
+		return nil, errSmall
 	}
 	file, err := s.host.snapshots.Stream(meta)
 	if err == nil && file.Former() {
@@ -291,6 +293,7 @@ func (s *Sender) look(st *stream, now time.Duration) {
 		// The open file may be damaged although no damage was found: another one can have been written under its
 		// name since. So the stream ends.
 		st.giveUp(now)
+		s.fallBack(st)
 		return
 	}
 	if st.looked = true; st.offer != nil {
@@ -387,6 +390,9 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 func (s *Sender) end(st *stream, now time.Duration) bool {
 	st.file.Close()
 	s.outgoingSent(st, now)
+	if st.there >= st.size() && !st.file.Meta().Compressed {
+		st.group.sendUncompressed.Store(false)
+	}
 	if meter := s.host.config.Meter; meter != nil {
 		part := trace.Sending
 		if st.there < st.size() {

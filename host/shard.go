@@ -76,6 +76,7 @@ type Shard struct {
 	detector failureDetector
 
 	digestSchedule digestSchedule
+	scheduled      int // the position of scheduleSnapshots in groups
 
 	batch  []input  // scratch
 	active []*Group // those that may have effects to carry out
@@ -166,6 +167,7 @@ func (s *Shard) passTime(now time.Duration) {
 			s.tickGroup(g)
 		}
 	}
+	s.scheduleSnapshots()
 }
 
 func (s *Shard) tickGroup(g *Group) {

@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -26,6 +27,12 @@ type CompactionOptions struct {
 	// SharedTimes is how many times LogBytes the WAL of all groups takes on disk, about; by default there is no such
 	// bound. To stay within it, those with the most log write snapshots early, and keep no tail: see wal_shared.go.
 	SharedTimes int64
+	// Entries, if set, also triggers a snapshot once a command is that many entries after the newest one.
+	Entries uint64
+	// Interval, if set, also triggers a snapshot that long after the first command that the newest one lacks.
+	Interval time.Duration
+	// Compress compresses the full snapshots that this member writes.
+	Compress bool
 }
 
 func (o CompactionOptions) sharedBytes() int64 { return o.SharedTimes * o.LogBytes }

@@ -37,6 +37,9 @@ var (
 	errNoOffer = errors.New("there is no full snapshot to send")
 )
 
+// outgoingName is the directory of the outgoing snapshots, in the data directory.
+const outgoingName = "offers"
+
 // openOutgoing creates the directory for outgoing snapshots, and removes those of an earlier start.
 func (h *Host) openOutgoing() error {
 	h.opening.Lock()
@@ -44,7 +47,7 @@ func (h *Host) openOutgoing() error {
 	if h.offers.Load() != nil {
 		return nil
 	}
-	dir := path.Join(h.config.Dir, "offers")
+	dir := path.Join(h.config.Dir, outgoingName)
 	if err := removeFiles(h.config.FS, dir); err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func (s *Sender) openOutgoing(st *stream, least raft.Index, now time.Duration) e
 	}
 	g := st.group
 	o := s.outgoingOf(g, isCheckpoint)
-	if o != nil && o.meta.Index < max(least, g.Status().FirstIndex-1) {
+	if o != nil && (o.meta.Index < max(least, g.Status().FirstIndex-1) || g.wouldBeRejected(o.meta)) {
 		s.removeOutgoing(o) // who continued from it would need another one
 		o = nil
 	}

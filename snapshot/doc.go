@@ -32,7 +32,7 @@
 // Integers are little-endian. The header:
 //
 //	 0  magic "balsasnp"
-//	 8  version u32 = 1, or 2 of a small snapshot (Meta.Small), which is the same in all else
+//	 8  version u32 = 1; 2 for Meta.Small; 3 for Meta.Compressed, whose content is a gzip stream
 //	12  length u32: of the header, 52 + that of the configuration; at most 32820. Up to here the same in every version
 //	16  cluster id u64: Options.ClusterID
 //	24  group u64

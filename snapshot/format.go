@@ -15,6 +15,7 @@ const (
 	trailerMagic = "bEnd"
 	versionWhole = 1
 	versionSmall = 2 // see Meta.Small; the same in all else
+	versionGzip  = 3 // see Meta.Compressed; likewise
 
 	headerStartBytes = 16 // magic, version and length: the same in every version
 	headerFixedBytes = 52
@@ -47,6 +48,9 @@ func (m Meta) version() uint32 {
 	if m.Small {
 		return versionSmall
 	}
+	if m.Compressed {
+		return versionGzip
+	}
 	return versionWhole
 }
 
@@ -69,9 +73,9 @@ func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 		return Meta{}, 0, errors.New("header checksum mismatch")
 	}
 	v := le.Uint32(b[8:])
-	if v != versionWhole && v != versionSmall {
-		return Meta{}, 0, fmt.Errorf("%w: format %d, this version reads %d and %d",
-			ErrUnsupported, v, versionWhole, versionSmall)
+	if v < versionWhole || v > versionGzip {
+		return Meta{}, 0, fmt.Errorf("%w: format %d, this version reads %d to %d",
+			ErrUnsupported, v, versionWhole, versionGzip)
 	}
 	if len(b) < headerFixedBytes {
 		return Meta{}, 0, fmt.Errorf("header of %d bytes", len(b))
@@ -82,6 +86,7 @@ func parseHeader(b []byte) (m Meta, clusterID uint64, err error) {
 		Term:          raft.Term(le.Uint64(b[40:])),
 		Configuration: b[48 : len(b)-4 : len(b)-4],
 		Small:         v == versionSmall,
+		Compressed:    v == versionGzip,
 	}
 	return m, le.Uint64(b[16:]), nil
 }

@@ -91,7 +91,7 @@ func TestHeaderThatIsTooShort(t *testing.T) {
 // A snapshot of a newer version is told apart from a damaged one, and left as it is.
 func TestNewerVersionIsNotCorrupt(t *testing.T) {
 	file := fileOf(t, at(5), []byte("x"))
-	file[8] = 3
+	file[8] = 4
 	resealHeader(file)
 	d := memfs.New()
 	plant(t, d, filePath(at(5)), file)
@@ -102,7 +102,7 @@ func TestNewerVersionIsNotCorrupt(t *testing.T) {
 		if !found || m.Index != 4 || !errors.Is(err, ErrUnsupported) || errors.Is(err, ErrCorrupt) {
 			t.Fatalf("latest is %v, %v, %v", m, found, err)
 		}
-		want := at(5).place().name() + ": snapshot written by a newer version: format 3, this version reads 1 and 2"
+		want := at(5).place().name() + ": snapshot written by a newer version: format 4, this version reads 1 to 3"
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("error is %v", err)
 		}

@@ -21,6 +21,9 @@ type Meta struct {
 	// Small says that the content alone does not stand in for the log: the caller has the rest elsewhere. Releases that
 	// do not know small snapshots refuse them.
 	Small bool
+	// Compressed says that the file holds the content as a gzip stream. Only Create needs it: Read and Receive detect
+	// it. 0.1.0 and 0.2.0 reject such a file with ErrUnsupported. It excludes Small.
+	Compressed bool
 }
 
 // ConfigurationBytesMax bounds Meta.Configuration.
@@ -37,6 +40,8 @@ func (m Meta) validate() error {
 	switch {
 	case m.Index == 0 || m.Term == 0:
 		return errors.New("a snapshot's index and term must be at least 1")
+	case m.Small && m.Compressed:
+		return errors.New("a small snapshot cannot be compressed")
 	case len(m.Configuration) > ConfigurationBytesMax:
 		return fmt.Errorf("configuration of %d bytes, at most %d", len(m.Configuration), ConfigurationBytesMax)
 	}

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,9 @@ type Reader struct {
 	scan   scan
 	rest   []byte // of the block that was read last
 	err    error  // that follows rest
+
+	gzip    *gzip.Reader // of a compressed snapshot, from the first Read on
+	gzipErr error        // ends the decompressed content
 }
 
 // Read opens a snapshot's content. The Reader must be closed; until then the file stays, also if it is pruned. Read
@@ -40,8 +44,18 @@ func (r *Reader) Meta() Meta { return r.meta }
 // Size is the file's, in bytes, as Stream.Size.
 func (r *Reader) Size() int64 { return r.stream.Size() }
 
+// Offset is how many bytes of the file have been read and checked.
+func (r *Reader) Offset() int64 { return r.scan.offset }
+
 // Read implements io.Reader. Damage is a *CorruptError; the store remembers it.
 func (r *Reader) Read(b []byte) (n int, err error) {
+	if r.meta.Compressed {
+		return r.decompress(b)
+	}
+	return r.readBlocks(b)
+}
+
+func (r *Reader) readBlocks(b []byte) (n int, err error) {
 	for len(r.rest) == 0 && r.err == nil && len(b) > 0 {
 		r.rest, r.err = r.scan.next()
 		if errors.Is(r.err, ErrCorrupt) {

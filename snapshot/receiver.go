@@ -31,7 +31,7 @@ type Receiver struct {
 // to be damaged, and with ErrBusy while the group has another Receiver, or the same snapshot is being made.
 func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	err := m.validate()
-	m.Configuration = bytes.Clone(m.Configuration)
+	m.Configuration, m.Compressed = bytes.Clone(m.Configuration), false
 	header := appendHeader(nil, m, s.clusterID.Load())
 	if err == nil && !isFileSize(int64(len(header)), size) {
 		err = fmt.Errorf("invalid snapshot size of %d bytes", size)
@@ -45,6 +45,10 @@ func (s *Store) Receive(m Meta, size int64) (*Receiver, error) {
 	}
 	r := &Receiver{store: s, meta: m, part: now}
 	r.scan = scan{name: s.path(r.name()), header: header, size: size}
+	if !m.Small {
+		m.Compressed = true
+		r.scan.gzipHeader = appendHeader(nil, m, s.clusterID.Load())
+	}
 	if err := r.open(old); err != nil {
 		return nil, r.fail(err)
 	}
@@ -218,6 +222,7 @@ func (r *Receiver) Commit() error {
 	if err := all.run(r.interrupted); err != nil {
 		return r.fail(err)
 	}
+	r.meta.Compressed = bytes.Equal(r.scan.header, r.scan.gzipHeader)
 	r.err = ErrClosed
 	defer r.store.endPart(r.part.place, nil)
 	return r.store.publish(r.file, r.name(), r.meta, r.scan.size)

@@ -19,6 +19,8 @@ type scan struct {
 	size   int64  // that the file must have when it is complete
 	have   int64  // of which so much is there
 
+	gzipHeader []byte // replaces header if the file has it: a Receiver is not told whether a snapshot is compressed
+
 	// Invariant: all below offset is what was written, and the fields here follow from it. What is not valid
 	// changes none.
 	offset  int64
@@ -94,6 +96,8 @@ func (s *scan) readHeader() error {
 		return fmt.Errorf("snapshot: %s: %w", s.name, err)
 	case err != nil:
 		return s.corrupt(err.Error())
+	case bytes.Equal(b, s.gzipHeader):
+		s.header = s.gzipHeader
 	case !bytes.Equal(b, s.header):
 		return s.corrupt(fmt.Sprintf("the header belongs to another snapshot: %v of cluster %x", m, clusterID))
 	}

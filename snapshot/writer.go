@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
 	"hash/crc32"
 
@@ -16,6 +17,7 @@ type Writer struct {
 	meta  Meta
 	name  string // of the unfinished file
 	file  vfs.File
+	gzip  *gzip.Writer // nil unless meta.Compressed
 
 	offset      int64 // where the next block goes
 	synced      int64 // below which the file was synced
@@ -52,6 +54,9 @@ func (s *Store) Create(m Meta) (*Writer, error) {
 	if err := w.writeBuf(); err != nil {
 		return nil, err
 	}
+	if m.Compressed {
+		w.gzip, _ = gzip.NewWriterLevel(writerFunc(w.writeBlocks), gzip.BestSpeed) // fails only for an invalid level
+	}
 	return w, nil
 }
 
@@ -60,6 +65,13 @@ func (w *Writer) Write(b []byte) (n int, err error) {
 	if w.err != nil {
 		return 0, w.err
 	}
+	if w.gzip != nil {
+		return w.gzip.Write(b)
+	}
+	return w.writeBlocks(b)
+}
+
+func (w *Writer) writeBlocks(b []byte) (n int, err error) {
 	for n < len(b) {
 		k := min(len(b)-n, blockHeaderBytes+blockBytes-len(w.buf))
 		w.buf = append(w.buf, b[n:n+k]...)
@@ -114,6 +126,11 @@ func (w *Writer) sync() error {
 func (w *Writer) Commit() error {
 	if w.err != nil {
 		return w.err
+	}
+	if w.gzip != nil {
+		if err := w.gzip.Close(); err != nil {
+			return err
+		}
 	}
 	if len(w.buf) > blockHeaderBytes {
 		if err := w.writeBlock(); err != nil {

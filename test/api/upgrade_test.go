@@ -19,6 +19,7 @@ import (
 type process struct {
 	t     *testing.T
 	args  []string
+	env   []string
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
 	lines *bufio.Scanner
@@ -28,6 +29,7 @@ type process struct {
 func (p *process) start(program string) {
 	p.t.Helper()
 	p.cmd = exec.Command(program, p.args...)
+	p.cmd.Env = append(p.cmd.Environ(), p.env...)
 	p.cmd.Stderr = &p.said
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {

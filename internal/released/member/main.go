@@ -20,6 +20,7 @@ import (
 	"iter"
 	"log"
 	"os"
+	"reflect"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -62,6 +63,10 @@ func main() {
 	// Snapshots are small and come often, so that a member that was away is sent one.
 	config := balsa.Config{Dir: os.Args[2], ID: balsa.NodeID(id), SnapshotLogBytes: 4 << 10, LogTailBytes: 1,
 		ClockDrift: 0.05}
+	// By name, because this program is also built with releases that lack the field.
+	if compress := reflect.ValueOf(&config).Elem().FieldByName("CompressSnapshots"); compress.IsValid() {
+		compress.SetBool(os.Getenv("MEMBER_COMPRESS") != "")
+	}
 	for i, address := range os.Args[3:] {
 		config.Members = append(config.Members, balsa.Member{ID: balsa.NodeID(i + 1), Address: address})
 	}

@@ -1,0 +1,110 @@
+package api_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// snapshotVersion returns the format version of the newest snapshot in a data directory, or zero.
+func snapshotVersion(dir string) (version byte) {
+	names, _ := filepath.Glob(filepath.Join(dir, "snapshots", "snap-*[0-9a-f]"))
+	for _, name := range names {
+		if file, err := os.ReadFile(name); err == nil {
+			version = file[8]
+		}
+	}
+	return version
+}
+
+// TestCompressionIsTransparent: LoadFolder, Open, Restore and the archive need no setting to read what a member with
+// compression has written, and a snapshot without the setting allows a rollback.
+func TestCompressionIsTransparent(t *testing.T) {
+	t.Parallel()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	plain := balsa.Config{Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}}}
+	config, restored := plain, plain
+	config.CompressSnapshots, config.SnapshotEntries, config.Archive = true, 1, &balsa.Archive{Store: &bucket{}}
+	n, err := balsa.Open(t.Context(), config, &counter{})
+	check(n, err)
+	defer n.Close()
+	check(n.Propose(t.Context(), 7))
+	eventually(t, "a compressed snapshot", func() bool { return snapshotVersion(config.Dir) == 3 })
+	eventually(t, "the archive has the command", func() bool {
+		var c counter
+		_, err := balsa.ReplayArchive(t.Context(), config.Archive, newestMoment, &c, nil)
+		return err == nil && c.sum == 7
+	})
+	var backup bytes.Buffer
+	check(n.Backup(t.Context(), &backup, balsa.Linearizable))
+	check(nil, n.Close())
+	restored.Dir = t.TempDir()
+	check(balsa.Restore(restored, &backup))
+	for _, config := range []balsa.Config{plain, restored} {
+		var c counter
+		if check(balsa.LoadFolder(config, &c)); c.sum != 7 {
+			t.Errorf("loaded the sum %d from %s", c.sum, config.Dir)
+		}
+	}
+
+	plain.SnapshotInterval = 1
+	n, err = balsa.Open(t.Context(), plain, &counter{})
+	check(n, err)
+	defer n.Close()
+	if r, err := n.Propose(t.Context(), 1); err != nil || r.Value != 8 {
+		t.Errorf("after a restart: %+v, %v", r, err)
+	}
+	eventually(t, "an uncompressed snapshot", func() bool { return snapshotVersion(config.Dir) == 1 })
+}
+
+// TestCompressionWithReleases: a member of a release catches up from members that compress their snapshots, and
+// rejects their data directories.
+func TestCompressionWithReleases(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	today := released.BuildToday(t, released.Member)
+	for _, name := range []string{"0.1.0", "0.2.0"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old := released.Named(t, name).Build(t, released.Member)
+			addresses := []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
+			var members []*process
+			for i, program := range []string{today, today, old} {
+				args := append([]string{fmt.Sprint(i + 1), t.TempDir()}, addresses...)
+				p := &process{t: t, args: args, env: []string{"MEMBER_COMPRESS=1"}}
+				p.start(program)
+				defer func() { p.cmd.Process.Kill(); p.cmd.Wait() }()
+				members = append(members, p)
+			}
+			first, away := members[0], members[2]
+			sum, last := 0, away.ask("read")[2]
+			away.stop()
+			for min(first.ask("read")[1], members[1].ask("read")[1]) <= last+20 {
+				sum = first.ask("add 1")[0]
+			}
+			away.start(old)
+			if got := away.ask("read")[0]; got != sum {
+				t.Errorf("the sum is %d, want %d", got, sum)
+			}
+			first.stop()
+			first.start(old)
+			first.stdin.Close()
+			if first.cmd.Wait() == nil || !strings.Contains(first.said.String(), "written by a newer version") {
+				t.Errorf("rollback with a compressed snapshot: %s", &first.said)
+			}
+		})
+	}
+}
