@@ -23,12 +23,26 @@ import (
 //
 // Errors, events and logs show member and cluster IDs in hexadecimal, as etcd does: ID 10 is "member a". Print an ID
 // with NodeID.Hex or %x to match them. fmt.Sprint prints it in decimal, like any integer.
+//
+// Definition:
+//
+//	type NodeID uint64
+//
+//	func (NodeID) Hex() string
 type NodeID = raft.NodeID
 
 // Index is the position of an entry in the Raft log, from 1.
+//
+// Definition:
+//
+//	type Index uint64
 type Index = raft.Index
 
 // Term is a Raft election term. Each term has at most one leader.
+//
+// Definition:
+//
+//	type Term uint64
 type Term = raft.Term
 
 // Config sets a member's identity, data directory and peers. Dir and ID are required, and Members or Listen. All other
@@ -385,4 +399,11 @@ func (c Config) transport(h *host.Host) transport.Config {
 //		net.ListenConfig
 //		net.Dialer
 //	}{}
+//
+// Definition:
+//
+//	type Network interface {
+//		Listen(ctx context.Context, network, address string) (net.Listener, error)
+//		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+//	}
 type Network = transport.Network

@@ -7,9 +7,24 @@ import (
 )
 
 // ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.
+//
+// Definition:
+//
+//	type ChangeError struct {
+//		ID          uint64 // identifies the request internally
+//		Reason      ChangeReason
+//		Detail      string   // a human-readable explanation
+//		Unreachable []NodeID // set with ChangeUnreachable
+//	}
+//
+//	func (*ChangeError) Error() string
 type ChangeError = raft.ChangeError
 
 // ChangeReason is why a membership change was rejected.
+//
+// Definition:
+//
+//	type ChangeReason uint8 // see ChangeInvalid and the constants after it
 type ChangeReason = raft.ChangeReason
 
 // The reasons of a ChangeError.

@@ -13,6 +13,10 @@ import (
 )
 
 // GroupID identifies a Raft group of a Host. It ranges from 1 to GroupIDMax, and must never be reused.
+//
+// Definition:
+//
+//	type GroupID uint64
 type GroupID = raft.GroupID
 
 // GroupIDMax is the largest GroupID. The range is large enough for IDs that are hashes of names.

@@ -7,6 +7,14 @@ import (
 )
 
 // Level is the consistency level of a read. The zero Level is Linearizable. Levels are comparable with ==.
+//
+// Definition:
+//
+//	type Level struct {
+//		// Has unexported fields.
+//	}
+//
+//	func (Level) String() string
 type Level = host.Level
 
 var (

@@ -79,6 +79,13 @@ func (e Entry[C, R]) Awaited() (ctx context.Context, ok bool) {
 
 // Digest is a hash of what one entry has changed: see Entry.SetDigest. Sum is the hash. Version, from 1, identifies how
 // it is computed.
+//
+// Definition:
+//
+//	type Digest struct {
+//		Version uint32 // only digests of one version are compared; zero means no digest
+//		Sum     uint64
+//	}
 type Digest = host.Digest
 
 // SetDigest reports what the entry has changed, which enables divergence detection. It is optional. Members compare

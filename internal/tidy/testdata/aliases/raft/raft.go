@@ -1,0 +1,7 @@
+package raft
+
+type ID uint64
+
+func (ID) Hex() string
+
+type Digest struct{ Sum, hidden uint64 }
