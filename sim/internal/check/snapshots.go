@@ -223,7 +223,10 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 	}
 	at := place{msg.LastIncludedIndex, msg.LastIncludedTerm}
 	s := c.SnapshotOf(m)
-	offered := m.Machine.IsSoleKeeper() // then it may be one that was made for others, which a crash may take away
+	// These members may send an outgoing snapshot, which a crash takes away. If it replaces a rejected compressed
+	// one, its size differs too.
+	compresses := c.W.Knobs.Compaction.Compress
+	offered := m.Machine.IsSoleKeeper() || compresses
 	if s.Index < at.index && !offered || c.CommittedEntry(at.index).Term != at.term {
 		c.W.Fail("Snapshot Durable", "n%d sends a snapshot at %d (t%d), and its newest durable one is at %d",
 			m.ID, at.index, at.term, s.Index)
@@ -232,7 +235,7 @@ func (c *Checker) chunk(m *cluster.Member, to raft.NodeID, msg *raft.InstallSnap
 	size, end := extent(msg)
 	if c.sizes[key] = size; size == msg.Size { // the bytes of a checkpoint differ between members
 		sized := c.sized(msg.Term, at)
-		if other, ok := c.sizes[sized]; ok && other != size {
+		if other, ok := c.sizes[sized]; ok && other != size && !compresses {
 			c.W.Fail("Snapshot State", "the snapshot at %d has %d bytes on n%d, and %d elsewhere",
 				at.index, size, m.ID, other)
 		}
