@@ -165,7 +165,8 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 		return err
 	}
 	write = withSessions(g.sessions.Pin(), write)
-	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Compressed: g.compresses(outgoing)}
+	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
+	meta.Compressed = g.compresses(outgoing)
 	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
 		g.noteOutgoing(i)

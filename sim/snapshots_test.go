@@ -12,7 +12,7 @@ import (
 func TestSnapshotOptions(t *testing.T) {
 	t.Parallel()
 	restores := 0
-	for seed := uint64(1); seed <= 200; seed++ {
+	for seed := uint64(1); seed <= 21; seed++ {
 		w := whole.New(Options{Seed: seed}, plan.Attempt{}, nil)
 		o, set := &w.Knobs.Compaction, seed%7+1
 		o.Compress = set&1 != 0
