@@ -35,7 +35,7 @@ func TestCompressionIsTransparent(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	plain := balsa.Config{Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}}}
+	plain := balsa.Config{Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: loopback.Address(t)}}}
 	config, restored := plain, plain
 	config.CompressSnapshots, config.SnapshotEntries, config.Archive = true, 1, &balsa.Archive{Store: &bucket{}}
 	n, err := balsa.Open(t.Context(), config, &counter{})
