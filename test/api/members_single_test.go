@@ -98,6 +98,9 @@ func TestAddMemberConcurrently(t *testing.T) {
 	withNamedCluster(t, 24, func(t *testing.T, c *namedCluster) {
 		never := c.background(func() error { return c.nodes[0].AddMember(c.ctx, c.all[23]) })
 		for i := 3; i < 23; i++ {
+			if i%4 < 2 {
+				c.configs[i].Join = 0 // it starts empty, and waits to be added
+			}
 			c.start(i)
 		}
 		var calls sync.WaitGroup
