@@ -196,11 +196,11 @@ func relisted(members []Member, id NodeID, address string, reached map[NodeID]st
 // Queries other than a lookup by address start with one of these prefixes. An older member takes them for an address,
 // and finds no member.
 const (
-	byID        = "#"       // before a member's ID, in hexadecimal: asks for the member with that ID
-	connectedAt = "@"       // before an address: asks for the member to which there is a connection at that address
-	versionOf   = "%"       // before a group, in hexadecimal: asks for the version of commands that the member itself knows
-	anyEntries  = "!"       // before a group, in hexadecimal: asks whether the member itself has entries of it
-	readsLabels = "&labels" // alone: asks whether the member supports names and data
+	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
+	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
+	versionOf   = "%" // before a group, in hexadecimal: asks for the version of commands that the member itself knows
+	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
+	readsLabels = "&" // alone: asks whether the member supports names and data
 )
 
 // answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.
