@@ -102,7 +102,7 @@
 //
 // [Node.AddMember] and [Node.RemoveMember] change one member, and are safe to call concurrently.
 // [Node.ChangeMembers] adds, removes and replaces members while the cluster serves requests. A new server starts with
-// Config.Join.
+// Config.Listen instead of Config.Members, and waits to be added.
 //
 // A member that has lost its data directory has forgotten what it acknowledged. It must not restart with an empty
 // directory or an older copy. An empty directory is detected, and the member stops with [ErrReplaced]. A copy is
