@@ -41,6 +41,13 @@ func (g *Group) markRestored(i raft.Index, t raft.Term) {
 	}
 }
 
+// markDelayed records that the entries up to last may have been committed while this member was down or cut off.
+func (g *Group) markDelayed(last raft.Index) {
+	if g.timeline != nil {
+		g.timeline.Delayed(g.Executed(), last)
+	}
+}
+
 // sumDigests is stored in archives, so it must not change.
 func sumDigests(batch []Entry) (sum archive.Digest) {
 	for i := range batch {

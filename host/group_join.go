@@ -108,6 +108,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g.startReports()
 	g.taken = state.Applied
+	g.markDelayed(state.Last)
 	g.awaitExecution(state)
 	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
 		g.applied = state.Applied

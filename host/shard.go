@@ -366,6 +366,9 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	err := g.raft.Receive(from, m)
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
+		if g.leader.Load() == 0 {
+			g.markDelayed(m.LeaderCommit)
+		}
 	}
 	var bad *raft.BadMessageError
 	switch {

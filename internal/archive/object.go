@@ -64,10 +64,11 @@ type header struct {
 	Encrypted   bool   `json:"encrypted,omitzero"`
 	Bytes       int64  `json:"bytes"` // of the plain payload; in a manifest, of all parts
 
-	History      string   `json:"history,omitzero"`
-	Incarnations []uint64 `json:"incarnations,omitzero"` // the random IDs of the members' data directories
-	After        position `json:"after,omitzero"`        // the entry before a segment
-	Last         position `json:"last,omitzero"`
+	History      string       `json:"history,omitzero"`
+	Incarnations []uint64     `json:"incarnations,omitzero"` // the random IDs of the members' data directories
+	After        position     `json:"after,omitzero"`        // the entry before a segment
+	Last         position     `json:"last,omitzero"`
+	Late         []indexRange `json:"late,omitzero"` // see Timeline.Delayed
 
 	// Only in a manifest.
 	Cluster       uint64      `json:"cluster,omitzero"`

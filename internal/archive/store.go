@@ -42,7 +42,9 @@ var (
 	ErrEmpty       = errors.New("the archive has no full backup")
 	ErrNotArchived = errors.New("the target is not restorable")
 	ErrAmbiguous   = errors.New("the archive has several histories, and none replaces the others")
-	ErrEncrypted   = errors.New("the archive is encrypted")
+	ErrTimeUnknown = errors.New("the writes around that time were archived without their times, by a member that " +
+		"had restarted or was catching up")
+	ErrEncrypted = errors.New("the archive is encrypted")
 )
 
 func corrupt(name string, why any) error {

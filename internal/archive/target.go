@@ -101,7 +101,9 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
 	case t.Revision != 0 && t.Revision == full.Last.Revision:
 		p.last = full.Last.Index
 	case !t.Time.IsZero():
-		p.last, err = a.indexAt(ctx, p.history, full, t.Time)
+		if p.last, err = a.indexAt(ctx, p.history, full, t.Time); err == nil {
+			err = a.checkTimed(ctx, p, t.Time)
+		}
 	}
 	beyond := p.last == end.Last.Index && t.isAfter(end.Last.Point)
 	switch {
@@ -110,9 +112,29 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
 	case named > end.Last.Index && (beyond || t.isNewest()):
 		return p.gapAfter(end.Last.Point)
 	case beyond:
-		return fmt.Errorf("%w: the last restorable moment of history %s is %v", ErrNotArchived, p.id, end.Last)
+		return fmt.Errorf("%w: the last restorable moment of history %s is %v, which a restore without a "+
+			"target takes", ErrNotArchived, p.id, end.Last)
 	}
 	return nil
+}
+
+// checkTimed rejects a time at which the entry after p.last may have been committed already. A restore would silently
+// lack acknowledged writes, and an undo would delete them.
+func (a *Archive) checkTimed(ctx context.Context, p *plan, at time.Time) error {
+	linked, _ := chain(p.segments, p.fulls[p.base].Last.Index)
+	i := slices.IndexFunc(linked, func(s segmentName) bool { return s.last > p.last })
+	if i < 0 || at.Equal(p.fulls[p.base].Last.Time) {
+		return nil
+	}
+	o, err := a.getSegment(ctx, linked[i])
+	if errors.Is(err, ErrCorrupt) { // the restore does not need it
+		return nil
+	}
+	if !slices.ContainsFunc(o.Late, func(r indexRange) bool { return r.After <= p.last && p.last < r.Last }) {
+		return err
+	}
+	return fmt.Errorf("%w: %w: choose a revision or an index instead, between %v and %v",
+		ErrNotArchived, ErrTimeUnknown, o.After, o.Last)
 }
 
 func (h *history) gapAfter(end Point) error {

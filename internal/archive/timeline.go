@@ -52,6 +52,7 @@ type Timeline struct {
 	marks    []mark // ascending; never empty again after the first
 	coarse   uint   // there is at most one mark for each 2^coarse milliseconds
 	archived raft.Index
+	late     []indexRange // ascending and disjoint: see Delayed
 }
 
 // Applied records a batch of entries that ends at i. The applier calls it.
@@ -84,6 +85,41 @@ func (t *Timeline) Applied(first, i raft.Index, term raft.Term, d Digest) {
 // Skipped records that the state jumped to entry i, without the digests of the entries before it.
 func (t *Timeline) Skipped(i raft.Index, term raft.Term) { t.Applied(0, i, term, Digest{}) }
 
+// indexRange is the entries in (After, Last].
+type indexRange struct {
+	After raft.Index `json:"after"`
+	Last  raft.Index `json:"last"`
+}
+
+// lateMax bounds the ranges of delayed entries. Further ones extend the last.
+const lateMax = 256
+
+// Delayed records that the entries in (after, last] may have been committed long before this member applies them, as
+// after a restart. Their marks cannot tell what the state was at an earlier time.
+func (t *Timeline) Delayed(after, last raft.Index) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch n := len(t.late); {
+	case after >= last:
+	case n == lateMax || n > 0 && after <= t.late[n-1].Last:
+		t.late[n-1].Last = max(t.late[n-1].Last, last)
+	default:
+		t.late = append(t.late, indexRange{after, last})
+	}
+}
+
+// lateIn returns the delayed parts of a segment that can change the state. Entries before the first mark count too.
+func (t *Timeline) lateIn(s *segment) (late []indexRange) {
+	isCommand := func(e raft.Entry) bool { return e.Type == raft.EntryCommand }
+	for _, r := range append([]indexRange{{0, t.marks[0].index}}, t.late...) {
+		r = indexRange{max(r.After, s.After.Index), min(r.Last, s.Last.Index)}
+		if r.After < r.Last && slices.ContainsFunc(s.entries[r.After-s.After.Index:r.Last-s.After.Index], isCommand) {
+			late = append(late, r)
+		}
+	}
+	return late
+}
+
 // add merges marks into the later one. So a restore to a time never includes what was applied after it.
 func (t *Timeline) add(m mark) {
 	if n := len(t.marks); n > 1 && uint64(t.marks[n-1].micros/1000)>>t.coarse == uint64(m.micros/1000)>>t.coarse {
@@ -113,6 +149,7 @@ func (t *Timeline) setArchived(i raft.Index) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.archived = i
+	t.late = slices.DeleteFunc(t.late, func(r indexRange) bool { return r.Last <= i })
 	if n := searchMarks(t.marks, i+1) - 1; n > 0 {
 		t.marks = slices.Clone(t.marks[n:])
 	}
@@ -140,6 +177,7 @@ func (t *Timeline) describe(s *segment) {
 	s.Last = positionOf(s.entries[len(s.entries)-1])
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	s.Late = t.lateIn(s)
 	end := searchMarks(t.marks, s.Last.Index+1)
 	s.marks = slices.Clone(t.marks[searchMarks(t.marks, s.After.Index+1):end])
 	if end > 0 {

@@ -77,10 +77,11 @@ type Uploader struct {
 
 // cursor is where a history continues.
 type cursor struct {
-	term    raft.Term // in which this member has located it as the leader
-	full    header    // the newest manifest; a template with index zero before the first
-	shipped position  // the log is archived up to here
-	gapEnd  raft.Index
+	term      raft.Term // in which this member has located it as the leader
+	full      header    // the newest manifest; a template with index zero before the first
+	shipped   position  // the log is archived up to here
+	gapEnd    raft.Index
+	contested bool // a full backup must show that this history continues
 }
 
 // isRestorable reports whether the archived log continues a full backup.

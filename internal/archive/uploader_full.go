@@ -51,6 +51,8 @@ func (u *Uploader) fullReason() string {
 	case !u.isRestorable():
 		return "gap"
 	case u.logErr != nil:
+	case u.contested:
+		return "copy"
 	case u.since(u.full.Last.Time) >= u.options.FullInterval:
 		return "schedule"
 	case u.logBytes >= max(replayParts*int64(u.options.PartBytes), 2*u.full.Bytes):
@@ -106,7 +108,7 @@ func (u *Uploader) completed(m header) {
 	if u.full.Last.Index == 0 {
 		u.shipped = m.Last
 	}
-	u.full, u.logBytes = m, 0
+	u.full, u.logBytes, u.contested = m, 0, false
 }
 
 // partWriter uploads a stream in parts, and lists them in a manifest.

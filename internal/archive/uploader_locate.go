@@ -19,7 +19,17 @@ type candidate struct {
 	*history
 	head       position
 	replacedBy int // other candidates
+	encrypted  bool
 }
+
+// seemsReplacedBy reports whether a restore would take o, a copy of this cluster, because this one has been idle since.
+func (c candidate) seemsReplacedBy(o *history) bool {
+	last := max(c.head.Time.Sub(o.newest().Started), c.newest().Last.Time.Sub(o.newest().Started))
+	return slices.Contains(o.newest().Replaces, c.id) && last <= overlapMax
+}
+
+var errNoRecipients = errors.New("the archive is encrypted, and this member has no encryption key: configure the " +
+	"recipients on every member, or use a new location for unencrypted backups")
 
 // locate sets the cursor to where this cluster's history ends. If there is none, the leader of term starts one.
 func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
@@ -41,6 +51,10 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 		if c, err = u.resume(ctx, own[i].history); err != nil {
 			return err
 		}
+		if own[i].encrypted && u.archive.Encrypt == nil {
+			return errNoRecipients
+		}
+		c.contested = slices.ContainsFunc(all, own[i].seemsReplacedBy)
 	} else if term != 0 {
 		c.full = u.newHistory(all, own)
 	}
@@ -65,7 +79,7 @@ func (u *Uploader) candidates(ctx context.Context, all []*history) (own []candid
 			return nil, err
 		}
 		if head.hasMemberOf(members) {
-			own = append(own, candidate{history: h, head: head.Last})
+			own = append(own, candidate{history: h, head: head.Last, encrypted: head.Encrypted})
 		}
 	}
 	for i := range own {

@@ -47,7 +47,7 @@ func readRecipients(item string) ([]age.Recipient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("a recipient is neither a valid key nor a readable file (%v): %s", err, advice)
 	}
-	recipients, err := age.ParseRecipients(bytes.NewReader(text))
+	recipients, err := age.ParseRecipients(trimLines(text))
 	if err != nil { // err may quote the file
 		return nil, fmt.Errorf("%s is not a file of age recipients: %s", item, advice)
 	}
@@ -66,10 +66,20 @@ func decrypter(file string) (func(io.Reader) (io.Reader, error), error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the age identity file: %v", err)
 	}
-	identities, err := age.ParseIdentities(bytes.NewReader(text))
+	identities, err := age.ParseIdentities(trimLines(text))
 	if err != nil { // err may quote the file
 		return nil, fmt.Errorf("%s is not an age identity file: use the output of age-keygen, without a passphrase",
 			file)
 	}
 	return func(r io.Reader) (io.Reader, error) { return age.Decrypt(r, identities...) }, nil
+}
+
+// trimLines removes the blanks and the byte order mark that editors add, and age rejects.
+func trimLines(text []byte) io.Reader {
+	var out bytes.Buffer
+	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+		out.Write(bytes.TrimSpace(line))
+		out.WriteByte('\n')
+	}
+	return &out
 }

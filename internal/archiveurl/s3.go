@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -108,6 +109,9 @@ func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) e
 	case response.Code == minio.NoSuchBucket:
 		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct the URL", s.bucket,
 			s.client.EndpointURL())
+	case response.StatusCode == http.StatusForbidden || response.Code == "AuthorizationHeaderMalformed":
+		return fmt.Errorf("%s %s: %s: %v: check the credentials, their permissions and the region",
+			operation, s.url(name), response.Code, err)
 	case response.Code != "":
 		return fmt.Errorf("%s %s: %s: %v", operation, s.url(name), response.Code, err)
 	}

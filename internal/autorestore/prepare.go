@@ -92,6 +92,9 @@ func (r *restorer) restore(ctx context.Context, dir string, from balsa.ArchiveRa
 		Memory: s.OpenStore == nil,
 		Check:  func(store *kv.Store) error { return checkListed(store.Members(), r.members) },
 	})
+	if errors.Is(err, balsa.ErrNotArchived) || errors.Is(err, balsa.ErrBadBackup) {
+		return fmt.Errorf(`%w: to accept the loss of later writes, run "balsa backup restore" with --revision`, err)
+	}
 	if errors.Is(err, balsa.ErrArchiveEncrypted) {
 		return fmt.Errorf("%w: check --backup-identity-file", err)
 	}

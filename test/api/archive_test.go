@@ -140,6 +140,57 @@ func TestArchiveGap(t *testing.T) {
 	})
 }
 
+func TestArchiveRejectsUnknownTimes(t *testing.T) {
+	withArchive(t, 3, balsa.Archive{}, func(t *testing.T, a *archived) {
+		a.bucket.down.Store(true)
+		a.write(2)
+		late := a.Follower()
+		late.Kill()
+		a.write(5)
+		late.Start()
+		a.write(5)
+		if err := a.Leader().Node().Transfer(t.Context(), late.ID); err != nil {
+			t.Fatal(err)
+		}
+		a.bucket.down.Store(false)
+		a.write(10)
+		for _, w := range a.writes[:7] {
+			expectRejected(t, a.archive, balsa.ArchiveTarget{Time: w.Time}, balsa.ErrNotArchived, "without their times")
+		}
+		expectArchived(t, a.archive, balsa.ArchiveTarget{Time: a.writes[11].Time}, 12)
+	})
+}
+
+func TestArchiveOfIdleClusterBesideItsCopy(t *testing.T) {
+	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
+		a.write(5)
+		time.Sleep(time.Minute)
+		balsatest.NewDurableCluster(t, 1, func(c balsa.Config) (*adder, error) {
+			_, err := balsa.RestoreArchive(t.Context(), c, a.archive, newestMoment, &adder{})
+			return &adder{}, err
+		}, func(c *balsa.Config) { c.Archive = a.archive }).Leader().Propose(100)
+		time.Sleep(5 * time.Minute)
+		expectRejected(t, a.archive, newestMoment, balsa.ErrAmbiguousHistory, "")
+	})
+}
+
+func TestArchiveStaysEncrypted(t *testing.T) {
+	withArchive(t, 1, balsa.Archive{Encrypt: encodeBase64}, func(t *testing.T, a *archived) {
+		a.Member(1).Stop()
+		before := len(a.bucket.names(""))
+		a.archive.Encrypt = nil
+		a.Member(1).Start()
+		a.write(10)
+		if s := a.Leader().Node().Status().Archive; len(a.bucket.names("")) != before || s.Error == "" {
+			t.Errorf("objects %q, status %+v", a.bucket.names(""), s)
+		}
+	})
+}
+
+func encodeBase64(w io.Writer) (io.WriteCloser, error) {
+	return base64.NewEncoder(base64.StdEncoding, w), nil
+}
+
 func TestArchiveRetention(t *testing.T) {
 	settings := balsa.Archive{FullInterval: 4 * time.Second, Retention: 20 * time.Second}
 	withArchive(t, 1, settings, func(t *testing.T, a *archived) {
@@ -213,8 +264,7 @@ func TestArchiveThatHangsDelaysNothing(t *testing.T) {
 }
 
 func TestArchiveEncryption(t *testing.T) {
-	encrypt := func(w io.Writer) (io.WriteCloser, error) { return base64.NewEncoder(base64.StdEncoding, w), nil }
-	withArchive(t, 3, balsa.Archive{Encrypt: encrypt}, func(t *testing.T, a *archived) {
+	withArchive(t, 3, balsa.Archive{Encrypt: encodeBase64}, func(t *testing.T, a *archived) {
 		a.write(5)
 		a.Leader().Kill()
 		a.write(5)

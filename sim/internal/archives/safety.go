@@ -3,6 +3,7 @@ package archives
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -78,6 +79,9 @@ func (r *run) checkOtherTargets(in archive.Range) {
 func (r *run) demand(in archive.Range, t archive.Target) {
 	t.History = in.History
 	_, err := r.restore(context.Background(), r.store.bucket, t)
+	if errors.Is(err, archive.ErrTimeUnknown) {
+		return
+	}
 	if err != nil && !r.hasExpired(place{in.History, max(t.Index, in.From.Index)}) {
 		r.w.Fail("Archive", "entries %d to %d are listed as restorable, and a restore of %+v fails: %v",
 			in.From.Index, in.To.Index, t, err)
