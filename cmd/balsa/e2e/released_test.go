@@ -40,7 +40,13 @@ func TestReleasedCommands(t *testing.T) {
 		}
 	}
 	walk(root)
-	released.Hold(t, "commands.txt", lines)
+	// An alias that has become a command of its own must keep all subcommands and flags.
+	for _, line := range lines {
+		if rest, ok := strings.CutPrefix(line, "balsa snapshot"); ok && !slices.Contains(lines, "balsa backup"+rest) {
+			t.Errorf("0.2.0 had, and users rely on it: balsa backup%s", rest)
+		}
+	}
+	released.Hold(t, "commands.txt", append(lines, "balsa snapshot is also backup"))
 }
 
 // ignoredAtFirst are settings that 0.1.0 accepted, and ignored.
