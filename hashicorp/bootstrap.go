@@ -1,7 +1,9 @@
 package hashicorp
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -16,6 +18,9 @@ type bootstrap struct {
 
 // BootstrapCluster sets the initial configuration. Call it on one of its voters, or on several with the same
 // configuration. It fails with raft.ErrCantBootstrap if the server has state.
+//
+// If this server is the only voter, the call first waits for 1.5 times HeartbeatTimeout. If a cluster that lists the
+// server connects in that time, the server rejoins it instead.
 func (r *Raft) BootstrapCluster(configuration raft.Configuration) raft.Future {
 	b := bootstrap{result: make(chan error, 1)}
 	voter := false
@@ -32,6 +37,9 @@ func (r *Raft) BootstrapCluster(configuration raft.Configuration) raft.Future {
 	if !voter {
 		return completed(raft.ErrNotVoter)
 	}
+	if b.isOnlyVoter(r.conf.LocalID) && r.status().Cluster == 0 && r.awaitCluster() {
+		return completed(nil)
+	}
 	select {
 	case r.bootstraps <- b:
 		return completed(<-b.result)
@@ -40,12 +48,29 @@ func (r *Raft) BootstrapCluster(configuration raft.Configuration) raft.Future {
 	}
 }
 
+func (b bootstrap) isOnlyVoter(id raft.ServerID) bool {
+	return !slices.ContainsFunc(b.members, func(m balsa.Member) bool { return !m.Learner && m.ID != ID(id) })
+}
+
+// awaitCluster reports whether a cluster connects within the mean time to hashicorp/raft's first election. Balsa elects
+// a single voter at once, so a first server that restarts without its data would accept writes as a second leader.
+func (r *Raft) awaitCluster() bool {
+	ctx, cancel := context.WithTimeout(r.ctx, r.conf.HeartbeatTimeout*3/2)
+	defer cancel()
+	for sleep(ctx, pollInterval) {
+		if r.status().Cluster != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // canBootstrap is also true for an empty server that a peer with the same initial configuration has contacted first.
 func (r *Raft) canBootstrap(n *node, b bootstrap) bool {
 	s, c := n.Status(), r.config
 	c.Members = b.members
 	return s.LastIndex == 0 && len(s.Members) == 0 && c.Join == 0 && !r.options.wasRemoved() &&
-		(s.Cluster == 0 || s.Cluster == c.Cluster())
+		(s.Cluster == 0 || s.Cluster == c.Cluster() && !b.isOnlyVoter(r.conf.LocalID))
 }
 
 // bootstrap opens the node with initial members. If they are rejected, the server goes on waiting.

@@ -37,9 +37,10 @@ type Raft struct {
 		leader raft.ServerID
 	}
 
-	leaderCh   chan bool
-	bootstraps chan bootstrap
-	changing   chan struct{} // a semaphore that orders membership changes
+	leaderCh     chan bool
+	bootstraps   chan bootstrap
+	emptyCluster chan []balsa.Member // see detectEmptyCluster
+	changing     chan struct{}       // a semaphore that orders membership changes
 
 	ctx     context.Context // ends when the shutdown starts
 	stop    context.CancelFunc
@@ -64,6 +65,7 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 		conf: *conf, options: o, network: network, config: config, commandBytesMax: config.CommandBytesMax,
 		machine:  &machine{fsm: fsm, batchMax: conf.MaxAppendEntries},
 		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap), changing: make(chan struct{}, 1),
+		emptyCluster: make(chan []balsa.Member),
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	if err := r.open(config); err != nil {
@@ -106,6 +108,7 @@ func (r *Raft) run() error {
 		workers.Go(func() { r.snapshotPeriodically(ctx, n) })
 		workers.Go(func() { r.sendInitialMembers(ctx, n) })
 		workers.Go(func() { r.receiveInitialMembers(ctx, n) })
+		workers.Go(func() { r.detectEmptyCluster(ctx, n, r.config) })
 		next := r.await(n)
 		cancel()
 		err := n.Abort()
@@ -135,6 +138,8 @@ func (r *Raft) await(n *node) (next func() error) {
 				return n.Err
 			}
 			return func() error { return r.rejoin(n) }
+		case members := <-r.emptyCluster:
+			return func() error { return r.bootstrapAgain(n, members) }
 		case b := <-r.bootstraps:
 			if r.canBootstrap(n, b) {
 				return func() error { return r.bootstrap(b) }
