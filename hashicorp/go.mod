@@ -3,7 +3,7 @@ module github.com/balsa-raft/balsa/hashicorp
 go 1.26.0
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20261227095629-8b8a9e7dd944
+	github.com/balsa-raft/balsa v0.0.0-20261227111934-275223637f3e
 	github.com/hashicorp/raft v1.7.3
 )
 
