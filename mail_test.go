@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -98,7 +99,7 @@ func newMail(t *testing.T) *mail {
 func (m *mail) open(config Config) *Node[string, string] {
 	m.t.Helper()
 	n := &Node[string, string]{
-		process: &process{config: config, feed: newFeed()},
+		process: &process{stage: stagefs.New(nil), config: config, feed: newFeed()},
 		replica: replica{done: make(chan struct{})},
 		machine: &machine[string, string]{user: repeater{}, codec: CodecFor[string](), results: CodecFor[string]()},
 	}
