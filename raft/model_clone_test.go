@@ -45,6 +45,7 @@ func (r *Raft) clone() *Raft {
 // neverChanged names what a core and its clone may share, by where it is.
 var neverChanged = map[string]bool{
 	".config.Configuration.Members":                    true, // "It is never changed in place"
+	".config.Labels":                                   true, // only read
 	".former.Members.Members":                          true,
 	".members.history[].Configuration.Members":         true,
 	".refusals[].Unreachable":                          true,
