@@ -751,8 +751,8 @@ func (c Configuration) ids`,
 		"two clusters of the same backup are taken for one"},
 	{"begun-over-what-is-there", "host/bootstrap.go",
 		`	case err == nil:
-		return fmt.Errorf("balsa: %s is the data directory`, `	case err == nil && o.Member == 0:
-		return fmt.Errorf("balsa: %s is the data directory`,
+		return errorf("balsa: %s is the data directory`, `	case err == nil && o.Member == 0:
+		return errorf("balsa: %s is the data directory`,
 		"a restore into the wrong folder replaces what a member has acknowledged"},
 	{"loaded-twice", "host/datadir_load.go",
 		`if s.Kind == session.KindCommand && what == session.Apply {`,
@@ -1057,10 +1057,10 @@ func (c Configuration) ids`,
 		`	if err := all.run(r.interrupted); err != nil {
 		return r.fail(err)
 	}
-	r.err = ErrClosed`, `	if err := all.run(r.interrupted); err == errMore {
+	r.meta.Compressed`, `	if err := all.run(r.interrupted); err == errMore {
 		return r.fail(err)
 	}
-	r.err = ErrClosed`, "a snapshot that was damaged while it came counts as there"},
+	r.meta.Compressed`, "a snapshot that was damaged while it came counts as there"},
 	{"named-and-still-claimed", "snapshot/store.go",
 		`	defer s.release(m.place())
 	err := file`, `	err := file`,

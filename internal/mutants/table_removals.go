@@ -35,8 +35,8 @@ var ofRemovals = []mutant{
 		"a member whose host has removed the group votes a second time in its term"},
 	{"joined-before-it-is-durable", "host/group_remove.go",
 		`	if err := fsys.SyncDir(dir); err != nil {
-		return r, fmt`, `	if err := error(nil); err != nil {
-		return r, fmt`,
+		return r, errorf`, `	if err := error(nil); err != nil {
+		return r, errorf`,
 		"after a loss of power the next start deletes what the member has acknowledged since it came back"},
 	{"members-of-the-shorter-log", "host/group_tombstone.go",
 		`if r.LastIndex == now.LastIndex && r.LastTerm == now.LastTerm &&`, `if`,
