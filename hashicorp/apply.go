@@ -93,7 +93,7 @@ func (l *leadership) submit() {
 		case p := <-l.queue:
 			p.log.AppendedAt = time.Now()
 			if p.pending = pipeline.Propose(l.ctx, &p.log); l.rejected(p.pending) {
-				// One failure breaks a pipeline for good. Its successor must not overtake it.
+				// One failure breaks a pipeline permanently. Its successor must not overtake it.
 				if last != nil {
 					last.Wait(l.ctx)
 				}

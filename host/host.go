@@ -119,7 +119,7 @@ type Host struct {
 	logger    *slog.Logger
 	identity  atomic.Pointer[Identity] // replaced by Bind
 	bound     chan struct{}            // see Bound
-	former    []uint64                 // clusters that the folder belonged to before
+	former    []uint64                 // clusters that the directory belonged to before
 	promised  time.Duration            // the longest Config.Promise of all starts
 	lock      io.Closer
 	log       *wal.Log

@@ -68,7 +68,7 @@ func writeFile(t *testing.T, text string) string {
 	return name
 }
 
-// setCredentialsFile hides the settings of whoever runs the test.
+// setCredentialsFile hides the settings of the current user.
 func setCredentialsFile(t *testing.T, text string) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
