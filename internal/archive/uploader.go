@@ -63,14 +63,12 @@ type Uploader struct {
 	rounds    int        // as a follower
 	lastGap   raft.Index // the cursor's index when the last gap was reported
 
-	// Owned by StepFull.
-	failedAt time.Time
-	backoff  time.Duration
-
 	mu sync.Mutex
 	cursor
 	backingUp       bool
-	logBytes        int64 // archived since the last full backup
+	logBytes        int64     // archived since the last full backup
+	failedAt        time.Time // of the last full backup that failed
+	backoff         time.Duration
 	status          Status
 	logErr, fullErr error
 }

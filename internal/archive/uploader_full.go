@@ -25,18 +25,26 @@ func (u *Uploader) StepFull(ctx context.Context) {
 	var previous header
 	u.update(func() { previous, u.backingUp = u.full, true })
 	err := u.takeFull(ctx, previous, reason)
-	u.update(func() { u.backingUp = false })
+	u.update(func() { u.endFull(err) })
 	u.report(ctx, "take a full backup", &u.fullErr, err)
 	if err != nil {
-		u.failedAt = u.timeline.Now()
-		u.backoff = min(max(2*u.backoff, u.options.LogInterval), backoffRoundsMax*u.options.LogInterval)
 		return
 	}
-	u.backoff = 0
 	if err := u.prune(ctx, previous.History); err != nil && ctx.Err() == nil {
 		u.update(func() { u.status.Failures++ })
 		u.options.Logger.Warn("failed to prune the archive; will retry after the next full backup", "error", err)
 	}
+}
+
+// endFull sets the pause before the next attempt. The caller holds mu.
+func (u *Uploader) endFull(err error) {
+	u.backingUp = false
+	if err == nil {
+		u.backoff = 0
+		return
+	}
+	u.failedAt = u.timeline.Now()
+	u.backoff = min(max(2*u.backoff, u.options.LogInterval), backoffRoundsMax*u.options.LogInterval)
 }
 
 // fullReason returns why a full backup is due, or nothing.
