@@ -51,6 +51,7 @@ var layers = []layer{
 	{path: "internal/ratelog", only: []string{}},
 	{path: "internal/memory", only: []string{}},
 	{path: "internal/grpcmem", only: []string{"internal/memory"}, thirdParty: []string{grpc, protobuf, etcdAPI}},
+	{path: "internal/grpcjson", only: []string{}, thirdParty: []string{grpc, protobuf, "google.golang.org/genproto"}},
 	{path: "internal/mutants", only: []string{}}, // breaks copies of the rooms
 	{path: "internal/pages", only: []string{}},
 	{path: "internal/released", only: []string{}},

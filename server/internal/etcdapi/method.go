@@ -3,7 +3,10 @@ package etcdapi
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/grpcjson"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // UnaryMethod describes a method of a service for which there is no generated description.
@@ -24,4 +27,21 @@ func UnaryMethod[Request, Response any](
 		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: "/" + service + "/" + name}, call)
 	}
 	return grpc.MethodDesc{MethodName: name, Handler: answer}
+}
+
+// JSONMethod describes a method whose request and response are JSON documents: see package grpcjson.
+func JSONMethod[Request, Response any](
+	service, name string, handle func(context.Context, *Request) (*Response, error),
+) grpc.MethodDesc {
+	return UnaryMethod(service, name, func(ctx context.Context, in *grpcjson.Request) (*grpcjson.Response, error) {
+		request := new(Request)
+		if err := grpcjson.Decode(in, request); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "balsa: invalid request: %v", err)
+		}
+		response, err := handle(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return grpcjson.Encode(response)
+	})
 }
