@@ -37,7 +37,11 @@ func writeNotices(root, file string) error {
 	if err != nil {
 		return fmt.Errorf("go env GOROOT: %w", err)
 	}
-	text, err := notices(linked, strings.TrimSpace(string(goroot)))
+	vendored, err := filepath.Glob(filepath.Join(root, "page", "live", "static", "vendor", "*.LICENSE"))
+	if err != nil {
+		return err
+	}
+	text, err := notices(linked, strings.TrimSpace(string(goroot)), vendored)
 	if err != nil {
 		return err
 	}
@@ -62,9 +66,13 @@ func listPackages(root, system, arch string) (all []linkedPackage, err error) {
 	return all, nil
 }
 
-// notices returns the texts of all licenses that cover the packages. A package without one is an error.
-func notices(linked []linkedPackage, goroot string) ([]byte, error) {
+// notices returns the texts of all licenses that cover the packages. A package without one is an error. vendored
+// are the license files of the web console's JavaScript libraries.
+func notices(linked []linkedPackage, goroot string, vendored []string) ([]byte, error) {
 	paths := map[string]string{} // by heading
+	for _, file := range vendored {
+		paths[strings.TrimSuffix(filepath.Base(file), ".LICENSE")+": LICENSE"] = file
+	}
 	for _, p := range linked {
 		name, top := "Go", goroot
 		if p.Module != nil {

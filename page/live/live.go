@@ -63,6 +63,9 @@ func Handler(calls http.Handler, o Options) http.Handler {
 	mux.HandleFunc("GET /live/{file}", func(w http.ResponseWriter, r *http.Request) {
 		http.ServeFileFS(w, r, files, "static/"+r.PathValue("file"))
 	})
+	mux.HandleFunc("GET /live/vendor/{file}", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFileFS(w, r, files, "static/vendor/"+r.PathValue("file"))
+	})
 	mux.HandleFunc("GET /live/may", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprintf(w, `{"edit":%t}`, o.Edit)

@@ -3,8 +3,8 @@
 import { Refusal, call, signIn, signOut } from "/live/calls.js";
 import { Cluster } from "/live/cluster.js";
 import { $, text } from "/static/dom.js";
-import { refreshKeys, startKeys } from "/live/keys.js";
 import { drawCluster, drawFound, drawLost, drawVerdict } from "/live/members.js";
+import { refreshTab, startTabs } from "/live/tabs.js";
 
 const pause = 1000; // between two questions, in milliseconds
 const cluster = new Cluster();
@@ -17,13 +17,10 @@ const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 const seen = () =>
 	document.hidden && new Promise((done) => document.addEventListener("visibilitychange", done, { once: true }));
 
-async function follow(edit) {
-	for (let started = false; ; await sleep(pause)) {
+async function follow() {
+	for (; ; await sleep(pause)) {
 		await seen();
-		if (!(await look())) continue;
-		if (started) await refreshKeys(cluster.asked);
-		else startKeys(edit);
-		started = true;
+		if (await look()) await refreshTab(cluster.asked);
 	}
 }
 
@@ -91,4 +88,5 @@ $("login").addEventListener("submit", async (event) => {
 $("sign-out").addEventListener("click", signOut);
 
 const { edit } = await (await fetch("/live/may")).json();
-follow(edit);
+startTabs({ edit });
+follow();

@@ -162,7 +162,7 @@ export function drawLost(cluster, since, why) {
 	const name = cluster.now ? cluster.asked?.name : null;
 	const words = `${name ? `${name}, which serves this page,` : "The server of this page"} is not responding`;
 	drawVerdict(words, why ? `${words}: ${why}.` : `${words}.`, true);
-	$("cluster").classList.add("old");
+	$("overview").classList.add("old");
 	text(
 		$("facts"),
 		cluster.now
@@ -186,7 +186,7 @@ export function drawLost(cluster, since, why) {
 
 // drawFound takes back what drawLost has drawn.
 export function drawFound() {
-	$("cluster").classList.remove("old");
+	$("overview").classList.remove("old");
 	if (!$("troubles").dataset.lost) return;
 	delete $("troubles").dataset.lost;
 	$("troubles").replaceChildren();
