@@ -25,6 +25,14 @@ func (h *Host) tookSince(part trace.Part, peer raft.NodeID, began time.Duration)
 	}
 }
 
+// observeTransfer tells the server's Meter that a leadership transfer starts a term. Its history would otherwise count
+// a rolling restart as a series of leader failures.
+func (h *Host) observeTransfer(term raft.Term) {
+	if meter, ok := h.config.Meter.(interface{ ObserveTransfer(raft.Term) }); ok {
+		meter.ObserveTransfer(term)
+	}
+}
+
 // wait is for the log to reach one place: on this member's disk, on a majority, or on a peer.
 type wait struct {
 	index raft.Index // zero: nothing is waited for

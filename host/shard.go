@@ -352,6 +352,12 @@ func (s *Shard) receive(g *Group, in *input) {
 	case raft.Repair:
 		s.fetched(g, in.from, m)
 		return
+	case raft.TimeoutNow:
+		s.host.observeTransfer(m.Term + 1)
+	case raft.RequestVote:
+		if m.Transfer {
+			s.host.observeTransfer(m.Term)
+		}
 	}
 	if !g.leadsTwice(in.from, in.message) && !g.declines(in.message) {
 		s.deliver(g, in.from, in.message)

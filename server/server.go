@@ -29,6 +29,7 @@ const closeGrace = time.Second
 type Server struct {
 	config        Config
 	member        *member.Member
+	events        member.EventSource // nil if a test has replaced the node
 	grpc          *grpc.Server
 	peerTransport *raftnode.PeerTransport
 	health        *health.Server
@@ -38,11 +39,12 @@ type Server struct {
 	muxes         []*listener.Mux
 	rejections    *listener.Rejections
 
-	ready  chan struct{} // closed once the member is published
-	stop   context.CancelFunc
-	wait   sync.WaitGroup
-	close  sync.Once
-	result error // of Close
+	ready   chan struct{} // closed once the member is published
+	stop    context.CancelFunc
+	wait    sync.WaitGroup
+	history sync.WaitGroup // for the last write of the history
+	close   sync.Once
+	result  error // of Close
 }
 
 // Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
@@ -103,9 +105,10 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(config.Dir); err != nil {
 		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
+	events, _ := n.(member.EventSource)
 	n = closedOnce{n, sync.OnceValue(n.Close)}
 	s := &Server{
-		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(),
+		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
 		ready:      make(chan struct{}),
 		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
@@ -142,6 +145,9 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
+	if s.events != nil {
+		s.history.Go(func() { s.member.RecordHistory(ctx, s.events, s.start, s.ready) })
+	}
 	s.startRepair(ctx)
 	return s
 }
@@ -248,6 +254,7 @@ func (s *Server) Close() error {
 		case <-ended:
 		case <-grace.Done():
 		}
+		s.history.Wait() // while the node still locks the data directory
 		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 		err := s.member.Node.Close()
 		s.member.Conns.CloseAll()

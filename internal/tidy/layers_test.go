@@ -146,6 +146,7 @@ var layers = []layer{
 	{path: "server/internal/raftnode", thirdParty: []string{grpc, protobuf}},
 	{path: "server/internal/nodetest"}, // for tests
 	{path: "server/internal/ranges", thirdParty: []string{grpc, etcdAPI, protobuf}},
+	{path: "server/internal/history"},
 	{path: "server/internal/metrics", thirdParty: []string{grpc, etcdAPI, prometheus}},
 	{path: "server/internal/auditing", thirdParty: []string{grpc, etcdAPI}},
 	{path: "server/internal/usage", thirdParty: []string{etcdAPI, protobuf}},

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
@@ -56,6 +57,8 @@ type Member struct {
 	// RecentKeys and SlowLog observe completed calls.
 	RecentKeys *usage.RecentKeys
 	SlowLog    *usage.SlowLog
+	// History has the recent metrics and events: see RecordHistory.
+	History *history.Recorder
 	// Timeout is how long a request may wait for the cluster: etcd's 5 s, and twice the election timeout.
 	Timeout time.Duration
 }
@@ -89,6 +92,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Passwords:      authn.NewPasswords(config.BcryptCost),
 		RecentKeys:     &usage.RecentKeys{},
 		SlowLog:        usage.NewSlowLog(config.Logger, config.SlowRequest),
+		History:        newHistory(config),
 		Timeout:        5*time.Second + 2*config.ElectionTimeout,
 	}
 	s.Watches.SetBudget(s.WatchMemory)

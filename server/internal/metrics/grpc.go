@@ -29,6 +29,8 @@ const codeCount = int(codes.Unauthenticated) + 1
 type callMetrics struct {
 	Methods map[string]*MethodMetrics // by full name; complete before the first call
 
+	registered atomic.Bool // Methods is complete
+
 	started, handled, received, sent, versions, streamFailures *prometheus.CounterVec
 	handling, requests                                         *prometheus.HistogramVec
 	SentBytes, ReceivedBytes                                   prometheus.Counter
@@ -127,6 +129,7 @@ func (c *callMetrics) Register(g *grpc.Server) {
 			}
 		}
 	}
+	c.registered.Store(true)
 }
 
 func typeOf(m *grpc.MethodInfo) string {

@@ -52,6 +52,7 @@ type Metrics struct {
 	sentAll, receivedAll      *prometheus.CounterVec
 	sendFailed, receiveFailed *prometheus.CounterVec
 	restoring                 prometheus.Gauge
+	transferTerm              atomic.Uint64 // see ObserveTransfer
 
 	// What the store reports: see ObserveApply.
 	applies            [opCount][2]*lazyObserver // by success

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -61,6 +62,7 @@ func (s *snapshotter) Send(stream grpc.ServerStreamingServer[pb.SnapshotResponse
 		"took", time.Since(began).Round(time.Millisecond).String())
 	if err == nil {
 		log.Info("sent snapshot to client", "size-bytes", size)
+		s.History.Record(history.Event{Kind: history.SnapshotSaved, Duration: time.Since(began)})
 		return nil
 	}
 	log.Warn("failed to send snapshot to client", "error", err)

@@ -1,0 +1,143 @@
+package history
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// fileName is the history's file in the data directory.
+const fileName = "timeline"
+
+const (
+	// flushInterval bounds the points that a crash loses. Events are written at once.
+	flushInterval = 10 * time.Second
+	// retryInterval is the pause after a failed write. A full disk would otherwise get a rewrite for each event.
+	retryInterval = time.Minute
+	// appendedBytesMax bounds what is appended to the file. Then it is rewritten without what the tiers have dropped.
+	appendedBytesMax = 512 << 10
+	// fileBytesMax bounds what is read of the file. The rest is ignored.
+	fileBytesMax = 4 << 20
+	// pendingBytesMax bounds the records that wait for the disk. Beyond it they are dropped, and the file is rewritten
+	// from memory once the disk responds.
+	pendingBytesMax = 64 << 10
+)
+
+// storage is the file. Tests replace it with one that fails or hangs.
+type storage interface {
+	read() ([]byte, error)
+	append(records []byte) error
+	replace(file []byte) error
+}
+
+// writer copies the history to its file. It runs in its own goroutine, which is the only one that a hung disk blocks.
+type writer struct {
+	*Recorder
+	appended int  // bytes since the last rewrite
+	stale    bool // the file is missing, torn or incomplete, so appending would not help
+	failing  bool
+}
+
+// persist loads the file, and then writes to it until stop is closed. It writes nothing before the member is ready or
+// has run for flushInterval, because a failed start must leave the data directory unchanged.
+func (r *Recorder) persist(ready, stop <-chan struct{}) {
+	w := &writer{Recorder: r}
+	w.load()
+	select {
+	case <-ready:
+	case <-time.After(flushInterval):
+	case <-stop:
+		select {
+		case <-ready:
+		default:
+			return
+		}
+	}
+	for {
+		wake, pause := r.wake, flushInterval
+		if w.flush(); w.failing {
+			wake, pause = nil, retryInterval
+		}
+		select {
+		case <-wake:
+		case <-time.After(pause):
+		case <-stop:
+			w.flush()
+			return
+		}
+	}
+}
+
+func (w *writer) load() {
+	file, err := w.file.read()
+	past, intact := decode(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		w.config.Logger.Warn("failed to read the metrics history; starting a new one", "error", err)
+	case !intact:
+		w.config.Logger.Info("discarded the torn or corrupt end of the metrics history", "file", fileName)
+	}
+	w.stale, w.appended = !intact, max(len(file)-len(past.encode()), 0)
+	w.restore(past)
+}
+
+func (w *writer) flush() {
+	data, whole := w.unwritten(w.stale || w.appended > appendedBytesMax)
+	var err error
+	switch {
+	case whole:
+		w.appended, err = 0, w.file.replace(data)
+	case len(data) > 0:
+		w.appended, err = w.appended+len(data), w.file.append(data)
+	}
+	if err != nil && !w.failing {
+		w.config.Logger.Warn("failed to write the metrics history; will retry", "error", err)
+	}
+	w.stale, w.failing = err != nil, err != nil
+}
+
+// diskFile is the storage in a data directory.
+type diskFile string
+
+func fileIn(dir string) diskFile { return diskFile(filepath.Join(dir, fileName)) }
+
+func (name diskFile) read() ([]byte, error) {
+	f, err := os.Open(string(name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, fileBytesMax))
+}
+
+func (name diskFile) append(records []byte) error {
+	f, err := os.OpenFile(string(name), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(records)
+	return errors.Join(err, f.Close())
+}
+
+func (name diskFile) replace(file []byte) error {
+	temporary := string(name) + ".new"
+	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(file)
+	if _, missing := os.Stat(string(name)); err == nil && missing == nil {
+		err = f.Sync() // or a power failure could replace a day of history with an empty file
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(temporary, string(name))
+	}
+	if err != nil {
+		os.Remove(temporary) // a full disk needs the space
+	}
+	return err
+}

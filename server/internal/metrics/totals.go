@@ -1,0 +1,89 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/history"
+	"github.com/balsa-raft/balsa/trace"
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+)
+
+// writeMethods count as writes in the history. Compaction is not among them, because it is slow by design.
+var writeMethods = []string{
+	pb.KV_Put_FullMethodName, pb.KV_DeleteRange_FullMethodName, pb.KV_Txn_FullMethodName,
+	pb.Lease_LeaseGrant_FullMethodName, pb.Lease_LeaseRevoke_FullMethodName,
+}
+
+// failureCodes are the results for which the cluster is responsible, and not the client.
+var failureCodes = []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.DataLoss}
+
+// Totals returns the counters and histograms that the history samples.
+func (m *Metrics) Totals() history.Totals {
+	t := history.Totals{
+		Fsync: histogramOf(m.sync), Apply: histogramOf(m.waits[trace.Executing]), RTT: map[uint64]history.Histogram{},
+	}
+	m.ping.found.Range(func(peer, h any) bool {
+		t.RTT[uint64(peer.(balsa.NodeID))] = histogramOf(h)
+		return true
+	})
+	if !m.Calls.registered.Load() { // peers can ask before the client services exist
+		return t
+	}
+	for _, name := range writeMethods {
+		t.Failures += m.Calls.Methods[name].addTo(&t.Write, &t.Read)
+	}
+	t.Failures += m.Calls.Methods[pb.KV_Range_FullMethodName].addTo(&t.Read, &t.Read)
+	return t
+}
+
+// addTo adds the latencies of a method's requests and read-only transactions, and returns the number of failures.
+func (m *MethodMetrics) addTo(requests, reads *history.Histogram) (failures uint64) {
+	if m == nil {
+		return 0
+	}
+	for success := range 2 {
+		requests.Add(m.requests[success].histogram())
+		reads.Add(m.reads[success].histogram())
+	}
+	for _, code := range failureCodes {
+		var value dto.Metric
+		if m.handled[code].Write(&value) == nil {
+			failures += uint64(value.Counter.GetValue())
+		}
+	}
+	return failures
+}
+
+func (l *lazyObserver) histogram() history.Histogram {
+	if l == nil || l.one.Load() == nil {
+		return history.Histogram{}
+	}
+	return histogramOf(*l.one.Load())
+}
+
+// histogramOf converts a histogram whose bucket bounds double.
+func histogramOf(observer any) (h history.Histogram) {
+	var value dto.Metric
+	if metric, ok := observer.(prometheus.Metric); !ok || metric.Write(&value) != nil {
+		return h
+	}
+	buckets := value.Histogram.Bucket
+	h.First, h.Bounded = time.Duration(buckets[0].GetUpperBound()*1e9), uint8(len(buckets))
+	h.Sum = time.Duration(uint64(value.Histogram.GetSampleSum()*1e6) * 1e3) // wraps around, and does not saturate
+	var below uint64
+	for i, b := range buckets {
+		h.Counts[i], below = uint32(b.GetCumulativeCount()-below), b.GetCumulativeCount()
+	}
+	h.Counts[len(buckets)] = uint32(value.Histogram.GetSampleCount() - below)
+	return h
+}
+
+// ObserveTransfer is called by the node when it learns that a leadership transfer starts a term.
+func (m *Metrics) ObserveTransfer(term balsa.Term) { m.transferTerm.Store(uint64(term)) }
+
+// Transferred reports whether the latest leadership transfer started this term.
+func (m *Metrics) Transferred(term uint64) bool { return m.transferTerm.Load() == term }
