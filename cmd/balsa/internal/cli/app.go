@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/shell"
 	"github.com/spf13/cobra"
 )
 
@@ -77,15 +78,7 @@ func programName(arg0 string) string {
 }
 
 // Quote returns a word in the form in which a shell reads it.
-func Quote(s string) string {
-	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("_-./:,=@%+", r))
-	}) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func Quote(s string) string { return shell.Quote(s) }
 
 // UnknownCommand is a cobra.PositionalArgs for commands that have only subcommands. It suggests what was meant.
 func UnknownCommand(cmd *cobra.Command, args []string) error {

@@ -1,0 +1,333 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/shell"
+)
+
+// The checks of the data: corruption, space, compaction and backups.
+
+func checkCorruption(c *cluster) (found []Finding) {
+	for _, id := range c.alarms("CORRUPT") {
+		found = append(found, c.corruptAlarm(id))
+	}
+	for _, m := range c.running() {
+		switch r := m.seen.Report; {
+		case r.Repair != "":
+			found = append(found, c.repair(m))
+		case r.Divergence != "" && len(c.alarms("CORRUPT")) == 0:
+			f := c.corruptAlarm(0)
+			f.Problem = m.title + " has applied entries differently than another member."
+			f.Evidence = []string{r.Divergence}
+			found = append(found, f)
+		case len(r.Repaired) > 0:
+			found = append(found, Finding{
+				Severity: Notice, Members: []string{m.title},
+				Problem: m.title + " has found corrupt data, and has repaired it.",
+				Evidence: []string{sprintf("%s within a day, the last at %s",
+					plural(len(r.Repaired), "repair", "repairs"), moment(r.Repaired[len(r.Repaired)-1]))},
+				Advice:   "No data was lost. Check its disk and memory, because corruption tends to recur.",
+				Commands: []string{onHost("journalctl -k -p err", m.title)},
+			})
+		}
+	}
+	return found
+}
+
+// corruptAlarm explains the CORRUPT alarm of a member, or of none if the ID is zero.
+func (c *cluster) corruptAlarm(id ID) Finding {
+	f := Finding{
+		Severity: Critical,
+		Problem:  "The members' data differs and no majority agrees (CORRUPT alarm), so the cluster rejects writes.",
+		Evidence: []string{"the CORRUPT alarm is active for member " + id.String()},
+		Advice: "Stop all members, and copy their data directories. Compare the copies, and recover the cluster from " +
+			"the correct one.",
+		Commands: []string{c.command("endpoint", "hashkv", "--cluster")},
+	}
+	if id == 0 {
+		return f
+	}
+	f.Members = []string{c.title(id)}
+	f.Problem = c.title(id) + " has data that differs from the other members' (CORRUPT alarm), so the cluster " +
+		"rejects writes."
+	f.Advice, f.Commands = "That member is gone, so disarm the alarm.", nil
+	if m := c.member(id); m != nil {
+		f.Advice = sprintf("Stop %s, and move its data directory aside. Replace it, start it with --join instead of "+
+			"--initial-cluster, and disarm the alarm.", m.title)
+		f.Commands = []string{c.command("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL"))}
+	}
+	f.Commands = append(f.Commands, c.command("alarm", "disarm"))
+	return f
+}
+
+func (c *cluster) repair(m *member) Finding {
+	f := Finding{
+		Severity: Warning, Members: []string{m.title}, Problem: m.title + " has corrupt data, and needs repair.",
+		Evidence: []string{trim(m.seen.Report.Repair)},
+		Advice: "It repairs itself from the other members, and is not ready until then. Keep all members running, " +
+			"and check its disk.",
+		Commands: []string{c.command("doctor")},
+	}
+	switch {
+	case len(c.members) == 1:
+		f.Severity = Critical
+		f.Advice = "No other member has a copy. Try to take a backup now. If that fails, stop the member, and either " +
+			`restore an earlier backup, or save what is readable with "balsa data salvage DATA-DIR FILE".`
+		f.Commands = []string{c.command("snapshot", "save", "backup.db")}
+	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
+		f.Severity = Critical
+		f.Advice = "No running member has intact data. Start all members, so that they can repair each other, and " +
+			`delete no data directory. If that fails, restore a backup, or run "balsa data salvage DATA-DIR FILE".`
+	}
+	return f
+}
+
+// quotaPercentMax is the share of the quota from which the log and the alerting rules warn, too.
+const quotaPercentMax = 80
+
+// isDiskFull reports whether a member has suspended itself.
+func (m *member) isDiskFull() bool { return !m.runs() && strings.Contains(m.reason(), "disk is full") }
+
+func checkSpace(c *cluster) (found []Finding) {
+	alarms := c.alarms("NOSPACE")
+	for _, m := range c.members {
+		var f Finding
+		switch alarmed := slices.Contains(alarms, m.ID); {
+		case m.isDiskFull():
+			f = Finding{
+				Severity: Warning,
+				Problem:  sprintf("%s is unreachable: the disk is full, so it has suspended itself.", m.title),
+				Evidence: []string{c.describeDown(m)},
+				Advice:   "Free space on its disk, or grow the disk. The member resumes by itself.",
+				Commands: []string{onHost("df -h", m.title)},
+			}
+		case m.runs():
+			f = c.spaceOf(m.seen.Report, m.title, alarmed)
+		}
+		if f.Problem != "" {
+			f.Members = []string{m.title}
+			found = mergeQuota(found, f)
+		}
+	}
+	if len(alarms) > 0 {
+		return c.noSpaceAlarm(alarms, found)
+	}
+	return found
+}
+
+// mergeQuota keeps one finding for a quota, because all members have the same data.
+func mergeQuota(found []Finding, f Finding) []Finding {
+	i := slices.IndexFunc(found, func(o Finding) bool { return isAboutQuota(o) && isAboutQuota(f) })
+	if i < 0 {
+		return append(found, f)
+	}
+	found[i].Members = append(found[i].Members, f.Members...)
+	return found
+}
+
+const quotaProblem = "The store "
+
+func isAboutQuota(f Finding) bool { return strings.HasPrefix(f.Problem, quotaProblem) }
+
+// noSpaceAlarm puts the alarm first, with the evidence and the advice of its cause.
+func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
+	f := Finding{
+		Severity: Critical,
+		Advice: "No member reports a lack of space now. The alarm clears by itself within a minute, unless a client " +
+			"has raised it: then disarm it.",
+		Commands: []string{c.command("alarm", "disarm")},
+	}
+	for _, id := range alarms {
+		f.Members = append(f.Members, c.title(id))
+	}
+	slices.Sort(f.Members)
+	f.Problem = sprintf("%s %s out of space (NOSPACE alarm), so the cluster rejects writes that add data.",
+		list(f.Members), pick(len(alarms), "is", "are"))
+	f.Evidence = []string{"the NOSPACE alarm is active for " + list(f.Members)}
+	found = slices.DeleteFunc(found, func(cause Finding) bool {
+		if !slices.ContainsFunc(cause.Members, func(name string) bool { return slices.Contains(f.Members, name) }) {
+			return false
+		}
+		f.Evidence = append(f.Evidence, cause.Evidence...)
+		f.Advice, f.Commands = cause.Advice+" The alarm clears by itself once there is space.", cause.Commands
+		return true
+	})
+	return append([]Finding{f}, found...)
+}
+
+// spaceOf returns the finding about one member's quota or disk, or none.
+func (c *cluster) spaceOf(r *Report, title string, alarmed bool) Finding {
+	disk, quota := c.diskSpace(r, title), c.quotaSpace(r, title, alarmed)
+	if disk.Problem != "" && (quota.Problem == "" || r.Store.Capacity < r.Store.Quota) {
+		return disk
+	}
+	return quota
+}
+
+func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
+	s := r.Store
+	if s.Quota <= 0 {
+		return Finding{}
+	}
+	percent := int(100 * float64(s.Bytes) / float64(s.Quota))
+	f := Finding{
+		Severity: Warning,
+		Problem:  sprintf(quotaProblem+"uses %d%% of its quota. Writes stop when it is full.", percent),
+		Evidence: []string{sprintf("%s has %s, and a quota of %s", title, size(s.Bytes), size(s.Quota))},
+		Advice: "Compact the history. If that is not enough, find the largest prefixes, delete what you can, and " +
+			"compact again. Or raise --quota-backend-bytes on all members, one at a time.",
+		Commands: c.freeSpaceCommands(),
+	}
+	trend, left, filling := forecast(s.Growth, s.Quota-s.Bytes)
+	switch {
+	case filling && !alarmed:
+		f.Problem = sprintf(quotaProblem+"will reach its quota in about %s, and then writes stop. It is %d%% full.",
+			duration(left), percent)
+		f.Evidence = append(f.Evidence, "it has grown by "+trend.String())
+	case percent < quotaPercentMax:
+		return Finding{}
+	}
+	return f
+}
+
+func (c *cluster) diskSpace(r *Report, title string) Finding {
+	d := r.Disk
+	if d.Total == 0 {
+		return Finding{}
+	}
+	f := Finding{
+		Severity: Warning, Problem: sprintf("The disk of %s is almost full. Writes stop when %s more are used.", title,
+			size(d.Surplus)),
+		Evidence: []string{sprintf("%s on %s has %s free of %s, and must keep %s free; the store has %s", d.Dir, title,
+			size(d.Free), size(d.Total), size(d.Needed), size(r.Store.Bytes))},
+		Advice: "Remove other files from that disk, or grow it. If the store is what fills it, compact the history, " +
+			"then find the largest prefixes and delete what you can.",
+		Commands: append([]string{onHost("df -h "+shell.Quote(d.Dir), title)}, c.freeSpaceCommands()...),
+	}
+	trend, left, filling := forecast(d.Growth, d.Surplus)
+	switch {
+	case d.Surplus < 0:
+		f.Severity, f.Problem = Critical, sprintf("The disk of %s is full, so it rejects writes that add data.", title)
+	case filling:
+		f.Problem = sprintf("The disk of %s will be full in about %s, and then writes stop.", title, duration(left))
+		f.Evidence = append(f.Evidence, "its free space has shrunk by "+trend.String())
+	case d.Free >= 2*d.Needed: // as the alert BalsaDiskSpaceLow
+		return Finding{}
+	}
+	return f
+}
+
+func (c *cluster) freeSpaceCommands() (commands []string) {
+	if s := c.newest.Store; s.Revision > s.Compacted { // otherwise the compaction would fail
+		commands = append(commands, c.command("compact", strconv.FormatInt(s.Revision, 10)))
+	}
+	return append(commands, c.command("top"))
+}
+
+// A history that nobody compacts is reported if it is most of the store, and large, or close to the capacity, or has
+// been growing for a long time. Less is normal during the first minutes of a load.
+const (
+	oldBytesMax       = 500_000_000
+	oldCapacityShare  = 4
+	oldRevisionsMax   = 100_000
+	oldRevisionsAfter = time.Hour
+)
+
+// NeedsOldBytes reports whether Store.OldBytes could lead to a finding. Counting them scans all keys.
+func (r *Report) NeedsOldBytes() bool {
+	return r.leads() && r.Store.Revision > r.Store.Compacted && r.isTooMuchHistory(r.Store.Bytes)
+}
+
+func (r *Report) isTooMuchHistory(bytes int64) bool {
+	s := r.Store
+	long := s.Revision-s.Compacted >= oldRevisionsMax && r.Time.Sub(r.Started) >= oldRevisionsAfter
+	return !s.Compacts && bytes > s.Bytes/2 &&
+		(bytes >= oldBytesMax || s.Capacity > 0 && bytes >= s.Capacity/oldCapacityShare || long)
+}
+
+func checkCompaction(c *cluster) []Finding {
+	r := c.newest
+	if !r.isTooMuchHistory(r.Store.OldBytes) {
+		return nil
+	}
+	return []Finding{{
+		Severity: Warning, Problem: "The history is not compacted, so the store grows with every write.",
+		Evidence: []string{
+			sprintf("old versions take %s of the store's %s", size(r.Store.OldBytes), size(r.Store.Bytes)),
+			sprintf("%s are kept for %s, and auto-compaction is off",
+				plural(r.Store.Revision-r.Store.Compacted, "revision", "revisions"),
+				plural(r.Store.Keys, "key", "keys")),
+		},
+		Advice: "Compact now, which discards the old versions for good. Then restart the members one at a time with " +
+			"--auto-compaction-retention 1h.",
+		Commands: c.freeSpaceCommands(),
+	}}
+}
+
+// backupAgeMax is that of the alert BalsaBackupStale.
+const backupAgeMax = 5 * time.Minute
+
+func checkBackup(c *cluster) (found []Finding) {
+	with := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup != nil })
+	if len(with) == 0 {
+		return nil
+	}
+	uploader := with[0]
+	if slices.Contains(with, c.leader) {
+		uploader = c.leader
+	}
+	if f := c.failingBackup(with, uploader); f.Problem != "" {
+		found = append(found, f)
+	}
+	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
+	if len(without) > 0 {
+		found = append(found, Finding{
+			Severity: Warning, Members: titles(without),
+			Problem: sprintf("%s %s no --backup-url, so backups stop while %s the leader.", list(titles(without)),
+				pick(len(without), "has", "have"), pick(len(without), "it is", "one of them is")),
+			Evidence: []string{"continuous backup is enabled on " + list(titles(with))},
+			Advice:   "Give all members the same backup settings, and restart them one at a time.",
+			Commands: []string{onHost("systemctl restart balsa", titles(without)...)},
+		})
+	}
+	return found
+}
+
+// failingBackup includes the errors of followers, because backups would stop if one of them became the leader.
+func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
+	r := uploader.seen.Report
+	b := r.Backup
+	f := Finding{
+		Severity: Warning, Evidence: []string{"no restorable moment is known"},
+		Advice: "Make the archive available again: check its server or mount, its free space, and each member's " +
+			"credentials. Backups resume by themselves. Until then, take one by hand.",
+		Commands: []string{c.command("snapshot", "save", "backup.db")},
+	}
+	since := func(t time.Time) time.Duration { return r.Time.Sub(cmp.Or(t, r.Started)) }
+	if !b.Newest.IsZero() {
+		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.Newest),
+			duration(max(since(b.Newest), 0)))
+	}
+	for _, m := range with {
+		if text := m.seen.Report.Backup.Error; text != "" {
+			f.Members, f.Evidence = append(f.Members, m.title), append(f.Evidence, m.title+": "+trim(text))
+		}
+	}
+	switch {
+	case len(f.Members) > 0:
+		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
+	case c.leader == nil: // nobody uploads
+	case since(b.Newest) > backupAgeMax:
+		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(since(b.Newest)))
+	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:
+		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
+			duration(b.Interval))
+		f.Advice = "Read the leader's log. If a full backup takes longer than --backup-interval, raise that."
+	}
+	return f
+}

@@ -1,0 +1,334 @@
+package diagnosis
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/shell"
+)
+
+// The checks of what makes a cluster slow: disks, the network, pauses, elections and clients.
+
+const (
+	// SamplesMin is how many operations a Latency needs. Every disk has a slow fsync now and then.
+	SamplesMin = 3
+	// A disk is slow from fsyncMax, or from fsyncUnusual if that is fsyncFactor times the fastest member's latency.
+	fsyncMax     = 50 * time.Millisecond
+	fsyncUnusual = 15 * time.Millisecond
+	fsyncFactor  = 5
+)
+
+// exceeds needs both the mean and the median: outliers raise the first, and the second is only known to a factor of 2.
+func (l Latency) exceeds(limit time.Duration) bool {
+	return l.Count >= SamplesMin && l.Mean >= limit && l.P50 >= limit/2
+}
+
+func (l Latency) String() string {
+	return sprintf("%s on average (p99 %s) over the last %s", duration(l.Mean), duration(l.P99), duration(l.Span))
+}
+
+// fastestDisk returns the member with the lowest fsync latency, or nil.
+func (c *cluster) fastestDisk() (fastest *member) {
+	for _, m := range c.reporting() {
+		if l := m.seen.Report.Fsync; l.Count >= SamplesMin && m.seen.Report.DiskTrouble == "" &&
+			(fastest == nil || l.Mean < fastest.seen.Report.Fsync.Mean) {
+			fastest = m
+		}
+	}
+	return fastest
+}
+
+func (c *cluster) hasSlowDisk(m *member) bool {
+	r, limit := m.seen.Report, fsyncMax
+	if fastest := c.fastestDisk(); fastest != nil {
+		limit = min(limit, max(fsyncUnusual, fsyncFactor*fastest.seen.Report.Fsync.Mean))
+	}
+	return r.Fsync.exceeds(limit) || r.DiskTrouble != "" && r.Disk.Surplus >= 0
+}
+
+func checkSlowDisk(c *cluster) (found []Finding) {
+	for _, m := range slices.DeleteFunc(c.reporting(), func(m *member) bool { return !c.hasSlowDisk(m) }) {
+		r := m.seen.Report
+		f := Finding{
+			Severity: Warning, Members: []string{m.title},
+			Problem:  sprintf("The disk of %s is slow: an fsync takes %s.", m.title, duration(r.Fsync.Mean)),
+			Evidence: []string{sprintf("WAL fsync on %s: %s", m.title, r.Fsync)},
+			Advice:   "Stop what else uses that disk, or move the data directory to a faster one, such as a local SSD.",
+			Commands: []string{onHost("iostat -x 1 5", m.title)},
+		}
+		if r.DiskTrouble != "" {
+			f.Problem, f.Evidence = sprintf("The disk of %s is stalled.", m.title), []string{trim(r.DiskTrouble)}
+		}
+		if fast := c.fastestDisk(); fast != nil && !c.hasSlowDisk(fast) {
+			f.Evidence = append(f.Evidence, sprintf("on %s: %s", fast.title, duration(fast.seen.Report.Fsync.Mean)))
+			c.adviseTransfer(&f, m, fast)
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// adviseTransfer adds a leadership transfer to a finding about the leader.
+func (c *cluster) adviseTransfer(f *Finding, from, to *member) {
+	if from == c.leader && to != from && !to.Learner {
+		f.Advice += sprintf(" Until then, transfer leadership to %s, so that fewer requests wait for %s.", to.title,
+			from.title)
+		f.Commands = slices.Insert(f.Commands, 0, c.command("move-leader", to.title))
+	}
+}
+
+// slowLinks scales with the heartbeat interval, which an operator raises for members that are far apart.
+func (c *cluster) slowLinks() []link {
+	return c.links(func(l link) bool {
+		heartbeat := l.from.seen.Report.Heartbeat
+		return heartbeat > 0 && !l.peer().Down && l.peer().RTT.exceeds(max(heartbeat/2, rttMin))
+	})
+}
+
+// rttMin is the round-trip time below which no link is slow. A busy host alone can take that long to respond.
+const rttMin = 50 * time.Millisecond
+
+func checkSlowNetwork(c *cluster) []Finding {
+	slow := c.slowLinks()
+	if len(slow) == 0 {
+		return nil
+	}
+	worst := slices.MaxFunc(slow, func(a, b link) int { return cmp.Compare(a.peer().RTT.Mean, b.peer().RTT.Mean) })
+	blamed, rtt := c.blame(slow), worst.peer().RTT.Mean
+	heartbeat := (3 * rtt).Round(50 * time.Millisecond).Milliseconds()
+	f := Finding{
+		Severity: Warning, Members: titles(blamed),
+		Problem: sprintf("The network %s %s is slow: a round trip takes %s.", pick(len(blamed), "to", "between"),
+			list(titles(blamed)), duration(rtt)),
+		Advice: sprintf("Look for congestion, packet loss or a slow proxy on that path, and for a host without idle "+
+			"CPU. If the members are just far apart, restart each with --heartbeat-interval %d --election-timeout %d.",
+			heartbeat, 10*heartbeat),
+		Commands: []string{onHost("ping -c 10 "+shell.Quote(hostOf(first(worst.to.PeerURLs))), worst.from.title)},
+	}
+	for _, l := range slow {
+		f.Evidence = append(f.Evidence, sprintf("from %s to %s: %s", l.from.title, l.to.title, l.peer().RTT))
+	}
+	others := slices.DeleteFunc(c.runningVoters(), func(m *member) bool { return slices.Contains(blamed, m) })
+	if len(others) > 0 && len(blamed) == 1 {
+		c.adviseTransfer(&f, blamed[0], others[0])
+	}
+	return []Finding{f}
+}
+
+func checkLag(c *cluster) (found []Finding) {
+	if c.leader == nil {
+		return nil // every member waits for one
+	}
+	for _, m := range c.running() {
+		r := m.seen.Report
+		if m.seen.Lag == 0 && r.Behind == "" || r.Leader == 0 || r.Repair != "" || m.Promoting {
+			continue // the last three have findings of their own
+		}
+		why, advice := c.whyLagging(m)
+		f := Finding{
+			Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s is lagging, because %s.", m.title, why),
+			Evidence: []string{sprintf("it has yet to apply %d of %d entries", m.seen.Lag, m.seen.Lag+r.Applied)},
+			Advice:   advice + " Do not stop another member until it has caught up.",
+			Commands: []string{c.command("status")},
+		}
+		if m.seen.Lag == 0 {
+			f.Evidence = nil
+		}
+		if r.Behind != "" {
+			f.Evidence = append(f.Evidence, trim(r.Behind))
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// recently is how long a start or a pause explains a lag.
+const recently = time.Minute
+
+func (c *cluster) whyLagging(m *member) (why, advice string) {
+	const wait = "It catches up by itself."
+	r := m.seen.Report
+	involves := func(l link) bool { return l.from == m || l.to == m }
+	switch {
+	case r.Partial:
+		return "it applies entries too slowly, or does not receive them", "Check its disk, CPU and network."
+	case c.hasSlowDisk(m):
+		return "its disk is slow", "Give it a faster disk."
+	case slices.ContainsFunc(c.slowLinks(), involves) || slices.ContainsFunc(c.brokenLinks(), involves):
+		return "its network is slow or broken", "Repair the network between it and the leader."
+	case c.leader.seen.Report.peer(m.ID).Snapshot:
+		return "it is receiving a snapshot from the leader", wait
+	case len(r.pausesSince(recently)) > 0:
+		return "its process was paused", "Check its CPU limit, and its host's load and swap."
+	case r.Behind != "" || r.Time.Sub(r.Started) < recently:
+		return "it has just started", wait
+	case r.Durable >= r.Applied+m.seen.Lag:
+		return "it applies entries more slowly than they arrive", "Give it more CPU or memory, or reduce the writes."
+	}
+	return "the leader's entries do not reach it fast enough", "Check the bandwidth between it and the leader."
+}
+
+const (
+	// ElectionWindow is how far back elections and pauses count.
+	ElectionWindow = 10 * time.Minute
+	// electionsMax is the number of elections after a failure from which they are frequent. Leadership transfers count
+	// only beyond what two rolling restarts need.
+	electionsMax = 3
+	pausesMax    = 3
+)
+
+// isOngoing reports whether n events, from oldest to newest, are likely to continue.
+func isOngoing(n int, oldest, newest, now time.Time) bool {
+	return now.Sub(newest) < max(recently, 2*newest.Sub(oldest)/time.Duration(n-1))
+}
+
+// elections returns those that any member has seen, oldest first.
+func (c *cluster) elections() []Election {
+	byTerm := map[uint64]Election{}
+	for _, m := range c.reporting() {
+		for _, e := range m.seen.Report.Elections {
+			e.At = e.At.Add(-m.seen.Skew)
+			if other, ok := byTerm[e.Term]; ok {
+				e.Transfer = e.Transfer || other.Transfer
+				e.At = slices.MinFunc([]time.Time{e.At, other.At}, time.Time.Compare)
+			}
+			byTerm[e.Term] = e
+		}
+	}
+	return slices.SortedFunc(maps.Values(byTerm), func(a, b Election) int { return cmp.Compare(a.Term, b.Term) })
+}
+
+func checkElections(c *cluster) []Finding {
+	all := c.elections()
+	counted := slices.DeleteFunc(slices.Clone(all), func(e Election) bool { return e.Transfer })
+	if len(all) > 2*max(len(c.members), electionsMax) {
+		counted = all
+	}
+	n := len(counted)
+	if n < electionsMax || len(c.members) == 1 {
+		return nil
+	}
+	f := Finding{
+		Severity: Notice,
+		Problem: sprintf("The leader has changed %d times in the last %s. Writes pause at each election.", len(all),
+			duration(max(c.newest.Time.Sub(all[0].At), 0))),
+		Advice: "Find out why leaders fail: restarts (see the log and the OOM killer), process pauses, a slow disk " +
+			"or an unstable network. The console's timeline shows what preceded each election. If the hosts or the " +
+			"network are just slow, raise --election-timeout on all members.",
+		Commands: []string{"journalctl --unit=balsa --since=-15min   # on each member's host"},
+	}
+	if isOngoing(n, counted[0].At, counted[n-1].At, c.newest.Time) {
+		f.Severity = Warning
+	}
+	for _, e := range all[max(0, len(all)-5):] {
+		how := map[bool]string{false: "was elected", true: "took over on request"}[e.Transfer]
+		f.Evidence = append(f.Evidence, sprintf("%s: %s %s in term %d", moment(e.At), c.title(e.Leader), how, e.Term))
+	}
+	for _, m := range c.reporting() {
+		r := m.seen.Report
+		if r.Started.After(all[0].At) {
+			f.Evidence = append(f.Evidence, sprintf("%s restarted at %s", m.title, moment(r.Started)))
+		}
+		if len(r.Pauses) > 0 {
+			f.Evidence = append(f.Evidence, describePauses(m))
+		}
+	}
+	return []Finding{f}
+}
+
+func (r *Report) pausesSince(d time.Duration) []Pause {
+	return slices.DeleteFunc(slices.Clone(r.Pauses), func(p Pause) bool { return r.Time.Sub(p.At) > d+p.Took })
+}
+
+func describePauses(m *member) string {
+	all := m.seen.Report.Pauses
+	longest := slices.MaxFunc(all, func(a, b Pause) int { return cmp.Compare(a.Took, b.Took) })
+	return sprintf("%s was paused %s, for up to %s, last at %s", m.title, plural(len(all), "time", "times"),
+		duration(longest.Took), moment(all[len(all)-1].At))
+}
+
+func checkPauses(c *cluster) (found []Finding) {
+	for _, m := range c.reporting() {
+		r := m.seen.Report
+		if n := len(r.Pauses); n >= pausesMax && isOngoing(n, r.Pauses[0].At, r.Pauses[n-1].At, r.Time) {
+			found = append(found, Finding{
+				Severity: Warning, Members: []string{m.title},
+				Problem:  sprintf("The process of %s is paused again and again.", m.title),
+				Evidence: []string{describePauses(m)},
+				Advice: "Its host does not run it: look for a CPU limit, other processes, swapping, and snapshots or " +
+					"migrations of its virtual machine.",
+				Commands: []string{onHost("vmstat 1 10", m.title)},
+			})
+		}
+	}
+	return found
+}
+
+// A client is heavy if it has heavyShare of the requests or bytes, and at least these rates. An only client never is.
+const (
+	heavyShare    = 0.8
+	heavyRequests = 500
+	heavyBytes    = 10_000_000
+	othersMin     = 0.5 // requests per second
+)
+
+// Plus returns the sum of two loads.
+func (l Load) Plus(o Load) Load {
+	return Load{l.Requests + o.Requests, l.Bytes + o.Bytes, l.Rejected + o.Rejected}
+}
+
+func checkClients(c *cluster) (found []Finding) {
+	var total Load
+	clients := map[string]Load{}
+	for _, m := range c.reporting() {
+		total = total.Plus(m.seen.Report.Load)
+		for _, client := range m.seen.Report.Clients {
+			clients[client.Name] = clients[client.Name].Plus(client.Load)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(clients)) {
+		if f := c.clientFinding(name, clients[name], total); f.Problem != "" {
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+func (c *cluster) clientFinding(name string, l, total Load) Finding {
+	others := total.Requests - l.Requests
+	f := Finding{
+		Severity: Warning,
+		Evidence: []string{
+			sprintf("it sends %.0f requests per second, with %s per second", l.Requests, size(int64(l.Bytes))),
+			sprintf("all other clients send %.0f, with %s", others, size(int64(total.Bytes-l.Bytes))),
+		},
+		Advice: "See which keys it uses, and stop it or slow it down. To enforce that, restart the members with a " +
+			"lower --max-client-request-rate.",
+		Commands: []string{c.command("top")},
+	}
+	switch {
+	case l.Rejected > 0:
+		f.Severity, f.Problem = Notice, sprintf("The client %s exceeds its limits, and is being throttled.", name)
+		f.Evidence = append(f.Evidence, sprintf("%.1f of its requests per second are rejected", l.Rejected))
+		f.Advice = "The limit protects the other clients. If this load is legitimate, raise the --max-client flag " +
+			"that its errors name."
+	case others < othersMin:
+	case l.Requests >= max(heavyRequests, heavyShare*total.Requests):
+		f.Problem = sprintf("The client %s sends %d%% of all requests.", name, int(100*l.Requests/total.Requests))
+	case l.Bytes >= max(heavyBytes, heavyShare*total.Bytes):
+		f.Problem = sprintf("The client %s causes %d%% of all traffic.", name, int(100*l.Bytes/total.Bytes))
+	}
+	return f
+}
+
+// hostOf returns the host of a URL, without scheme, port or brackets.
+func hostOf(url string) string {
+	_, host, _ := strings.Cut(url, "://")
+	if i := strings.LastIndex(host, ":"); i >= 0 {
+		host = host[:i]
+	}
+	return cmp.Or(strings.Trim(host, "[]"), "HOST")
+}

@@ -1,0 +1,305 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/shell"
+)
+
+// The checks of who is in the cluster, and who reaches whom.
+
+func checkSplit(c *cluster) []Finding {
+	if len(c.histories) < 2 {
+		return nil
+	}
+	f := Finding{
+		Severity: Critical,
+		Problem: sprintf("The endpoints belong to %d different clusters. A client sees different data at each.",
+			len(c.histories)),
+		Advice: "If --endpoints mixes up unrelated clusters, correct it, here and in the clients. Otherwise these " +
+			"servers were restored or bootstrapped separately.",
+	}
+	var ids []ID
+	for _, history := range c.histories {
+		other := newCluster(Survey{Observations: history}, "")
+		r := other.newest
+		f.Evidence = append(f.Evidence, sprintf("%s: cluster %s, %s %s, revision %d, %s",
+			cmp.Or(strings.Join(endpointsOf(history), ", "), list(titles(other.running()))), r.Cluster,
+			pick(len(other.members), "member", "members"), list(titles(other.members)), r.Store.Revision,
+			describeContents(r)))
+		if slices.Contains(ids, r.Cluster) {
+			f.Problem = sprintf("The endpoints serve %d separate histories, although they share a cluster ID. A write "+
+				"to one is not visible in another.", len(c.histories))
+			f.Advice = "They were restored or bootstrapped separately, or run on copies of one data directory."
+		}
+		ids = append(ids, r.Cluster)
+		f.Members = append(f.Members, titles(other.running())...)
+		f.Commands = append(f.Commands, sprintf("balsa snapshot save cluster-%d.db %s", len(ids),
+			withEndpoint(c.flags, cmp.Or(first(endpointsOf(history)), "ENDPOINT"))))
+	}
+	f.Advice += " To make them one cluster, stop the clients, back up each, and choose the one with the right data: " +
+		"Balsa cannot merge them. Stop the other servers, move their data directories aside, and start them with " +
+		"--join and a client URL of the chosen one instead of --initial-cluster. If the chosen one has no quorum, " +
+		`first run "balsa recover" on it.`
+	return []Finding{f}
+}
+
+func describeContents(r *Report) string {
+	if r.Partial {
+		return size(r.Store.Bytes)
+	}
+	return plural(r.Store.Keys, "key", "keys")
+}
+
+// withEndpoint replaces the endpoints in a command's flags.
+func withEndpoint(flags, endpoint string) string {
+	words := strings.Split(flags, " ")
+	if i := slices.Index(words, "--endpoints"); i >= 0 && i+1 < len(words) {
+		words = slices.Delete(words, i, i+2)
+	}
+	return strings.TrimSpace("--endpoints " + shell.Quote(endpoint) + " " + strings.Join(words, " "))
+}
+
+func checkQuorum(c *cluster) []Finding {
+	if c.leader != nil {
+		return nil
+	}
+	voters, running := c.voters(), c.runningVoters()
+	if len(running) >= c.quorum() {
+		return []Finding{c.noLeader()}
+	}
+	missing := c.filter(func(m *member) bool { return !m.runs() && !m.Learner })
+	needed, who := c.quorum()-len(running), list(titles(missing))
+	if needed < len(missing) {
+		who = sprintf("%d of %s", needed, who)
+	}
+	f := Finding{
+		Severity: Critical, Members: titles(missing),
+		Problem: sprintf("There is no quorum: it needs %d of the %d voters, and %d %s. %s must return.", c.quorum(),
+			len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
+		Advice: "Start them with their data directories, or restore the network to them. Only if those directories " +
+			`are lost for good, stop all members and recover from the survivors, starting with "balsa recover ` +
+			`report DATA-DIR report.json". Do not delete any data directory.`,
+		Commands: []string{onHost("systemctl restart balsa", titles(missing)...)},
+	}
+	for _, m := range missing {
+		f.Evidence = append(f.Evidence, c.describeDown(m))
+	}
+	return []Finding{f}
+}
+
+// upperNumber lets a sentence start with "1 of".
+func upperNumber(text string) string {
+	if rest, ok := strings.CutPrefix(text, "1 of "); ok {
+		return "One of " + rest
+	}
+	return text
+}
+
+// noLeader explains why a quorum of running voters has no leader.
+func (c *cluster) noLeader() Finding {
+	f := Finding{
+		Severity: Critical, Problem: "There is no leader, although a quorum of the voters is running.",
+		Evidence: []string{sprintf("%d of %d voters respond; the highest term is %d", len(c.runningVoters()),
+			len(c.voters()), c.newest.Term)},
+		Advice: "An election takes a few seconds, so check again. If there is still no leader, read the members' " +
+			"logs, and check that they reach each other at their peer URLs.",
+		Commands: []string{c.command("doctor")},
+	}
+	if len(c.newest.Members) == 0 {
+		f.Problem = "There is no leader, and no reachable member can list the membership."
+		f.Evidence = []string{list(titles(c.members)) + " responded"}
+		f.Advice = "Start a quorum of the members, and pass all of them in --endpoints to see each one."
+	}
+	if broken := c.brokenLinks(); len(broken) > 0 {
+		cut := c.partition(broken)
+		f.Problem = "There is no leader, because the members cannot reach each other."
+		f.Members, f.Evidence, f.Advice, f.Commands = cut.Members, cut.Evidence, cut.Advice, cut.Commands
+	}
+	for _, m := range c.running() {
+		if text := m.seen.Report.DiskTrouble; text != "" {
+			f.Evidence = append(f.Evidence, m.title+": "+trim(text))
+		}
+	}
+	return f
+}
+
+func (c *cluster) describeDown(m *member) string {
+	text := strings.TrimSuffix(m.title+" at "+m.address(), " at ") + ": " + m.reason()
+	if last := c.lastContact(m); !last.IsZero() {
+		text += sprintf("; last contact at %s, %s ago", moment(last), duration(max(c.survey.Time.Sub(last), 0)))
+	}
+	return text
+}
+
+func checkDown(c *cluster) (found []Finding) {
+	if len(c.runningVoters()) < c.quorum() {
+		return nil // see checkQuorum
+	}
+	for _, m := range c.filter(func(m *member) bool { return !m.runs() && !m.Unstarted && !m.isDiskFull() }) {
+		f := Finding{
+			Severity: Warning, Members: []string{m.title},
+			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
+			Evidence: []string{c.describeDown(m)},
+			Advice: sprintf("Start %s again. If it is running, check that it is not paused, and that the network "+
+				"reaches it. If it exits, its log says why. If its data is lost, replace it with \"%s\", "+
+				"and start it with --join.", m.title,
+				commandLine("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL"))),
+			Commands: []string{onHost("systemctl restart balsa", m.title)},
+		}
+		if !m.Learner && len(c.runningVoters()) == c.quorum() {
+			f.Problem += " One more failure would lose the quorum."
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// link is the connection from one running member to another.
+type link struct{ from, to *member }
+
+func (l link) peer() Peer { return l.from.seen.Report.peer(l.to.ID) }
+
+func (c *cluster) links(keep func(link) bool) (all []link) {
+	for _, from := range c.running() {
+		for _, to := range c.running() {
+			if l := (link{from, to}); from != to && keep(l) {
+				all = append(all, l)
+			}
+		}
+	}
+	return all
+}
+
+func (c *cluster) brokenLinks() []link { return c.links(func(l link) bool { return l.peer().Down }) }
+
+// blame returns the members that all links have in common, or else every member that has one of them.
+func (c *cluster) blame(links []link) []*member {
+	has := func(m *member) func(link) bool { return func(l link) bool { return l.from == m || l.to == m } }
+	common := c.filter(func(m *member) bool { return len(slices.DeleteFunc(slices.Clone(links), has(m))) == 0 })
+	if len(common) > 0 {
+		return common
+	}
+	return c.filter(func(m *member) bool { return slices.ContainsFunc(links, has(m)) })
+}
+
+func checkPartition(c *cluster) (found []Finding) {
+	if c.leader == nil {
+		return nil // see noLeader
+	}
+	if broken := c.brokenLinks(); len(broken) > 0 {
+		return []Finding{c.partition(broken)}
+	}
+	for _, m := range c.running() {
+		if r := m.seen.Report; r.Leader == 0 && r.Term != 0 {
+			f := c.partition([]link{{m, c.leader}})
+			f.Members, f.Problem = []string{m.title}, m.title+" has no contact with the leader."
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+func (c *cluster) partition(broken []link) Finding {
+	names := titles(c.blame(broken))
+	f := Finding{
+		Severity: Warning, Members: names,
+		Problem: sprintf("The network between %s is broken, although they are running.", list(names)),
+		Advice: "Open the peer URLs in both directions: check firewalls, routes, proxies and DNS. If the connection " +
+			"works, the members' logs say why they reject it, such as a certificate that is not trusted.",
+	}
+	if len(names) == 1 {
+		f.Problem = names[0] + " is running, but is cut off from the other members."
+	}
+	for _, l := range broken {
+		url := first(l.to.PeerURLs)
+		text := strings.TrimSuffix(sprintf("%s cannot reach %s at %s", l.from.title, l.to.title, url), " at ")
+		if last := l.peer().LastContact; !last.IsZero() {
+			text += " since " + moment(last)
+		}
+		f.Evidence = append(f.Evidence, text)
+	}
+	l := broken[0]
+	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
+	f.Commands = []string{onHost("curl -m 3 "+shell.Quote(url), l.from.title)}
+	return f
+}
+
+func checkMembership(c *cluster) (found []Finding) {
+	if c.leader == nil {
+		return nil
+	}
+	pending := c.leader.seen.Report.Pending
+	unstarted := c.filter(func(m *member) bool { return m.Unstarted })
+	for _, m := range unstarted {
+		f := Finding{
+			Severity: Warning, Members: []string{m.title},
+			Problem: sprintf("%s (%s) was added, and has not started yet.", m.title,
+				strings.Join(m.PeerURLs, ",")),
+			Evidence: []string{"no server has connected as member " + m.ID.String()},
+			Advice:   "Start a server with that peer URL and --join. If it was added by mistake, remove it.",
+			Commands: []string{c.command("members", "remove", m.ID.String())},
+		}
+		if pending != "" {
+			f.Evidence = append(f.Evidence, "the membership change waits: "+pending)
+		}
+		found = append(found, f)
+	}
+	if pending != "" && len(unstarted) == 0 {
+		found = append(found, Finding{
+			Severity: Notice, Problem: sprintf("A membership change is pending: %s.", pending),
+			Evidence: []string{"reported by the leader, " + c.leader.title},
+			Advice:   "It completes by itself once the member has caught up. Stop no member until then.",
+			Commands: []string{c.command("members")},
+		})
+	}
+	return found
+}
+
+func checkEndpoints(c *cluster) (found []Finding) {
+	for _, m := range c.filter(func(m *member) bool { return m.runs() && m.failed.Error != "" }) {
+		found = append(found, Finding{
+			Severity: Warning, Members: []string{m.title},
+			Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
+			Evidence: []string{m.failed.Endpoint + ": " + trim(m.failed.Error)},
+			Advice: "Clients that discover the members cannot use it. Correct its --advertise-client-urls or " +
+				"--listen-client-urls, or open the port.",
+			Commands: []string{c.command("members")},
+		})
+	}
+	if len(c.unknown) == 0 && c.newest != nil {
+		return found
+	}
+	f := Finding{
+		Severity: Warning,
+		Problem:  sprintf("%s not respond.", plural(len(c.unknown), "of the endpoints does", "of the endpoints do")),
+		Advice:   "No member advertises these endpoints. Correct --endpoints, here and in the clients.",
+		Commands: []string{c.command("members")},
+	}
+	if c.newest == nil {
+		f.Severity, f.Problem = Critical, "No endpoint responds."
+		f.Advice = "Check --endpoints and the TLS flags. If they are right, start the members: their logs say why " +
+			"they have stopped."
+		f.Commands = []string{"systemctl status balsa   # on each member's host"}
+	}
+	for _, o := range c.unknown {
+		f.Evidence = append(f.Evidence, o.Endpoint+": "+trim(o.Error))
+	}
+	return append(found, f)
+}
+
+func checkErrors(c *cluster) (found []Finding) {
+	for _, m := range c.running() {
+		for _, text := range m.seen.Report.Errors {
+			found = append(found, Finding{
+				Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s: %s.", m.title, trim(text)),
+				Evidence: []string{"it runs an older version, which reports no details"},
+				Advice:   "Read its log.",
+				Commands: []string{onHost("journalctl --unit=balsa -n 100", m.title)},
+			})
+		}
+	}
+	return found
+}

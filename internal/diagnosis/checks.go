@@ -1,0 +1,194 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Severity says how urgent a finding is.
+type Severity string
+
+// The severities, worst first.
+const (
+	Critical Severity = "critical" // requests fail now, or data is at risk
+	Warning  Severity = "warning"  // it needs an operator before it gets worse
+	Notice   Severity = "notice"   // it is over, or resolves by itself
+)
+
+func (s Severity) rank() int { return slices.Index([]Severity{Critical, Warning, Notice}, s) }
+
+// Finding is one thing that is wrong.
+type Finding struct {
+	Check    string   `json:"check"`
+	Severity Severity `json:"severity"`
+	Members  []string `json:"members,omitzero"` // whose problem it is
+	Problem  string   `json:"problem"`
+	Evidence []string `json:"evidence"`
+	Advice   string   `json:"advice"`
+	Commands []string `json:"commands"` // what to run next
+	Docs     string   `json:"docs"`
+}
+
+// Diagnosis is the health of a cluster. It is the output of "balsa doctor -w json".
+type Diagnosis struct {
+	Time     time.Time     `json:"time"`
+	Healthy  bool          `json:"healthy"` // there is no finding but notices
+	Summary  string        `json:"summary"`
+	Cluster  Identity      `json:"cluster"`
+	Members  []MemberState `json:"members"`
+	Findings []Finding     `json:"findings"` // worst first
+	// Foreign are the endpoints that belong to another cluster than the first endpoint.
+	Foreign []string `json:"foreign,omitzero"`
+}
+
+// Identity says which cluster a diagnosis is about.
+type Identity struct {
+	Name     string   `json:"name,omitzero"`
+	ID       ID       `json:"id,omitzero"`
+	Versions []string `json:"versions,omitzero"`
+	Leader   string   `json:"leader,omitzero"`
+}
+
+// MemberState is one member in a diagnosis.
+type MemberState struct {
+	ID         ID        `json:"id"`
+	Name       string    `json:"name"`
+	State      string    `json:"state"`
+	ClientURLs []string  `json:"clientURLs,omitzero"`
+	PeerURLs   []string  `json:"peerURLs,omitzero"`
+	Version    string    `json:"version,omitzero"`
+	Error      string    `json:"error,omitzero"`
+	DownSince  time.Time `json:"downSince,omitzero"`
+}
+
+// Check is a row of the table of checks.
+type Check struct {
+	Name    string
+	Section string // its anchor in DocsPage
+	run     func(*cluster) []Finding
+}
+
+// DocsPage has a section for each check.
+const DocsPage = "docs/operate/troubleshooting.md"
+
+// Checks are in the order in which findings of one severity are shown: a cause comes before its effects.
+var Checks = []Check{
+	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
+	{"certificate", "a-certificate-expires", checkCertificates},
+	{"corruption", "corruption-and-repair", checkCorruption},
+	{"no-quorum", "no-leader-or-requests-time-out", checkQuorum},
+	{"space", "the-disk-or-the-quota-is-filling-up", checkSpace},
+	{"member-down", "a-member-is-unreachable", checkDown},
+	{"partition", "members-cannot-reach-each-other", checkPartition},
+	{"slow-disk", "slow-disk", checkSlowDisk},
+	{"slow-network", "slow-network", checkSlowNetwork},
+	{"lagging-member", "a-member-is-lagging", checkLag},
+	{"member-error", "a-member-reports-an-error", checkErrors},
+	{"backup", "backups-are-failing-or-old", checkBackup},
+	{"clock-skew", "clock-skew", checkClocks},
+	{"no-compaction", "the-history-is-never-compacted", checkCompaction},
+	{"heavy-client", "one-client-takes-most-of-the-load", checkClients},
+	{"frequent-elections", "frequent-leader-elections", checkElections},
+	{"process-pauses", "process-pauses", checkPauses},
+	{"membership-change", "a-membership-change-is-pending", checkMembership},
+	{"mixed-versions", "mixed-versions", checkVersions},
+	{"mixed-settings", "mixed-settings", checkSettings},
+	{"endpoint", "an-endpoint-is-unreachable", checkEndpoints},
+	{"insecure", "open-ports-without-tls-or-authentication", checkSecurity},
+}
+
+// Options adapt a diagnosis to its reader.
+type Options struct {
+	Flags  string   // are appended to the balsa commands in findings, such as --endpoints
+	Ignore []string // names of checks that are skipped
+}
+
+// Diagnose runs all checks.
+func Diagnose(s Survey, o Options) Diagnosis {
+	c := newCluster(s, o.Flags)
+	d := Diagnosis{
+		Time: s.Time, Cluster: c.identity(), Members: c.states(), Findings: []Finding{}, Foreign: c.foreign(),
+	}
+	for _, check := range Checks {
+		if slices.Contains(o.Ignore, check.Name) && c.newest != nil || c.newest == nil && check.Name != "endpoint" {
+			continue
+		}
+		for _, f := range check.run(c) {
+			f.Check, f.Docs = check.Name, DocsPage+"#"+check.Section
+			d.Findings = append(d.Findings, f)
+		}
+	}
+	slices.SortStableFunc(d.Findings, func(a, b Finding) int { return a.Severity.rank() - b.Severity.rank() })
+	d.Healthy = !slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Severity != Notice })
+	d.Summary = c.summary(d)
+	return d
+}
+
+func (c *cluster) summary(d Diagnosis) string {
+	switch {
+	case c.newest == nil:
+		return "No member responds."
+	case len(c.histories) > 1:
+		return sprintf("These endpoints are not one cluster, but %d.", len(c.histories))
+	case c.leader == nil:
+		return "There is no leader, so writes fail."
+	case !d.Healthy && d.Findings[0].Severity == Critical:
+		return "The cluster needs attention now."
+	case !d.Healthy:
+		return sprintf("The cluster is available and %s is the leader, but it needs attention.", c.leader.title)
+	case len(c.members) == 1:
+		return sprintf("The cluster is healthy: %s is its only member.", c.leader.title)
+	case len(c.running()) < len(c.members):
+		return sprintf("The cluster is available, and %s is the leader.", c.leader.title)
+	}
+	return sprintf("The cluster is healthy: all %d members respond, and %s is the leader.", len(c.members),
+		c.leader.title)
+}
+
+func (c *cluster) identity() (id Identity) {
+	if c.newest == nil {
+		return id
+	}
+	id.ID, id.Name = c.newest.Cluster, c.newest.ClusterName
+	for _, m := range c.running() {
+		id.Name = cmp.Or(id.Name, m.seen.Report.ClusterName)
+		if v := m.seen.Report.Version; v != "" && !slices.Contains(id.Versions, v) {
+			id.Versions = append(id.Versions, v)
+		}
+	}
+	if c.leader != nil {
+		id.Leader = c.leader.title
+	}
+	return id
+}
+
+func (c *cluster) states() []MemberState {
+	all := []MemberState{}
+	for _, m := range c.members {
+		s := MemberState{ID: m.ID, Name: m.title, State: c.state(m), ClientURLs: m.ClientURLs, PeerURLs: m.PeerURLs}
+		if m.runs() {
+			s.Version = m.seen.Report.Version
+		} else {
+			s.Error, s.DownSince = m.reason(), c.lastContact(m)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func (c *cluster) foreign() (endpoints []string) {
+	for _, history := range c.histories[min(1, len(c.histories)):] {
+		endpoints = append(endpoints, endpointsOf(history)...)
+	}
+	return endpoints
+}
+
+func endpointsOf(history []Observation) (all []string) {
+	for _, o := range history {
+		if o.Endpoint != "" && !slices.Contains(all, o.Endpoint) {
+			all = append(all, o.Endpoint)
+		}
+	}
+	return all
+}

@@ -1,0 +1,227 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/shell"
+)
+
+// cluster is what the checks see: a survey, arranged by member.
+type cluster struct {
+	survey    Survey
+	flags     string          // connect a balsa command to this cluster
+	histories [][]Observation // more than one if the survey has found several clusters; the rest is about the first
+	newest    *Report         // the leader's report, or else the one with the newest log; nil if there is none
+	members   []*member
+	leader    *member       // nil if there is none
+	unknown   []Observation // endpoints that have not responded, and belong to no known member
+}
+
+// member is one member with the best observation of it.
+type member struct {
+	Member
+	title  string
+	seen   Observation // its Report is nil if the member is down
+	failed Observation // the query of its client endpoint, if that has failed
+}
+
+func newCluster(s Survey, flags string) *cluster {
+	c := &cluster{survey: s, flags: flags, histories: s.histories()}
+	if len(c.histories) > 0 {
+		c.newest = newestReport(c.histories[0])
+		c.addMembers(c.histories[0])
+	}
+	for _, o := range s.Observations {
+		if o.Report == nil {
+			c.addFailure(o)
+		}
+	}
+	if r := c.newest; r != nil {
+		// An old release that leads may not say so itself.
+		if m := c.member(r.Leader); m != nil && m.runs() && (r.leads() || m.seen.Report.Term == 0) {
+			c.leader = m
+		}
+	}
+	if len(c.runningVoters()) < c.quorum() {
+		c.leader = nil // it is about to step down
+	}
+	return c
+}
+
+// newestReport prefers the highest term of a leader: a leader that is cut off may not know yet that there is another.
+func newestReport(all []Observation) *Report {
+	rank := func(o Observation) []uint64 {
+		r := o.Report
+		leads := r.leads() && r.Stopped == ""
+		return []uint64{count(leads), count(len(r.Members) > 0), r.Term, count(!r.Partial), r.Commit}
+	}
+	return slices.MaxFunc(all, func(a, b Observation) int { return slices.Compare(rank(a), rank(b)) }).Report
+}
+
+func count(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (c *cluster) addMembers(all []Observation) {
+	listed := c.newest.Members
+	for _, o := range all {
+		if len(listed) == 0 {
+			listed = o.Report.Members
+		}
+	}
+	for _, m := range listed {
+		c.members = append(c.members, &member{Member: m})
+	}
+	for _, o := range all {
+		m := c.member(o.Report.ID)
+		if m == nil && len(listed) > 0 {
+			continue // it was removed, or the newest report was taken just before it was added
+		}
+		if m == nil {
+			m = &member{Member: Member{ID: o.Report.ID, Name: o.Endpoint}}
+			c.members = append(c.members, m)
+		}
+		m.add(o)
+	}
+	for _, m := range c.members {
+		m.title = cmp.Or(m.Name, m.ID.String())
+	}
+	slices.SortStableFunc(c.members, func(a, b *member) int { return strings.Compare(a.title, b.title) })
+}
+
+// add keeps the first complete report. Only a member that reaches the others can measure a lag or a skew.
+func (m *member) add(o Observation) {
+	m.Name, m.Unstarted = cmp.Or(o.Report.Name, m.Name), false
+	if o.Report.Stopped != "" {
+		m.seen.Error = "it has stopped: " + trim(o.Report.Stopped)
+		return
+	}
+	was := m.seen
+	if !m.runs() || was.Report.Partial && (!o.Report.Partial || was.Report.Term == 0) {
+		m.seen = o
+	}
+	m.seen.Lag = max(was.Lag, o.Lag)
+	for _, measured := range []Observation{was, o} {
+		if measured.skewMin() > m.seen.skewMin() {
+			m.seen.Skew, m.seen.SkewError = measured.Skew, measured.SkewError
+		}
+	}
+}
+
+func (o Observation) skewMin() time.Duration { return o.Skew.Abs() - o.SkewError }
+
+func (c *cluster) addFailure(o Observation) {
+	switch m := c.member(o.ID); {
+	case m == nil && o.Endpoint != "":
+		c.unknown = append(c.unknown, o)
+	case m == nil:
+	case o.Endpoint != "":
+		m.failed = o
+	case !m.runs():
+		m.seen.Error = cmp.Or(m.seen.Error, o.Error)
+	}
+}
+
+func (m *member) runs() bool { return m.seen.Report != nil }
+
+// reason returns why a member is down. A client's error is preferred, because it can tell of a full disk.
+func (m *member) reason() string { return trim(cmp.Or(m.failed.Error, m.seen.Error, "no response")) }
+
+// address returns where the member should be.
+func (m *member) address() string {
+	return cmp.Or(first(m.ClientURLs), first(m.PeerURLs), m.failed.Endpoint)
+}
+
+func first(all []string) string {
+	if len(all) == 0 {
+		return ""
+	}
+	return all[0]
+}
+
+func (c *cluster) member(id ID) *member {
+	if i := slices.IndexFunc(c.members, func(m *member) bool { return m.ID == id }); i >= 0 {
+		return c.members[i]
+	}
+	return nil
+}
+
+// title returns the name of a member, or its ID if it is unknown.
+func (c *cluster) title(id ID) string {
+	if m := c.member(id); m != nil {
+		return m.title
+	}
+	return id.String()
+}
+
+func (c *cluster) filter(keep func(*member) bool) []*member {
+	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return !keep(m) })
+}
+
+func (c *cluster) running() []*member { return c.filter((*member).runs) }
+func (c *cluster) voters() []*member  { return c.filter(func(m *member) bool { return !m.Learner }) }
+func (c *cluster) quorum() int        { return len(c.voters())/2 + 1 }
+
+func (c *cluster) runningVoters() []*member {
+	return c.filter(func(m *member) bool { return m.runs() && !m.Learner })
+}
+
+// reporting returns the members that have a complete report.
+func (c *cluster) reporting() []*member {
+	return c.filter(func(m *member) bool { return m.runs() && !m.seen.Report.Partial })
+}
+
+// lastContact returns when any member last heard from m, or zero.
+func (c *cluster) lastContact(m *member) (last time.Time) {
+	for _, other := range c.running() {
+		if t := other.seen.Report.peer(m.ID).LastContact; t.After(last) {
+			last = t
+		}
+	}
+	return last
+}
+
+// alarms returns the members that have raised an alarm, in the view of the newest report.
+func (c *cluster) alarms(kind string) (ids []ID) {
+	for _, a := range c.newest.Alarms {
+		if a.Type == kind {
+			ids = append(ids, a.Member)
+		}
+	}
+	return ids
+}
+
+// command returns a balsa command line that connects to this cluster.
+func (c *cluster) command(words ...string) string {
+	return strings.TrimSpace(commandLine(words...) + " " + c.flags)
+}
+
+func commandLine(words ...string) string {
+	line := "balsa"
+	for _, word := range words {
+		line += " " + shell.Quote(word)
+	}
+	return line
+}
+
+func (c *cluster) state(m *member) string {
+	switch {
+	case m.Unstarted && c.leader != nil:
+		return "joining"
+	case !m.runs():
+		return "unreachable"
+	case m.Promoting:
+		return "catching up"
+	case m.Learner:
+		return "learner"
+	case m == c.leader:
+		return "leader"
+	}
+	return "follower"
+}

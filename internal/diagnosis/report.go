@@ -1,0 +1,203 @@
+package diagnosis
+
+import (
+	"slices"
+	"strconv"
+	"time"
+)
+
+// ID is a member's, cluster's or data directory's ID. In JSON it is a hexadecimal string: JavaScript would round a
+// number.
+type ID uint64
+
+func (id ID) String() string { return strconv.FormatUint(uint64(id), 16) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *ID) UnmarshalText(text []byte) error {
+	n, err := strconv.ParseUint(string(text), 16, 64)
+	*id = ID(n)
+	return err
+}
+
+// Report is a member's description of itself. It has no keys, values or credentials.
+type Report struct {
+	ID          ID     `json:"id"`
+	Cluster     ID     `json:"cluster,omitzero"`
+	Name        string `json:"name,omitzero"`
+	ClusterName string `json:"clusterName,omitzero"`
+	Version     string `json:"version,omitzero"`
+	Platform    string `json:"platform,omitzero"`
+	// Partial marks a report that was derived from an older release's status. Most of its fields are unknown.
+	Partial bool `json:"partial,omitzero"`
+	// Time and Started are by the member's own clock, like all times in its report.
+	Time    time.Time `json:"time,omitzero"`
+	Started time.Time `json:"started,omitzero"`
+
+	Leader  ID     `json:"leader,omitzero"`
+	Term    uint64 `json:"term,omitzero"`
+	Durable uint64 `json:"durable,omitzero"`
+	Commit  uint64 `json:"commit,omitzero"`
+	Applied uint64 `json:"applied,omitzero"`
+	// Settled is the commit index of at least LagMin ago. A member that has not applied it lags.
+	Settled   uint64     `json:"settled,omitzero"`
+	Members   []Member   `json:"members,omitzero"`
+	Pending   string     `json:"pending,omitzero"` // what the membership change in progress waits for
+	Peers     []Peer     `json:"peers,omitzero"`
+	Elections []Election `json:"elections,omitzero"` // of the last ElectionWindow, oldest first
+
+	Alarms []Alarm `json:"alarms,omitzero"`
+	// See balsa.Status and balsa.Node.Behind.
+	Stopped     string `json:"stopped,omitzero"`
+	Repair      string `json:"repair,omitzero"`
+	Divergence  string `json:"divergence,omitzero"`
+	DiskTrouble string `json:"diskTrouble,omitzero"`
+	Behind      string `json:"behind,omitzero"`
+	Unsafe      string `json:"unsafe,omitzero"`
+	// Repaired are the times of the last day at which it has completed a repair, oldest first.
+	Repaired []time.Time `json:"repaired,omitzero"`
+	// Errors are those of a partial report that have no field.
+	Errors []string `json:"errors,omitzero"`
+
+	Fsync     Latency       `json:"fsync,omitzero"`
+	Apply     Latency       `json:"apply,omitzero"`
+	Heartbeat time.Duration `json:"heartbeat,omitzero"`
+	Pauses    []Pause       `json:"pauses,omitzero"`  // of the last ElectionWindow, oldest first
+	Load      Load          `json:"load,omitzero"`    // of all clients
+	Clients   []Client      `json:"clients,omitzero"` // the busiest
+
+	Store  Store   `json:"store,omitzero"`
+	Disk   Disk    `json:"disk,omitzero"`
+	Backup *Backup `json:"backup,omitzero"`
+
+	Auth         bool          `json:"auth,omitzero"`
+	Listeners    []Listener    `json:"listeners,omitzero"`
+	Certificates []Certificate `json:"certificates,omitzero"`
+	// Settings are those that should be equal on all members, by flag name.
+	Settings map[string]string `json:"settings,omitzero"`
+}
+
+// Member is an entry of the membership.
+type Member struct {
+	ID         ID       `json:"id"`
+	Name       string   `json:"name,omitzero"`
+	ClientURLs []string `json:"clientURLs,omitzero"`
+	PeerURLs   []string `json:"peerURLs,omitzero"`
+	Learner    bool     `json:"learner,omitzero"`   // it does not vote
+	Promoting  bool     `json:"promoting,omitzero"` // it will, once it has caught up
+	Unstarted  bool     `json:"unstarted,omitzero"` // it has never connected
+	// Incarnation identifies its data directory.
+	Incarnation ID `json:"incarnation,omitzero"`
+}
+
+// Peer is a member's connection to another one.
+type Peer struct {
+	ID          ID        `json:"id"`
+	Down        bool      `json:"down,omitzero"`
+	LastContact time.Time `json:"lastContact,omitzero"`
+	RTT         Latency   `json:"rtt,omitzero"`
+	Snapshot    bool      `json:"snapshot,omitzero"` // the leader is sending it one
+}
+
+// Latency summarizes the operations of the last Span.
+type Latency struct {
+	Span  time.Duration `json:"span"`
+	Count uint64        `json:"count"`
+	Mean  time.Duration `json:"mean"`
+	P50   time.Duration `json:"p50"`
+	P99   time.Duration `json:"p99"`
+}
+
+// Election is a change of the leader.
+type Election struct {
+	At       time.Time `json:"at"`
+	Leader   ID        `json:"leader"`
+	Term     uint64    `json:"term"`
+	Transfer bool      `json:"transfer,omitzero"` // the previous leader had asked for it
+}
+
+// Pause is a period in which the process did not run.
+type Pause struct {
+	At   time.Time     `json:"at"`
+	Took time.Duration `json:"took"`
+}
+
+// Alarm is an active alarm, such as NOSPACE.
+type Alarm struct {
+	Member ID     `json:"member"`
+	Type   string `json:"type"`
+}
+
+// Load is the traffic of the last seconds, per second.
+type Load struct {
+	Requests float64 `json:"requests,omitzero"`
+	Bytes    float64 `json:"bytes,omitzero"`
+	Rejected float64 `json:"rejected,omitzero"` // by the per-client limits
+}
+
+// Client is an address, or a user at an address.
+type Client struct {
+	Name string `json:"name"`
+	Load
+}
+
+// Store describes the key-value store.
+type Store struct {
+	Keys      int64 `json:"keys"`
+	Revision  int64 `json:"revision"`
+	Compacted int64 `json:"compacted,omitzero"`
+	Bytes     int64 `json:"bytes"`
+	Quota     int64 `json:"quota,omitzero"` // zero if only the disk limits it
+	// Capacity is the size at which writes stop, for the quota or for the disk.
+	Capacity int64   `json:"capacity,omitzero"`
+	Growth   []Trend `json:"growth,omitzero"`
+	// Compacts means that auto-compaction is on, or that a client has compacted recently.
+	Compacts bool `json:"compacts,omitzero"`
+	// OldBytes is what a compaction would free. It is counted only if Report.NeedsOldBytes.
+	OldBytes int64 `json:"oldBytes,omitzero"`
+}
+
+// Disk describes the file system of the data directory that has the least space to spare.
+type Disk struct {
+	Dir     string  `json:"dir,omitzero"`
+	Total   int64   `json:"total"`
+	Free    int64   `json:"free"`
+	Needed  int64   `json:"needed"`  // the free space below which writes stop
+	Surplus int64   `json:"surplus"` // negative if they have stopped
+	Growth  []Trend `json:"growth,omitzero"`
+}
+
+// Backup is the state of continuous backup.
+type Backup struct {
+	Newest   time.Time     `json:"newest,omitzero"` // the newest restorable moment
+	LastFull time.Time     `json:"lastFull,omitzero"`
+	Interval time.Duration `json:"interval"`
+	Error    string        `json:"error,omitzero"`
+}
+
+// Listener is a TCP port that other hosts may be able to reach.
+type Listener struct {
+	Address    string `json:"address"`
+	Peer       bool   `json:"peer,omitzero"`
+	Plaintext  bool   `json:"plaintext,omitzero"`
+	ClientCert bool   `json:"clientCert,omitzero"` // every connection needs one
+}
+
+// Certificate is the first to expire of those that a member presents to clients, or to peers.
+type Certificate struct {
+	Side     string    `json:"side"` // client or peer
+	Subject  string    `json:"subject"`
+	NotAfter time.Time `json:"notAfter"`
+	Soon     bool      `json:"soon,omitzero"`
+}
+
+func (r *Report) peer(id ID) Peer {
+	if i := slices.IndexFunc(r.Peers, func(p Peer) bool { return p.ID == id }); i >= 0 {
+		return r.Peers[i]
+	}
+	return Peer{}
+}
+
+func (r *Report) leads() bool { return r.Leader != 0 && r.Leader == r.ID }

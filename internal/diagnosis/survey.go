@@ -1,0 +1,168 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Now is the wall clock of reports and surveys. Tests replace it, because they cannot set the clock of one process.
+var Now = time.Now
+
+const (
+	// ReportTimeout is how long a member may take to report.
+	ReportTimeout = 1500 * time.Millisecond
+	// LagMin exceeds ReportTimeout. Otherwise a member would seem to lag because it has reported earlier than another.
+	LagMin = 2 * time.Second
+)
+
+// Survey is the state of all members, as far as it could be observed.
+type Survey struct {
+	Time         time.Time     `json:"time"`
+	Observations []Observation `json:"observations"`
+}
+
+// Observation is the result of one query: a report, or an error.
+type Observation struct {
+	ID ID `json:"id,omitzero"` // the member that was expected; zero if unknown
+	// Endpoint is the client endpoint that was queried. It is empty if a peer has queried the member.
+	Endpoint string  `json:"endpoint,omitzero"`
+	Report   *Report `json:"report,omitzero"`
+	Error    string  `json:"error,omitzero"`
+	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
+	Lag uint64 `json:"lag,omitzero"`
+	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
+	Skew      time.Duration `json:"skew,omitzero"`
+	SkewError time.Duration `json:"skewError,omitzero"`
+}
+
+// Observe returns the observation of a report that was requested at sent, and has arrived at received.
+func Observe(r *Report, sent, received time.Time) Observation {
+	o := Observation{ID: r.ID, Report: r}
+	if !r.Time.IsZero() {
+		o.SkewError = received.Sub(sent) / 2
+		o.Skew = r.Time.Round(0).Sub(sent.Add(o.SkewError))
+	}
+	return o
+}
+
+// NewSurvey compares observations that one member has made concurrently. Those of different members could not be
+// compared later: they are from different moments and clocks.
+func NewSurvey(all []Observation) Survey {
+	var settled uint64
+	var timed []Observation
+	for _, o := range all {
+		if o.Report != nil && !o.Report.Time.IsZero() {
+			settled, timed = max(settled, o.Report.Settled), append(timed, o)
+		}
+	}
+	slices.SortFunc(timed, func(a, b Observation) int { return cmp.Compare(a.Skew, b.Skew) })
+	for i := range all {
+		o := &all[i]
+		if o.Report == nil || o.Report.Term == 0 {
+			continue
+		}
+		o.Lag = settled - min(settled, o.Report.Applied)
+		if !o.Report.Time.IsZero() {
+			median := timed[(len(timed)-1)/2]
+			o.Skew, o.SkewError = o.Skew-median.Skew, o.SkewError+median.SkewError
+		}
+	}
+	return Survey{Now(), all}
+}
+
+// edit returns a copy of the survey in which change has been applied to a shallow copy of each report.
+func (s Survey) edit(change func(*Observation)) Survey {
+	s.Observations = slices.Clone(s.Observations)
+	for i := range s.Observations {
+		o := &s.Observations[i]
+		if o.Report != nil {
+			o.Report = new(*o.Report)
+		}
+		change(o)
+	}
+	return s
+}
+
+// WithoutClients returns the survey for a user who is not an administrator, and may not learn of other users.
+func (s Survey) WithoutClients() Survey {
+	numbers := map[string]int{}
+	return s.edit(func(o *Observation) {
+		if o.Report == nil {
+			return
+		}
+		o.Report.Clients = slices.Clone(o.Report.Clients)
+		for i, c := range o.Report.Clients {
+			numbers[c.Name] = cmp.Or(numbers[c.Name], len(numbers)+1)
+			o.Report.Clients[i].Name = sprintf("#%d (log in as root to see its name)", numbers[c.Name])
+		}
+	})
+}
+
+// QuorumOnly returns the survey for an anonymous client: the members' names, and who reaches whom. It has no addresses.
+func (s Survey) QuorumOnly() Survey {
+	return s.edit(func(o *Observation) {
+		r := o.Report
+		if *o = (Observation{ID: o.ID, Error: "no response"}); r == nil {
+			return
+		}
+		o.Error, o.Report = "", &Report{ID: r.ID, Cluster: r.Cluster, Partial: true, Leader: r.Leader, Term: r.Term}
+		for _, m := range r.Members {
+			o.Report.Members = append(o.Report.Members, Member{ID: m.ID, Name: m.Name, Learner: m.Learner})
+		}
+		for _, p := range r.Peers {
+			o.Report.Peers = append(o.Report.Peers, Peer{ID: p.ID, Down: p.Down, LastContact: p.LastContact})
+		}
+	})
+}
+
+// sharesHistory reports whether a knows one of the data directories that b knows, or none at all. The cluster ID does
+// not tell: a cluster that is bootstrapped or restored twice has the same one both times.
+func sharesHistory(a, b *Report) bool {
+	ours, theirs := incarnations(a), incarnations(b)
+	return len(ours) == 0 || slices.ContainsFunc(ours, func(id ID) bool { return slices.Contains(theirs, id) })
+}
+
+// isClone reports whether two processes have run as the same member at the same time.
+func isClone(a, b *Report) bool {
+	return a.ID == b.ID && !a.Started.Equal(b.Started) && a.Started.Before(b.Time) && b.Started.Before(a.Time)
+}
+
+func incarnations(r *Report) (all []ID) {
+	for _, m := range r.Members {
+		if m.Incarnation != 0 {
+			all = append(all, m.Incarnation)
+		}
+	}
+	return all
+}
+
+// histories groups the observations that have a report by the cluster that they belong to.
+func (s Survey) histories() (groups [][]Observation) {
+	for _, o := range s.Observations {
+		if o.Report == nil {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g []Observation) bool { return belongsTo(o.Report, g) })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], o)
+	}
+	return groups
+}
+
+// belongsTo ignores reports without data directories if there are others: they would connect any two clusters.
+func belongsTo(r *Report, group []Observation) bool {
+	certain, shared := false, false
+	for _, o := range group {
+		other := o.Report
+		if isClone(r, other) || r.Cluster != 0 && other.Cluster != 0 && r.Cluster != other.Cluster {
+			return false
+		}
+		if len(incarnations(other)) > 0 {
+			certain, shared = true, shared || sharesHistory(r, other)
+		}
+	}
+	return shared || !certain
+}

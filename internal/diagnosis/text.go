@@ -1,0 +1,77 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+var sprintf = fmt.Sprintf
+
+// onHost returns a command that is to be run on the hosts of some members.
+func onHost(command string, names ...string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		// A name with a line break would end the comment, and the rest would be run.
+		quoted[i] = strings.Join(strings.Fields(name), " ")
+	}
+	return sprintf("%s   # on the %s of %s", command, pick(len(names), "host", "hosts"), list(quoted))
+}
+
+func trim(text string) string {
+	for _, prefix := range []string{"balsa: ", "connect: "} {
+		text = strings.TrimPrefix(text, prefix)
+	}
+	return strings.TrimSuffix(text, ".")
+}
+
+func titles(members []*member) (all []string) {
+	for _, m := range members {
+		all = append(all, m.title)
+	}
+	return all
+}
+
+// list returns "a", "a and b" or "a, b and c".
+func list(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
+}
+
+func pick[N int | int64 | uint64](n N, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+func plural[N int | int64 | uint64](n N, one, many string) string {
+	return humanize.Comma(int64(n)) + " " + pick(n, one, many)
+}
+
+func size(bytes int64) string { return humanize.Bytes(uint64(max(bytes, 0))) }
+
+// duration rounds to what a reader needs.
+func duration(d time.Duration) string {
+	switch {
+	case d < 10*time.Millisecond:
+		return sprintf("%.1f ms", float64(d)/float64(time.Millisecond))
+	case d < time.Second:
+		return sprintf("%d ms", d.Milliseconds())
+	case d < 10*time.Second:
+		return sprintf("%.1f s", d.Seconds())
+	case d < 2*time.Minute:
+		return sprintf("%.0f s", d.Seconds())
+	case d < 2*time.Hour:
+		return sprintf("%.0f minutes", d.Minutes())
+	case d < 48*time.Hour:
+		return sprintf("%.0f hours", d.Hours())
+	}
+	return sprintf("%.0f days", d.Hours()/24)
+}
+
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
