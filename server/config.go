@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
@@ -21,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/logtail"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
@@ -59,6 +61,8 @@ type Member struct {
 type Config struct {
 	// Name is the member's human-readable name.
 	Name string
+	// ClusterName labels the cluster in the web UI and in diagnoses. It may change at any start.
+	ClusterName string
 	// Dir is the data directory.
 	Dir string
 	// InMemory keeps the WAL and the snapshots in memory too, for tests: all data is lost when the server stops. Dir
@@ -227,6 +231,9 @@ type Config struct {
 	repair  *storeRepair
 	signer  authn.Signer      // for AuthToken
 	audit   *auditing.Auditor // set by Open; nil without an audit log
+
+	recentLog *logtail.Tail        // set by Open
+	exposed   []diagnosis.Listener // likewise
 }
 
 // withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
@@ -404,9 +411,9 @@ func (c Config) addressOf(m Member) string {
 
 // memberConfig returns the settings that the member needs. c has its defaults filled in.
 func (c Config) memberConfig() member.Config {
-	initial := map[uint64][]string{}
+	initial, names := map[uint64][]string{}, map[uint64]string{}
 	for _, m := range c.Members {
-		initial[m.ID] = m.PeerURLs
+		initial[m.ID], names[m.ID] = m.PeerURLs, m.Name
 	}
 	return member.Config{
 		ID:                       c.ID,
@@ -442,6 +449,12 @@ func (c Config) memberConfig() member.Config {
 		Disk:                     c.disk,
 		Signer:                   c.signer,
 		Audit:                    c.audit,
+		ClusterName:              c.ClusterName,
+		NoFsync:                  c.UnsafeNoFsync,
+		InitialNames:             names,
+		Shared:                   c.sharedSettings(),
+		Listeners:                c.exposed,
+		RecentLog:                c.recentLog,
 		InitialPeerURLs:          initial,
 		Scrubber:                 c.repair.disk,
 		OnDisk:                   c.OpenStore != nil,

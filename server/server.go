@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/logtail"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
@@ -54,6 +55,8 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.recentLog = &logtail.Tail{}
+	config.Logger = config.recentLog.Tee(config.Logger)
 	if err := listener.CheckDescriptorLimit(listener.DescriptorLimit()); err != nil {
 		return nil, err
 	}
@@ -64,6 +67,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	config.exposed = config.exposedListeners(ds)
 	if len(config.AdvertiseClientURLs) == 0 {
 		for _, d := range ds.Clients {
 			config.AdvertiseClientURLs = append(config.AdvertiseClientURLs, d.URLs()...)

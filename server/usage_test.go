@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -29,7 +30,7 @@ func TestUsage(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	const keys = 3*rpc.ScanStep/2 + 7 // the scan has to rest
+	const keys = 3*member.ScanStep/2 + 7 // the scan has to rest
 	for i := 0; i < keys; {
 		var ops strings.Builder
 		for range 128 {

@@ -38,6 +38,14 @@ type Encoded struct {
 	first [1]mem.Buffer
 }
 
+// Len returns the size of the response. e may be nil.
+func (e *Encoded) Len() int {
+	if e == nil {
+		return 0
+	}
+	return e.data.Len()
+}
+
 // Fields are more fields of a response, which its handler encodes itself.
 type Fields interface {
 	Size() int

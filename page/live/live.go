@@ -44,7 +44,8 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // reads are the calls that the page makes, and changes those that it makes with Options.Edit, too.
 var (
-	reads   = []string{"/v3/balsa/members", "/v3/kv/range", "/v3/watch", "/v3/auth/authenticate"}
+	reads = []string{"/v3/balsa/members", "/v3/kv/range", "/v3/watch", "/v3/auth/authenticate",
+		"/v3/balsa/diagnosis"}
 	changes = []string{"/v3/kv/txn"}
 )
 

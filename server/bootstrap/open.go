@@ -46,6 +46,10 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 			"bootstrap. If the initial members were given other addresses, that will never happen: stop this server, "+
 			"delete the directory, and start it again", "data-dir", s.Server.Dir)
 	}
+	if s.again && len(s.Join) == 0 && len(running.Status().Members) == 1 && len(s.others()) > 0 {
+		s.log.Warn("this server is the only member of its cluster, but --initial-cluster lists others",
+			"advice", `if they should be one cluster, run "balsa doctor" with the endpoints of all of them`)
+	}
 	return newMember(s, running), nil
 }
 

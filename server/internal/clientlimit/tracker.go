@@ -61,6 +61,7 @@ type Tracker struct {
 	logger   *slog.Logger
 	Rejected [resourceCount]atomic.Int64
 	logged   [resourceCount]ratelog.Limiter
+	load     atomic.Pointer[measuredLoad]
 
 	mu      sync.Mutex
 	known   map[Name]*Client
@@ -82,6 +83,7 @@ type Client struct {
 	Held [resourceCount]atomic.Int64
 	// nextArrival is the time until which the requests so far would take at the highest rate, in Unix nanoseconds.
 	nextArrival atomic.Int64
+	load        counters
 }
 
 // sweepMin is the least for Tracker.sweepAt.
@@ -139,9 +141,11 @@ func (c *Client) isIdle() bool {
 // CheckCall returns an error if a call, which has already been counted, exceeds the client's limits.
 func (s *Tracker) CheckCall(c *Client) error {
 	if limit := s.Limits[Streams]; limit >= 0 && c.Held[Streams].Load() > limit {
+		c.load.rejected.Add(1)
 		return s.Reject(c.Name, Streams, limit)
 	}
 	if limit := s.Limits[RequestRate]; limit > 0 && !c.AllowRequest(limit) {
+		c.load.rejected.Add(1)
 		return s.Reject(c.Name, RequestRate, limit)
 	}
 	return nil

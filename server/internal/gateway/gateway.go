@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/grpcjson"
 	"github.com/balsa-raft/balsa/internal/grpcmem"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -126,6 +128,7 @@ var ExtraRoutes = []extraRoute{
 		&concurrencypb.LeaderRequest{}, &concurrencypb.LeaderResponse{}},
 	{"/v3/election/resign", "/v3electionpb.Election/Resign", false,
 		&concurrencypb.ResignRequest{}, &concurrencypb.ResignResponse{}},
+	{"/v3/balsa/diagnosis", diagnosis.MethodDiagnose, false, &grpcjson.Request{}, &grpcjson.Response{}},
 	{"/v3/balsa/members", "/balsa.usage.Usage/Members", false,
 		&usagepb.MembersQuestion{}, &usagepb.MembersAnswer{}},
 }

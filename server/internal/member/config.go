@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/logtail"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
@@ -52,6 +54,14 @@ type Config struct {
 	Audit   *auditing.Auditor // nil without an audit log
 
 	BackupInterval time.Duration // between full backups
+
+	// These are for reports.
+	ClusterName  string
+	NoFsync      bool
+	InitialNames map[uint64]string    // of the initial members, by ID
+	Shared       map[string]string    // see diagnosis.Report.Settings
+	Listeners    []diagnosis.Listener // that other hosts may be able to reach
+	RecentLog    *logtail.Tail
 
 	// Scrubber is the store's, or nil.
 	Scrubber interface {

@@ -48,6 +48,7 @@ type Member struct {
 	Hashes         hashSemaphore
 	FullLeases     *fullLeases
 	revisionTimes  *revtime.Index
+	sampler        *sampler
 	dropLog        *ratelog.Limiter // about responses that were dropped
 	// WatchMemory is what watches take of the budget.
 	WatchMemory *membudget.WatchMemory
@@ -87,6 +88,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Hashes:         newHashSemaphore(),
 		FullLeases:     &fullLeases{},
 		revisionTimes:  &revtime.Index{},
+		sampler:        newSampler(config.Dir, st, start),
 		dropLog:        &ratelog.Limiter{},
 		Tokens:         authn.NewTokens(config.Signer, config.AuthTokenTTL),
 		Passwords:      authn.NewPasswords(config.BcryptCost),
@@ -132,6 +134,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { (&quotaMonitor{Member: s}).run(ctx) })
 	start(func() { s.compactOld(ctx) })
 	start(func() { s.sampleRevisions(ctx, ready) })
+	start(func() { s.sampleForReports(ctx) })
 	start(func() { s.watchCorruption(ctx) })
 	start(func() { s.watchDivergence(ctx) })
 	start(func() { s.SlowLog.Run(ctx) })

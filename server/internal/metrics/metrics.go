@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
 )
 
 // Metrics has the counters and histograms of one member. Names, labels and buckets are etcd's, so that etcd's
@@ -342,6 +344,16 @@ func (m *Metrics) Handler() http.Handler {
 		defer control.SetWriteDeadline(time.Time{})
 		h.ServeHTTP(w, r)
 	})
+}
+
+// Text returns the metrics as /metrics does.
+func (m *Metrics) Text() string {
+	var text strings.Builder
+	families, _ := m.registry.Gather() // it returns what it could gather
+	for _, family := range families {
+		expfmt.MetricFamilyToText(&text, family)
+	}
+	return text.String()
 }
 
 // A scrape takes about 2 MB. It is not charged to the budget, because the metrics are needed most when that is used

@@ -139,6 +139,14 @@ func (c *PeerConn) Explain(err error) error {
 	return err
 }
 
+// Explain is PeerConn.Explain for any connection of Peers.
+func Explain(conn grpc.ClientConnInterface, err error) error {
+	if c, ok := conn.(*PeerConn); ok {
+		return c.Explain(err)
+	}
+	return err
+}
+
 // IsPermanent reports whether a call to another member would fail again in the same way.
 func IsPermanent(err error) bool {
 	code := status.Code(err)

@@ -130,9 +130,25 @@ func (s *Interceptor) interceptUnary(
 	if err == nil {
 		encoded, err = s.encodeResponse(of, counted.Method, request, response)
 	}
+	if counted.Method.Label != "" { // keys and leases: a monitor's status calls are no load
+		client.Served(putBytes(request) + encoded.Len())
+	}
 	s.Ended(&rpcinfo.Call{Ctx: of, Method: info.FullMethod, Request: request, Response: response,
 		Took: time.Since(of.Began), Err: err}, counted)
 	return encoded, err
+}
+
+// putBytes returns the size of the values in a put or a transaction. proto.Size would cost several times as much.
+func putBytes(request any) (bytes int) {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		return len(r.Value)
+	case *pb.TxnRequest:
+		for _, op := range r.Success {
+			bytes += len(op.GetRequestPut().GetValue())
+		}
+	}
+	return bytes
 }
 
 // interceptStream runs around the handler of every streaming RPC.

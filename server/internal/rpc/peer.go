@@ -3,6 +3,7 @@ package rpc
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(member.LevelsService(m), nil)
 	g.RegisterService(member.TokensService(m), nil)
 	g.RegisterService(member.StateService(m), nil)
+	g.RegisterService(diagnostics.PeerService(m), nil)
 	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &peerLeaseService{Member: m})
 	g.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -61,6 +62,7 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 	g.RegisterService(NewUsage(m).description(), nil)
 	g.RegisterService(recorderService{m}.description(), nil)
 	g.RegisterService(member.RevisionsService(m), nil)
+	g.RegisterService(diagnostics.Service(m), nil)
 	grpc_health_v1.RegisterHealthServer(g, h)
 }
 

@@ -36,10 +36,6 @@ type space struct {
 }
 
 const (
-	// ScanStep is how many keys are scanned before the scan rests. That takes about a millisecond.
-	ScanStep = 4096
-	// scanRests is how many times longer a scan sleeps than it works, which leaves most of a CPU to other calls.
-	scanRests = 3
 	// spaceKept is how many times longer a result is cached than it took to compute; at least spaceKeptMin.
 	spaceKept    = 5
 	spaceKeptMin = time.Second
@@ -113,8 +109,6 @@ func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb
 	return &usagepb.SpaceAnswer{Prefixes: a.prefixes, AgeMs: time.Since(a.at).Milliseconds()}, nil
 }
 
-// scan reads the keys in small steps, each from the store as it is then. What is written meanwhile may be counted
-// or not.
 func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) {
 	began := time.Now()
 	all := usage.NewPrefixes(q)
@@ -128,17 +122,8 @@ func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) 
 		}
 		all.Add(w.Key, &u)
 	}
-	end := afterPrefix(q.Prefix)
-	for next := q.Prefix; ; {
-		step := time.Now()
-		if next = s.Store.Weigh(next, end, ScanStep, count); next == "" {
-			break
-		}
-		select {
-		case <-time.After(scanRests * time.Since(step)):
-		case <-ctx.Done():
-			return nil, etcdapi.ContextError(ctx)
-		}
+	if !member.WeighKeys(ctx, s.Store, q.Prefix, afterPrefix(q.Prefix), count) {
+		return nil, etcdapi.ContextError(ctx)
 	}
 	now := time.Now()
 	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(began)))}, nil

@@ -91,9 +91,7 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 		if err = conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, state); err == nil {
 			return state
 		}
-		if c, ok := conn.(*raftnode.PeerConn); ok {
-			err = c.Explain(err)
-		}
+		err = raftnode.Explain(conn, err)
 	}
 	switch {
 	case status.Code(err) == codes.Unimplemented:

@@ -150,6 +150,11 @@ var Methods = map[string]*Method{
 
 	"/balsa.usage.Recorder/Record": {AnyMember, NeedsCatchUp, Reads, Admin, ""},
 
+	"/balsa.Diagnosis/Diagnose": {AnyMember, NeedsNothing, Reads, AnyUser, ""},
+	"/balsa.Diagnosis/Survey":   {AnyMember, NeedsNothing, Reads, AnyUser, ""},
+	"/balsa.Diagnosis/Quorum":   {AnyMember, NeedsNothing, Reads, Anyone, ""},
+	"/balsa.Diagnosis/Debug":    {AnyMember, NeedsCatchUp, Reads, Admin, ""}, // as RecordMethod
+
 	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, ""},
 
 	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, ""},

@@ -180,7 +180,7 @@ func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 		}
 		c := server.Config{
 			Name: m.Name, Dir: filepath.Join(d.Dir, m.Name), ID: m.ID, ClusterID: server.ClusterID(ids),
-			Members: members, Moved: true,
+			Members: members, Moved: true, ClusterName: "dev",
 			ListenClients: []string{d.clientAddress(i)}, Version: d.version, Logger: logger.With("member", m.Name),
 		}
 		settings.UseDiskStore(&c, cacheBytes, memtableBytes)

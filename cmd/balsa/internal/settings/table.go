@@ -88,6 +88,8 @@ var groups = []group{
 				c.clusterText = v
 				return nil
 			}},
+		textSetting("cluster-name", "", "name of the cluster in the web UI and in \"balsa doctor\"",
+			func(c *Server) *string { return &c.Config.ClusterName }),
 		textSetting("initial-cluster-token", "etcd-cluster",
 			"token that distinguishes this cluster from others at bootstrap",
 			func(c *Server) *string { return &c.token }),

@@ -1,0 +1,85 @@
+// Package diagnostics serves the diagnosis of the cluster, and what a bug report needs: see internal/diagnosis.
+package diagnostics
+
+import (
+	"context"
+	"runtime/pprof"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/shell"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// empty is the request of every method.
+type empty struct{}
+
+// service is diagnosis.Service.
+type service struct {
+	*member.Member
+	surveyor *surveyor
+}
+
+// Service returns the service for clients.
+func Service(m *member.Member) *grpc.ServiceDesc {
+	const name = diagnosis.Service
+	s := &service{m, newSurveyor(m)}
+	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
+		etcdapi.JSONMethod(name, "Diagnose", s.diagnose), etcdapi.JSONMethod(name, "Survey", s.survey),
+		etcdapi.JSONMethod(name, "Quorum", s.quorum), etcdapi.JSONMethod(name, "Debug", s.debug),
+	}}
+}
+
+func (s *service) diagnose(ctx context.Context, _ *empty) (*diagnosis.Diagnosis, error) {
+	survey, err := s.survey(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	var options diagnosis.Options
+	if urls := s.Config.AdvertiseClientURLs; len(urls) > 0 {
+		options.Flags = "--endpoints " + shell.Quote(urls[0])
+	}
+	return new(diagnosis.Diagnose(*survey, options)), nil
+}
+
+func (s *service) survey(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
+	survey, err := s.surveyor.get(ctx)
+	if !s.isAdmin(ctx) {
+		survey = survey.WithoutClients()
+	}
+	return &survey, err
+}
+
+// isAdmin is false until this member has caught up: it may not know yet that authentication is on.
+func (s *service) isAdmin(ctx context.Context) bool {
+	if s.Node.Behind() != nil {
+		return false
+	}
+	a, who := s.Store.Auth(), authn.IdentityOf(ctx)
+	return !a.Enabled() || who != nil && s.Permits(a, who, rpcinfo.Admin, nil) == nil
+}
+
+func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
+	if s.View.HasLeader() {
+		return nil, status.Error(codes.FailedPrecondition, "balsa: this member has a leader: log in for a diagnosis")
+	}
+	survey, err := s.surveyor.get(ctx)
+	return new(survey.QuorumOnly()), err
+}
+
+func (s *service) debug(context.Context, *empty) (*diagnosis.Debug, error) {
+	var stacks strings.Builder
+	// Level 1 merges equal stacks, and has no arguments, which could be parts of values.
+	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
+		return nil, err
+	}
+	return &diagnosis.Debug{
+		Metrics: s.Metrics.Text(), Goroutines: stacks.String(), Log: s.Config.RecentLog.String(),
+	}, nil
+}

@@ -1,0 +1,116 @@
+package diagnostics
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/grpcjson"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/usagepb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+const (
+	reportService = "balsa.Report"
+	// surveyAge is how long a survey is cached.
+	surveyAge = 300 * time.Millisecond
+)
+
+// PeerService returns the service with which other members fetch this one's report.
+func PeerService(m *member.Member) *grpc.ServiceDesc {
+	own := func(ctx context.Context, _ *empty) (*diagnosis.Report, error) { return m.Report(ctx), nil }
+	return &grpc.ServiceDesc{ServiceName: reportService, Methods: []grpc.MethodDesc{
+		etcdapi.JSONMethod(reportService, "Own", own),
+	}}
+}
+
+// surveyor collects the reports of all members. Concurrent callers share one survey.
+type surveyor struct {
+	*member.Member
+	turn chan struct{} // a semaphore: one call queries the members, and the others wait for its result
+
+	// Guarded by turn.
+	last diagnosis.Survey
+	at   time.Time
+}
+
+func newSurveyor(m *member.Member) *surveyor {
+	return &surveyor{Member: m, turn: make(chan struct{}, 1)}
+}
+
+// get returns a survey whose first observation is of this member. The caller must not change it.
+func (s *surveyor) get(ctx context.Context) (diagnosis.Survey, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return diagnosis.Survey{}, etcdapi.ContextError(ctx)
+	}
+	if time.Since(s.at) > surveyAge {
+		// The caller may disconnect while others wait for the result.
+		s.last = s.survey(context.WithoutCancel(ctx))
+		s.at = time.Now()
+	}
+	return s.last, nil
+}
+
+func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
+	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	defer cancel()
+	ids := []balsa.NodeID{balsa.NodeID(s.Config.ID)}
+	for _, m := range s.Node.Status().Members {
+		if m.ID != ids[0] {
+			ids = append(ids, m.ID)
+		}
+	}
+	all := make([]diagnosis.Observation, len(ids))
+	var asked sync.WaitGroup
+	for i, id := range ids[1:] {
+		asked.Go(func() { all[i+1] = s.observe(ctx, id) })
+	}
+	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.Report(ctx)}
+	asked.Wait()
+	return diagnosis.NewSurvey(all)
+}
+
+func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Observation {
+	conn, err := s.Peers.Conn(id)
+	if err == nil {
+		sent, r := diagnosis.Now(), &diagnosis.Report{}
+		err = grpcjson.Call(ctx, conn, "/"+reportService+"/Own", empty{}, r)
+		if status.Code(err) == codes.Unimplemented {
+			r, err = olderReport(ctx, conn, id)
+		}
+		if err == nil {
+			return diagnosis.Observe(r, sent, diagnosis.Now())
+		}
+		err = raftnode.Explain(conn, err)
+	}
+	text := status.Convert(err).Message()
+	if status.Code(err) == codes.DeadlineExceeded || ctx.Err() != nil {
+		text = "no response within " + diagnosis.ReportTimeout.String()
+	}
+	return diagnosis.Observation{ID: diagnosis.ID(id), Error: text}
+}
+
+// olderReport asks a member of 0.2.0 for its state. Of 0.1.0 it only learns that it runs.
+func olderReport(ctx context.Context, conn grpc.ClientConnInterface, id balsa.NodeID) (*diagnosis.Report, error) {
+	var s usagepb.MemberState
+	err := conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, &s)
+	if status.Code(err) == codes.Unimplemented {
+		s.Version, err = "0.1.0", nil
+	}
+	return &diagnosis.Report{
+		ID: diagnosis.ID(id), Partial: true, Version: s.Version, Leader: diagnosis.ID(s.Leader), Term: s.Term,
+		Durable: s.Durable, Commit: s.Commit, Applied: s.Applied, Pending: s.Pending, Errors: s.Troubles,
+		Store: diagnosis.Store{Keys: s.Keys, Revision: s.Revision, Compacted: s.Compacted, Bytes: s.StoreBytes},
+	}, err
+}

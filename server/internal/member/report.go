@@ -1,0 +1,102 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"runtime"
+	"slices"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Report describes this member for the diagnosis. It needs no leader.
+func (s *Member) Report(ctx context.Context) *diagnosis.Report {
+	st := s.state()
+	n := st.node
+	r := &diagnosis.Report{
+		ID: diagnosis.ID(n.ID), Cluster: diagnosis.ID(n.Cluster), Name: s.Config.Name,
+		ClusterName: s.Config.ClusterName,
+		Version:     s.Config.Version, Platform: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
+		Time: diagnosis.Now(), Started: s.sampler.started,
+		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term),
+		Durable: uint64(n.DurableIndex), Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
+		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Pending: s.named(n.MembersPending),
+		Peers:   st.peers(),
+		Stopped: n.Stopped, Repair: n.Repair, Divergence: s.named(n.Divergence),
+		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.Config.HeartbeatInterval,
+		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Config.Listeners, Settings: s.Config.Shared,
+	}
+	if err := s.Node.Behind(); err != nil {
+		r.Behind = err.Error()
+	}
+	for _, a := range AlarmsOf(s.Store, pb.AlarmType_NONE) {
+		r.Alarms = append(r.Alarms, diagnosis.Alarm{Member: diagnosis.ID(a.MemberID), Type: a.Alarm.String()})
+	}
+	if d := s.Quota.Disk.Status(); d.Known {
+		r.Disk = diagnosis.Disk{Dir: d.Dir, Total: d.Total, Free: d.Free, Needed: d.Needs, Surplus: d.Surplus()}
+	}
+	if a := n.Archive; a.Enabled {
+		r.Backup = &diagnosis.Backup{
+			Newest: a.Newest, LastFull: a.LastFull, Interval: s.Config.BackupInterval, Error: a.Error,
+		}
+	}
+	s.Config.earliestExpiries(func(side string, c *x509.Certificate) {
+		r.Certificates = append(r.Certificates, diagnosis.Certificate{
+			Side: side, Subject: c.Subject.String(), NotAfter: c.NotAfter, Soon: expiresSoon(c, r.Time),
+		})
+	})
+	r.Load, r.Clients = s.Clients.Load()
+	if r.Fsync.Count < diagnosis.SamplesMin && s.Config.Dir != "" && !s.Config.NoFsync {
+		r.Fsync = s.sampler.probe.Latency(ctx)
+	}
+	if r.NeedsOldBytes() {
+		r.Store.OldBytes = s.sampler.old.get(ctx, r.Store.Compacted)
+	}
+	return r
+}
+
+// ReportedMembers returns the membership. The initial names stand in for those that this member has not applied yet.
+func (s *Member) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
+	published := s.Store.Members()
+	for _, m := range n.Members {
+		entry := diagnosis.Member{
+			ID: diagnosis.ID(m.ID), Name: s.Config.InitialNames[uint64(m.ID)], PeerURLs: s.peerURLsOf(m, nil),
+			Learner: m.Learner, Promoting: m.Promoting, Incarnation: diagnosis.ID(m.Incarnation),
+		}
+		for _, a := range published {
+			if a.ID == uint64(m.ID) {
+				entry.Name, entry.ClientURLs = cmp.Or(a.Name, entry.Name), a.ClientURLs
+				entry.PeerURLs = s.peerURLsOf(m, a.PeerURLs)
+			}
+		}
+		entry.Unstarted = m.Incarnation == 0 && entry.Name == ""
+		all = append(all, entry)
+	}
+	return all
+}
+
+func (s *state) peers() (all []diagnosis.Peer) {
+	for _, c := range s.connections {
+		getsSnapshot := func(p balsa.PeerStatus) bool { return p.ID == c.ID && p.Snapshot }
+		all = append(all, diagnosis.Peer{
+			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact,
+			Snapshot: slices.ContainsFunc(s.node.Peers, getsSnapshot),
+		})
+	}
+	return all
+}
+
+func (s *state) store() diagnosis.Store {
+	store := diagnosis.Store{
+		Keys: int64(s.counts.Keys), Revision: s.revision, Compacted: s.compacted, Bytes: int64(s.size),
+		Capacity: s.Quota.Effective(int64(s.size)),
+		Compacts: newCompactor(s.Config) != nil || s.sampler.compactedRecently(),
+	}
+	if !s.Quota.unlimited {
+		store.Quota = s.Quota.Limit
+	}
+	return store
+}

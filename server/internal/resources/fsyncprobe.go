@@ -1,0 +1,82 @@
+package resources
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+)
+
+const (
+	// probeWait is how long a caller waits for a probe. It then gets the latency so far.
+	probeWait = 700 * time.Millisecond
+	// probeKept is how long a result is cached.
+	probeKept = 3 * time.Second
+)
+
+// FsyncProbe measures the WAL's disk while the WAL is idle, with a few writes to a file that has no name. Without it a
+// slow disk would go unnoticed until clients write.
+type FsyncProbe struct {
+	Dir string // the data directory
+
+	mu    sync.Mutex
+	began time.Time
+	ended time.Time       // zero while a probe runs
+	took  []time.Duration // of each fsync so far
+	done  chan struct{}
+}
+
+// Latency returns the result of a recent probe, or none if the file system does not support probes.
+func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
+	done, left := p.start()
+	select {
+	case <-done:
+	case <-time.After(left):
+	case <-ctx.Done():
+		return diagnosis.Latency{}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := diagnosis.Latency{Count: diagnosis.SamplesMin}
+	switch {
+	case p.ended.IsZero():
+		l.Span = time.Since(p.began)
+		l.Mean = l.Span / time.Duration(len(p.took)+1)
+		l.P50, l.P99 = l.Mean, l.Mean
+	case len(p.took) > diagnosis.SamplesMin:
+		took := slices.Sorted(slices.Values(p.took[1:])) // the first one has allocated the block
+		for _, d := range took {
+			l.Span += d
+		}
+		l.Mean, l.P50, l.P99 = l.Span/time.Duration(len(took)), took[len(took)/2], took[len(took)-1]
+	default:
+		return diagnosis.Latency{}
+	}
+	return l
+}
+
+// start starts a probe unless one runs or has just ended. Nothing waits for its goroutine: the disk may hang.
+func (p *FsyncProbe) start() (done <-chan struct{}, wait time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.done == nil || !p.ended.IsZero() && time.Since(p.ended) > probeKept {
+		p.began, p.ended, p.took, p.done = time.Now(), time.Time{}, nil, make(chan struct{})
+		go p.run()
+	}
+	return p.done, probeWait - time.Since(p.began)
+}
+
+func (p *FsyncProbe) run() {
+	timeFsyncs(filepath.Join(p.Dir, "wal"), diagnosis.SamplesMin+1, func(took time.Duration) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.took = append(p.took, took)
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = time.Now()
+	close(p.done)
+}
