@@ -149,6 +149,7 @@ func TestFullDisk(t *testing.T) {
 	})
 	l.awaitMore(t, 500)
 	c.say(t, cli.ExitFailure, "m2 is unreachable: the disk is full", "status", "-w", "text")
+	c.patient(t).first("space", "the disk is full", "m2")
 	if got := m.answer("/livez"); got != "ok\n" {
 		t.Errorf("whoever asks whether the process lives is answered %s", got)
 	}
@@ -170,7 +171,10 @@ func TestFullDisk(t *testing.T) {
 	n := 0
 	await(t, "the disk to be full of data", func() bool { n++; return isFull(put(n)) })
 	t.Logf("full after %d MiB", n)
-	c.say(t, cli.ExitOK, "m2: the disk of", "status", "-w", "text")
+	c.say(t, cli.ExitOK, "m2 is out of space", "status", "-w", "text")
+	if f := c.patient(t).first("space", "NOSPACE", "m2"); !strings.Contains(f.Commands[0], "df -h "+small) {
+		t.Errorf("%+v", f)
+	}
 	r, err := pb.NewKVClient(c.conn(1)).DeleteRange(t.Context(),
 		&pb.DeleteRangeRequest{Key: []byte("large/"), RangeEnd: []byte("large0")})
 	if err != nil {

@@ -53,9 +53,9 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	}
 	says(cli.ExitOK, "The cluster is healthy: all 3 members respond")
 	c.processes[2].kill()
-	says(cli.ExitFailure, "is the leader, but: - m2 is unreachable: connection refused.")
+	says(cli.ExitFailure, "- m2 is unreachable: connection refused.")
 	c.processes[1].kill()
-	says(cli.ExitFailure, "A quorum needs 2 of the 3 voters; unreachable: m1, m2.")
+	says(cli.ExitFailure, "it needs 2 of the 3 voters, and 1 responds. One of m1 and m2 must return.")
 }
 
 // TestStatusWithSilentServers: dead hosts do not respond at all. Status must still reach the live members.

@@ -172,6 +172,9 @@ func upgradeFrom(t *testing.T, r released.Release) {
 		downgrade("enable")
 	}
 	u.change(a, syscall.SIGTERM, today)
+	for _, asked := range []*process{a, b} {
+		newPatient(t, asked).first("mixed-versions", "different versions", a.name)
+	}
 	if r.Name == "0.1.0" {
 		status("Not available yet: leases and alarms, users and roles. joined, m1, m2 are running an older version")
 		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {

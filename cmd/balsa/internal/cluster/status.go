@@ -1,5 +1,5 @@
-// Package cluster implements the commands that inspect and maintain a cluster: status, top, members, move-leader,
-// endpoint, alarm, defrag and downgrade.
+// Package cluster implements the commands that inspect and maintain a cluster: status, doctor, top, members,
+// move-leader, endpoint, alarm, defrag and downgrade.
 package cluster
 
 import (
@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/dial"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/spf13/cobra"
@@ -47,10 +48,13 @@ type memberStatus struct {
 
 	Error string `json:"Error,omitempty"`
 
-	at        target     // where it is queried
-	member    *pb.Member // its entry in the member list; nil if there is none
-	unstarted bool       // it was added, and has never connected
-	lag       uint64     // entries that were committed some time ago, and that it has not applied yet
+	at        target            // where it is queried
+	member    *pb.Member        // its entry in the member list; nil if there is none
+	unstarted bool              // it was added, and has never connected
+	connected bool              // a connection was established
+	version   string            // Balsa's; empty for etcd
+	survey    *diagnosis.Survey // nil unless it has sent one
+	lag       uint64            // entries that were committed some time ago, and that it has not applied yet
 }
 
 // StatusCommand returns "balsa status".
@@ -61,7 +65,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 		Short: "Show the health of the cluster and its members",
 		Long: `Show the health of the cluster: problems first, then the state of each member.
 The command discovers the members through --endpoints and queries each one. The
-exit code is 1 if a member does not respond.`,
+exit code is 1 if a member does not respond, or if the endpoints are not one
+cluster. "balsa doctor" explains each problem, and fails for any of them.`,
 		Args: cli.ArgCount(0, 0, "status [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runStatus(cmd.Context(), a, c)
@@ -73,16 +78,30 @@ exit code is 1 if a member does not respond.`,
 }
 
 func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
-	all, err := fetchAll(ctx, c)
-	if err != nil {
+	e := examine(ctx, c)
+	d, p := diagnosis.Diagnose(e.survey, diagnosis.Options{}), client.NewPrinter(a, c)
+	switch {
+	case e.isBlind() && e.err != nil:
+		return e.err
+	case c.Format == "text":
+		printProblems(p, d)
+	case c.Format == "table" && len(d.Findings) > 0: // scripts read the table on standard output
+		printProblems(&client.Printer{W: a.Stderr}, d)
+	}
+	if e.err != nil {
+		return e.err
+	}
+	if err := printStatus(p, e, d); err != nil {
 		return err
 	}
-	if c.Format == "text" {
-		findLagging(ctx, c, all)
+	if len(d.Foreign) > 0 {
+		return fmt.Errorf("the endpoints are not one cluster: check %s", strings.Join(d.Foreign, ", "))
 	}
-	if err := printStatus(client.NewPrinter(a, c), all); err != nil {
-		return err
-	}
+	return checkResponses(c, e.members)
+}
+
+// checkResponses returns an error if a member has not responded.
+func checkResponses(c *client.Client, all []*memberStatus) error {
 	var down []string
 	for _, m := range all {
 		if m.Error != "" && !m.unstarted {
@@ -183,10 +202,12 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	one.Endpoints = []string{m.Endpoint}
 	err := one.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var header metadata.MD
+		m.connected = true
 		r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
+		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
 		m.BackupError = strings.Join(header.Get(server.MetadataBackupError), "")
 		return err
@@ -208,14 +229,28 @@ func reason(err error) string {
 	return err.Error()
 }
 
-func printStatus(p *client.Printer, all []*memberStatus) error {
+// rows returns the members, followed by the other given endpoints that keep selects.
+func (e *examination) rows(keep func(*memberStatus) bool) []*memberStatus {
+	all := slices.Clone(e.members)
+	for _, m := range e.others {
+		if keep(m) {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error {
+	all := e.rows(func(m *memberStatus) bool {
+		return slices.Contains(d.Foreign, m.Endpoint) || p.Format == "text" && m.Status == nil
+	})
 	switch p.Format {
 	case "json":
 		return p.JSON(all)
 	case "fields":
 		return printEndpointStatus(p, respondingStates(all))
 	case "text":
-		printStatusText(p, all)
+		printStatusText(p, all, d)
 		return nil
 	}
 	var rows [][]string
@@ -242,7 +277,7 @@ func printStatus(p *client.Printer, all []*memberStatus) error {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", pending)
 	}
 	if text := backupText(all); text != "" && p.Format == "table" {
-		fmt.Fprintln(p.W, strings.Join(append([]string{text}, backupProblems(all)...), "\n"))
+		fmt.Fprintln(p.W, text)
 	}
 	return nil
 }

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -75,23 +75,8 @@ func (m *memberStatus) state(all []*memberStatus) string {
 	return "follower"
 }
 
-// printStatusText writes what is wrong, and then the state of each member.
-func printStatusText(p *client.Printer, all []*memberStatus) {
-	leader, problems := leaderOf(all), problems(all)
-	switch {
-	case leader == "":
-		p.Paragraph("", "There is no leader, so writes fail. "+whyNoLeader(all))
-	case len(problems) == 0 && len(all) == 1:
-		p.Paragraph("", fmt.Sprintf("The cluster is healthy: %s is its only member.", leader))
-	case len(problems) == 0:
-		p.Paragraph("", fmt.Sprintf("The cluster is healthy: all %d members respond, and %s is the leader.", len(all),
-			leader))
-	default:
-		p.Paragraph("", fmt.Sprintf("The cluster is available and %s is the leader, but:", leader))
-	}
-	for _, problem := range problems {
-		p.Paragraph("- ", problem)
-	}
+// printStatusText writes the state of each member.
+func printStatusText(p *client.Printer, all []*memberStatus, d diagnosis.Diagnosis) {
 	fmt.Fprintln(p.W)
 	var rows [][]string
 	for _, m := range all {
@@ -99,7 +84,14 @@ func printStatusText(p *client.Printer, all []*memberStatus) {
 		if m.Status != nil {
 			applied, size = fmt.Sprint(m.Status.RaftAppliedIndex), client.BytesText(m.Status.DbSize)
 		}
-		rows = append(rows, []string{m.title(), m.state(all), applied, size, m.Endpoint})
+		name, state := m.title(), m.state(all)
+		if slices.Contains(d.Foreign, m.Endpoint) {
+			state = "other cluster"
+		}
+		if m.survey != nil {
+			name = cmp.Or(m.survey.Observations[0].Report.Name, name)
+		}
+		rows = append(rows, []string{plainText(name), state, applied, size, m.Endpoint})
 	}
 	p.Columns([]string{"NAME", "STATE", "APPLIED", "DB SIZE", "ENDPOINT"}, rows)
 	for _, text := range []string{backupText(all), levelText(all)} {
@@ -108,121 +100,6 @@ func printStatusText(p *client.Printer, all []*memberStatus) {
 			p.Paragraph("", text)
 		}
 	}
-}
-
-// leaderOf returns the leader according to the reachable members, or "".
-func leaderOf(all []*memberStatus) (title string) {
-	var term, leader uint64
-	// Of several the one with the latest term leads: a leader that was cut off may not know yet that there is
-	// another one.
-	for _, m := range all {
-		if m.Status.GetLeader() != 0 && m.Status.GetRaftTerm() >= term {
-			term, leader = m.Status.GetRaftTerm(), m.Status.GetLeader()
-		}
-	}
-	for _, m := range all {
-		if leader != 0 && (m.Status.GetHeader().GetMemberId() == leader || m.member.GetID() == leader) {
-			return m.title()
-		}
-	}
-	if leader != 0 {
-		return fmt.Sprintf("%x", leader)
-	}
-	return ""
-}
-
-// whyNoLeader counts the reachable voters, and names the others.
-func whyNoLeader(all []*memberStatus) string {
-	var missing []string
-	voters := 0
-	for _, m := range all {
-		if m.member == nil {
-			return "No reachable member can list the membership: pass all members in --endpoints to see each one."
-		}
-		if m.member.IsLearner || learner(all, fmt.Sprintf("%x", m.member.ID), false) != "false" {
-			continue
-		}
-		voters++
-		if m.Status == nil {
-			missing = append(missing, m.title())
-		}
-	}
-	majority := voters/2 + 1
-	if voters-len(missing) >= majority {
-		return fmt.Sprintf(`%d of %d voters respond, which is a quorum: check again in a few seconds. If there is `+
-			`still no leader, they cannot reach each other at their peer URLs (see "balsa members").`,
-			voters-len(missing), voters)
-	}
-	return fmt.Sprintf("A quorum needs %d of the %d voters; unreachable: %s.",
-		majority, voters, strings.Join(missing, ", "))
-}
-
-// noLeaderText is the status error of a member without a leader.
-const noLeaderText = "etcdserver: no leader"
-
-// problems returns one sentence for each thing that is not as it should be.
-func problems(all []*memberStatus) (found []string) {
-	leader, waits := leaderOf(all), pending(all)
-	var alarms []string // each member reports the alarms of all members
-	for _, m := range all {
-		switch {
-		case m.unstarted && strings.Contains(waits, m.title()): // the message about the pending change covers it
-			continue
-		case m.unstarted:
-			found = append(found, fmt.Sprintf("%s (%s) was added, and has not started yet or is catching up.",
-				m.title(), strings.Join(m.member.GetPeerURLs(), ",")))
-			continue
-		case m.Status == nil:
-			found = append(found, fmt.Sprintf("%s is unreachable: %s.", m.title(), m.Error))
-			continue
-		}
-		for _, text := range m.Status.Errors {
-			alarm := alarmText(all, text)
-			switch {
-			case alarm != "":
-				alarms = append(alarms, alarm)
-			case text != noLeaderText:
-				found = append(found, fmt.Sprintf("%s: %s.", m.title(), strings.TrimPrefix(text, "balsa: ")))
-			case leader != "":
-				found = append(found, m.title()+" has no contact with the leader.")
-			}
-		}
-		// Without a leader, or with an error, the member lags for that reason.
-		if leader != "" && m.lag > 0 && len(m.Status.Errors) == 0 {
-			found = append(found, fmt.Sprintf("%s is lagging: it has yet to apply %d of %d entries.",
-				m.title(), m.lag, m.lag+m.Status.RaftAppliedIndex))
-		}
-	}
-	slices.Sort(alarms)
-	found = append(found, slices.Compact(alarms)...)
-	if waits != "" {
-		found = append(found, fmt.Sprintf("A membership change is pending: %s.", waits))
-	}
-	return append(found, backupProblems(all)...)
-}
-
-// alarmText explains an alarm from a status response. It returns "" if text is not an alarm.
-func alarmText(all []*memberStatus, text string) string {
-	var id uint64
-	var alarm string
-	if n, _ := fmt.Sscanf(text, "memberID:%d alarm:%s", &id, &alarm); n != 2 {
-		return ""
-	}
-	title := fmt.Sprintf("%x", id)
-	for _, m := range all {
-		if m.member.GetID() == id || m.Status.GetHeader().GetMemberId() == id {
-			title = m.title()
-		}
-	}
-	switch alarm {
-	case pb.AlarmType_NOSPACE.String():
-		return fmt.Sprintf("%s is out of space (NOSPACE alarm), so the cluster rejects writes that add data. Compact "+
-			"the history, or delete keys.", title)
-	case pb.AlarmType_CORRUPT.String():
-		return fmt.Sprintf("%s has data that differs from the other members' (CORRUPT alarm), so the cluster rejects "+
-			"writes.", title)
-	}
-	return fmt.Sprintf("%s has raised the alarm %s.", title, alarm)
 }
 
 // respondingStates returns the statuses of the reachable members, in etcdctl's form.

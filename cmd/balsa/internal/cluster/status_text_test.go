@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -31,6 +32,14 @@ func silentMember(id uint64, why string) *memberStatus {
 func atLevel(m *memberStatus, level, inUse int) *memberStatus {
 	m.Level, m.LevelInUse = level, inUse
 	return m
+}
+
+// statusText returns the output for members that send no survey, as those of etcd and of older releases.
+func statusText(all []*memberStatus) (out bytes.Buffer) {
+	p, d := &client.Printer{W: &out}, diagnosis.Diagnose(mergeSurveys(all, all), diagnosis.Options{})
+	printProblems(p, d)
+	printStatusText(p, all, d)
+	return out
 }
 
 // TestLevelText: during an upgrade the text says what the cluster waits for. After it there is none.
@@ -65,8 +74,7 @@ func TestLevelText(t *testing.T) {
 			t.Errorf("%s: %q, want %q", test.name, got, test.want)
 		}
 	}
-	var out bytes.Buffer
-	printStatusText(&client.Printer{W: &out}, []*memberStatus{m(1, 2, 1)})
+	out := statusText([]*memberStatus{m(1, 2, 1)})
 	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, "2379 "+waits) {
 		t.Errorf("status ends with %s", &out)
 	}
@@ -78,8 +86,8 @@ func TestStatusText(t *testing.T) {
 	lagging.lag = 50
 	catchingUp := answeringMember(1, 1)
 	catchingUp.CatchingUp, catchingUp.Pending = []string{"4"}, "n4 (4) has 20 of 70 entries"
-	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc, PeerURLs: []string{"http://10.0.0.9:2380"}},
-		unstarted: true}
+	unstarted := &memberStatus{unstarted: true,
+		member: &pb.Member{ID: 0xabc, IsLearner: true, PeerURLs: []string{"http://10.0.0.9:2380"}}}
 	waiting := answeringMember(1, 1)
 	waiting.Pending = "abc is not heard"
 	unknown := &memberStatus{Endpoint: "10.0.0.1:2379",
@@ -101,71 +109,76 @@ n3    follower  70       2.0 kB   10.0.0.3:2379
 `},
 		{"one dead", []*memberStatus{answeringMember(1, 2), answeringMember(2, 2),
 			silentMember(3, "connection refused")}, `
-The cluster is available and n2 is the leader, but:
-- n3 is unreachable: connection refused.
+The cluster is available and n2 is the leader, but it needs attention.
+- n3 is unreachable: connection refused. One more failure would lose the quorum.
+Run "balsa doctor" for the evidence, and for what to do.
 
 `},
 		{"two dead", []*memberStatus{answeringMember(1, 0, noLeaderText), silentMember(2, "connection refused"),
 			silentMember(3, "no connection within 2s")}, `
-There is no leader, so writes fail. A quorum needs 2 of the 3 voters;
-unreachable: n2, n3.
-- n2 is unreachable: connection refused.
-- n3 is unreachable: no connection within 2s.
+There is no leader, so writes fail.
+- There is no quorum: it needs 2 of the 3 voters, and 1 responds. One of n2 and
+  n3 must return.
+Run "balsa doctor" for the evidence, and for what to do.
 
 `},
 		{"an election", []*memberStatus{answeringMember(1, 0, noLeaderText), answeringMember(2, 0, noLeaderText),
 			silentMember(3, "connection refused")}, `
-There is no leader, so writes fail. 2 of 3 voters respond, which is a quorum:
-check again in a few seconds. If there is still no leader, they cannot reach
-each other at their peer URLs (see "balsa members").
-- n3 is unreachable: connection refused.
-`},
+There is no leader, so writes fail.
+- There is no leader, although a quorum of the voters is running.
+- n3 is unreachable: connection refused.`},
 		{"one that cannot name the others", []*memberStatus{unknown}, `
-There is no leader, so writes fail. No reachable member can list the membership:
-pass all members in --endpoints to see each one.
+There is no leader, so writes fail.
+- There is no leader, and no reachable member can list the membership.
 - 10.0.0.1:2379: it waits.
+Run "balsa doctor" for the evidence, and for what to do.
 
 NAME           STATE     APPLIED  DB SIZE  ENDPOINT
 10.0.0.1:2379  follower  70       2.0 kB   10.0.0.1:2379
 `},
 		{"one cut off", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1),
 			answeringMember(3, 0, noLeaderText)}, `
-The cluster is available and n1 is the leader, but:
+The cluster is available and n1 is the leader, but it needs attention.
 - n3 has no contact with the leader.
+Run "balsa doctor" for the evidence, and for what to do.
 
 `},
 		{"one is full", []*memberStatus{answeringMember(1, 1, "memberID:2 alarm:NOSPACE",
 			"memberID:255  alarm:CORRUPT"), answeringMember(2, 1, "memberID:2 alarm:NOSPACE")}, `
-The cluster is available and n1 is the leader, but:
+The cluster needs attention now.
 - ff has data that differs from the other members' (CORRUPT alarm), so the
   cluster rejects writes.
 - n2 is out of space (NOSPACE alarm), so the cluster rejects writes that add
-  data. Compact the history, or delete keys.
+  data.
 `},
 		{"one lags", []*memberStatus{answeringMember(1, 1), answeringMember(2, 1), lagging}, `
-The cluster is available and n1 is the leader, but:
-- n3 is lagging: it has yet to apply 50 of 120 entries.
+The cluster is available and n1 is the leader, but it needs attention.
+- n3 is lagging, because it applies entries too slowly, or does not receive
+  them.
+Run "balsa doctor" for the evidence, and for what to do.
 
 `},
 		{"one becomes a voter", []*memberStatus{catchingUp, answeringMember(4, 1)}, `
-The cluster is available and n1 is the leader, but:
+The cluster is healthy: all 2 members respond, and n1 is the leader.
 - A membership change is pending: n4 (4) has 20 of 70 entries.
+Run "balsa doctor" for the evidence, and for what to do.
 
 NAME  STATE        APPLIED  DB SIZE  ENDPOINT
 n1    leader       70       2.0 kB   10.0.0.1:2379
 n4    catching up  70       2.0 kB   10.0.0.4:2379
 `},
 		{"one was added", []*memberStatus{unstarted, answeringMember(1, 1)}, `
-The cluster is available and n1 is the leader, but:
-- abc (http://10.0.0.9:2380) was added, and has not started yet or is catching
-  up.
+The cluster is available and n1 is the leader, but it needs attention.
+- abc (http://10.0.0.9:2380) was added, and has not started yet.
+Run "balsa doctor" for the evidence, and for what to do.
 
 NAME  STATE    APPLIED  DB SIZE  ENDPOINT
 abc   joining
 `},
 		{"one is waited for", []*memberStatus{unstarted, waiting}, `
-The cluster is available and n1 is the leader, but:
-- A membership change is pending: abc is not heard.
+The cluster is available and n1 is the leader, but it needs attention.
+- abc (http://10.0.0.9:2380) was added, and has not started yet.
+Run "balsa doctor" for the evidence, and for what to do.
 
 `},
 		{"a long address", []*memberStatus{long}, `
@@ -176,8 +189,7 @@ n2    leader  70       2.0 kB
     endpoint: balsa-2.balsa-headless.some-namespace.svc.cluster.local:2379
 `},
 	} {
-		var out bytes.Buffer
-		printStatusText(&client.Printer{W: &out}, test.all)
+		out := statusText(test.all)
 		if !strings.HasPrefix("\n"+out.String(), test.want) {
 			t.Errorf("%s:\n%s\nwant%s", test.name, &out, test.want)
 		}

@@ -35,6 +35,8 @@ func Survey(ctx context.Context, c *client.Client) (members []Member, err error)
 	return members, nil
 }
 
+const unstartedText = "not started, or catching up"
+
 // fetchAll returns all members, each with its status or an error.
 func fetchAll(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
 	all, err := discover(ctx, c)
@@ -44,7 +46,7 @@ func fetchAll(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
 	var wait sync.WaitGroup
 	for _, m := range all {
 		if m.unstarted {
-			m.Error = "not started, or catching up"
+			m.Error = unstartedText
 			continue
 		}
 		wait.Go(func() { fetchStatus(ctx, c, m) })

@@ -92,10 +92,10 @@ To try it, run "balsa dev".`,
 	group("Run servers", dev.Command(a), serve.Command(a), settings.Command(a), migrate.Command(a))
 	group("Read and write keys", keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a),
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
-	group("Operate a cluster", cluster.StatusCommand(a), cluster.TopCommand(a), cluster.MembersCommand(a),
-		cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a), keys.CompactCommand(a),
-		cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a), snapshot.BackupCommand(a),
-		snapshot.FolderCommand(a))
+	group("Operate a cluster", cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a),
+		cluster.MembersCommand(a), cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a),
+		keys.CompactCommand(a), cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a),
+		snapshot.BackupCommand(a), snapshot.FolderCommand(a))
 	group("Recover from failures", undo.Command(a), snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
 	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),

@@ -1,0 +1,256 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// These tests cause faults of a member's host: its network, disk, clock and scheduling.
+
+// peerProxy is in front of a member's peer port.
+type peerProxy struct {
+	delay   atomic.Int64 // of each read, in nanoseconds
+	isCut   atomic.Bool
+	address string
+}
+
+func (p *peerProxy) cut(yes bool) { p.isCut.Store(yes) }
+
+func startPeerProxy(t *testing.T, to string) *peerProxy {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	t.Cleanup(func() { l.Close() })
+	p := &peerProxy{address: l.Addr().String()}
+	go func() {
+		for {
+			in, err := l.Accept()
+			if err != nil {
+				return
+			}
+			out, err := net.Dial("tcp", to)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go p.copy(in, out)
+			go p.copy(out, in)
+		}
+	}()
+	return p
+}
+
+func (p *peerProxy) copy(from, to net.Conn) {
+	defer from.Close()
+	defer to.Close()
+	for buffer := make([]byte, 64<<10); ; {
+		n, err := from.Read(buffer)
+		time.Sleep(time.Duration(p.delay.Load()))
+		if err != nil || p.isCut.Load() {
+			return
+		}
+		if _, err := to.Write(buffer[:n]); err != nil {
+			return
+		}
+	}
+}
+
+// startLinked starts three members whose peers reach them through proxies.
+func startLinked(t *testing.T, dir string) (c *processCluster, links []*peerProxy) {
+	c = &processCluster{}
+	port := freePorts(t, 3)
+	var initial []string
+	for i := range 3 {
+		links = append(links, startPeerProxy(t, fmt.Sprint("127.0.0.1:", port+dev.PortStep*i+1)))
+		initial = append(initial, fmt.Sprintf("m%d=http://%s", i, links[i].address))
+	}
+	for i := range 3 {
+		p := &process{name: fmt.Sprint("m", i), binary: binary(t),
+			client: fmt.Sprint("127.0.0.1:", port+dev.PortStep*i)}
+		p.args = []string{"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
+			"--listen-client-urls", "http://" + p.client, "--initial-cluster", strings.Join(initial, ","),
+			"--listen-peer-urls", fmt.Sprint("http://127.0.0.1:", port+dev.PortStep*i+1),
+			"--initial-advertise-peer-urls", "http://" + links[i].address}
+		p.start(t)
+		c.connect(t, p)
+	}
+	t.Cleanup(c.close)
+	c.awaitReady(t)
+	return c, links
+}
+
+func TestDoctorNetwork(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c, links := startLinked(t, t.TempDir())
+	doctor := c.patient(t)
+	doctor.run("move-leader m0")
+	links[2].delay.Store(int64(60 * time.Millisecond))
+	doctor.first("slow-network", "The network to m2 is slow", "m2")
+	links[2].delay.Store(0)
+	doctor.well()
+
+	doctor = c.patient(t)
+	links[2].cut(true)
+	doctor.first("partition", "m2 is running, but is cut off", "m2")
+	links[0].cut(true)
+	links[1].cut(true)
+	doctor.first("no-quorum", "cannot reach each other")
+	for _, l := range links {
+		l.cut(false)
+	}
+	doctor.well()
+}
+
+// slowDown delays each fsync of a process, until the returned function is called.
+func slowDown(t *testing.T, p *process, delay time.Duration) (stop func()) {
+	out := &syncBuffer{}
+	strace := exec.Command("strace", "-f", "-o", os.DevNull, "-p", fmt.Sprint(p.cmd.Process.Pid),
+		"-e", "trace=fdatasync,fsync", "-e", fmt.Sprint("inject=fdatasync,fsync:delay_exit=", delay.Microseconds()))
+	strace.Stderr = out
+	if err := strace.Start(); err != nil {
+		t.Skipf("needs strace: %v", err)
+	}
+	stop = func() {
+		strace.Process.Signal(syscall.SIGTERM)
+		strace.Wait()
+	}
+	t.Cleanup(stop)
+	await(t, "strace", func() bool { return strings.Contains(out.String(), "\n") })
+	if !strings.Contains(out.String(), "attached") {
+		t.Skipf("strace may not attach: %s", out)
+	}
+	return stop
+}
+
+func TestDoctorSlowDisk(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startCluster(t)
+	doctor, m := c.patient(t), c.processes[2]
+	doctor.run("move-leader m0")
+	stop := slowDown(t, m, 100*time.Millisecond)
+	doctor.first("slow-disk", "The disk of m2 is slow", "m2") // without any write
+	stop()
+
+	stop = slowDown(t, m, 5*time.Second)
+	stopWrites := repeat(t, 1, func(ctx context.Context) {
+		pb.NewKVClient(c.conn(0)).Put(ctx, &pb.PutRequest{Key: []byte("k")})
+		time.Sleep(20 * time.Millisecond)
+	})
+	doctor.has("lagging-member", "m2 is lagging, because its disk is slow")
+	stop()
+	stopWrites()
+	doctor.well()
+}
+
+func TestDoctorElections(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startCluster(t)
+	doctor := c.patient(t)
+	for range 3 {
+		c.processes[c.leader(t)].restart(t)
+	}
+	if f := doctor.first("frequent-elections", "The leader has changed"); f.Severity != diagnosis.Warning {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestDoctorPauses(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	p := newTestCluster(t, 1).bootstrap()
+	stop := repeat(t, 1, func(context.Context) {
+		p.cmd.Process.Signal(syscall.SIGSTOP)
+		time.Sleep(2500 * time.Millisecond)
+		p.cmd.Process.Signal(syscall.SIGCONT)
+		time.Sleep(1500 * time.Millisecond)
+	})
+	defer stop()
+	newPatient(t, p).first("process-pauses", "paused", p.name)
+}
+
+// clockOffset is the variable that shifts the clock of the test binary while it stands in for the program.
+const clockOffset = "BALSA_TEST_CLOCK_OFFSET"
+
+func init() {
+	if offset, err := time.ParseDuration(os.Getenv(clockOffset)); err == nil {
+		diagnosis.Now = func() time.Time { return time.Now().Add(offset) }
+	}
+}
+
+func TestDoctorClockSkew(t *testing.T) {
+	if realBinary {
+		t.Skip("only the test binary can shift its clock")
+	}
+	t.Parallel()
+	c := startCluster(t)
+	m := c.processes[1]
+	m.env = []string{clockOffset + "=-1h"}
+	m.restart(t)
+	for _, asked := range c.processes[:2] { // the member itself is outvoted, too
+		newPatient(t, asked).first("clock-skew", "The clock of m1 is 60 minutes behind", "m1")
+	}
+}
+
+func TestDoctorCertificate(t *testing.T) {
+	t.Parallel()
+	pki := clitest.NewPKI(t)
+	issue := func(valid time.Duration) {
+		pair, err := pki.CA.Issue(certs.Request{CommonName: "m0", Hosts: []string{"127.0.0.1"}, Valid: valid})
+		noError(t, err)
+		pki.Write("m0.crt", pair.Cert)
+		pki.Write("m0.key", pair.Key)
+	}
+	n := newTestCluster(t, 1)
+	p := n.make("--cert-file", pki.Path("m0.crt"), "--key-file", pki.Path("m0.key"))
+	p.args[slices.Index(p.args, "http://"+p.client)] = "https://" + p.client
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	issue(time.Hour)
+	n.start(p)
+	doctor := newPatient(t, p)
+	doctor.flags = append(doctor.flags, "--cacert", pki.Path("ca.crt"))
+	doctor.well()
+	issue(70 * time.Second) // less than a fifth of its validity, which starts five minutes earlier
+	doctor.first("certificate", "A certificate of m0 will expire in", "m0")
+	issue(time.Hour)
+	doctor.well()
+}
+
+// TestDoctorOpenPorts listens on all addresses, and connects to the loopback address.
+func TestDoctorOpenPorts(t *testing.T) {
+	t.Parallel()
+	n := newTestCluster(t, 1)
+	p := n.make()
+	for _, url := range []string{"http://" + p.client, p.peer} {
+		p.args[slices.Index(p.args, url)] = strings.Replace(url, "127.0.0.1", "0.0.0.0", 1)
+	}
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--advertise-client-urls", "http://"+p.client)
+	n.start(p)
+	doctor := newPatient(t, p)
+	f := doctor.first("insecure", "authentication is off", "m0")
+	runPrinted(t, strings.Replace(f.Commands[0], "root", "root:pw", 1))
+	runPrinted(t, f.Commands[1])
+	doctor.flags = append(doctor.flags, "--user", "root:pw")
+	doctor.first("insecure", "peer port", "m0")
+	doctor.has("insecure", "not encrypted")
+	doctor.unrelated = append(doctor.unrelated, "insecure")
+	doctor.well()
+}

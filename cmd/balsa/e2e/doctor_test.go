@@ -1,0 +1,417 @@
+package e2e
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/long"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+// patient runs "balsa doctor" against servers.
+type patient struct {
+	t     *testing.T
+	flags []string
+	// unrelated are checks that a busy host can trigger. They are skipped, unless a test expects them.
+	unrelated []string
+}
+
+func newPatient(t *testing.T, all ...*process) *patient {
+	var endpoints []string
+	for _, p := range all {
+		endpoints = append(endpoints, p.client)
+	}
+	return &patient{t, []string{"--endpoints", strings.Join(endpoints, ",")},
+		[]string{"slow-disk", "slow-network", "process-pauses", "frequent-elections"}}
+}
+
+func (p *patient) await(what string, done func(diagnosis.Diagnosis) bool) (d diagnosis.Diagnosis) {
+	p.t.Helper()
+	var got outcome
+	defer func() {
+		if p.t.Failed() {
+			p.t.Logf("%+v", got)
+		}
+	}()
+	args := append([]string{"doctor", "-w", "json"}, p.flags...)
+	if len(p.unrelated) > 0 {
+		args = append(args, "--ignore", strings.Join(p.unrelated, ","))
+	}
+	await(p.t, what, func() bool {
+		got, d = try(p.t, "", args...), diagnosis.Diagnosis{}
+		if json.Unmarshal([]byte(got.out), &d) == nil && done(d) {
+			return true
+		}
+		time.Sleep(200 * time.Millisecond) // a survey is cached for longer
+		return false
+	})
+	if d.Healthy != (got.code == cli.ExitOK) {
+		p.t.Errorf("healthy is %v, and the exit code %d", d.Healthy, got.code)
+	}
+	return d
+}
+
+// first waits until the first finding is of a check, has a text, and names exactly the members, if any are given.
+func (p *patient) first(check, text string, members ...string) diagnosis.Finding {
+	p.t.Helper()
+	p.unrelated = slices.DeleteFunc(p.unrelated, func(name string) bool { return name == check })
+	f := p.await(check+": "+text, func(d diagnosis.Diagnosis) bool {
+		return len(d.Findings) > 0 && d.Findings[0].Check == check && strings.Contains(d.Findings[0].Problem, text) &&
+			(members == nil || slices.Equal(d.Findings[0].Members, members))
+	}).Findings[0]
+	if len(f.Evidence) == 0 || f.Advice == "" || len(f.Commands) == 0 {
+		p.t.Errorf("incomplete: %+v", f)
+	}
+	p.t.Logf("%+v", f)
+	return f
+}
+
+// has waits until any finding is of a check, and has a text.
+func (p *patient) has(check, text string) {
+	p.t.Helper()
+	p.await(check+": "+text, func(d diagnosis.Diagnosis) bool {
+		return slices.ContainsFunc(d.Findings, func(f diagnosis.Finding) bool {
+			return f.Check == check && strings.Contains(f.Problem, text)
+		})
+	})
+}
+
+// run retries a command until it succeeds.
+func (p *patient) run(command string) {
+	runPrinted(p.t, "balsa "+command+" "+strings.Join(p.flags, " "))
+}
+
+func (p *patient) well() {
+	p.t.Helper()
+	p.await("no finding", func(d diagnosis.Diagnosis) bool { return d.Healthy && len(d.Findings) == 0 })
+}
+
+func (c *processCluster) patient(t *testing.T) *patient { return newPatient(t, c.processes...) }
+
+// TestDoctorMembers: the command, the status and the console's call agree while members stop and return.
+func TestDoctorMembers(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, "--cluster-name", "production")
+	doctor, m := c.patient(t), c.processes
+	doctor.well()
+
+	m[2].kill()
+	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
+	if !strings.Contains(f.Evidence[0], m[2].client) || !strings.Contains(f.Evidence[0], "last contact at") {
+		t.Errorf("no address, or no time: %q", f.Evidence)
+	}
+	await(t, "the console's diagnosis", func() bool {
+		response, err := http.Post("http://"+m[0].client+"/v3/balsa/diagnosis", "application/json", nil)
+		noError(t, err)
+		defer response.Body.Close()
+		var d diagnosis.Diagnosis
+		noError(t, json.NewDecoder(response.Body).Decode(&d))
+		return d.Cluster.Name == "production" && len(d.Findings) > 0 && d.Findings[0].Problem == f.Problem &&
+			!d.Members[2].DownSince.IsZero()
+	})
+	m[1].kill()
+	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+	m[0].kill()
+	doctor.first("endpoint", "No endpoint responds")
+	if got := try(t, "", append([]string{"doctor"}, doctor.flags...)...); got.code != cli.ExitConnect {
+		t.Errorf("%+v", got)
+	}
+
+	m[0].start(t) // alone, it cannot list the members, but knows whom it waits for
+	newPatient(t, m[0]).first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+	m[1].start(t)
+	m[2].restart(t, "--max-txn-ops", "7")
+	doctor.first("mixed-settings", "--max-txn-ops", "m2")
+	m[2].restart(t, "--advertise-client-urls", "http://"+deadAddress(t))
+	newPatient(t, m[0]).first("endpoint", "m2 is running, but", "m2")
+	m[2].restart(t)
+	doctor.well()
+
+	doctor.run("members add m3 --learner --peer-urls http://" + deadAddress(t))
+	runPrinted(t, doctor.first("membership-change", "has not started").Commands[0])
+	doctor.well()
+}
+
+// TestDoctorUnderLoad: a cluster with default settings has no finding while one client loads it.
+func TestDoctorUnderLoad(t *testing.T) {
+	long.Test(t)
+	c := startCluster(t)
+	l := startLoad(c, 16)
+	defer l.wait.Wait()
+	defer l.stop()
+	doctor := c.patient(t)
+	doctor.unrelated = []string{"process-pauses"}                  // they would be reported for a minute
+	for began := time.Now(); time.Since(began) < 12*time.Second; { // until every window is full
+		l.awaitMore(t, 5000)
+		doctor.well()
+	}
+}
+
+// TestDoctorSplit: servers were restored without --name and --initial-cluster.
+func TestDoctorSplit(t *testing.T) {
+	t.Parallel()
+	n := newTestCluster(t, 3)
+	original, file := n.bootstrap(), filepath.Join(n.dir, "backup.db")
+	original.at(t, "snapshot", "save", file)
+	for range 2 {
+		p := n.make()
+		got := try(t, "", "snapshot", "restore", file, "--data-dir", n.dataDir(p))
+		if got.code != cli.ExitOK {
+			t.Fatalf("%+v", got)
+		}
+		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--initial-cluster",
+			p.name+"="+p.peer+",other="+original.peer)
+		n.start(p)
+		p.awaitReady(t)
+		if !strings.Contains(p.log.String(), "only member of its cluster") {
+			t.Errorf("no warning:\n%s", p.log)
+		}
+	}
+	m := n.c.processes
+	newPatient(t, m...).first("split-cluster", "3 different clusters")
+	split := newPatient(t, m[1], m[2])
+	split.first("split-cluster", "2 different clusters", "m1", "m2")
+	for _, format := range []string{"text", "table", "json"} {
+		got := try(t, "", append([]string{"status", "-w", format}, split.flags...)...)
+		if got.code != cli.ExitFailure || !strings.Contains(got.out, m[1].client) ||
+			!strings.Contains(got.out, m[2].client) {
+			t.Errorf("%+v", got)
+		}
+	}
+	alias := &process{client: strings.Replace(m[1].client, "127.0.0.1", "localhost", 1)}
+	newPatient(t, m[1], alias).well()
+}
+
+// TestDoctorEmptyMajority: two members have lost their disks and formed a second cluster, which the survivor cannot
+// reach.
+func TestDoctorEmptyMajority(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c, links := startLinked(t, dir)
+	m := c.processes
+	m[0].at(t, "put", "k", "precious")
+	c.patient(t).well()
+	for _, p := range m {
+		p.kill()
+	}
+	for _, p := range m[1:] {
+		noError(t, os.RemoveAll(filepath.Join(dir, p.name)))
+	}
+	m[1].start(t)
+	m[2].start(t)
+	m[1].awaitReady(t)
+	m[2].awaitReady(t)
+	for _, l := range links {
+		l.cut(true)
+	}
+	m[0].start(t)
+	f := c.patient(t).first("split-cluster", "2 separate histories")
+	if !strings.HasSuffix(f.Evidence[0], "1 key") || !strings.HasSuffix(f.Evidence[1], "0 keys") {
+		t.Errorf("%q", f.Evidence)
+	}
+}
+
+// TestDoctorSpace: the forecast, the missing compaction and the alarm, each cured by the command in its finding.
+func TestDoctorSpace(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	n := newTestCluster(t, 1)
+	p := n.make("--quota-backend-bytes", "20000000")
+	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	n.start(p)
+	p.awaitReady(t)
+	doctor := newPatient(t, p)
+	put := func(bytes int) error {
+		_, err := pb.NewKVClient(n.c.conn(0)).Put(t.Context(),
+			&pb.PutRequest{Key: []byte("k"), Value: make([]byte, bytes)})
+		return err
+	}
+	for range 7 {
+		noError(t, put(1<<20))
+	}
+	runPrinted(t, doctor.first("no-compaction", "not compacted").Commands[0])
+	doctor.well()
+
+	stop := repeat(t, 1, func(context.Context) {
+		put(40_000)
+		time.Sleep(100 * time.Millisecond)
+	})
+	doctor.first("space", "will reach its quota in about")
+	stop()
+	await(t, "the quota", func() bool { return put(1<<20) != nil })
+	runPrinted(t, doctor.first("space", "NOSPACE", p.name).Commands[0])
+	doctor.well()
+}
+
+// repeat calls do in loops until the returned function is called, or the test ends.
+func repeat(t *testing.T, loops int, do func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for range loops {
+		running.Go(func() {
+			for ctx.Err() == nil {
+				do(ctx)
+			}
+		})
+	}
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	return stop
+}
+
+// TestDoctorCorruptAlarm follows the advice for a member with the CORRUPT alarm.
+func TestDoctorCorruptAlarm(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := startClusterIn(t, dir, binary(t))
+	doctor, m := c.patient(t), c.processes[2]
+	id := doctor.await("the members", func(d diagnosis.Diagnosis) bool { return d.Healthy }).Members[2].ID
+	await(t, "the alarm", func() bool {
+		_, err := pb.NewMaintenanceClient(c.conn(0)).Alarm(t.Context(), &pb.AlarmRequest{
+			Action: pb.AlarmRequest_ACTIVATE, MemberID: uint64(id), Alarm: pb.AlarmType_CORRUPT,
+		})
+		return err == nil
+	})
+	f := doctor.first("corruption", "CORRUPT alarm", "m2")
+	m.kill()
+	noError(t, os.RemoveAll(filepath.Join(dir, m.name)))
+	runPrinted(t, f.Commands[0])
+	m.args = append(m.args[:slices.Index(m.args, "--initial-cluster")], "--join", "http://"+c.processes[0].client)
+	m.start(t)
+	runPrinted(t, f.Commands[1])
+	doctor.well()
+}
+
+func TestDoctorBackup(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	archive := filepath.Join(t.TempDir(), "archive")
+	c := startCluster(t, "--backup-url", "file://"+archive)
+	doctor, m := c.patient(t), c.processes[2]
+	repeat(t, 1, func(ctx context.Context) {
+		pb.NewKVClient(c.conn(0)).Put(ctx, &pb.PutRequest{Key: []byte("k")})
+		time.Sleep(100 * time.Millisecond)
+	})
+	await(t, "a backup", func() bool { return try(t, "", "backup", "list", "file://"+archive).code == cli.ExitOK })
+	doctor.well()
+	await(t, "the archive to fail", func() bool { // an upload may create the directory again
+		os.RemoveAll(archive)
+		return os.WriteFile(archive, nil, 0o600) == nil
+	})
+	doctor.first("backup", "The backup archive is failing")
+	noError(t, os.Remove(archive))
+	doctor.well()
+	m.args = m.args[:len(m.args)-2]
+	m.restart(t)
+	doctor.first("backup", "m2 has no --backup-url", "m2")
+}
+
+// TestDoctorHeavyClient has a heavy and a light client at different addresses.
+func TestDoctorHeavyClient(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Skipf("no second loopback address: %v", err)
+	}
+	l.Close()
+	n := newTestCluster(t, 1)
+	p := n.bootstrap()
+	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	heavy, err := grpc.NewClient("passthrough:///"+p.client, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
+			return from.DialContext(ctx, "tcp", to)
+		}))
+	noError(t, err)
+	defer heavy.Close()
+	get := func(ctx context.Context, conn *grpc.ClientConn, pause time.Duration) {
+		pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true})
+		time.Sleep(pause)
+	}
+	repeat(t, 1, func(ctx context.Context) { get(ctx, n.c.conn(0), 100*time.Millisecond) })
+	stop := repeat(t, 32, func(ctx context.Context) { get(ctx, heavy, 5*time.Millisecond) })
+	doctor := newPatient(t, p)
+	doctor.first("heavy-client", "The client 127.0.0.2 sends 9")
+	p.restart(t, "--max-client-request-rate", "100")
+	if f := doctor.first("heavy-client", "127.0.0.2 exceeds its limits"); f.Severity != diagnosis.Notice {
+		t.Errorf("%+v", f)
+	}
+	stop()
+	doctor.well()
+}
+
+// TestDoctorWithAuth: the bundle has no secrets, and a lost quorum is explained although nobody can log in.
+func TestDoctorWithAuth(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const secret = "s3cr3t"
+	c := startCluster(t, "--warning-unary-request-duration", "1ns", "--initial-cluster-token", secret)
+	doctor, m := c.patient(t), c.processes
+	doctor.run("put " + secret + "-key " + secret + "-value")
+	doctor.run("user add root:" + secret)
+	doctor.run("auth enable")
+	await(t, "an anonymous doctor to be rejected", func() bool {
+		got := try(t, "", append([]string{"doctor"}, doctor.flags...)...)
+		return got.code == cli.ExitFailure && strings.Contains(got.err, "log in with --user")
+	})
+	doctor.flags = append(doctor.flags, "--user", "root:"+secret)
+	doctor.well()
+
+	m[2].kill()
+	doctor.first("member-down", "m2")
+	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
+	got := try(t, "", append([]string{"doctor", "--bundle", file}, doctor.flags...)...)
+	all := readBundle(t, file)
+	for _, want := range []string{"diagnosis.txt", "survey.json", "history.json", "Not included: m2", "slow request",
+		"etcd_server_has_leader", "goroutine profile"} {
+		if !strings.Contains(all, want) {
+			t.Errorf("the bundle lacks %q: %+v", want, got)
+		}
+	}
+	if i := strings.Index(all+got.out+got.err, secret); i >= 0 {
+		t.Errorf("a secret: %.300s", (all + got.out + got.err)[max(0, i-200):])
+	}
+
+	m[1].kill()
+	doctor.flags = append(doctor.flags, "--command-timeout", "2s")
+	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
+}
+
+// readBundle returns the names and contents of all files.
+func readBundle(t *testing.T, name string) string {
+	f, err := os.Open(name)
+	noError(t, err)
+	defer f.Close()
+	unzipped, err := gzip.NewReader(f)
+	noError(t, err)
+	var all strings.Builder
+	for archive := tar.NewReader(unzipped); ; {
+		header, err := archive.Next()
+		if err == io.EOF {
+			return all.String()
+		}
+		noError(t, err)
+		fmt.Fprintln(&all, header.Name)
+		_, err = io.Copy(&all, archive)
+		noError(t, err)
+	}
+}

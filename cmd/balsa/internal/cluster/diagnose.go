@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/grpcjson"
+	"github.com/spf13/pflag"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// examination is everything that "balsa doctor" and "balsa status" learn of a cluster.
+type examination struct {
+	members []*memberStatus // as the first endpoint that has a member list knows them
+	others  []*memberStatus // the endpoints that are not in that list, or are there under another address
+	survey  diagnosis.Survey
+	// err is why no endpoint has listed the members. The survey may still explain it.
+	err error
+}
+
+// examine queries the given endpoints, and the members that they list. It needs no quorum.
+func examine(ctx context.Context, c *client.Client) *examination {
+	e := &examination{}
+	given := make([]*memberStatus, len(c.Endpoints))
+	var wait sync.WaitGroup
+	for i, at := range givenTargets(c) {
+		given[i] = &memberStatus{Endpoint: at.address, at: at}
+		wait.Go(func() { fetchWithSurvey(ctx, c, given[i]) })
+	}
+	e.members, e.err = discover(ctx, c)
+	for _, m := range e.members {
+		switch {
+		case m.unstarted:
+			m.Error = unstartedText
+		case !slices.Contains(c.Endpoints, m.Endpoint):
+			wait.Go(func() { fetchWithSurvey(ctx, c, m) })
+		}
+	}
+	wait.Wait()
+	e.match(given)
+	if slices.ContainsFunc(e.members, func(m *memberStatus) bool { return m.Status != nil && m.survey == nil }) {
+		findLagging(ctx, c, e.members) // older releases do not report it
+	}
+	e.survey = mergeSurveys(slices.Concat(given, e.members), e.members)
+	return e
+}
+
+// match replaces each member by the given endpoint with its address, and keeps the other given endpoints.
+func (e *examination) match(given []*memberStatus) {
+	for _, g := range given {
+		i := slices.IndexFunc(e.members, func(m *memberStatus) bool { return m.Endpoint == g.Endpoint })
+		if i < 0 {
+			e.others = append(e.others, g)
+			continue
+		}
+		g.Name, g.member, e.members[i] = e.members[i].Name, e.members[i].member, g
+	}
+}
+
+// fetchWithSurvey fetches a member's status and, unless it runs an older release, its survey.
+func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
+	fetchStatus(ctx, c, m)
+	one, method := *c, diagnosis.MethodSurvey
+	one.Endpoints, one.Timeout = []string{m.Endpoint}, c.Timeout+diagnosis.ReportTimeout
+	if m.Status == nil {
+		if !m.connected {
+			return
+		}
+		// Without a quorum nobody can log in.
+		one.Login, one.Timeout, method = nil, 2*diagnosis.ReportTimeout, diagnosis.MethodQuorum
+	}
+	var s diagnosis.Survey
+	if callJSON(ctx, &one, method, &s) == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil {
+		m.survey = &s
+	}
+}
+
+// errOlderRelease reports that a server lacks a method.
+var errOlderRelease = errors.New("this member runs an older version")
+
+// callJSON calls a method of package grpcjson with an empty request.
+func callJSON(ctx context.Context, c *client.Client, method string, response any) error {
+	older := false
+	err := c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+		err := grpcjson.Call(ctx, conn, method, struct{}{}, response)
+		older = status.Code(err) == codes.Unimplemented
+		return err
+	})
+	if older {
+		return errOlderRelease
+	}
+	return err
+}
+
+// mergeSurveys puts what each endpoint says of itself first, and then what it says of its peers.
+func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
+	merged := diagnosis.Survey{Time: time.Now()}
+	var peers []diagnosis.Observation
+	for i, m := range all {
+		o := diagnosis.Observation{ID: diagnosis.ID(m.member.GetID())}
+		switch {
+		case m.unstarted || slices.Index(all, m) < i:
+			continue
+		case m.survey != nil:
+			o, peers = m.survey.Observations[0], append(peers, m.survey.Observations[1:]...)
+		case m.Status != nil:
+			o.Report, o.Lag = partialReport(m, members), m.lag
+		default:
+			o.Error = m.Error
+		}
+		o.Endpoint = m.Endpoint
+		merged.Observations = append(merged.Observations, o)
+	}
+	merged.Observations = append(merged.Observations, peers...)
+	return merged
+}
+
+// partialReport describes a member of etcd, or of an older release, by its status.
+func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
+	s := m.Status
+	r := &diagnosis.Report{
+		ID: diagnosis.ID(s.GetHeader().GetMemberId()), Cluster: diagnosis.ID(s.GetHeader().GetClusterId()),
+		Partial: true, Version: cmp.Or(m.version, "etcd "+s.Version), Leader: diagnosis.ID(s.Leader), Term: s.RaftTerm,
+		Commit: s.RaftIndex, Applied: s.RaftAppliedIndex, Pending: m.Pending,
+		Store: diagnosis.Store{Revision: s.GetHeader().GetRevision(), Bytes: s.DbSize},
+	}
+	for _, text := range s.Errors {
+		var a diagnosis.Alarm
+		if n, _ := fmt.Sscanf(text, "memberID:%d alarm:%s", (*uint64)(&a.Member), &a.Type); n == 2 {
+			r.Alarms = append(r.Alarms, a)
+		} else if text != noLeaderText {
+			r.Errors = append(r.Errors, text)
+		}
+	}
+	if !slices.ContainsFunc(members, func(o *memberStatus) bool { return o.member.GetID() == uint64(r.ID) }) {
+		return r // the list is another cluster's
+	}
+	for _, o := range members {
+		promoting := slices.Contains(m.CatchingUp, diagnosis.ID(o.member.GetID()).String())
+		r.Members = append(r.Members, diagnosis.Member{
+			ID: diagnosis.ID(o.member.GetID()), Name: o.Name, ClientURLs: o.member.GetClientURLs(),
+			PeerURLs: o.member.GetPeerURLs(), Learner: o.member.GetIsLearner() || promoting, Promoting: promoting,
+			Unstarted: o.unstarted,
+		})
+	}
+	return r
+}
+
+// noLeaderText is the status error of a member without a leader.
+const noLeaderText = "etcdserver: no leader"
+
+// isBlind reports whether no member has said anything.
+func (e *examination) isBlind() bool {
+	return !slices.ContainsFunc(e.survey.Observations, func(o diagnosis.Observation) bool { return o.Report != nil })
+}
+
+// connectionFlags returns the flags that the commands in findings need. They have no password.
+func connectionFlags(fs *pflag.FlagSet, c *client.Client) string {
+	var words []string
+	if fs.Changed("endpoints") {
+		words = append(words, "--endpoints", cli.Quote(strings.Join(c.RawEndpoints, ",")))
+	}
+	for _, name := range []string{"cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"} {
+		if fs.Changed(name) {
+			words = append(words, cli.Quote("--"+name+"="+fs.Lookup(name).Value.String()))
+		}
+	}
+	if fs.Changed("user") {
+		words = append(words, "--user", cli.Quote(c.Login.User))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/spf13/cobra"
+)
+
+// doctor is "balsa doctor" with its flags.
+type doctor struct {
+	*cli.App
+	client  client.Client
+	options diagnosis.Options
+	bundle  string
+}
+
+// DoctorCommand returns "balsa doctor".
+func DoctorCommand(a *cli.App) *cobra.Command {
+	d := &doctor{App: a}
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Diagnose the cluster, and say what to do",
+		Long: `Check the cluster and all its members. Each finding says what is wrong, the
+evidence, and what to do next, worst first. The command changes nothing, and
+needs no quorum. Pass all endpoints that clients use, so that it notices if they
+are not one cluster.
+
+Exit codes: 0 there is no finding, or only notices; 1 something needs an
+operator; 2 no endpoint is reachable.`,
+		Args: cli.ArgCount(0, 0, "doctor [flags]"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d.options.Flags = connectionFlags(cmd.Flags(), &d.client)
+			return d.run(cmd.Context())
+		},
+	}
+	client.AddFlags(a, cmd, &d.client)
+	client.AddTextFormat(a, cmd, &d.client)
+	format := cmd.Flags().Lookup("write-out")
+	format.Usage, format.DefValue, d.client.Format = "output format: text or json", "text", "text"
+	cmd.Flags().StringVar(&d.bundle, "bundle", "",
+		"also write what a bug report needs to this .tar.gz `FILE`; it has no keys, values or secrets")
+	cmd.Flags().StringSliceVar(&d.options.Ignore, "ignore", nil, "names of checks to skip, such as insecure")
+	return cmd
+}
+
+func (d *doctor) run(ctx context.Context) error {
+	if err := checkNames(d.options.Ignore); err != nil {
+		return err
+	}
+	e := examine(ctx, &d.client)
+	var unreachable *client.UnreachableError
+	switch {
+	case ctx.Err() != nil:
+		return cli.ErrInterrupted
+	case e.isBlind() && e.err != nil && !errors.As(e.err, &unreachable) && e.wasRejected():
+		return e.err // such as a wrong password, which says nothing about the cluster
+	}
+	result := diagnosis.Diagnose(e.survey, d.options)
+	if p := client.NewPrinter(d.App, &d.client); p.Format != "json" {
+		printDiagnosis(p, result)
+	} else if err := p.JSON(result); err != nil {
+		return err
+	}
+	if d.bundle != "" {
+		if err := d.writeBundle(ctx, e, result); err != nil {
+			return fmt.Errorf("write the bundle: %w", err)
+		}
+	}
+	switch {
+	case e.isBlind():
+		return &cli.CommandExitError{Code: cli.ExitConnect}
+	case !result.Healthy:
+		return &cli.CommandExitError{Code: cli.ExitFailure}
+	}
+	return nil
+}
+
+// wasRejected reports whether an endpoint has responded with an error.
+func (e *examination) wasRejected() bool {
+	return slices.ContainsFunc(e.others, func(m *memberStatus) bool { return m.connected })
+}
+
+func checkNames(given []string) error {
+	var names []string
+	for _, check := range diagnosis.Checks {
+		names = append(names, check.Name)
+	}
+	for i, name := range given {
+		if given[i] = strings.ToLower(strings.TrimSpace(name)); !slices.Contains(names, given[i]) {
+			return cli.InputError("--ignore: there is no check %q%s; the checks are %s", name,
+				cli.DidYouMean(given[i], names, ""), strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
+// printDiagnosis writes all findings in full.
+func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
+	p.Paragraph("", plainText(d.Summary))
+	for i, f := range d.Findings {
+		fmt.Fprintln(p.W)
+		p.Paragraph(fmt.Sprintf("%d. ", i+1), plainText(fmt.Sprintf("%s [%s] %s", strings.ToUpper(string(f.Severity)),
+			f.Check, f.Problem)))
+		for _, text := range f.Evidence {
+			p.Paragraph("   - ", plainText(text))
+		}
+		p.Paragraph("   ", plainText("What to do: "+f.Advice))
+		for _, command := range f.Commands {
+			fmt.Fprintln(p.W, "      ", plainText(command)) // not wrapped, so that it can be copied
+		}
+		fmt.Fprintln(p.W, "   See", f.Docs)
+	}
+	if id := d.Cluster; id.ID != 0 {
+		fmt.Fprintln(p.W)
+		name := id.ID.String()
+		if id.Name != "" {
+			name = fmt.Sprintf("%s (%s)", id.Name, id.ID)
+		}
+		p.Paragraph("", plainText(strings.TrimSuffix(fmt.Sprintf("Cluster %s, version %s", name,
+			strings.Join(id.Versions, ", ")), ", version ")+"."))
+	}
+}
+
+// printProblems writes the summary, and one line for each finding.
+func printProblems(p *client.Printer, d diagnosis.Diagnosis) {
+	p.Paragraph("", plainText(d.Summary))
+	for _, f := range d.Findings {
+		p.Paragraph("- ", plainText(f.Problem))
+	}
+	if len(d.Findings) > 0 {
+		p.Paragraph("", `Run "balsa doctor" for the evidence, and for what to do.`)
+	}
+}
+
+// plainText keeps the names of members and users from controlling the terminal.
+func plainText(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return ' '
+		case !unicode.IsGraphic(r):
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
+}
