@@ -1,19 +1,23 @@
 package hashicorp_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/balsa-raft/balsa/hashicorp"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // api is what both libraries offer, with identical signatures.
@@ -49,9 +53,14 @@ type list struct {
 	mu      sync.Mutex
 	items   []string
 	servers int
+
+	blocked atomic.Pointer[chan struct{}] // if set, Apply waits until it is closed
 }
 
 func (f *list) Apply(l *raft.Log) any {
+	if c := f.blocked.Load(); c != nil {
+		<-*c
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.items = append(f.items, string(l.Data))
@@ -100,28 +109,21 @@ func (f batchingList) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// stream is a raft.StreamLayer on a port that the test keeps across restarts.
+// stream is a raft.StreamLayer on a network in memory.
 type stream struct {
-	addr   net.Addr
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
+	net.Listener
+	t    *testing.T
+	host *memnet.Host
 }
 
-func (s *stream) Addr() net.Addr { return s.addr }
-func (s *stream) Close() error   { s.once.Do(func() { close(s.closed) }); return nil }
-
-func (s *stream) Accept() (net.Conn, error) {
-	select {
-	case c := <-s.conns:
-		return c, nil
-	case <-s.closed:
-		return nil, net.ErrClosed
+func (s *stream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+	defer cancel()
+	conn, err := s.host.DialContext(ctx, "tcp", string(a))
+	if err == nil { // hashicorp/raft leaves connections open, and their readers would outlive the test
+		context.AfterFunc(s.t.Context(), func() { conn.Close() })
 	}
-}
-
-func (*stream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", string(a), timeout)
+	return conn, err
 }
 
 type server struct {
@@ -130,8 +132,6 @@ type server struct {
 	*cluster
 	conf         *raft.Config
 	fsm          *list
-	addr         net.Addr
-	conns        chan net.Conn
 	observations chan raft.Observation
 
 	options   hashicorp.Options
@@ -141,6 +141,7 @@ type server struct {
 
 type cluster struct {
 	t                       *testing.T
+	host                    *memnet.Host
 	balsa, onDisk, batching bool
 	servers                 []*server
 }
@@ -148,12 +149,18 @@ type cluster struct {
 const electionTimeout = 500 * time.Millisecond
 
 func onBoth(t *testing.T, test func(*testing.T, *cluster)) {
-	t.Parallel()
-	var both sync.WaitGroup
-	for _, name := range []string{"hashicorp", "balsa"} {
-		both.Go(func() { t.Run(name, func(t *testing.T) { test(t, &cluster{t: t, balsa: name == "balsa"}) }) })
-	}
-	both.Wait()
+	t.Run("hashicorp", func(t *testing.T) { withCluster(t, false, test) })
+	t.Run("balsa", func(t *testing.T) { onBalsa(t, test) })
+}
+
+func onBalsa(t *testing.T, test func(*testing.T, *cluster)) { withCluster(t, true, test) }
+
+// withCluster runs a test on a simulated clock. On the real one, a busy machine makes leaders step down.
+func withCluster(t *testing.T, balsa bool, test func(*testing.T, *cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // hashicorp/raft's goroutines outlive Shutdown
+		test(t, &cluster{t: t, host: memnet.New().Host("127.0.0.1"), balsa: balsa})
+	})
 }
 
 func config(id raft.ServerID) *raft.Config {
@@ -165,24 +172,12 @@ func config(id raft.ServerID) *raft.Config {
 
 // server returns a new server that is not running.
 func (c *cluster) server() *server {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	is(c.t, err, nil)
-	c.t.Cleanup(func() { l.Close() })
-	s := &server{cluster: c, addr: l.Addr(), conns: make(chan net.Conn)}
-	s.ID, s.Address = raft.ServerID(fmt.Sprint("node", len(c.servers))), raft.ServerAddress(l.Addr().String())
+	s, n := &server{cluster: c}, len(c.servers)
+	s.ID, s.Address = raft.ServerID(fmt.Sprint("node", n)), raft.ServerAddress(fmt.Sprint("127.0.0.1:", 7000+n))
 	s.conf, s.options = config(s.ID), hashicorp.Options{Dir: c.t.TempDir(), InMemory: !c.onDisk}
 	if c.balsa {
 		s.conf.Logger = hclog.New(&hclog.LoggerOptions{Name: string(s.ID), Output: c.t.Output()})
 	}
-	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			select {
-			case s.conns <- conn:
-			case <-time.After(electionTimeout / 10):
-				conn.Close()
-			}
-		}
-	}()
 	c.servers = append(c.servers, s)
 	return s
 }
@@ -193,7 +188,9 @@ func (s *server) start() *server {
 	if s.batching {
 		fsm = batchingList{s.fsm}
 	}
-	s.options.Stream = &stream{addr: s.addr, conns: s.conns, closed: make(chan struct{})}
+	listener, err := s.host.Listen(s.t.Context(), "tcp", string(s.Address))
+	is(s.t, err, nil)
+	s.options.Stream = &stream{listener, s.t, s.host}
 	if s.balsa {
 		r, err := hashicorp.NewRaft(s.conf, fsm, s.options)
 		is(s.t, err, nil)
@@ -204,6 +201,7 @@ func (s *server) start() *server {
 			s.store, s.snapshots = raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		}
 		transport := raft.NewNetworkTransport(s.options.Stream, 3, time.Second, io.Discard)
+		s.t.Cleanup(func() { transport.Close() }) // a server that has removed itself leaves it open
 		r, err := raft.NewRaft(s.conf, fsm, s.store, s.store, s.snapshots, transport)
 		is(s.t, err, nil)
 		r.RegisterObserver(raft.NewObserver(s.observations, false, nil))

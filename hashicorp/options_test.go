@@ -42,19 +42,22 @@ func TestUnimportedData(t *testing.T) {
 
 func TestRestoredDirectory(t *testing.T) {
 	for _, sub := range []string{"", "balsa"} {
-		s := (&cluster{t: t, balsa: true, onDisk: true}).server()
-		c := balsa.Config{Dir: filepath.Join(s.options.Dir, sub), ID: hashicorp.ID(s.ID)}
-		c.Members = []balsa.Member{{ID: c.ID, Address: string(s.Address)}}
-		is(t, balsa.RestoreFolder(c, balsa.State{Write: func(w io.Writer) error {
-			_, err := io.WriteString(w, `["a"]`)
-			return err
-		}}), nil)
-		touch(t, filepath.Join(c.Dir, "..", "raft.db"))
-		has, _ := hashicorp.HasExistingState(s.options)
-		is(t, has, true)
-		s.start().in(raft.Leader).put("b")
-		s.has("a", "b")
-		is(t, s.members()[0], s.Server)
+		onBalsa(t, func(t *testing.T, cluster *cluster) {
+			cluster.onDisk = true
+			s := cluster.server()
+			c := balsa.Config{Dir: filepath.Join(s.options.Dir, sub), ID: hashicorp.ID(s.ID)}
+			c.Members = []balsa.Member{{ID: c.ID, Address: string(s.Address)}}
+			is(t, balsa.RestoreFolder(c, balsa.State{Write: func(w io.Writer) error {
+				_, err := io.WriteString(w, `["a"]`)
+				return err
+			}}), nil)
+			touch(t, filepath.Join(c.Dir, "..", "raft.db"))
+			has, _ := hashicorp.HasExistingState(s.options)
+			is(t, has, true)
+			s.start().in(raft.Leader).put("b")
+			s.has("a", "b")
+			is(t, s.members()[0], s.Server)
+		})
 	}
 }
 
@@ -77,15 +80,16 @@ func TestPortZeroAndLargeCommand(t *testing.T) {
 }
 
 func TestCatchUpFromSnapshot(t *testing.T) {
-	c := &cluster{t: t, balsa: true}
-	a := c.server()
-	a.options.Tune = func(c *balsa.Config) { c.LogTailBytes = 1 }
-	is(t, a.start().BootstrapCluster(c.configuration()).Error(), nil)
-	c.in(raft.Leader).put("a")
-	is(t, a.Snapshot().Error(), nil)
-	b := c.server().start()
-	a.add(b)
-	a.put("b")
-	b.has("a", "b")
-	eventually(t, func() bool { return b.Stats()["last_snapshot_index"] != "0" })
+	onBalsa(t, func(t *testing.T, c *cluster) {
+		a := c.server()
+		a.options.Tune = func(c *balsa.Config) { c.LogTailBytes = 1 }
+		is(t, a.start().BootstrapCluster(c.configuration()).Error(), nil)
+		c.in(raft.Leader).put("a")
+		is(t, a.Snapshot().Error(), nil)
+		b := c.server().start()
+		a.add(b)
+		a.put("b")
+		b.has("a", "b")
+		eventually(t, func() bool { return b.Stats()["last_snapshot_index"] != "0" })
+	})
 }

@@ -251,7 +251,8 @@ func TestEnqueueTimeout(t *testing.T) {
 		s := c.bootstrap(1)
 		s.put("first")
 		want := []string{"first"}
-		s.fsm.mu.Lock() // the queues fill up behind the FSM
+		resume := make(chan struct{})
+		s.fsm.blocked.Store(&resume) // the queues fill up behind the FSM
 		var futures []raft.Future
 		for slow := 0; slow < 10; {
 			start := time.Now()
@@ -260,7 +261,7 @@ func TestEnqueueTimeout(t *testing.T) {
 				slow = 0
 			}
 		}
-		s.fsm.mu.Unlock()
+		close(resume)
 		for i, f := range futures {
 			if err := f.Error(); err != raft.ErrEnqueueTimeout {
 				is(t, err, nil)
