@@ -27,6 +27,9 @@ func (l Latency) exceeds(limit time.Duration) bool {
 }
 
 func (l Latency) String() string {
+	if l.Span == 0 {
+		return sprintf("%s on average in a test, while the WAL is idle", duration(l.Mean))
+	}
 	return sprintf("%s on average (p99 %s) over the last %s", duration(l.Mean), duration(l.P99), duration(l.Span))
 }
 
@@ -246,7 +249,7 @@ func (r *Report) pausesSince(d time.Duration) []Pause {
 func describePauses(m *member) string {
 	all := m.seen.Report.Pauses
 	longest := slices.MaxFunc(all, func(a, b Pause) int { return cmp.Compare(a.Took, b.Took) })
-	return sprintf("%s was paused %s, for up to %s, last at %s", m.title, plural(len(all), "time", "times"),
+	return sprintf("%s was paused at least %s, for up to %s, last at %s", m.title, plural(len(all), "time", "times"),
 		duration(longest.Took), moment(all[len(all)-1].At))
 }
 

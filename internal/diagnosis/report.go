@@ -101,7 +101,7 @@ type Peer struct {
 	Snapshot    bool      `json:"snapshot,omitzero"` // the leader is sending it one
 }
 
-// Latency summarizes the operations of the last Span.
+// Latency summarizes the operations of the last Span. That is zero for a test of an idle disk.
 type Latency struct {
 	Span  time.Duration `json:"span"`
 	Count uint64        `json:"count"`

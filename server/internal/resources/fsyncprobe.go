@@ -43,15 +43,14 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 	l := diagnosis.Latency{Count: diagnosis.SamplesMin}
 	switch {
 	case p.ended.IsZero():
-		l.Span = time.Since(p.began)
-		l.Mean = l.Span / time.Duration(len(p.took)+1)
+		l.Mean = time.Since(p.began) / time.Duration(len(p.took)+1)
 		l.P50, l.P99 = l.Mean, l.Mean
 	case len(p.took) > diagnosis.SamplesMin:
 		took := slices.Sorted(slices.Values(p.took[1:])) // the first one has allocated the block
 		for _, d := range took {
-			l.Span += d
+			l.Mean += d / time.Duration(len(took))
 		}
-		l.Mean, l.P50, l.P99 = l.Span/time.Duration(len(took)), took[len(took)/2], took[len(took)-1]
+		l.P50, l.P99 = took[len(took)/2], took[len(took)-1]
 	default:
 		return diagnosis.Latency{}
 	}
