@@ -106,6 +106,9 @@ func checkSpace(c *cluster) (found []Finding) {
 				Advice:   "Free space on its disk, or grow the disk. The member resumes by itself.",
 				Commands: []string{onHost("df -h", m.title)},
 			}
+			if c.newest == nil {
+				f.Severity = Critical
+			}
 		case m.runs():
 			f = c.spaceOf(m.seen.Report, m.title, alarmed)
 		}

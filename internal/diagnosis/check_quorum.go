@@ -25,10 +25,9 @@ func checkSplit(c *cluster) []Finding {
 	for _, history := range c.histories {
 		other := newCluster(Survey{Observations: history}, "")
 		r := other.newest
-		f.Evidence = append(f.Evidence, sprintf("%s: cluster %s, %s %s, revision %d, %s",
+		f.Evidence = append(f.Evidence, sprintf("%s: cluster %s, %s %s, %s",
 			cmp.Or(strings.Join(endpointsOf(history), ", "), list(titles(other.running()))), r.Cluster,
-			pick(len(other.members), "member", "members"), list(titles(other.members)), r.Store.Revision,
-			describeContents(r)))
+			pick(len(other.members), "member", "members"), list(titles(other.members)), describeContents(r)))
 		if slices.Contains(ids, r.Cluster) {
 			f.Problem = sprintf("The endpoints serve %d separate histories, although they share a cluster ID. A write "+
 				"to one is not visible in another.", len(c.histories))
@@ -47,10 +46,14 @@ func checkSplit(c *cluster) []Finding {
 }
 
 func describeContents(r *Report) string {
-	if r.Partial {
-		return size(r.Store.Bytes)
+	switch {
+	case r.Partial:
+		return sprintf("revision %d, %s", r.Store.Revision, size(r.Store.Bytes))
+	case r.Behind != "": // its store may look empty, although its log has the only copy of the data
+		return sprintf("log up to entry %d, which it has not applied yet, so its keys are not counted", r.Durable)
 	}
-	return plural(r.Store.Keys, "key", "keys")
+	return sprintf("log up to entry %d, revision %d, %s", r.Durable, r.Store.Revision,
+		plural(r.Store.Keys, "key", "keys"))
 }
 
 // withEndpoint replaces the endpoints in a command's flags.
@@ -86,6 +89,10 @@ func checkQuorum(c *cluster) []Finding {
 	}
 	for _, m := range missing {
 		f.Evidence = append(f.Evidence, c.describeDown(m))
+	}
+	if full := c.filter((*member).isDiskFull); len(full) >= needed {
+		f.Advice = sprintf("Free space on the disk of %s. A suspended member resumes by itself.", list(titles(full)))
+		f.Commands = []string{onHost("df -h", titles(full)...)}
 	}
 	return []Finding{f}
 }

@@ -110,8 +110,13 @@ func Diagnose(s Survey, o Options) Diagnosis {
 	d := Diagnosis{
 		Time: s.Time, Cluster: c.identity(), Members: c.states(), Findings: []Finding{}, Foreign: c.foreign(),
 	}
+	runs := func(name string) bool { return !slices.Contains(o.Ignore, name) }
+	if c.newest == nil {
+		c.addEndpoints()
+		runs = func(name string) bool { return name == "certificate" || name == "space" || name == "endpoint" }
+	}
 	for _, check := range Checks {
-		if slices.Contains(o.Ignore, check.Name) && c.newest != nil || c.newest == nil && check.Name != "endpoint" {
+		if !runs(check.Name) {
 			continue
 		}
 		for _, f := range check.run(c) {

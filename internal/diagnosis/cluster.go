@@ -51,6 +51,13 @@ func newCluster(s Survey, flags string) *cluster {
 	return c
 }
 
+// addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
+func (c *cluster) addEndpoints() {
+	for _, o := range c.unknown {
+		c.members = append(c.members, &member{title: o.Endpoint, failed: Observation{Error: o.Error}})
+	}
+}
+
 // newestReport prefers the highest term of a leader: a leader that is cut off may not know yet that there is another.
 func newestReport(all []Observation) *Report {
 	rank := func(o Observation) []uint64 {
@@ -189,7 +196,7 @@ func (c *cluster) lastContact(m *member) (last time.Time) {
 
 // alarms returns the members that have raised an alarm, in the view of the newest report.
 func (c *cluster) alarms(kind string) (ids []ID) {
-	for _, a := range c.newest.Alarms {
+	for _, a := range cmp.Or(c.newest, &Report{}).Alarms {
 		if a.Type == kind {
 			ids = append(ids, a.Member)
 		}

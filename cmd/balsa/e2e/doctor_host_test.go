@@ -230,6 +230,9 @@ func TestDoctorCertificate(t *testing.T) {
 	doctor.well()
 	issue(70 * time.Second) // less than a fifth of its validity, which starts five minutes earlier
 	doctor.first("certificate", "A certificate of m0 will expire in", "m0")
+	issue(-time.Minute)
+	p.restart(t)
+	doctor.first("certificate", "has expired", "https://"+p.client)
 	issue(time.Hour)
 	doctor.well()
 }

@@ -92,7 +92,8 @@ func (s *state) peers() (all []diagnosis.Peer) {
 
 func (s *state) store() diagnosis.Store {
 	store := diagnosis.Store{
-		Keys: int64(s.counts.Keys), Revision: s.revision, Compacted: s.compacted, Bytes: int64(s.size),
+		Keys: int64(s.counts.Keys), Revision: s.revision, Compacted: max(s.compacted, 0),
+		Bytes:    int64(s.size),
 		Capacity: s.Quota.Effective(int64(s.size)),
 		Compacts: newCompactor(s.Config) != nil || s.sampler.compactedRecently(),
 	}
