@@ -15,6 +15,7 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(member.TokensService(m), nil)
 	g.RegisterService(member.StateService(m), nil)
 	g.RegisterService(diagnostics.PeerService(m), nil)
+	g.RegisterService(peerHistoryService(m), nil)
 	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &peerLeaseService{Member: m})
 	g.RegisterService(only(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
 }

@@ -63,6 +63,7 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 	g.RegisterService(recorderService{m}.description(), nil)
 	g.RegisterService(member.RevisionsService(m), nil)
 	g.RegisterService(diagnostics.Service(m), nil)
+	g.RegisterService(clientHistoryService(m), nil)
 	grpc_health_v1.RegisterHealthServer(g, h)
 }
 

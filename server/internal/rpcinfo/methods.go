@@ -154,6 +154,7 @@ var Methods = map[string]*Method{
 	"/balsa.Diagnosis/Survey":   {AnyMember, NeedsNothing, Reads, AnyUser, ""},
 	"/balsa.Diagnosis/Quorum":   {AnyMember, NeedsNothing, Reads, Anyone, ""},
 	"/balsa.Diagnosis/Debug":    {AnyMember, NeedsCatchUp, Reads, Admin, ""}, // as RecordMethod
+	"/balsa.History/Get":        {AnyMember, NeedsNothing, Reads, AnyUser, ""},
 
 	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, ""},
 

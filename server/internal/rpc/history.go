@@ -1,0 +1,125 @@
+package rpc
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/grpcjson"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/history"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	historyService = "balsa.History"
+	// historyAge is how long a report is cached.
+	historyAge = 2 * time.Second
+	// historyTimeout is how long a member may take to send its history.
+	historyTimeout = 2 * time.Second
+	// historiesMax bounds the cached reports. The oldest is dropped.
+	historiesMax = 4
+)
+
+// histories serves the merged history of all members.
+type histories struct {
+	*member.Member
+	turn   chan struct{}   // a semaphore: one call queries the members at a time
+	cached []cachedHistory // guarded by turn
+}
+
+type cachedHistory struct {
+	grid   history.Grid
+	at     time.Time
+	report *history.Report
+}
+
+func clientHistoryService(m *member.Member) *grpc.ServiceDesc {
+	h := &histories{Member: m, turn: make(chan struct{}, 1)}
+	return &grpc.ServiceDesc{ServiceName: historyService, Methods: []grpc.MethodDesc{
+		etcdapi.JSONMethod(historyService, "Get", h.get),
+	}}
+}
+
+func peerHistoryService(m *member.Member) *grpc.ServiceDesc {
+	local := func(_ context.Context, g *history.Grid) (*history.Local, error) {
+		if !g.Valid() {
+			return nil, status.Error(codes.InvalidArgument, "balsa: invalid step or number of points")
+		}
+		l := m.History.Local(*g)
+		return &l, nil
+	}
+	return &grpc.ServiceDesc{ServiceName: historyService, Methods: []grpc.MethodDesc{
+		etcdapi.JSONMethod(historyService, "Local", local),
+	}}
+}
+
+func (h *histories) get(ctx context.Context, r *history.Request) (*history.Report, error) {
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return nil, etcdapi.ContextError(ctx)
+	}
+	grid := r.Grid(time.Now())
+	h.cached = slices.DeleteFunc(h.cached, func(c cachedHistory) bool { return time.Since(c.at) > historyAge })
+	for _, c := range h.cached {
+		if c.grid == grid {
+			return c.report, nil
+		}
+	}
+	// The caller may disconnect while others wait for the result.
+	report := history.Merge(h.gather(context.WithoutCancel(ctx), grid), grid, time.Now())
+	if len(h.cached) == historiesMax {
+		h.cached = slices.Delete(h.cached, 0, 1)
+	}
+	h.cached = append(h.cached, cachedHistory{grid, time.Now(), report})
+	return report, nil
+}
+
+// gather queries all members concurrently.
+func (h *histories) gather(ctx context.Context, grid history.Grid) []history.Source {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	names := map[uint64]string{}
+	for _, m := range h.Store.Members() {
+		names[m.ID] = m.Name
+	}
+	members := h.Node.Status().Members
+	sources := make([]history.Source, len(members))
+	var calls sync.WaitGroup
+	for i, m := range members {
+		s := &sources[i]
+		s.ID, s.Name, s.Voter = uint64(m.ID), names[uint64(m.ID)], !m.Learner
+		calls.Go(func() { s.Local, s.Error = h.fetch(ctx, m.ID, grid) })
+	}
+	calls.Wait()
+	return sources
+}
+
+// fetch returns a member's history, or why it is unavailable.
+func (h *histories) fetch(ctx context.Context, id balsa.NodeID, grid history.Grid) (l history.Local, reason string) {
+	if uint64(id) == h.Config.ID {
+		return h.History.Local(grid), ""
+	}
+	// A paused member would delay each call by the whole timeout.
+	if slices.ContainsFunc(h.Node.Connections(), func(c balsa.Connection) bool { return c.ID == id && c.Down }) {
+		return l, "it is unreachable"
+	}
+	conn, err := h.Peers.Conn(id)
+	if err == nil {
+		err = grpcjson.Call(ctx, conn, "/"+historyService+"/Local", grid, &l)
+	}
+	switch status.Code(err) {
+	case codes.OK:
+		return l, ""
+	case codes.Unimplemented:
+		return history.Local{}, "it runs an older version that records none"
+	}
+	return history.Local{}, "it is unreachable"
+}
