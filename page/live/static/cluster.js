@@ -4,10 +4,6 @@
 // new.
 const window = 10000;
 
-// A disk is slow if it takes so many milliseconds, and so many times as long as the others', or so many in any case.
-// Each disk has a write that takes long now and then: so that counts only if there were so many writes.
-const slow = { least: 20, times: 4, surely: 200, writes: 5 };
-
 export class Cluster {
 	answers = []; // of the last seconds, oldest first
 
@@ -35,7 +31,7 @@ export class Cluster {
 			])
 				m[field] = Number(m[field] ?? 0);
 		}
-		this.answers.push({ at, members, asked: answer.asked, alarms: answer.alarms ?? [] });
+		this.answers.push({ at, members, asked: answer.asked });
 		while (this.answers[0].at < at - window) this.answers.shift();
 	}
 
@@ -85,20 +81,6 @@ export class Cluster {
 			if (count === 0) break;
 		}
 		return Number(all.count) ? { ms: mean(all.count, all.seconds), count: Number(all.count), now: false } : null;
-	}
-
-	// disk says how long a member's disk takes, and whether that is long.
-	disk(member) {
-		const took = this.took(member, "sync");
-		if (!took) return null;
-		const others = this.members
-			.filter((m) => m !== member && !m.silent)
-			.map((m) => this.took(m, "sync")?.ms)
-			.filter((ms) => ms !== undefined)
-			.sort((a, b) => a - b);
-		const usual = others[Math.floor((others.length - 1) / 2)];
-		const long = took.ms >= slow.surely || (took.ms >= slow.least && took.ms >= slow.times * usual);
-		return { ...took, usual, slow: long && took.now && took.count >= slow.writes };
 	}
 
 	// behind is how many entries a member lacks of those that were committed when it was last looked at. What is on
@@ -152,52 +134,7 @@ export class Cluster {
 			{ kind: "apply", words: "store", long: "the store, which applies it", ms: ms("apply") },
 		];
 	}
-
-	// troubles are what is wrong, the worst first: in a few words, which stay the same while it lasts, and with the
-	// details.
-	get troubles() {
-		const all = [];
-		const add = (words, details) => all.push({ words, all: details ? `${words}: ${details}.` : `${words}.` });
-		const silent = this.members.filter((m) => m.silent && !m.older);
-		const left = this.voters.filter((m) => !silent.includes(m)).length;
-		if (!this.leader) {
-			add(
-				`Nothing can be written at ${this.asked.name}`, // it may be cut off from a majority that goes on
-				left < this.majority
-					? `${left} of ${this.voters.length} members respond, and a quorum is ${this.majority}`
-					: "there is no leader",
-			);
-		}
-		for (const m of silent) add(`${m.name} is not responding`, m.silent);
-		if (silent.length && this.leader && left === this.majority && this.voters.length > 1) {
-			add("One more failure would lose quorum");
-		}
-		for (const { member_id, type } of this.now.alarms) {
-			add(
-				`${this.member(member_id)?.name ?? "A member"} ${alarms[type]?.[0] ?? `has the alarm ${type}`}`,
-				alarms[type]?.[1],
-			);
-		}
-		for (const m of this.members.filter((m) => !m.silent)) {
-			const disk = this.disk(m);
-			if (disk?.slow) {
-				add(
-					`${m.name}’s disk is slow`,
-					`${time(disk.ms)} per write${disk.usual ? `, and ${time(disk.usual)} elsewhere` : ""}`,
-				);
-			}
-			for (const words of m.troubles ?? []) add(`${m.name} reports a problem`, words.replace(/^balsa: /, ""));
-			if (this.leader && this.behind(m)) add(`${m.name} is behind`, `it lacks ${number(this.behind(m))} entries`);
-		}
-		if (this.leader?.pending) add("A membership change is in progress", `it waits: ${this.leader.pending}`);
-		return all;
-	}
 }
-
-const alarms = {
-	NOSPACE: ["is full", "writes that add data are rejected; compact the history, or delete keys"],
-	CORRUPT: ["has corrupt data", "it differs from the other members, so writes are rejected"],
-};
 
 const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 2, useGrouping: false });
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
@@ -209,10 +146,10 @@ export function time(ms) {
 	return ms < 1000 ? `${digits.format(ms)} ms` : `${digits.format(ms / 1000)} s`;
 }
 
+// size uses the decimal units of balsa status.
 export function size(bytes) {
-	if (bytes === 1) return "1 byte";
-	const units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+	const units = ["B", "kB", "MB", "GB", "TB", "PB"];
 	let i = 0;
-	for (; bytes >= 1000 && i < units.length - 1; i++) bytes /= 1024;
-	return `${i ? bytes.toFixed(bytes < 9.95 ? 1 : 0) : bytes} ${units[i]}`;
+	for (; bytes >= 999.5 && i < units.length - 1; i++) bytes /= 1000;
+	return `${bytes.toFixed(i && bytes < 9.95 ? 1 : 0)} ${units[i]}`;
 }

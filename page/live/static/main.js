@@ -3,12 +3,15 @@
 import { Refusal, call, signIn, signOut } from "/live/calls.js";
 import { Cluster } from "/live/cluster.js";
 import { $, text } from "/static/dom.js";
-import { drawCluster, drawFound, drawLost, drawVerdict } from "/live/members.js";
+import { drawHealth, drawVerdict } from "/live/health.js";
+import { drawCluster, drawFound, drawLost } from "/live/members.js";
 import { refreshTab, startTabs } from "/live/tabs.js";
 
 const pause = 1000; // between two questions, in milliseconds
 const cluster = new Cluster();
 let answered = 0; // when the last answer came
+let diagnosis; // the latest one
+let diagnosisDue = 0;
 let signedIn = () => {}; // ends the wait of askWho
 
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
@@ -31,7 +34,8 @@ async function look() {
 		answered = performance.now();
 		showMain(true);
 		drawFound();
-		drawCluster(cluster);
+		drawCluster(cluster, diagnosis);
+		if (performance.now() >= diagnosisDue) diagnose();
 		return true;
 	} catch (e) {
 		if (e.who) {
@@ -45,6 +49,19 @@ async function look() {
 	}
 }
 
+// diagnose runs beside the polling of the members, because it waits longer for one that is unreachable.
+async function diagnose() {
+	const requested = performance.now();
+	diagnosisDue = Infinity;
+	const result = await call("balsa/diagnosis").catch((e) => e);
+	diagnosisDue = requested + 1.5 * pause;
+	if (document.querySelector("main").hidden || $("overview").classList.contains("old")) return; // look has reported why
+	if (result instanceof Error) return drawVerdict(`The diagnosis failed: ${result.message}.`, "warning");
+	diagnosis = result;
+	drawHealth(diagnosis, cluster.asked?.name ?? "a removed member");
+	drawCluster(cluster, diagnosis);
+}
+
 // showMain shows the cluster, or the place to sign in.
 function showMain(yes) {
 	$("login").hidden = yes;
@@ -53,7 +70,7 @@ function showMain(yes) {
 
 // askWho waits for a user. No call is made meanwhile: each would be a refusal in the audit log.
 function askWho() {
-	drawVerdict("Please sign in", "Please sign in.", false);
+	drawVerdict("Please sign in.", "");
 	text($("facts"), "");
 	text($("why-login"), "This cluster has authentication enabled.");
 	showMain(false);
@@ -63,7 +80,7 @@ function askWho() {
 }
 
 function askLink() {
-	drawVerdict("This page needs its whole link", "This page needs its whole link.", false);
+	drawVerdict("This page needs its whole link.", "");
 	text($("facts"), "balsa dev --tls prints a new one at each start. It is also in its directory, in certs/page.txt.");
 	$("login").hidden = document.querySelector("main").hidden = true;
 }

@@ -1,42 +1,30 @@
-// How the cluster is, for people: a sentence, what is wrong, each member, and what a write waits for.
+// The members' cards, and the write latency by step.
 
 import { number, size, time } from "/live/cluster.js";
-import { $, element, tell, text } from "/static/dom.js";
+import { colorOf } from "/live/colors.js";
+import { ago, clock, day } from "/live/dates.js";
+import { drawVerdict } from "/live/health.js";
+import { $, element, text } from "/static/dom.js";
 
 const cards = new Map(); // by the member's id
 
-export function drawCluster(cluster) {
-	const troubles = cluster.troubles,
-		n = cluster.members.length;
-	const well = n === 1 ? "The member is healthy" : `All ${n} members are healthy`;
-	drawVerdict(troubles[0]?.words ?? well, troubles[0]?.all ?? `${well}.`, troubles.length > 0);
+// drawCluster draws the members' figures. Their states come from the diagnosis, which is undefined until it arrives.
+export function drawCluster(cluster, diagnosis) {
 	drawFacts(cluster);
-	drawTroubles(troubles.slice(1).map((t) => t.all));
 	drawSteps(cluster.steps, cluster.leader);
 
 	for (const [id, card] of cards) {
 		if (cluster.member(id)) continue;
-		card.all.remove(); // it is no member any more
+		card.all.remove(); // it was removed
 		cards.delete(id);
 	}
 	cluster.members.forEach((m, i) => {
-		if (!cards.has(m.id)) cards.set(m.id, newCard());
+		if (!cards.has(m.id)) cards.set(m.id, newCard(m));
 		const card = cards.get(m.id);
 		if ($("members").children[i] !== card.all)
 			$("members").insertBefore(card.all, $("members").children[i] ?? null);
-		drawCard(card, m, cluster);
+		drawCard(card, m, cluster, diagnosis);
 	});
-}
-
-// drawVerdict says how things are. Who hears the page, or sees its tab alone, is told when that changes, and not of
-// each new figure.
-export function drawVerdict(words, all, wrong) {
-	text($("verdict"), all);
-	$("verdict").classList.toggle("wrong", wrong);
-	const title = `${wrong ? "⚠ " : ""}${words} – Balsa`;
-	if (document.title === title) return;
-	document.title = title;
-	tell(words);
 }
 
 function drawFacts(cluster) {
@@ -50,99 +38,62 @@ function drawFacts(cluster) {
 	text($("facts"), facts.join(" · "));
 }
 
-function drawTroubles(troubles) {
-	const list = $("troubles");
-	while (list.children.length > troubles.length) list.lastChild.remove();
-	while (list.children.length < troubles.length) list.append(element("li"));
-	troubles.forEach((words, i) => text(list.children[i], words));
-}
+const hexID = (m) => BigInt(m.id).toString(16);
 
-const rows = ["Log", "Disk", "Network", "Store"];
-
-function newCard() {
-	const card = {
-		name: element("h2"),
-		role: element("span", { class: "role" }),
-		why: element("p"),
-		list: element("dl"),
-	};
-	for (const name of rows) {
-		const [value, bar] = [element("span"), element("i", { "aria-hidden": "true" })];
-		card[name] = { value, bar, row: element("div", {}, element("dt", {}, name), element("dd", {}, value, bar)) };
-		card.list.append(card[name].row);
-	}
-	card.all = element("li", { class: "member" }, element("header", {}, card.name, card.role), card.why, card.list);
+function newCard(m) {
+	const card = { name: element("h3"), role: element("span", { class: "role" }), list: element("dl") };
+	card.all = element("li", { class: "member" }, element("header", {}, card.name, card.role), card.list);
+	card.all.style.setProperty("--color", `var(${colorOf(hexID(m))})`);
+	card.name.title = `Member ${hexID(m)}`;
 	return card;
 }
 
-function roleOf(m, leads) {
-	if (leads) return "leads";
-	if (m.older) return "older version";
-	if (m.silent) return "no response";
-	if (m.learner) return "learns";
-	return m.leader && m.leader !== "0" ? "follows" : "sees no leader";
-}
-
-function drawCard(card, m, cluster) {
-	const leads = cluster.leader === m;
+function drawCard(card, m, cluster, diagnosis) {
+	const known = diagnosis?.members?.find((other) => other.id === hexID(m)) ?? {};
 	text(card.name, m.name);
-	text(card.role, roleOf(m, leads));
-	card.all.classList.toggle("leads", leads);
-	card.all.classList.toggle("silent", Boolean(m.silent) && !m.older);
-	card.why.hidden = !m.silent;
-	card.list.hidden = Boolean(m.silent);
-	text(card.why, m.silent ?? "");
-	if (m.silent) return;
-
-	const behind = cluster.behind(m);
-	const last = Math.max(1, ...cluster.members.map((other) => other.last));
-	set(
-		card.Log,
-		// Without a leader nobody here knows how far others have got.
-		behind ? `${number(behind)} behind` : `at entry ${number(m.durable)}${cluster.leader ? ", up to date" : ""}`,
-		m.durable / last,
-		behind > 0,
-	);
-
-	const disk = cluster.disk(m);
-	set(
-		card.Disk,
-		disk ? `${disk.slow ? "slow, " : ""}${time(disk.ms)} per write${disk.now ? "" : " on average"}` : "–",
-		disk && share(disk.ms),
-		Boolean(disk?.slow),
-	);
-
-	const { leader } = cluster;
-	const pings = (leads ? cluster.members.filter((other) => other !== m && !other.silent) : [m])
-		.map((other) => leader && cluster.took(leader, "ping", other.id)?.ms)
-		.filter(Boolean);
-	const ping = pings.length ? Math.max(...pings) : null;
-	set(
-		card.Network,
-		ping ? `${time(ping)} ${leads ? "to the others" : `from ${leader.name}`}` : "–",
-		ping && share(ping),
-		false,
-	);
-
-	const full = m.quota_bytes ? m.store_bytes / m.quota_bytes : null;
-	const room = full === null ? m.disk_bytes && `${size(m.disk_free_bytes)} free` : `${Math.round(100 * full)}% full`;
-	set(card.Store, [size(m.store_bytes), room].filter(Boolean).join(", "), full, full > 0.9);
+	text(card.role, known.state ?? "");
+	card.all.classList.toggle("leads", known.state === "leader");
+	card.all.classList.toggle("silent", known.state === "unreachable");
+	const rows = {
+		Clients: (known.clientURLs ?? m.client_urls)?.join(" "),
+		...(m.silent ? absence(m, known, diagnosis) : figures(m, cluster)),
+		Version: diagnosis?.cluster?.versions?.length > 1 && known.version,
+	};
+	const filled = Object.entries(rows).filter(([, value]) => value);
+	while (card.list.children.length > filled.length) card.list.lastChild.remove();
+	filled.forEach(([name, value], i) => {
+		if (!card.list.children[i]) card.list.append(element("div", {}, element("dt"), element("dd")));
+		text(card.list.children[i].firstChild, name);
+		text(card.list.children[i].lastChild, value);
+	});
 }
 
-// share is how long the bar of a time is. Each tenth part of a second is as much as a hundredth was: a slow disk takes
-// a hundred times as long as a good one, and both are to be seen.
-const share = (ms) => Math.min(1, Math.max(0.02, Math.log10(ms / 0.05) / 4));
+// absence describes a member that does not report its figures.
+function absence(m, { peerURLs, downSince, error }, diagnosis) {
+	const finding = diagnosis?.findings?.find((f) => f.members?.includes(m.name));
+	return {
+		Peers: peerURLs?.join(" "),
+		Since: downSince && `${day(downSince)} ${clock(downSince)}, ${ago(downSince, diagnosis.time)}`,
+		Error: error ?? m.silent,
+		Next: finding && (finding.commands?.[0] ?? finding.advice),
+	};
+}
 
-function set({ value, bar, row }, words, part, wrong) {
-	text(value, words);
-	bar.hidden = part === null;
-	bar.style.setProperty("--part", (part ?? 0).toFixed(3));
-	row.classList.toggle("wrong", wrong);
+function figures(m, cluster) {
+	const behind = cluster.behind(m);
+	const fsync = cluster.took(m, "sync");
+	const quota = m.quota_bytes ? `, ${Math.round((100 * m.store_bytes) / m.quota_bytes)}% of quota` : "";
+	return {
+		Log: behind ? `${number(behind)} entries behind` : `at entry ${number(m.durable)}`,
+		Fsync: fsync ? `${time(fsync.ms)} mean${fsync.now ? "" : " since start"}` : "–",
+		Store: size(m.store_bytes) + quota,
+		Disk: m.disk_bytes && `${size(m.disk_free_bytes)} free of ${size(m.disk_bytes)}`,
+	};
 }
 
 function drawSteps(steps, leader) {
-	$("write").hidden = !steps;
-	if (!steps) return;
+	$("steps").hidden = !steps;
+	if (!steps) return text($("waits"), "There were no writes in the last 10 seconds.");
 	const all = steps.reduce((sum, s) => sum + s.ms, 0);
 	const most = steps.reduce((a, b) => (b.ms > a.ms ? b : a));
 	text($("waits"), `A write to ${leader.name} takes about ${time(all)}. It waits most for ${most.long}.`);
@@ -161,7 +112,7 @@ function drawSteps(steps, leader) {
 export function drawLost(cluster, since, why) {
 	const name = cluster.now ? cluster.asked?.name : null;
 	const words = `${name ? `${name}, which serves this page,` : "The server of this page"} is not responding`;
-	drawVerdict(words, why ? `${words}: ${why}.` : `${words}.`, true);
+	drawVerdict(why ? `${words}: ${why}.` : `${words}.`, "critical");
 	$("overview").classList.add("old");
 	text(
 		$("facts"),
@@ -177,17 +128,17 @@ export function drawLost(cluster, since, why) {
 				.slice(0, 1)
 				.map((url) => ({ m, url })),
 		);
-	if ($("troubles").dataset.lost) return;
-	$("troubles").dataset.lost = "yes";
-	$("troubles").replaceChildren(
-		...others.map(({ m, url }) => element("li", {}, element("a", { href: url }, `Open ${m.name}’s page`))),
+	if ($("others").dataset.lost) return;
+	$("others").dataset.lost = "yes";
+	$("others").replaceChildren(
+		...others.map(({ m, url }) => element("li", {}, element("a", { href: url }, `Open the console of ${m.name}`))),
 	);
 }
 
 // drawFound takes back what drawLost has drawn.
 export function drawFound() {
 	$("overview").classList.remove("old");
-	if (!$("troubles").dataset.lost) return;
-	delete $("troubles").dataset.lost;
-	$("troubles").replaceChildren();
+	if (!$("others").dataset.lost) return;
+	delete $("others").dataset.lost;
+	$("others").replaceChildren();
 }

@@ -72,7 +72,6 @@ function load(name) {
  * @returns {Promise<Tab | null>}
  */
 async function start(name) {
-	if (name === "overview") return null;
 	const tab = await import(`/live/${name}.js`).catch(() => null);
 	if (!tab?.start) return null;
 	await tab.start($(name), options);
