@@ -3,6 +3,7 @@ package play
 import (
 	"encoding/json"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,7 +58,16 @@ func open(t *testing.T, r Run) *Player {
 func TestStories(t *testing.T) {
 	for _, s := range stories(t) {
 		ms, left := tell(t, s)
+		next := 'A' // the letter of the next write
 		for _, m := range ms {
+			if strings.HasPrefix(m.Deed, "write.") {
+				next++
+			}
+			for _, named := range regexp.MustCompile("`([A-Z])`").FindAllStringSubmatch(m.Say, -1) {
+				if rune(named[1][0]) >= next {
+					t.Errorf("%s: command %s is not written yet: %s", s.Name, named[1], m.Say)
+				}
+			}
 			if m.Wrong != "" {
 				t.Errorf("%s: %s cannot be done: %s", s.Name, m.Deed, m.Wrong)
 			}
@@ -73,6 +83,35 @@ func TestStories(t *testing.T) {
 			if _, left := tell(t, s); left == 0 {
 				t.Errorf("%s: seed %d tells it", s.Name, s.Seed)
 				break
+			}
+		}
+	}
+}
+
+// TestEntries: the trace names the value in each command's entry before the write is acknowledged, also for commands of
+// sessions. The page labels log entries with it.
+func TestEntries(t *testing.T) {
+	kinds, acknowledged := make(map[string]bool), 0
+	for seed := uint64(1); len(kinds) < 4 || acknowledged == 0; seed++ {
+		if seed > 20 {
+			t.Fatalf("%d writes are acknowledged, and the entries are of the types %v", acknowledged, kinds)
+		}
+		logged := make(map[[2]uint64]bool) // by index and value
+		for _, text := range lines(open(t, Run{Seed: seed, Flags: "members=3"}).On(5*time.Second, 1<<30)) {
+			var l struct {
+				record.TraceLine
+				Value uint64
+			}
+			if err := json.Unmarshal([]byte(text), &l); err != nil {
+				t.Fatal(err)
+			}
+			switch {
+			case l.Kind == "entry":
+				kinds[l.What], logged[[2]uint64{uint64(l.Index), l.Value}] = true, true
+			case l.Kind == record.TraceEnd && l.Call.Write && l.Call.Outcome == "applied" && l.Index != 0:
+				if acknowledged++; !logged[[2]uint64{uint64(l.Index), l.Call.Value}] {
+					t.Fatalf("seed %d: no entry has the value of %s", seed, text)
+				}
 			}
 		}
 	}

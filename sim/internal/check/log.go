@@ -57,6 +57,7 @@ func (c *Checker) see(m *cluster.Member, e *raft.Entry, previous raft.Term) {
 	switch was, ok := c.entries[at]; {
 	case !ok:
 		c.reference.saw(e)
+		c.traceEntry(e)
 	case was != is:
 		c.mismatch(m, at, is, was)
 	}

@@ -39,6 +39,9 @@ const (
 	entryEnd
 )
 
+// sessionKindOffset is where a session entry has its kind: after the zero mark and the proposal's header.
+const sessionKindOffset = 8 + host.HeaderBytes
+
 // openSession is a session that is known.
 type openSession struct {
 	id     raft.Index
@@ -57,9 +60,8 @@ func (f *reference) saw(e *raft.Entry) {
 	}
 	var is logEntry
 	if le.Uint64(e.Data) == 0 {
-		const head = 8 + host.HeaderBytes
-		fields := e.Data[head+1:]
-		switch is.kind = e.Data[head]; is.kind {
+		fields := e.Data[sessionKindOffset+1:]
+		switch is.kind = e.Data[sessionKindOffset]; is.kind {
 		case entryRegister:
 			is.limits = host.SessionLimits{
 				SessionsMax: le.Uint32(fields), OpenMax: le.Uint32(fields[4:]), AnswersMax: le.Uint32(fields[8:]),
