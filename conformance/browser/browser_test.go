@@ -186,13 +186,13 @@ func TestButtons(t *testing.T) {
 	}
 	told := func(what string) string { return fmt.Sprintf(`%s.includes(%q)`, lastRules, what) }
 
-	b.press("Write something")
-	b.await(told(leader + " tells its client that 1 is written"))
+	b.press("Write a command")
+	b.await(told(leader + " tells its client that command A is committed"))
 	b.choose(leader)
 	b.press("Write")
-	b.await(told("that 2 is written"))
+	b.await(told("that command B is committed"))
 	b.press("Read")
-	b.await(told(leader + " answers the read: 2"))
+	b.await(told(leader + " responds to the read: B"))
 	b.press("More")
 	b.press("Peek")
 	b.await(told("Your action: peek"))
@@ -322,10 +322,10 @@ func TestFailure(t *testing.T) {
 	b := open(t, 1280)
 	b.play("story=election")
 	b.js(`document.getElementById("printed").value = "go test ./sim -run Seeds -seed=6 -members=3 -duration=2s -v"`)
-	b.press("Play it")
+	b.press("Replay seed")
 	b.await(`location.hash.includes("replay") && document.querySelectorAll("#rules li").length > 3`)
 	b.js(`document.getElementById("printed").value = "-seed=6 -colour=red"`)
-	b.press("Play it")
+	b.press("Replay seed")
 	b.await(said + `.includes("unknown flag")`)
 
 	const trace = `{"format":"balsa-trace","version":1,"seed":6,"servers":[1,2],"members":[1,2],"knobs":""}

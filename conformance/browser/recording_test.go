@@ -70,6 +70,7 @@ func TestRealIncident(t *testing.T) {
 	b.await(lastRules + `.includes("the recorder was stopped")`)
 	const members = `[...document.querySelectorAll(".member")].map((m) => m.ariaLabel).join()`
 	b.await(`/n1 leader, term .*silent/.test(` + members + `)`)
+	b.await(slider + ` > 0.999 && document.querySelector("#logs .entry").innerText.startsWith("t")`)
 	b.await(`!document.getElementById("lamps").checkVisibility()`)
 	b.await(`(document.getElementById("back").click(), !` + members + `.includes("n1 leader"))`)
 }

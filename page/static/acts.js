@@ -34,14 +34,14 @@ const button = (words, title, click) => element("button", { title, click }, word
 function ofCluster(c, act) {
 	const to = leaderOf(c) ?? Object.values(c.members).find((m) => m.up);
 	const buttons = [];
-	if (to) buttons.push(button("Write something", `a client asks n${to.id}`, () => act(`write.n${to.id}`)));
+	if (to) buttons.push(button("Write a command", `a client asks n${to.id}`, () => act(`write.n${to.id}`)));
 	if (spare(c) && leaderOf(c))
 		buttons.push(button(`Add n${spare(c)}`, "a server becomes a member", () => act(`add.n${spare(c)}`)));
 	return [
 		...buttons,
 		paragraph(
 			buttons.length
-				? "Or select something in the picture."
+				? "Or select a member or a link."
 				: "Select a member, a link or a message in the picture.",
 		),
 	];

@@ -2,15 +2,17 @@
 
 import { drawActs } from "/static/acts.js";
 import { isBeat, isCut } from "/static/cluster.js";
-import { $, tell } from "/static/dom.js";
-import { Film } from "/static/film.js";
+import { marked, plain, withLetters } from "/static/commands.js";
+import { $, element, tell, text } from "/static/dom.js";
+import { endless, Film } from "/static/film.js";
 import { drawLogs } from "/static/logs.js";
 import { drawLamps, drawSentences, drawStories } from "/static/panels.js";
 import { call, load, Recorded, Simulated } from "/static/run.js";
 import { Stage } from "/static/stage.js";
+import { StoryScale, TimeScale } from "/static/timeline.js";
 
 const stories = await (await fetch("/static/stories.json")).json();
-const free = { name: "free", title: "Play freely", asks: "What if …?" };
+const free = { name: "free", title: "Free play", asks: "What happens if you break it?" };
 
 let film = null; // nothing is played before the simulator is there
 let story = null; // that is told, until somebody acts
@@ -18,6 +20,10 @@ let now = 0; // the time that is shown, in simulated milliseconds
 let playing = false;
 let reading = null; // {left, whole}: time stands still while people read
 let selected = 0; // a member's id
+let scale = null; // of the slider
+let sought = null; // a position of the slider that the simulator has not reached yet
+let acted = false;
+let opening = ""; // what is said before anything happens
 
 // What is played.
 
@@ -25,7 +31,7 @@ let selected = 0; // a member's id
 async function open() {
 	const at = new URLSearchParams(location.hash.slice(1));
 	const deeds = readDeeds(at.get("do") ?? "");
-	story = stories.find((s) => s.name === at.get("story")) ?? null;
+	const chosen = stories.find((s) => s.name === at.get("story"));
 	try {
 		if (at.has("recording")) {
 			const trace = await fetch("/recording.jsonl");
@@ -38,8 +44,8 @@ async function open() {
 				new Simulated({ ...call("parse", at.get("replay")), deeds }),
 				"A simulator run, replayed from its seed.",
 			);
-		} else if (story) {
-			begin(new Simulated({ calm: true, seed: story.seed, members: story.members, story }), story.asks);
+		} else if (chosen) {
+			begin(new Simulated({ calm: true, seed: chosen.seed, members: chosen.members, story: chosen }), "");
 		} else if (at.has("members")) {
 			const run = { calm: true, seed: Number(at.get("seed")), members: Number(at.get("members")), deeds };
 			begin(new Simulated(run), "This cluster is yours. It has no faults until you inject them.");
@@ -70,12 +76,18 @@ const readDeeds = (text) =>
 
 function begin(run, words) {
 	film = new Film(run);
+	story = run.what?.story ?? null;
 	$("lamps").hidden = Boolean(run.header.recorded); // one member cannot show what holds of all
 	now = selected = 0;
 	reading = null;
 	playing = true;
 	news = "";
+	sought = null;
+	acted = false;
+	opening = words;
 	say(words);
+	setScale();
+	window.scrollTo(0, 0); // the form for failed runs is at the bottom
 	for (const b of $("stories").querySelectorAll("button")) {
 		const is = b.dataset.name === (story?.name ?? (run.what?.calm ? free.name : ""));
 		b.setAttribute("aria-current", is);
@@ -83,9 +95,20 @@ function begin(run, words) {
 	}
 }
 
+function setScale() {
+	scale = story ? new StoryScale(film, story.beats.filter((beat) => beat.say).length) : new TimeScale(film);
+	$("ticks").replaceChildren(...Array.from({ length: scale.captions }, () => element("span")));
+	const { header, what } = film.run;
+	const replayed = header.recorded ? "Recording of a real member" : `Simulator run, seed ${header.seed}`;
+	text($("asks"), story?.asks ?? (what?.calm ? free.asks : replayed));
+	$("lettered").hidden = Boolean(header.recorded);
+}
+
 function complain(e) {
 	playing = false;
+	sought = null;
 	say(e.message, true);
+	window.scrollTo(0, 0);
 }
 
 // writeAddress makes the address a link to what is shown, once somebody has acted.
@@ -103,9 +126,21 @@ function writeAddress() {
 // What is said.
 
 function say(words, wrong = false) {
-	$("say").textContent = words;
+	$("say").replaceChildren(...marked(words));
 	$("say").classList.toggle("wrong", wrong);
-	tell(words);
+	tell(plain(words));
+}
+
+function sayFailure() {
+	const { what, text } = film.cluster.failed;
+	news = "";
+	say(`${what} does not hold: ${withLetters(text)}`, true);
+}
+
+// read stops time for as long as it takes to read a caption.
+function read(words) {
+	const whole = (1500 + 45 * words.length) / Math.sqrt(Math.max(1, $("speed").value));
+	reading = { left: whole, whole };
 }
 
 // sayNews says what has happened in a run without a story. When much happens, some of it is left out.
@@ -123,16 +158,14 @@ let newsAt = 0; // when some was said
 function take(moment) {
 	if (moment.say) {
 		say(moment.say);
-		const whole = (1500 + 45 * moment.say.length) / Math.sqrt(Math.max(1, $("speed").value));
-		reading = { left: whole, whole };
+		read(moment.say);
 	}
 	const main = moment.told.findLast((s) => s.main);
 	if (main && !moment.say) {
-		if (story) tell(main.text);
+		if (story) tell(plain(main.text));
 		else news = main.text;
 	}
-	const failed = film.cluster.failed;
-	if (failed && !$("say").classList.contains("wrong")) say(`${failed.what} does not hold: ${failed.text}`, true);
+	if (film.cluster.failed) sayFailure();
 }
 
 // Time.
@@ -157,8 +190,9 @@ function pass(ms) {
 		if (performance.now() - began > 25) return; // the page must answer in between
 	}
 	if (!reading) now = until;
-	if (film.atEnd && (film.run.over || film.isFull)) {
+	if (film.atEnd && film.isComplete) {
 		playing = false;
+		now = film.end;
 		if (film.isFull) say("The run is too long to keep. Go back, or start another.");
 	}
 }
@@ -170,18 +204,18 @@ const calmFor = 10_000;
 // step goes on to the next moment that there is something to say about.
 function step() {
 	playing = false;
-	reading = null;
+	reading = sought = null;
 	const from = { at: film.at, now };
 	for (let tries = 0; tries < 20_000; tries++) {
 		if (film.run.what?.calm && now > from.now + calmFor) {
 			film.seek(from.at);
 			now = from.now;
 			news = "";
-			return say("Nothing more happens by itself. Write something, or break something.");
+			return say("Nothing more happens by itself. Write a command, or inject a fault.");
 		}
 		const moment = film.next(now + 60_000, 200);
 		if (!moment) {
-			if (film.run.over || film.isFull) return;
+			if (film.isComplete) return;
 			continue;
 		}
 		now = moment.t;
@@ -194,7 +228,7 @@ function step() {
 // back goes to the moment before that there was something to say about.
 function back() {
 	playing = false;
-	reading = null;
+	reading = sought = null;
 	let at = film.at - 1;
 	while (at > 0 && film.moments[at - 1].told.length === 0 && !film.moments[at - 1].say) at--;
 	film.seek(at);
@@ -202,28 +236,63 @@ function back() {
 	sayAgain();
 }
 
-// before goes to where the story said something else.
-function before() {
-	let at = film.moments.slice(0, film.at).findLastIndex((m) => m.say);
-	at = film.moments.slice(0, at).findLastIndex((m) => m.say);
-	if (at < 0) return;
+// seek pauses, and goes to a position of the slider as soon as the run is simulated that far.
+function seek(position) {
 	playing = false;
 	reading = null;
-	film.seek(at + 1);
-	now = film.cluster.t;
+	sought = Math.min(scale.max, Math.max(0, position));
+	arrive();
+}
+
+function arrive() {
+	const point = sought === null ? null : scale.point(sought);
+	if (!point) return;
+	sought = null;
+	film.seek(point.at);
+	now = point.now;
 	sayAgain();
 }
 
-// sayAgain shows what the story said last, at the moment that is shown.
+// turn goes so many captions forward or back. A story that was playing continues from there.
+function turn(by) {
+	const wasPlaying = playing;
+	seek(Math.round(sought ?? film.caption) + by);
+	if (!wasPlaying || sought !== null) return;
+	playing = true;
+	read($("say").textContent);
+}
+
+// simulateAhead runs the simulator beyond what is shown, a little in each frame: the slider needs to know where a story
+// or a finite run ends. Once somebody has acted it stops, because each further action would replay the run.
+function simulateAhead() {
+	const began = performance.now();
+	while (!film.isComplete && performance.now() - began < (sought === null ? 8 : 40)) {
+		if (story ? !film.run.told : !film.run.what?.calm && !acted) film.extend(endless, 10);
+		else if (sought !== null && !story && film.reached < sought) film.extend(sought, 100);
+		else break;
+	}
+	arrive();
+}
+
+// sayAgain shows what was said last, at the moment that is shown.
 function sayAgain() {
-	const last = film.moments.slice(0, film.at).findLast((m) => m.say);
-	if (last) say(last.say);
+	news = "";
+	if (film.cluster.failed) return sayFailure();
+	const past = film.moments.slice(0, film.at);
+	if (story) return say(past.findLast((m) => m.say)?.say ?? opening);
+	const last = past.findLast((m) => m.say || m.told.some((s) => s.main));
+	say(last?.say ?? last?.told.findLast((s) => s.main).text ?? opening);
 }
 
 function act(deed) {
-	story = null;
-	reading = null;
+	const wasStory = story;
+	story = reading = sought = null;
+	acted = true;
 	const moment = film.act(deed);
+	if (wasStory) {
+		setScale();
+		say("This cluster is yours now. Select the story again to restart it.");
+	}
 	now = moment.t;
 	take(moment);
 	if (!moment.wrong) return writeAddress();
@@ -253,33 +322,56 @@ const stage = new Stage($("stage"), choose);
 
 function draw() {
 	sayNews();
-	stage.draw(film.cluster, now, selected);
-	drawLogs($("logs").querySelector("table"), film.cluster);
+	stage.draw(film.cluster, film.entries, now, selected);
+	drawLogs($("logs").querySelector("table"), film.cluster, film.entries);
 	drawActs($("acts"), film.cluster, selected, whyNot(), act);
-	$("play").textContent = playing ? "Pause" : "Play";
+	text($("play"), playing ? "Pause" : "Play");
 	$("back").disabled = film.at < 2;
-	$("before").hidden = film.said < 2;
-	$("clock").textContent = `${(now / 1000).toFixed(2)} s`;
-	$("past").max = Math.max(film.end, now);
-	if (document.activeElement !== $("past") || playing) $("past").value = now;
+	text($("clock"), `${(now / 1000).toFixed(2)} s`);
+	drawProgress();
 	$("reading").style.width = reading ? `${100 * (1 - reading.left / reading.whole)}%` : "0";
 	drawSentences($("rules").querySelector("ol"), film.last(14));
 	drawLamps($("lamps"), film.cluster.failed);
 }
 
+function drawProgress() {
+	scale.fit?.(now, playing);
+	const position = sought ?? scale.position(now);
+	const caption = Math.max(0, film.caption);
+	$("past").max = scale.max;
+	if (!dragging) $("past").value = position;
+	$("track").style.setProperty("--played", Math.min(1, position / scale.max || 0));
+	$("captions").hidden = !story;
+	$("length").hidden = Boolean(story) || !film.isComplete;
+	text($("count"), `${caption + 1} of ${scale.captions}`);
+	text($("length"), `${(film.end / 1000).toFixed(1)} s in total`);
+	$("past").ariaValueText = story ? `caption ${$("count").textContent}` : `${Math.round(now / 1000)} seconds`;
+	$("before").disabled = caption === 0;
+	$("after").disabled = caption === scale.max;
+	$("onward").hidden = !story || caption < scale.max;
+	text($("onward"), story === stories.at(-1) ? `${free.title} ›` : "Next story ›");
+}
+
+let dragging = false; // the slider
+
 $("play").addEventListener("click", () => {
 	playing = !playing;
-	if (playing) reading = null;
+	if (playing) reading = sought = null;
 });
 $("step").addEventListener("click", step);
 $("back").addEventListener("click", back);
-$("before").addEventListener("click", before);
-$("past").addEventListener("input", () => {
-	playing = false;
-	reading = null;
-	film.seekTime(Number($("past").value));
-	now = Number($("past").value);
-	sayAgain();
+$("before").addEventListener("click", () => turn(-1));
+$("after").addEventListener("click", () => turn(1));
+$("onward").addEventListener("click", () => openStory(stories[stories.indexOf(story) + 1] ?? free));
+$("past").addEventListener("input", () => film && seek(Number($("past").value)));
+$("past").addEventListener("pointerdown", () => (dragging = true));
+for (const name of ["pointerup", "pointercancel"]) window.addEventListener(name, () => (dragging = false));
+$("past").addEventListener("keydown", (event) => {
+	// The browser's own step, a hundredth of the scale, would snap back to the caption.
+	const by = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1 }[event.key];
+	if (!story || !by) return;
+	event.preventDefault();
+	turn(by);
 });
 $("open").addEventListener("submit", (event) => {
 	event.preventDefault();
@@ -287,7 +379,6 @@ $("open").addEventListener("submit", (event) => {
 });
 $("file").addEventListener("change", async () => {
 	try {
-		story = null;
 		openTrace(await $("file").files[0].text());
 	} catch (e) {
 		complain(e);
@@ -312,25 +403,29 @@ function frame(at) {
 	const ms = Math.min(100, at - lastFrame);
 	lastFrame = at;
 	if (film) {
-		if (playing && reading) {
-			reading.left -= ms;
-			if (reading.left <= 0) reading = null;
-		} else if (playing) {
-			try {
+		try {
+			if (playing && reading) {
+				reading.left -= ms;
+				if (reading.left <= 0) reading = null;
+			} else if (playing) {
 				pass(ms * pace());
-			} catch (e) {
-				complain(e);
 			}
+			simulateAhead();
+		} catch (e) {
+			film.run.over = true; // or the same error is reported in every frame
+			complain(e);
 		}
 		draw();
 	}
 	requestAnimationFrame(frame);
 }
 
-drawStories($("stories"), [...stories, free], ({ name }) => {
+function openStory({ name }) {
 	const to = name === free.name ? "#members=5&seed=1" : `#story=${name}`;
 	if (location.hash === to) open();
 	else location.hash = to;
-});
+}
+
+drawStories($("stories"), [...stories, free], openStory);
 await open();
 requestAnimationFrame(frame);

@@ -1,5 +1,6 @@
 // Lists beside the picture: what happens, what must hold, which stories there are.
 
+import { marked } from "/static/commands.js";
 import { element, text } from "/static/dom.js";
 import { rules } from "/static/rules.js";
 
@@ -12,7 +13,7 @@ export function drawSentences(list, told) {
 	list.replaceChildren(
 		...told.map((said) => {
 			const rule = said.rule ? element("small", {}, said.rule) : null;
-			return element("li", { class: said.kind ?? (said.main ? "" : "minor") }, said.text, rule);
+			return element("li", { class: said.kind ?? (said.main ? "" : "minor") }, ...marked(said.text), rule);
 		}),
 	);
 }
@@ -23,10 +24,13 @@ export function drawLamps(panel, failed) {
 	const broken = failed?.what ?? "";
 	if (list.dataset.broken === broken) return;
 	list.dataset.broken = broken;
+	text(panel.querySelector("summary"), broken ? `${broken} is violated` : "All safety properties hold");
+	panel.classList.toggle("violated", Boolean(broken));
+	if (broken) panel.open = true;
 	const lamps = { ...rules.lamps };
 	if (broken) lamps[broken] ??= failed.text;
 	const explanation = panel.querySelector("p");
-	explanation.textContent = "Checked after every step. Hover over one for its definition.";
+	explanation.textContent = "Checked after every step. Select one for its definition.";
 	list.replaceChildren(
 		...Object.entries(lamps).map(([name, says]) => {
 			const holds = name === broken ? "does not hold" : "holds";
@@ -42,9 +46,8 @@ export function drawLamps(panel, failed) {
 export function drawStories(list, stories, open) {
 	list.replaceChildren(
 		...stories.map((story) => {
-			const words = [story.title, element("small", {}, story.asks)];
-			const button = element("button", { "data-name": story.name, click: () => open(story) }, ...words);
-			return element("li", {}, button);
+			const attributes = { "data-name": story.name, title: story.asks, click: () => open(story) };
+			return element("li", {}, element("button", attributes, story.title));
 		}),
 	);
 }

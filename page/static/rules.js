@@ -1,17 +1,20 @@
 // Sentences for what happens, each with its rule: the section of Ongaro's thesis, and the function of package raft.
 
+import { termAt } from "/static/cluster.js";
+import { named, withLetters } from "/static/commands.js";
+
 export const rules = await (await fetch("/static/rules.json")).json();
 
 // deeds are what people can do, by name. The simulator knows them; see acts.js.
 export const deeds = {};
 
 // explain returns sentences about a moment. The cluster is as it was before.
-export function explain(moment, c) {
+export function explain(moment, c, entries) {
 	const told = [];
 	if (moment.deed) told.push(ofDeed(moment));
 	let members = c.members; // as they are in the middle of the moment
 	for (const line of moment.lines) {
-		const sentence = isNews(line, moment, members) && ofLine(line, { ...c, members });
+		const sentence = isNews(line, moment, members) && ofLine(line, { ...c, members, entries });
 		if (sentence) told.push({ t: moment.t, ...sentence });
 		const is = {
 			status: line.status,
@@ -35,11 +38,12 @@ function isNews(line, moment, members) {
 	return is && names(is) !== names(was);
 }
 
-function ofDeed({ t, deed, wrong }) {
+function ofDeed({ t, deed, wrong, scripted }) {
 	const [name, object] = deed.split(".");
 	const what = `${name} ${name === "lose" ? "message " : ""}${object.replace("/", " and ")}`;
 	if (wrong) return { t, text: `This cannot be done (${what}): ${wrong}.`, kind: "wrong", main: true };
-	return { t, text: `Your action: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours" };
+	const whose = scripted ? "Story action" : "Your action";
+	return { t, text: `${whose}: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours" };
 }
 
 function ofLine(line, c) {
@@ -48,6 +52,11 @@ function ofLine(line, c) {
 		case "event":
 			if (line.what === "pre-candidate" && c.recorded && c.cut.some((l) => l.to === c.members[line.node].leader))
 				return ofRule(rules.others.unreachable, line, c);
+			if (line.what === "truncated") {
+				const m = c.members[line.node];
+				const dropped = commandsIn(m, line.index, m.last, c.entries);
+				return ofRule(rules.events.truncated, line, c, dropped && ` It drops ${dropped}.`);
+			}
 			return ofRule(
 				rules.events[line.what === "follower" && !line.peer ? "follower-alone" : line.what],
 				line,
@@ -56,7 +65,10 @@ function ofLine(line, c) {
 		case "status": {
 			const was = c.members[line.node].commit;
 			if (line.status.role !== "leader" || line.status.commit <= was) return null;
-			return ofRule(rules.others.committed, { ...line, index: line.status.commit }, c);
+			const { commit, terms = [] } = line.status;
+			const committed = commandsIn({ terms }, was + 1, commit, c.entries);
+			const more = committed && ` That commits ${committed}.`;
+			return ofRule(rules.others.committed, { ...line, index: commit }, c, more);
 		}
 		case "arrive": {
 			const message = c.sent[line.id];
@@ -74,16 +86,16 @@ function ofLine(line, c) {
 		case "fault":
 			return { text: `Fault on ${n}: ${line.what}.` };
 		case "restore":
-			return { text: `${n}'s state machine is restored from a snapshot at entry ${line.index}.` };
+			return { text: `${n}'s state machine is restored from a snapshot at index ${line.index}.` };
 		case "mended":
 			return { text: "All faults are healed. Now the cluster must recover.", main: true };
 		case "failed":
-			return { text: `${line.what} does not hold: ${line.text}`, kind: "wrong", main: true };
+			return { text: `${line.what} does not hold: ${withLetters(line.text)}`, kind: "wrong", main: true };
 		case "done":
 			return { text: "The run is over, and all properties held.", main: true };
 		case "call":
 			if (isSession(line.call)) return { text: `A client asks ${n} for a session, or to end it.` };
-			return { text: `A client asks ${n} to ${line.call.write ? `write ${line.call.value}` : "read"}.` };
+			return { text: `A client asks ${n} to ${line.call.write ? `write command ${named(line.call.value)}` : "read"}.` };
 		case "answer":
 			if (isSession(line.call)) return null;
 			return { text: answer(n, line), main: line.call.client < 0 };
@@ -96,23 +108,36 @@ const isSession = (call) => call.write && !call.value;
 function answer(n, { call, index }) {
 	if (!call.write) {
 		return call.outcome === "applied"
-			? `${n} answers the read: ${call.value ?? "nothing was written"}.`
-			: `${n} does not answer the read.`;
+			? `${n} responds to the read: ${call.value ? named(call.value) : "nothing was written"}.`
+			: `${n} does not serve the read.`;
 	}
+	const command = `command ${named(call.value)}`;
 	switch (call.outcome) {
 		case "applied":
-			return `${n} tells its client that ${call.value} is written: it is entry ${index}.`;
+			return `${n} tells its client that ${command} is committed${index ? `, at index ${index}` : ""}.`;
 		case "refused":
-			return `${n} tells its client that ${call.value} was not written, and will not be.`;
+			return `${n} tells its client that ${command} is rejected, and will never be committed.`;
 	}
-	return `The client is told that the outcome of writing ${call.value} is unknown.`;
+	return `The client is told that the outcome of ${command} is unknown.`;
 }
 
-function ofRule(rule, line, c) {
+// commandsIn names the commands between two indexes of a member's log, or counts them if there are many.
+function commandsIn(m, from, to, entries) {
+	const names = [];
+	for (let i = Math.max(from, to - entries.size); i <= to; i++) {
+		const value = entries.at(i, termAt(m, i))?.value;
+		if (value) names.push(named(value));
+	}
+	if (names.length > 6) return `${names.length} commands`;
+	if (names.length > 1) return `commands ${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+	return names.length === 1 ? `command ${names[0]}` : "";
+}
+
+function ofRule(rule, line, c, more = "") {
 	if (!rule) return null;
 	const values = { n: `n${line.node}`, peer: `n${line.peer}`, term: line.term, index: line.index };
 	if (line.what === "vote-refused") values.why = why(line, c);
-	const text = rule.says.replace(/\{(\w+)\}/g, (_, name) => values[name]);
+	const text = rule.says.replace(/\{(\w+)\}/g, (_, name) => values[name]) + more;
 	return { text, main: rule.main, rule: `thesis §${rule.section}, ${rule.rule} in raft/${rule.file}` };
 }
 

@@ -45,7 +45,7 @@ export class Simulated {
 		const on = call("on", until, steps);
 		this.over = on.over;
 		this.told = on.told;
-		return (on.moments ?? []).map(inMs);
+		return (on.moments ?? []).map((moment) => ({ ...inMs(moment), scripted: Boolean(this.what.story) }));
 	}
 
 	act(deed) {

@@ -1,10 +1,10 @@
 // The picture: members in a ring, links between them, messages on their way.
 
-import { isBeat, isCut, isMember, leaderOf, shown } from "/static/cluster.js";
+import { isBeat, isCut, isMember, leaderOf, shown, termAt } from "/static/cluster.js";
+import { labelOf, letters } from "/static/commands.js";
 import { text } from "/static/dom.js";
 
 const still = matchMedia("(prefers-reduced-motion: reduce)");
-const height = 340;
 const radius = 40;
 
 const make = (name, attributes = {}, ...inside) => {
@@ -31,19 +31,12 @@ export class Stage {
 		this.chosen = chosen;
 	}
 
-	draw(c, now, selected) {
+	draw(c, entries, now, selected) {
+		// Message IDs repeat in another run, and after a rewind: an element that stayed would keep its old label.
+		if (entries !== this.entries) this.keep(2, []);
+		this.entries = entries;
 		const members = shown(c);
-		const width = Math.min(640, Math.max(350, this.svg.clientWidth)); // words stay large enough on a small screen
-		set(this.svg, { viewBox: `0 0 ${width} ${height}` });
-		const places = new Map(
-			members.map((m, i) => {
-				const angle = (2 * Math.PI * i) / members.length - Math.PI / 2;
-				return [
-					m.id,
-					{ x: width / 2 + Math.min(225, width / 2 - 58) * Math.cos(angle), y: 165 + 108 * Math.sin(angle) },
-				];
-			}),
-		);
+		const places = this.arrange(members);
 		const pairs = members.flatMap((a, i) =>
 			members
 				.slice(i + 1)
@@ -58,7 +51,23 @@ export class Stage {
 			drawMember(e, m, places.get(m.id), c, now, selected === m.id),
 		);
 		this.keep(1, pairs, "id", newLink, (e, l) => drawLink(e, l, places, isCut(c, l.a, l.b)));
+		for (const m of messages) m.label = isBeat(m) ? null : label(m, c, entries);
 		this.keep(2, messages, "key", newMessage, (e, m) => drawMessage(e, m, places, now));
+	}
+
+	// arrange scales the picture to the space that it has, and returns the members' places on a ring that fills it.
+	arrange(members) {
+		const { clientWidth, clientHeight } = this.svg;
+		const scale = Math.min(1.5, clientWidth / 390, clientHeight / (members.length > 3 ? 330 : 280)) || 1;
+		const [width, height] = [Math.round(clientWidth / scale), Math.round(clientHeight / scale)];
+		set(this.svg, { viewBox: `0 0 ${width} ${height}` });
+		const angles = members.map((_, i) => (2 * Math.PI * i) / members.length - Math.PI / 2);
+		const [top, bottom] = [radius + 16, height - radius - 28]; // there is a line of text under a member
+		const ry = (bottom - top) / Math.max(1, 1 + Math.max(...angles.map(Math.sin)));
+		const rx = Math.min(1.7 * ry, (width / 2 - radius - 18) / Math.max(0.5, ...angles.map(Math.cos)));
+		const cy = top + ry + (members.length === 1 ? ry / 2 : 0);
+		const place = (angle) => ({ x: width / 2 + rx * Math.cos(angle), y: cy + ry * Math.sin(angle) });
+		return new Map(members.map((m, i) => [m.id, place(angles[i])]));
 	}
 
 	// keep has one element for each thing of a layer, and draws it.
@@ -116,16 +125,15 @@ function drawLink(e, { a, b }, places, cut) {
 // Messages.
 
 // label returns what a message says in a word or two, and what kind of word that is.
-export function label(m) {
+export function label(m, c, entries) {
 	const granted = m.text.includes("granted");
-	const places = [...m.text.matchAll(/(\d+):t\d+(?=[\].])/g)].map((found) => found[1]);
 	switch (m.what) {
 		case "RequestVote":
 			return m.text.includes("pre-vote") ? ["pre-vote", "ask"] : ["RequestVote", "ask"];
 		case "RequestVoteReply":
 			return granted ? ["yes", "yes"] : ["no", "no"];
 		case "AppendEntries":
-			return [places.length > 1 ? `entries ${places[0]}–${places.at(-1)}` : `entry ${places[0]}`, "entries"];
+			return [carried(m, c, entries), "entries"];
 		case "AppendEntriesReply":
 			return ["log mismatch", "no"];
 		case "InstallSnapshot":
@@ -144,6 +152,19 @@ export function label(m) {
 	return [m.what, "other"];
 }
 
+// carried names the entries of an AppendEntries as the logs do, or counts them if there are many or they are unknown.
+function carried(m, c, entries) {
+	const ends = [...m.text.matchAll(/(\d+):t(\d+)(?=[\].])/g)].map((found) => found.slice(1).map(Number));
+	if (ends.length === 0) return "entries";
+	const [first, last] = [ends[0][0], ends.at(-1)[0]];
+	const count = last - first + 1;
+	const termOf = (i) => ends.find(([index]) => index === i)?.[1] ?? termAt(c.members[m.from], i);
+	const indexes = Array.from({ length: count > 3 ? 0 : count }, (_, i) => first + i);
+	const names = indexes.map((i) => labelOf(entries.at(i, termOf(i))));
+	if (names.length > 0 && names.every(Boolean)) return `append ${names.join(", ")}`;
+	return count === 1 ? "1 entry" : `${count} entries`;
+}
+
 const labelWidth = (words) => words.length * 6.6 + 14;
 
 function newMessage(m) {
@@ -156,7 +177,7 @@ function newMessage(m) {
 			make("circle", { class: "reach", r: 12 }),
 		);
 	}
-	const [words, kind] = label(m);
+	const [words, kind] = m.label;
 	const width = labelWidth(words);
 	return make(
 		"g",
@@ -171,7 +192,7 @@ function drawMessage(e, m, places, now) {
 	const [dx, dy] = [to.x - from.x, to.y - from.y];
 	const length = Math.hypot(dx, dy);
 	const way = still.matches ? 0.4 : Math.min(1, Math.max(0, (now - m.at) / (m.until - m.at)));
-	const half = (m.half ??= isBeat(m) ? 4 : labelWidth(label(m)[0]) / 2);
+	const half = m.label ? labelWidth(m.label[0]) / 2 : 4;
 	// Its words are never under a member.
 	const edge = radius + 8 + (half * Math.abs(dx) + 8 * Math.abs(dy)) / length;
 	const along = (edge + way * (length - 2 * edge)) / length;
@@ -208,10 +229,17 @@ function roleOf(c, m) {
 	return m.role === "follower" && !m.leader ? "no leader" : roles[m.role];
 }
 
+// waiting says which requests a member has not responded to.
+function waiting(c, m) {
+	const calls = Object.values(c.calls).filter((call) => call.node === m.id);
+	if (calls.length > 3) return `${calls.length} requests pending`;
+	const names = calls.map((call) => (call.write ? letters(call.value) || "session" : "read"));
+	return names.length > 0 && `${names.join(", ")} pending`;
+}
+
 function drawMember(e, m, place, c, now, selected) {
 	const role = roleOf(c, m);
-	const isWaitedFor = Object.values(c.calls).some((call) => call.node === m.id);
-	const troubles = [m.name, m.paused && "paused", m.stalled && "disk stalled", isWaitedFor && "a client waits"]
+	const troubles = [m.name, m.paused && "paused", m.stalled && "disk stalled", waiting(c, m)]
 		.filter(Boolean)
 		.join(", ");
 	set(e, {
