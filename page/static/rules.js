@@ -116,7 +116,7 @@ function answer(n, { call, index }) {
 		case "applied":
 			return `${n} tells its client that ${command} is committed${index ? `, at index ${index}` : ""}.`;
 		case "refused":
-			return `${n} tells its client that ${command} is rejected, and will never be committed.`;
+			return `${n} rejects the request to write ${command}. That request has no effect.`;
 	}
 	return `The client is told that the outcome of ${command} is unknown.`;
 }

@@ -62,11 +62,15 @@ export class Stage {
 		const [width, height] = [Math.round(clientWidth / scale), Math.round(clientHeight / scale)];
 		set(this.svg, { viewBox: `0 0 ${width} ${height}` });
 		const angles = members.map((_, i) => (2 * Math.PI * i) / members.length - Math.PI / 2);
-		const [top, bottom] = [radius + 16, height - radius - 28]; // there is a line of text under a member
+		const [top, bottom] = [radius + 26, height - radius - 26]; // there is a line of text beyond a member
 		const ry = (bottom - top) / Math.max(1, 1 + Math.max(...angles.map(Math.sin)));
 		const rx = Math.min(1.7 * ry, (width / 2 - radius - 18) / Math.max(0.5, ...angles.map(Math.cos)));
 		const cy = top + ry + (members.length === 1 ? ry / 2 : 0);
-		const place = (angle) => ({ x: width / 2 + rx * Math.cos(angle), y: cy + ry * Math.sin(angle) });
+		const place = (angle) => ({
+			x: width / 2 + rx * Math.cos(angle),
+			y: cy + ry * Math.sin(angle),
+			isHigh: Math.sin(angle) < -0.1,
+		});
 		return new Map(members.map((m, i) => [m.id, place(angles[i])]));
 	}
 
@@ -214,7 +218,7 @@ function newMember() {
 		make("text", { class: "inside name", y: -6 }),
 		make("text", { class: "inside role", y: 11 }),
 		make("text", { class: "inside term", y: 26 }),
-		make("text", { class: "trouble", y: radius + 22 }),
+		make("text", { class: "trouble" }),
 	);
 }
 
@@ -257,5 +261,6 @@ function drawMember(e, m, place, c, now, selected) {
 	text(roleText, role);
 	text(term, m.up ? `term ${m.term ?? 0}` : "");
 	set(trouble, { class: m.paused || m.stalled ? "trouble" : "client" });
+	set(trouble, { y: place.isHigh ? -radius - 14 : radius + 22 }); // outside the ring, where no link crosses it
 	text(trouble, troubles);
 }
