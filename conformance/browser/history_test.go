@@ -49,7 +49,7 @@ func TestHistory(t *testing.T) {
 
 	reopen()
 	b.press("Older")
-	b.await(hasRevisions(all) + " && " + says("key", "The history starts there"))
+	b.await(hasRevisions(all) + " && " + says("key", "No older revisions"))
 	b.press("7")
 	b.await(says("key", "brief"))
 

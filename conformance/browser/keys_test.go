@@ -27,7 +27,7 @@ func TestHostileKeys(t *testing.T) {
 		b.js(`location.hash = "in=bad/"`)
 		b.await(fmt.Sprintf(`document.querySelectorAll("#list button").length === %d`, len(bad)+1))
 		b.js(fmt.Sprintf(`window.wanted = `+row+`; window.wanted.click()`, i))
-		if b.text(`window.wanted.className`) == "folder" { // the key has a slash
+		if b.text(`window.wanted.className`) == "directory" { // the key has a slash
 			b.await(fmt.Sprintf(inFolder, b.text(`window.wanted.dataset.key`)) + ` && !window.wanted.isConnected`)
 			b.js(fmt.Sprintf(`window.wanted = `+row+`; window.wanted.click()`, 0))
 		}
@@ -45,7 +45,9 @@ func TestManyKeys(t *testing.T) {
 	c := startCluster(t)
 	c.fill(100_000)
 	b := c.open(1280, asItIs)
-	b.await(`document.querySelectorAll("#list button").length === 2`) // a key, and the folder of all others
+	b.press("Keys")
+	b.await(`document.querySelectorAll("#list button").length === 2`) // a key, and the directory of all others
+	b.await(says("list", "100,096 keys"))
 	b.js(`location.hash = "in=many/"`)
 	b.await(`document.querySelectorAll("#list button").length === 100`)
 	b.press("Next")
@@ -64,13 +66,14 @@ func TestEditByKeyboard(t *testing.T) {
 	c := startCluster(t)
 	c.put("greeting", "hello")
 	b := c.open(360, asItIs)
+	b.press("Keys")
 	b.await(says("list", "greeting"))
 	b.await(`document.documentElement.scrollWidth <= innerWidth`)
 	tabTo := func(words string) {
 		t.Helper()
 		for range 40 {
 			b.do(chromedp.KeyEvent("\t"))
-			if b.text(`document.activeElement.innerText ?? ""`) == words {
+			if b.text(`document.activeElement.innerText?.split("\n")[0] ?? ""`) == words {
 				return
 			}
 		}

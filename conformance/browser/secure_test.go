@@ -44,6 +44,7 @@ func TestSecretAndUsers(t *testing.T) {
 	}
 	b.js(`document.getElementById("user").value = "ann"; document.getElementById("password").value = "pw"`)
 	b.press("Sign in")
+	b.press("Keys")
 	b.await(says("found", "You may not read"))
 	b.js(`location.hash = "in=app/"`)
 	b.await(says("list", "mode"))
@@ -51,7 +52,7 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(says("found", "You may not read") + ` && !` + says("list", "mode"))
 	b.js(`location.hash = "in=app/&key=app/mode"`)
 	b.press("Older")
-	b.await(says("key", "The history starts there"))
+	b.await(says("key", "No older revisions"))
 	b.press("Sign out")
 	const signedOut = `document.title.includes("Please sign in")`
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -73,6 +74,7 @@ func TestKeysThatLookAlike(t *testing.T) {
 	c := startCluster(t)
 	b := c.open(1280, asItIs)
 	b.await(says("facts", "1 key ·"))
+	b.press("Keys")
 	for key, shown := range map[string]string{"a ": `a\u{20}`, "a\u00a0b": `a\u{a0}b`, "a b": "a b"} {
 		c.put(key, "of "+shown)
 		b.await(says("list", shown))

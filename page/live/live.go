@@ -1,8 +1,8 @@
-// Package live serves the web UI of a running cluster: the members' status, the reason why writes wait, and the keys.
+// Package live serves the web console of a running cluster: its health, its last day, and its keys, leases and users.
 // This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
 // extended.
 //
-// The page makes the calls of etcd's API in JSON, and one of Balsa's own, /v3/balsa/members. They go to the member as
+// The page makes the calls of etcd's API in JSON, and Balsa's own below /v3/balsa/. They go to the member as
 // all calls do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can
 // make at all, and that no other site's page can make them.
 //
@@ -44,8 +44,11 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // reads are the calls that the page makes, and changes those that it makes with Options.Edit, too.
 var (
-	reads = []string{"/v3/balsa/members", "/v3/kv/range", "/v3/watch", "/v3/auth/authenticate",
-		"/v3/balsa/diagnosis"}
+	reads = []string{
+		"/v3/balsa/members", "/v3/balsa/diagnosis", "/v3/balsa/history", "/v3/balsa/space",
+		"/v3/kv/range", "/v3/watch", "/v3/lease/leases", "/v3/lease/timetolive", "/v3/auth/authenticate",
+		"/v3/auth/status", "/v3/auth/user/list", "/v3/auth/user/get", "/v3/auth/role/list", "/v3/auth/role/get",
+	}
 	changes = []string{"/v3/kv/txn"}
 )
 

@@ -4,7 +4,8 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 
 export function fromBase64(s = "") {
-	return Uint8Array.from(atob(s), (letter) => letter.charCodeAt(0));
+	const binary = atob(s);
+	return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
 }
 
 // letters returns a string with a letter for each byte.
@@ -32,6 +33,12 @@ const escaped = (c) => short[c] ?? `\\u{${c.codePointAt(0).toString(16)}}`;
 
 // visible replaces what nobody sees, or what makes a browser show other text in another order.
 export const visible = (s) => s.replace(/[^\P{C}\n\t]|[\u2028\u2029]/gu, escaped);
+
+// asText returns the text of bytes, or null if they are binary.
+export function asText(bytes) {
+	const text = decode(bytes);
+	return text === null || /[\0-\x08\x0e-\x1f]/.test(text) ? null : text;
+}
 
 // unseen is what would let two keys look the same: also blanks of other kinds, and a plain one at either end.
 const unseen = /[\p{C}\p{Default_Ignorable_Code_Point}\\]|[^\P{Z} ]|^ | $/gu;
@@ -75,12 +82,12 @@ export function parse(s) {
 }
 
 // dump shows bytes that are no text: their place, their values, and the letters among them.
-export function dump(bytes) {
+export function dump(bytes, offset = 0) {
 	const lines = [];
 	for (let i = 0; i < bytes.length; i += 16) {
 		const row = [...bytes.subarray(i, i + 16)];
 		const printable = row.map((b) => (b >= 0x20 && b < 0x7f ? String.fromCharCode(b) : "·")).join("");
-		lines.push(`${i.toString(16).padStart(6, "0")}  ${row.map(hex).join(" ").padEnd(47)}  ${printable}`);
+		lines.push(`${(offset + i).toString(16).padStart(6, "0")}  ${row.map(hex).join(" ").padEnd(47)}  ${printable}`);
 	}
 	return lines.join("\n");
 }
@@ -104,3 +111,20 @@ export function after(prefix) {
 }
 
 export const same = (a, b) => a.length === b.length && a.every((x, i) => x === b[i]);
+
+// order compares two keys: it is negative if a sorts first, and positive if b does.
+export function order(a, b) {
+	const i = a.findIndex((x, i) => x !== b[i]);
+	return i < 0 || i >= b.length ? a.length - b.length : a[i] - b[i];
+}
+
+// successor returns the key that directly follows a key.
+export const successor = (key) => join(key, new Uint8Array(1));
+
+// size formats a number of bytes in the decimal units of "balsa status".
+export function size(bytes) {
+	const units = ["B", "kB", "MB", "GB", "TB"];
+	let i = 0;
+	for (; bytes >= 999.5 && i < units.length - 1; i++) bytes /= 1000;
+	return `${bytes.toFixed(i && bytes < 9.95 ? 1 : 0)} ${units[i]}`;
+}

@@ -3,6 +3,10 @@
 import { fromBase64, toBase64 } from "/live/bytes.js";
 
 let token = ""; // of the user who has signed in; it ends with the page
+let user = "";
+
+// signedInUser returns the name of the user who has signed in, or "".
+export const signedInUser = () => user;
 
 let secret = ""; // of the page's link, if the server wants one
 
@@ -39,6 +43,10 @@ export class Refusal extends Error {
 		return /needs the secret/.test(this.message);
 	}
 
+	get denied() {
+		return /permission denied/.test(this.message);
+	}
+
 	get compacted() {
 		return /has been compacted/.test(this.message);
 	}
@@ -47,10 +55,11 @@ export class Refusal extends Error {
 // patience is how long an answer may take, in milliseconds: a server that was cut off says nothing at all.
 const patience = 8000;
 
-export const call = async (method, request = {}) => (await send(method, request)).json();
+// call makes a unary call. A signal replaces the default timeout.
+export const call = async (method, request = {}, signal) => (await send(method, [request], signal)).json();
 
 // send returns an answer as soon as it begins. Only a stream takes several requests.
-async function send(method, ...requests) {
+async function send(method, requests, signal = AbortSignal.timeout(patience)) {
 	const answer = await fetch("/live/v3/" + method, {
 		method: "POST",
 		headers: {
@@ -59,7 +68,7 @@ async function send(method, ...requests) {
 			...(secret && { "Balsa-Page-Secret": secret }),
 		},
 		body: requests.map((r) => JSON.stringify(r)).join(""),
-		signal: AbortSignal.timeout(patience),
+		signal,
 	});
 	if (answer.ok) return answer;
 	const words = await answer.text();
@@ -73,8 +82,9 @@ async function send(method, ...requests) {
 }
 
 export async function signIn(name, password) {
-	token = "";
+	token = user = "";
 	({ token } = await call("auth/authenticate", { name, password }));
+	user = name;
 }
 
 // signOut loads the page anew. So the token is gone, and with it all that the user has seen.
@@ -82,7 +92,7 @@ export const signOut = () => location.replace(location.pathname);
 
 // stream yields the responses of a call that has many, one in each line.
 async function* stream(method, ...requests) {
-	const reader = (await send(method, ...requests)).body.pipeThrough(new TextDecoderStream()).getReader();
+	const reader = (await send(method, requests)).body.pipeThrough(new TextDecoderStream()).getReader();
 	try {
 		for (let rest = ""; ;) {
 			const { value, done } = await reader.read();
@@ -119,6 +129,9 @@ export async function deletions(key, from, to, limit) {
 	}
 }
 
+// leaseHex formats a decimal lease ID as the command line does.
+export const leaseHex = (id) => BigInt.asUintN(64, BigInt(id)).toString(16).padStart(16, "0");
+
 // range reads keys from one to another; without end, a single one. What is old by a moment will do where people look.
 export async function range(key, end, options = {}) {
 	const answer = await call("kv/range", {
@@ -138,7 +151,7 @@ export async function range(key, end, options = {}) {
 			revision: Number(kv.mod_revision),
 			created: Number(kv.create_revision),
 			version: Number(kv.version),
-			lease: kv.lease && BigInt(kv.lease).toString(16),
+			lease: kv.lease && leaseHex(kv.lease),
 		})),
 	};
 }

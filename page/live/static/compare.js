@@ -1,6 +1,7 @@
 // What has changed between two values, line by line.
 
 import { decode, dump, visible } from "/live/bytes.js";
+import { formattedText } from "/live/formats.js";
 import { element } from "/static/dom.js";
 
 // pairsMax bounds the work: with more pairs of lines that may be the same, all lines between the first and the last
@@ -8,8 +9,13 @@ import { element } from "/static/dom.js";
 const pairsMax = 4e6;
 const linesMax = 2000; // that are shown
 
+// compare shows the changed lines of the formatted values. If formatting hides the change, it compares the raw ones.
 export function compare(before, now) {
-	const lines = changes(linesOf(before), linesOf(now));
+	const [a, b] = [formattedText(before), formattedText(now)];
+	const lines =
+		a !== null && b !== null && a !== b
+			? changes(visible(a).split("\n"), visible(b).split("\n"))
+			: changes(linesOf(before), linesOf(now));
 	const near = lines.map((l, i) => lines.slice(Math.max(0, i - 2), i + 3).some((x) => x.mark !== " "));
 	const shown = lines.filter((_, i) => near[i]);
 	if (!shown.length) return element("p", {}, "The two revisions are identical.");

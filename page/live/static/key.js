@@ -1,16 +1,18 @@
 // One key: its value, its history, what has changed between two revisions, and a place to edit it.
 
-import { decode, dump, encode, parse, same, show, visible } from "/live/bytes.js";
+import { asText, encode, parse, same, show, size } from "/live/bytes.js";
 import { deletions, put, range, remove } from "/live/calls.js";
-import { size } from "/live/cluster.js";
 import { compare } from "/live/compare.js";
+import { isJSON } from "/live/json.js";
+import { leaseLink } from "/live/links.js";
+import { valueView } from "/live/value.js";
+import { copyButton } from "/live/widgets.js";
 import { $, element, tell } from "/static/dom.js";
 
 const stepsMax = 10; // revisions that are looked up at a time
 const versionsMax = 200; // revisions that are listed
-const lettersMax = 20000; // of a value that are shown at a time: a browser takes long to lay out a long line
 const followMax = 50; // changes of the open key that are looked up unasked, each second
-const begins = "The history starts there.";
+const begins = "No older revisions.";
 const compacted = "Older history was compacted.";
 const nothing = new Uint8Array(0);
 
@@ -24,9 +26,8 @@ export const allowEdit = (yes) => {
 export async function openKey(key, close) {
 	open = { key, close, revision: 0, versions: [], end: "", shown: 0, other: 0, editing: false };
 	$("key").hidden = false;
-	$("key").replaceChildren(element("p", {}, "Reading …"));
+	$("key").replaceChildren(heading(open), element("p", { class: "facts" }, "Loading …"));
 	await refreshKey();
-	if (matchMedia("(width < 60rem)").matches) $("key").scrollIntoView();
 }
 
 export function closeKey() {
@@ -38,7 +39,7 @@ export function closeKey() {
 // refreshKey looks whether the key has changed. It is called every second, with the revision of the store.
 export async function refreshKey(revision) {
 	const mine = open;
-	if (!mine || (revision !== undefined && revision === mine.revision)) return;
+	if (!mine || mine.denied || (revision !== undefined && revision === mine.revision)) return;
 	try {
 		const known = mine.versions[0];
 		const since = mine.revision; // all changes up to it are known
@@ -69,8 +70,10 @@ export async function refreshKey(revision) {
 		if (follows) mine.shown = newest.revision;
 		await draw(mine);
 	} catch (e) {
-		if (mine === open && !mine.versions.length)
-			$("key").replaceChildren(heading(mine), element("p", { class: "wrong" }, `${e.message}.`));
+		mine.denied = e.denied; // a retry every second would fill the audit log
+		if (mine !== open || (mine.versions.length && !e.denied)) return;
+		const why = e.denied ? "You may not read this key." : `Failed to read the key: ${e.message}.`;
+		$("key").replaceChildren(heading(mine), element("p", { class: "wrong" }, why));
 	}
 }
 
@@ -110,7 +113,8 @@ const heading = (mine) =>
 		"header",
 		{},
 		element("h2", {}, show(mine.key).slice(0, 2000)),
-		element("button", { click: mine.close, "aria-label": "Close this key" }, "Close"),
+		copyButton("Copy key", () => show(mine.key)),
+		element("button", { click: mine.close, "data-name": "close", "aria-label": "Close this key" }, "Close"),
 	);
 
 // valueOf reads a value when somebody looks at it: the values of a long history may be gigabytes. It returns null if
@@ -141,7 +145,7 @@ async function draw(mine) {
 	$("key").replaceChildren(
 		...[
 			heading(mine),
-			element("p", { class: "facts" }, factsOf(mine, version, value)),
+			element("p", { class: "facts" }, ...factsOf(mine, version, value)),
 			neverSeen(mine) ? null : history(mine, version, other),
 			...(!value || (other && !before)
 				? [element("p", {}, "This revision no longer exists.")]
@@ -149,7 +153,7 @@ async function draw(mine) {
 					? [compare(before, value)]
 					: version.gone
 						? []
-						: shown(value)),
+						: valueView(mine.key, value)),
 			edit && value && newest && !other ? tools(mine, version, value) : null,
 		].filter(Boolean),
 	);
@@ -160,12 +164,12 @@ async function draw(mine) {
 const neverSeen = (mine) => mine.versions.every((v) => v.gone);
 
 function factsOf(mine, version, value) {
-	if (neverSeen(mine)) return `There is no such key.${mine.end === begins ? "" : ` ${mine.end}`}`;
-	if (version.gone) return `Deleted at revision ${version.revision}${version.orBefore ? " or before" : ""}.`;
-	const facts = [`revision ${version.revision}`, `version ${version.version}`, `created at rev. ${version.created}`];
+	if (neverSeen(mine)) return [`There is no such key.${mine.end === begins ? "" : ` ${mine.end}`}`];
+	if (version.gone) return [`Deleted at revision ${version.revision}${version.orBefore ? " or before" : ""}.`];
+	const facts = [`revision ${version.revision}`, `version ${version.version}`, `create revision ${version.created}`];
 	if (value) facts.unshift(size(value.length));
-	if (version.lease) facts.push(`attached to lease ${version.lease}`);
-	return facts.join(" · ");
+	if (!version.lease) return [facts.join(" · ")];
+	return [facts.join(" · "), " · lease ", element("a", { href: leaseLink(version.lease) }, version.lease)];
 }
 
 // redraw draws after something that people have asked for, and says why if that is not possible.
@@ -232,34 +236,6 @@ function history(mine, version, other) {
 	);
 }
 
-const isText = (words) => words !== null && !/[\0-\x08\x0e-\x1f]/.test(words);
-
-// shown returns what people see of a value: text if it is text.
-function shown(value) {
-	if (!value.length) return [element("p", {}, "The value is empty.")];
-	const whole = decode(value);
-	const readable = isText(whole);
-	const length = readable ? whole.length : value.length;
-	const step = readable ? lettersMax : lettersMax / 5;
-	const part = (from) =>
-		readable ? visible(whole.slice(from, from + step)) : dump(value.subarray(from, from + step)) + "\n";
-	const view = element("pre", { tabindex: "0", role: "group", "aria-label": "Value" }, part(0));
-	let at = step;
-	const more = element(
-		"button",
-		{
-			click: () => {
-				view.append(part(at));
-				at += step;
-				more.hidden = at >= length;
-			},
-		},
-		`Show more of its ${size(value.length)}`,
-	);
-	more.hidden = at >= length;
-	return [readable ? null : element("p", { class: "facts" }, "This value is binary."), view, more].filter(Boolean);
-}
-
 function tools(mine, version, value) {
 	const wrong = element("p", { class: "wrong", role: "alert" });
 	const start = element(
@@ -267,11 +243,11 @@ function tools(mine, version, value) {
 		{
 			"data-name": "edit",
 			click: () => {
-				const area = element("textarea", { "aria-label": "Value", spellcheck: "false", rows: "12" });
-				const words = decode(value);
+				const area = element("textarea", { "aria-label": "Value", spellcheck: "false", rows: "16" });
+				const words = asText(value);
 				area.value = words ?? "";
 				// A text area changes some characters, as the ends of lines of Windows.
-				if (!isText(words) || area.value !== words) {
+				if (area.value !== words) {
 					wrong.textContent =
 						"A text editor would alter some bytes of this value. Change it with a client instead.";
 					return;
@@ -295,7 +271,7 @@ function tools(mine, version, value) {
 					return;
 				}
 				erase.dataset.sure = "yes";
-				erase.textContent = "Really delete it?";
+				erase.textContent = "Confirm delete";
 			},
 			blur: () => {
 				delete erase.dataset.sure;
@@ -318,6 +294,11 @@ function write(mine, version, area) {
 		await redraw(mine);
 		$("key").querySelector("[data-name=edit]")?.focus();
 	};
+	const syntax = element("p", { class: "caution", role: "status" });
+	if (isJSON(area.value))
+		area.addEventListener("input", () => {
+			syntax.textContent = isJSON(area.value) ? "" : "This is no longer valid JSON.";
+		});
 	const save = () =>
 		attempt(wrong, () => put(mine.key, version.gone ? 0 : version.revision, encode(area.value)), done);
 	$("key").replaceChildren(
@@ -328,6 +309,7 @@ function write(mine, version, area) {
 			"Another client has changed this key. Your edit cannot be saved over that change.",
 		),
 		area,
+		syntax,
 		wrong,
 		element(
 			"div",

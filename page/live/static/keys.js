@@ -1,279 +1,292 @@
-// The list of keys: in folders, which end with /, as people name their keys. The server is asked for a page at a time,
-// and no more than that is ever in the document.
+// The Keys tab: breadcrumbs, search, one page of the list, and the open key. The URL fragment holds its state, so
+// that links and the browser's Back button work.
 
-import { after, join, letters, parse, same, show } from "/live/bytes.js";
-import { range } from "/live/calls.js";
-import { number } from "/live/cluster.js";
-import { $, element, tell, text } from "/static/dom.js";
+import { access, forgetAccess } from "/live/access.js";
+import { order, parse, same, show, size } from "/live/bytes.js";
 import { allowEdit, closeKey, newKey, openKey, refreshKey } from "/live/key.js";
+import { ancestors, currentPlace, parent, placeLink } from "/live/links.js";
+import { readPage } from "/live/listing.js";
+import { Poller } from "/live/poller.js";
+import { RowList } from "/live/rows.js";
+import { Sizes, automaticKeysMax } from "/live/sizes.js";
+import { narrow, number, plural, truncate, update } from "/live/widgets.js";
+import { $, element, tell, text } from "/static/dom.js";
 
-const rowsMax = 100;
-const searchStep = 5000; // keys that are looked at in one answer
-const changedFor = 4000; // milliseconds for which a row says that its key has changed
-const slash = 0x2f,
-	nothing = new Uint8Array(0);
+const crumbsMax = 12; // a deeper prefix shows the root and its last directories
+const slash = 0x2f;
+const noPage = { rows: [], next: null, count: 0, revision: 0, restricted: false };
 
-let prefix = nothing;
-let selected = null; // the key that is open
-let list = emptyList(); // what is shown
-let reading = 0; // the number of the last question; the answers to earlier ones are forgotten
-let readAgain = 0; // not before this time
-let failed = false; // the last question had no answer, and may have one later
+const list = new RowList({ open: openRow, up });
+const reader = new Poller(500, read);
+const previousPages = new Map(); // the start of a page, by the start of the next one: ranges only read forward
 
-function emptyList() {
-	return { from: null, rows: [], next: null, count: 0, revision: 0, search: "" };
-}
+let place = null; // what the URL names
+let page = noPage; // what the list shows
+let failure = ""; // why the last read failed
+let loadingText = "";
+let sizes = null;
+let admin = false;
+let focusAfterRead = null; // the row that gets the focus once the list has loaded
 
-export function startKeys(edit) {
+export function start(section, { edit }) {
 	allowEdit(edit);
-	$("new").hidden = !edit;
-	$("new").addEventListener("click", () =>
-		newKey(prefix, (key) => {
-			closeKey();
-			selected = null;
-			go(prefix, key);
-		}),
+	section.append(
+		toolbar(edit),
+		element(
+			"div",
+			{ class: "panes" },
+			browser(),
+			element("article", { id: "key", class: "detail", tabindex: "-1", hidden: true }),
+			element("p", { class: "placeholder" }, "Select a key to see its value and history."),
+		),
 	);
-	$("up").addEventListener("click", up);
-	$("first").addEventListener("click", () => read(null));
-	$("next").addEventListener("click", () => read(list.next));
-	$("find").addEventListener("submit", (event) => event.preventDefault());
-	$("prefix").addEventListener(
-		"input",
-		soon(() => go(parse($("prefix").value), selected, true)),
-	);
-	$("part").addEventListener(
-		"input",
-		soon(() => read(null)),
-	);
-	$("list").addEventListener("keydown", steer);
-	addEventListener("hashchange", follow);
+	addEventListener("hashchange", () => section.hidden || follow());
+	addEventListener("keydown", (event) => section.hidden || onShortcut(event));
 	follow();
 }
 
-// soon calls f when people have stopped typing.
-function soon(f) {
-	let timer;
-	return () => {
-		clearTimeout(timer);
-		timer = setTimeout(f, 250);
+export async function refresh(asked) {
+	if (failure || (!place.search && asked?.revision !== page.revision)) reader.poll();
+	refreshSizes();
+	draw();
+	await refreshKey(asked?.revision);
+}
+
+function toolbar(edit) {
+	const create = () => {
+		close();
+		follow(); // now, because the hashchange event would close the form
+		newKey(place.prefix, (key) => (key ? go({ prefix: parent(key), key }) : closeKey()));
 	};
+	return element(
+		"div",
+		{ class: "toolbar" },
+		element("nav", { id: "crumbs", "aria-label": "Breadcrumbs" }),
+		element("button", { id: "up", title: "Parent directory (Left arrow)", click: up }, "Up"),
+		edit ? element("button", { id: "new", click: create }, "New key") : null,
+	);
 }
 
-// go shows other keys. The address has them, so one can go back, and send somebody a link.
-function go(to, key, typing = false) {
-	const at = new URLSearchParams();
-	if (to.length) at.set("in", show(to));
-	if (key) at.set("key", show(key));
-	if (`#${at}` === (location.hash || "#")) return;
-	if (!typing) {
-		location.hash = at;
-		return;
-	}
-	history.replaceState(null, "", `#${at}`);
-	follow();
+function browser() {
+	let timer;
+	const search = () => {
+		clearTimeout(timer);
+		go({ prefix: parse($("prefix").value), key: place.key, search: $("part").value }, true);
+	};
+	const input = () => {
+		clearTimeout(timer);
+		timer = setTimeout(() => $("keys").hidden || search(), 250);
+	};
+	const keydown = (event) => {
+		if (event.key === "Enter") search();
+		if (event.key !== "ArrowDown") return;
+		event.preventDefault();
+		list.focus("");
+	};
+	const field = (label, attributes) =>
+		element(
+			"label",
+			{},
+			label,
+			element("input", { autocomplete: "off", autocapitalize: "off", spellcheck: "false", input, ...attributes }),
+		);
+	const pageButton = (id, label, click) => element("button", { id, click, hidden: true }, label);
+	return element(
+		"div",
+		{ class: "master" },
+		element(
+			"div",
+			{ class: "filters", role: "search", keydown },
+			field("Prefix", { id: "prefix" }),
+			field("Key contains", { id: "part", type: "search", placeholder: "Press / to search" }),
+		),
+		element(
+			"p",
+			{ class: "tally" },
+			element("span", { id: "found" }),
+			element("span", { id: "total", title: "Keys, values and uncompacted history, as the quota counts them" }),
+			element("button", { id: "scan", class: "minor", hidden: true, click: scanSizes }, "Compute sizes"),
+		),
+		list.element,
+		element(
+			"p",
+			{ class: "pager" },
+			pageButton("first", "First", () => turnTo(null)),
+			pageButton("previous", "Previous", () => turnTo(previousPages.get(show(place.from)))),
+			pageButton("next", "Next", () => {
+				previousPages.set(show(page.next), place.from);
+				turnTo(page.next);
+			}),
+		),
+	);
 }
 
-function follow() {
-	const at = new URLSearchParams(location.hash.slice(1));
-	const to = parse(at.get("in") ?? "");
-	const key = at.has("key") ? parse(at.get("key")) : null;
-	if (!same(parse($("prefix").value), to)) $("prefix").value = show(to);
-	if (!same(to, prefix) || !list.revision) {
-		prefix = to;
-		read(null);
-	}
-	if (key && !(selected && same(key, selected))) openKey(key, () => go(prefix, null));
-	if (!key) closeKey();
-	selected = key;
-	mark();
+function onShortcut(event) {
+	if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey) return;
+	if (event.key === "/" && $("part").checkVisibility()) {
+		event.preventDefault();
+		$("part").focus();
+	} else if (event.key === "Escape" && place.key && !$("key").querySelector("textarea")) close();
+}
+
+// go navigates. With replace it adds no entry to the browser's history.
+function go(to, replace = false) {
+	if (replace) location.replace(placeLink(to));
+	else location.hash = placeLink(to);
+}
+
+// On a narrow screen an open key would hide the directory.
+const enter = (prefix) => go({ prefix, key: narrow() ? null : place.key });
+
+function openRow(row) {
+	if (row.count) enter(row.key);
+	else go({ ...place, key: row.key });
 }
 
 function up() {
-	const end = prefix.subarray(0, -1).lastIndexOf(slash) + 1;
-	go(prefix.slice(0, end), selected);
+	if (!place.prefix.length) return;
+	focusAfterRead = show(place.prefix);
+	enter(parent(place.prefix));
 }
 
-// refreshKeys is called every second.
-export async function refreshKeys(server) {
-	drawChanges();
-	await refreshKey(server?.revision);
-	if (failed) {
-		failed = false;
-		await read(list.from);
+function turnTo(from) {
+	focusAfterRead = "";
+	go({ ...place, from });
+}
+
+const close = () => go({ ...place, key: null });
+
+const sameOrAbsent = (a, b) => (a && b ? same(a, b) : !a && !b);
+
+// follow shows what the URL names.
+function follow() {
+	const old = place;
+	place = currentPlace();
+	if (!same(parse($("prefix").value), place.prefix)) $("prefix").value = show(place.prefix);
+	if ($("part").value !== place.search) $("part").value = place.search;
+	const moved = !old || !same(old.prefix, place.prefix);
+	if (moved) {
+		sizes?.cancel();
+		sizes = new Sizes(place.prefix);
+		previousPages.clear();
+	}
+	const turned = moved || old.search !== place.search || !sameOrAbsent(old.from, place.from);
+	const keyChanged = !sameOrAbsent(old?.key, place.key);
+	if (keyChanged || (moved && !place.key)) followKey(old?.key);
+	if (turned) {
+		page = noPage;
+		failure = "";
+		reader.restart();
+	}
+	drawCrumbs();
+	draw();
+	if (keyChanged) revealKey();
+}
+
+function followKey(previous) {
+	const hadFocus = $("key").contains(document.activeElement);
+	if (!place.key) {
+		closeKey();
+		if (previous && hadFocus) list.focus(show(previous));
 		return;
 	}
-	if (!list.revision || list.search || performance.now() < readAgain || server?.revision === list.revision) return;
-	const began = performance.now();
-	await read(list.from, true);
-	readAgain = performance.now() + Math.max(1000, 10 * (performance.now() - began));
+	openKey(place.key, close);
+	if (!narrow()) return;
+	$("key").focus({ preventScroll: true });
+	scrollTo(0, 0);
 }
 
-// read shows the page of the list that begins with a key; null: the first.
-async function read(from, again = false) {
-	const mine = ++reading;
-	const stale = () => mine !== reading;
-	const search = $("part").value;
-	try {
-		const next = { ...emptyList(), from, search };
-		await (search ? find(next, stale) : fill(next));
-		if (stale()) return;
-		if (again) noteChanges(next);
-		list = next;
+// revealKey brings the open key's row into view, even if it is not on the first page of its directory.
+function revealKey() {
+	const { prefix, key, from, search } = place;
+	const onLaterPage = key && !from && !search && page.next && order(key, page.next) >= 0;
+	if (onLaterPage && same(parent(key), prefix)) go({ ...place, from: key }, true);
+	else list.revealSelected();
+}
+
+async function read(signal, restarted) {
+	const opened = place.key && !list.hasFocus && focusAfterRead === null;
+	const progress = (searched, total) => {
+		if (signal.aborted) return;
+		loadingText = `Searched ${number(searched)} of ${plural(total, "key")} …`;
 		draw();
-		if (!again) tell($("found").textContent);
+	};
+	loadingText = "Loading …";
+	let fresh, error;
+	try {
+		admin = (await access()).admin;
+		fresh = await readPage(place, signal, progress);
 	} catch (e) {
-		if (stale()) return;
-		const forbidden = /permission denied/.test(e.message);
-		failed = !forbidden;
-		if (!again || forbidden) {
-			list = emptyList(); // its rows are not those that were asked for
-			draw();
-		}
-		text(
-			$("found"),
-			forbidden ? "You may not read these keys. Enter a prefix that you may read." : `No response: ${e.message}.`,
-		);
-		if (forbidden) tell($("found").textContent);
+		error = e;
 	}
+	if (signal.aborted) return;
+	if (error?.denied) forgetAccess();
+	failure = !error ? "" : error.denied ? "You may not read these keys." : `Failed to list keys: ${error.message}.`;
+	const refreshed = Boolean(page.revision);
+	page = fresh ?? (error.denied ? noPage : page);
+	if (fresh && !fresh.revision) page.revision = -1; // nothing is readable, so nothing was read
+	list.setRows(page.rows, place.prefix.lastIndexOf(slash) + 1, refreshed);
+	refreshSizes();
+	draw();
+	if (restarted) {
+		tell($("found").textContent);
+		if (focusAfterRead !== null) list.focus(focusAfterRead);
+		else if (opened) revealKey();
+		focusAfterRead = null;
+	}
+	return !error?.denied;
 }
 
-// fill reads keys until there are enough rows. All keys of a folder are one row, and are skipped.
-async function fill(page) {
-	const end = after(prefix);
-	for (let at = page.from ?? prefix; at;) {
-		const answer = await range(at, end, { limit: rowsMax, keys_only: true });
-		page.revision ||= answer.revision;
-		page.count ||= answer.count;
-		let last = null;
-		for (const kv of answer.kvs) {
-			const cut = kv.key.indexOf(slash, prefix.length) + 1;
-			const row = cut ? { key: kv.key.slice(0, cut), folder: true } : kv;
-			if (last?.folder && row.folder && same(last.key, row.key)) continue;
-			if (page.rows.length === rowsMax) {
-				page.next = row.key;
-				return;
-			}
-			page.rows.push(row);
-			last = row;
-		}
-		at = answer.more && last ? (last.folder ? after(last.key) : join(last.key, new Uint8Array(1))) : null;
-	}
+function refreshSizes() {
+	if (admin && page.count && page.count <= automaticKeysMax && sizes.outdated(page.revision)) scanSizes();
 }
 
-// find looks for keys with a part, wherever it is. It shows what it has so far.
-async function find(page, stale) {
-	const part = letters(parse(page.search)),
-		end = after(prefix);
-	let seen = 0;
-	for (let at = page.from ?? prefix; at && !stale();) {
-		const answer = await range(at, end, { limit: searchStep, keys_only: true });
-		page.revision ||= answer.revision;
-		page.count ||= answer.count;
-		for (const kv of answer.kvs) {
-			if (!letters(kv.key.subarray(prefix.length)).includes(part)) continue;
-			if (page.rows.length === rowsMax) {
-				page.next = kv.key;
-				return;
-			}
-			page.rows.push(kv);
-		}
-		seen += answer.kvs.length;
-		at = answer.more ? join(answer.kvs.at(-1).key, new Uint8Array(1)) : null;
-		if (at && !stale()) text($("found"), `Searched ${number(seen)} of ${number(page.count)} keys …`);
-	}
+async function scanSizes() {
+	const scan = sizes.scan(page.revision);
+	draw();
+	await scan;
+	draw();
 }
 
-// noteChanges marks the rows whose keys have changed since the list was read before.
-function noteChanges(next) {
-	const before = new Map(list.rows.map((r) => [show(r.key), r]));
-	for (const row of next.rows) {
-		const old = before.get(show(row.key));
-		if (row.folder) continue;
-		row.changed = !old || old.revision !== row.revision ? performance.now() : old.changed;
-	}
-}
-
-// drawChanges says which keys have changed just now.
-function drawChanges() {
-	list.rows.forEach((row, i) => {
-		const changed = row.changed && performance.now() < row.changed + changedFor;
-		text($("list").children[i].firstChild.lastChild, changed ? "changed" : "");
-	});
+function drawCrumbs() {
+	const { prefix } = place;
+	const all = prefix.length ? [...ancestors(prefix), prefix] : [prefix];
+	const crumb = (i) => {
+		const name = i ? truncate(show(all[i].subarray(all[i - 1].length)), 60) : "All keys";
+		const current = i === all.length - 1 && "location";
+		return element("a", { href: placeLink({ prefix: all[i] }), "aria-current": current }, name);
+	};
+	const first = Math.max(1, all.length - crumbsMax);
+	const rest = all.slice(first).map((_, i) => crumb(first + i));
+	update($("crumbs"), crumb(0), first > 1 && element("span", {}, "…"), ...rest);
+	$("up").hidden = !prefix.length;
 }
 
 function draw() {
-	const had = $("list").contains(document.activeElement) ? document.activeElement.dataset.key : null;
-	const start = prefix.lastIndexOf(slash) + 1;
-	const items = [...$("list").children];
-	const names = list.rows.map((r) => show(r.key));
-	if (items.length !== names.length || items.some((li, i) => li.firstChild.dataset.key !== names[i])) {
-		$("list").replaceChildren(
-			...list.rows.map((row, i) =>
-				element(
-					"li",
-					{},
-					element(
-						"button",
-						{
-							"data-key": names[i],
-							class: row.folder ? "folder" : null,
-							tabindex: "-1",
-							click: () => (row.folder ? go(row.key, selected) : go(prefix, row.key)),
-						},
-						element("span", {}, show(row.key.subarray(start)).slice(0, 300) || names[i].slice(0, 300)),
-						element("small"),
-					),
-				),
-			),
-		);
-	}
-	drawChanges();
-	mark();
-	if (had !== null) (buttonOf(had) ?? $("list").querySelector("button"))?.focus();
-
-	const n = list.rows.length;
-	text(
-		$("found"),
-		list.search
-			? `${n}${list.next ? " and more" : ""} of ${number(list.count)} keys`
-			: list.count === 0
-				? prefix.length
-					? "No key has this prefix."
-					: "There are no keys yet."
-				: list.from
-					? `${number(list.count)} keys from here on`
-					: `${number(list.count)} ${list.count === 1 ? "key" : "keys"}`,
-	);
-	$("up").hidden = !prefix.length;
-	$("first").hidden = !list.from;
-	$("next").hidden = !list.next;
+	const loading = !page.revision && !failure;
+	list.element.ariaBusy = String(loading);
+	if (!loading) list.draw(place.key && show(place.key), sizes);
+	text($("found"), loading ? loadingText : failure || summary());
+	$("found").classList.toggle("wrong", Boolean(failure));
+	text($("total"), page.count && !place.search ? totalSize() : "");
+	const manual = page.count > automaticKeysMax || sizes.error;
+	$("scan").hidden = !admin || !manual || sizes.scanning || Boolean(place.search);
+	$("first").hidden = !place.from;
+	$("previous").hidden = !place.from || !previousPages.has(show(place.from));
+	$("next").hidden = !page.next;
 }
 
-const buttonOf = (name) => [...$("list").querySelectorAll("button")].find((b) => b.dataset.key === name);
-
-// mark shows which key is open. The Tab key reaches one row, and the arrows the others.
-function mark() {
-	const name = selected && show(selected);
-	const buttons = [...$("list").querySelectorAll("button")];
-	for (const b of buttons) {
-		if (b.dataset.key === name) b.setAttribute("aria-current", "true");
-		else b.removeAttribute("aria-current");
-	}
-	if (!buttons.some((b) => b.tabIndex === 0) && buttons.length) buttons[0].tabIndex = 0;
+function summary() {
+	const keys = plural(page.count, "key");
+	if (page.restricted && !page.count) return "You may not read all keys here. No readable key has this prefix.";
+	if (place.search) return `${page.rows.length}${page.next ? "+" : ""} of ${keys} match`;
+	if (page.restricted) return `You may not read all keys here. Showing ${keys}.`;
+	if (page.count) return keys;
+	return place.prefix.length ? "No key has this prefix." : "There are no keys yet.";
 }
 
-function steer(event) {
-	const buttons = [...$("list").querySelectorAll("button")];
-	const at = buttons.indexOf(event.target);
-	const to = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: buttons.length - 1 }[event.key];
-	if (event.key === "ArrowLeft" && prefix.length) up();
-	else if (event.key === "ArrowRight") event.target.click();
-	else if (to === undefined) return;
-	event.preventDefault();
-	const button = buttons[to];
-	if (!button) return;
-	event.target.tabIndex = -1;
-	button.tabIndex = 0;
-	button.focus();
+function totalSize() {
+	if (sizes.error) return `failed to compute sizes: ${sizes.error}`;
+	if (sizes.total) return `${size(sizes.total)} with history`;
+	return sizes.scanning ? "computing sizes …" : "";
 }

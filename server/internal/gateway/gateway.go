@@ -132,6 +132,8 @@ var ExtraRoutes = []extraRoute{
 	{"/v3/balsa/history", "/balsa.History/Get", false, &grpcjson.Request{}, &grpcjson.Response{}},
 	{"/v3/balsa/members", "/balsa.usage.Usage/Members", false,
 		&usagepb.MembersQuestion{}, &usagepb.MembersAnswer{}},
+	{"/v3/balsa/space", "/balsa.usage.Usage/Space", false,
+		&usagepb.Question{}, &usagepb.SpaceAnswer{}},
 }
 
 func registerExtraRoutes(_ context.Context, mux *runtime.ServeMux, conn *grpc.ClientConn) error {
