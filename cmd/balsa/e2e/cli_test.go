@@ -5,6 +5,7 @@ import (
 	"net"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -76,7 +77,11 @@ func TestEndpoints(t *testing.T) {
 	} {
 		for _, command := range [][]string{{"put", "k", "v"}, {"get", "k"}, {"del", "x"}, {"status"}, {"members"}} {
 			got := tryWith(t, test.env, "", append(command, test.args...)...)
-			if got.code != test.code || strings.Count(got.err, "\n") > 1 {
+			if command[0] == "status" && slices.Contains(test.args, dead+","+live) {
+				if got.code != test.code || !strings.Contains(got.err, "1 of the endpoints does not respond") {
+					t.Errorf("status hides the dead endpoint: %+v", got)
+				}
+			} else if got.code != test.code || strings.Count(got.err, "\n") > 1 {
 				t.Errorf("%v %v %v: code %d, want %d: %s", test.env, command, test.args, got.code, test.code, got.err)
 			}
 		}
