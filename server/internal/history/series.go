@@ -31,6 +31,7 @@ func (r Request) Grid(now time.Time) Grid {
 	if r.To.IsZero() || r.To.After(now) {
 		r.To = now
 	}
+	r.To = later(r.To, time.Unix(0, 0)) // the report of an earlier period could have a year that JSON rejects
 	span := 24 * time.Hour
 	if !r.From.IsZero() {
 		span = r.To.Sub(r.From)
