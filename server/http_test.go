@@ -66,7 +66,17 @@ func TestHTTP(t *testing.T) {
 			t.Errorf("%s: %d %s", test.path, code, body)
 		}
 	}
-	r, err := http.Post("http://"+s.address()+"/health", "text/plain", nil)
+	browser, _ := http.NewRequest(http.MethodGet, "http://"+s.address()+"/", nil)
+	browser.Header.Set("Accept", "text/html,*/*")
+	r, err := http.DefaultClient.Do(browser)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hint, _ := io.ReadAll(r.Body)
+	if r.Body.Close(); r.StatusCode != http.StatusNotFound || !strings.Contains(string(hint), "--page read") {
+		t.Errorf("a browser gets %s: %s", r.Status, hint)
+	}
+	r, err = http.Post("http://"+s.address()+"/health", "text/plain", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ package httpapi
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
@@ -46,10 +47,10 @@ func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
 
 // orPage routes the paths that probes does not serve to the web UI, if there is one.
 func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
-	if s.options.Page == nil {
-		return probes
+	var page http.Handler = http.HandlerFunc(noPage)
+	if s.options.Page != nil {
+		page = s.options.Page(s.gateway.Handler)
 	}
-	page := s.options.Page(s.gateway.Handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := probes.Handler(r); pattern != "" {
 			probes.ServeHTTP(w, r)
@@ -57,6 +58,17 @@ func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
 		}
 		page.ServeHTTP(w, r)
 	})
+}
+
+// noPage responds like etcd, but tells a person with a browser where the console is.
+func noPage(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/" || !strings.Contains(r.Header.Get("Accept"), "text/html") {
+		http.NotFound(w, r)
+		return
+	}
+	http.Error(w, "This is the client port of a Balsa member. Its web console is off.\n\n"+
+		"With \"balsa dev\", open the link that it has printed. With \"balsa server\", add --page read.",
+		http.StatusNotFound)
 }
 
 func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
