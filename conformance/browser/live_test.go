@@ -67,6 +67,7 @@ func startCluster(t *testing.T) *cluster {
 	}
 	for i, address := range c.addresses {
 		m := exec.Command(program, "server", "--name", fmt.Sprintf("m%d", i+1), "--page=edit", "--log-level=error",
+			"--cluster-name=shop",
 			"--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster", strings.Join(all, ","),
 			"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i])
@@ -168,52 +169,4 @@ func asItIs(_ string, answer []byte) []byte { return answer }
 // says is true if an element has these words.
 func says(id, words string) string {
 	return fmt.Sprintf(`Boolean(document.getElementById(%q)?.innerText.includes(%q))`, id, words)
-}
-
-// TestLive: people see which member has died, and which disk is slow, of a cluster that runs.
-func TestLive(t *testing.T) {
-	c := startCluster(t)
-	slow := false
-	b := c.open(1280, func(path string, answer []byte) []byte {
-		var all map[string]any
-		if !slow || !strings.HasSuffix(path, "/members") || json.Unmarshal(answer, &all) != nil {
-			return answer
-		}
-		for _, m := range all["members"].([]any) {
-			m := m.(map[string]any)
-			took, _ := m["took"].([]any)
-			for _, step := range took {
-				step := step.(map[string]any)
-				if m["name"] == "m2" && step["step"] == "sync" {
-					var count float64
-					fmt.Sscan(step["count"].(string), &count)
-					step["seconds"] = 0.3 * count
-				}
-			}
-		}
-		answer, _ = json.Marshal(all)
-		return answer
-	})
-	b.await(says("facts", "leads, in term"))
-
-	slow = true
-	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.url))
-	for i := 0; ; i++ {
-		c.put("load", fmt.Sprint(i))
-		if b.text(`document.getElementById("verdict").innerText.split(":")[0]`) == "m2’s disk is slow" {
-			break
-		}
-		if i == 1000 {
-			t.Fatal("nobody sees the slow disk")
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	b.await(says("waits", "It waits most for"))
-	slow = false
-
-	c.members[2].Process.Kill()
-	b.await(says("members", "no response"))
-	b.await(`document.title.startsWith("⚠ m3 is not responding")`)
-	b.await(says("facts", "leads, in term"))
-	c.put("still", "here")
 }

@@ -2,9 +2,9 @@
 // This package is an implementation detail: it serves the balsa command. Its API is kept compatible, but is not
 // extended.
 //
-// The page makes the calls of etcd's API in JSON, and Balsa's own below /v3/balsa/. They go to the member as
-// all calls do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can
-// make at all, and that no other site's page can make them.
+// The page makes the calls of etcd's API in JSON, and Balsa's own below /v3/balsa/. They go to the member as all calls
+// do, so its users, rights, bounds and audit log count here, too. This package decides which calls a page can make at
+// all, and that no other site's page can make them.
 //
 // static/live.html is the page, and main.js is what begins. There is no build step. Whatever bytes users have stored
 // reach the page through text() and element() of page/static/dom.js, as text.

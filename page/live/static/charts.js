@@ -20,7 +20,7 @@ import { $, element, text } from "/static/dom.js";
  */
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
-const count = (n) => compact.format(Number(n.toFixed(2)));
+const count = (n) => compact.format(Number(n.toFixed(3)));
 const latency = (ms) => (ms ? time(ms) : "0");
 
 /** @type {Chart[]} */
