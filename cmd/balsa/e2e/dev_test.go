@@ -47,7 +47,7 @@ Try, in another terminal:
   balsa status --endpoints=%[6]s
   etcdctl --endpoints=%[6]s get greeting
 
-Web UI and Raft playground:
+Web console and Raft playground:
 
   %[7]s
 

@@ -243,7 +243,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	if d.tls && page != "" {
 		file, err := d.writeLink(page)
 		if err != nil {
-			logger.Warn("failed to write the link to the web UI", "error", err)
+			logger.Warn("failed to write the link to the web console", "error", err)
 		}
 		ready = append(ready, "page-link-in", file)
 	}
@@ -426,9 +426,9 @@ func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
 	fmt.Fprintf(w, "  %s status%s\n", a.Program, at)
 	fmt.Fprintf(w, "  etcdctl --endpoints=%s get greeting\n\n", d.endpoints())
 	if page != "" {
-		fmt.Fprintf(w, "Web UI and Raft playground:\n\n  %s\n\n", d.link(page))
+		fmt.Fprintf(w, "Web console and Raft playground:\n\n  %s\n\n", d.link(page))
 		if d.tls {
-			fmt.Fprint(w, "The web UI listens on localhost, without TLS. The link grants the same access\n"+
+			fmt.Fprint(w, "The console listens on localhost, without TLS. The link grants the same access\n"+
 				"as client.key: keep it private.\n\n")
 		}
 	}

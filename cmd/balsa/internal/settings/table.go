@@ -69,7 +69,7 @@ var groups = []group{
 			func(c *Server) *[]string { return &c.clientHTTP }),
 	}},
 	clientTLS, peerTLS, commonTLS,
-	{"HTTP gateway and web UI", []Setting{
+	{"HTTP gateway and web console", []Setting{
 		{"enable-grpc-gateway", "true", "serve the JSON API under /v3/", kindBool, nil,
 			func(c *Server, v string) error {
 				c.Config.NoGateway = v == "false"
@@ -88,7 +88,7 @@ var groups = []group{
 				c.clusterText = v
 				return nil
 			}},
-		textSetting("cluster-name", "", "name of the cluster in the web UI and in \"balsa doctor\"",
+		textSetting("cluster-name", "", "name of the cluster in the console and in \"balsa doctor\"",
 			func(c *Server) *string { return &c.Config.ClusterName }),
 		textSetting("initial-cluster-token", "etcd-cluster",
 			"token that distinguishes this cluster from others at bootstrap",

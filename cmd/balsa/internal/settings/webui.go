@@ -9,7 +9,7 @@ import (
 )
 
 // webUISetting enables the web UI.
-var webUISetting = wordSetting("page", "off", "web UI at / that shows the cluster and its keys: off, read, or edit, "+
+var webUISetting = wordSetting("page", "off", "web console at / for the cluster and its keys: off, read, or edit, "+
 	"which also allows changing keys", []string{"off", "read", "edit"},
 	func(c *Server) *string { return &c.page })
 
