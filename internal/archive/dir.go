@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa/vfs"
@@ -17,13 +18,18 @@ import (
 type Dir struct {
 	root  string
 	calls chan struct{} // a semaphore
+	logs  sync.Map      // the set of directories that have received segments
 }
+
+// errVanished makes an uploader check the archive at once. Otherwise it would recreate the directory after an unmount,
+// and report segments without a full backup as restorable.
+var errVanished = errors.New("the archive's directory has disappeared: check its mount")
 
 // dirCallsMax bounds the calls in flight, abandoned ones included. Further ones wait.
 const dirCallsMax = 16
 
 // NewDir returns the Store in a directory, which the first Put creates.
-func NewDir(root string) *Dir { return &Dir{root, make(chan struct{}, dirCallsMax)} }
+func NewDir(root string) *Dir { return &Dir{root: root, calls: make(chan struct{}, dirCallsMax)} }
 
 // interruptible abandons call when ctx ends. Otherwise an unreachable NFS server would block a shutdown.
 func interruptible[V any](ctx context.Context, d *Dir, name string, call func(path string) (V, error)) (v V, _ error) {
@@ -56,7 +62,22 @@ func interruptible[V any](ctx context.Context, d *Dir, name string, call func(pa
 
 // Put implements Store.
 func (d *Dir) Put(ctx context.Context, name string, data []byte) error {
-	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, writeFile(path, data) })
+	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, d.put(path, data) })
+	return err
+}
+
+func (d *Dir) put(path string, data []byte) error {
+	dir := filepath.Dir(path)
+	if _, known := d.logs.Load(dir); known {
+		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			d.logs.Delete(dir)
+			return errVanished
+		}
+	}
+	err := writeFile(path, data)
+	if err == nil && filepath.Base(filepath.Dir(dir)) == "log" {
+		d.logs.Store(dir, nil)
+	}
 	return err
 }
 

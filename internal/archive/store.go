@@ -61,8 +61,8 @@ func retry(ctx context.Context, request func() error) (err error) {
 			return ctx.Err()
 		}
 		failed := request()
-		if failed == nil {
-			return nil
+		if failed == nil || errors.Is(failed, errVanished) { // a retry would succeed, and hide it
+			return failed
 		}
 		if err == nil || !errors.Is(failed, ErrCorrupt) {
 			err = failed
