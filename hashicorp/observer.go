@@ -86,6 +86,10 @@ func (r *Raft) watch(n *node) {
 		if (event.Kind == balsa.EventSnapshotTaken || event.Kind == balsa.EventSnapshotReceived) && event.Err == nil {
 			r.snapshotIndex.Store(uint64(event.Index))
 		}
+		// A server that joins can install a snapshot before this loop starts, and then gets no event for it.
+		if event.Kind == balsa.EventNow && uint64(status.FirstIndex) > r.snapshotIndex.Load()+1 {
+			r.snapshotIndex.Store(uint64(status.FirstIndex - 1))
+		}
 		if status.Leader != status.ID {
 			replicated = balsa.Status{}
 			continue
