@@ -52,7 +52,7 @@ var build = sync.OnceValues(func() (string, error) {
 	return program, nil
 })
 
-func startCluster(t *testing.T) *cluster {
+func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
 	program, err := build()
 	if err != nil {
@@ -71,7 +71,7 @@ func startCluster(t *testing.T) *cluster {
 			"--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster", strings.Join(all, ","),
 			"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i])
-		m.Stderr = os.Stderr
+		m.Args, m.Stderr = append(m.Args, flags...), os.Stderr
 		if err := m.Start(); err != nil {
 			t.Fatal(err)
 		}

@@ -35,15 +35,20 @@ func TestOverview(t *testing.T) {
 
 // TestStall: a page that is opened after a stall names its cause, and zooms to it.
 func TestStall(t *testing.T) {
-	c := startCluster(t)
+	c := startCluster(t, "--election-timeout=2000") // a faster election would be too short for a stall
 	b := c.open(1280, asItIs)
 	b.await(says("facts", "leads, in term"))
 	leader := b.text(`document.getElementById("facts").innerText.split(" ")[0]`)
 	b.do(chromedp.Navigate("about:blank"))
-	process := c.members[slices.Index([]string{"m1", "m2", "m3"}, leader)].Process
-	process.Signal(syscall.SIGSTOP)
-	time.Sleep(4 * time.Second)
-	process.Signal(syscall.SIGCONT)
+	paused := slices.Index([]string{"m1", "m2", "m3"}, leader)
+	c.members[paused].Process.Signal(syscall.SIGSTOP)
+	others := &cluster{t: t, addresses: []string{c.addresses[(paused+1)%3]}}
+	for end := time.Now().Add(patience); !others.call("put", map[string]any{"key": []byte("k")}); {
+		if time.Now().After(end) {
+			t.Fatal("the others elect no leader")
+		}
+	}
+	c.members[paused].Process.Signal(syscall.SIGCONT)
 
 	b.do(chromedp.Navigate(b.url))
 	b.await(says("stall-list", "Likely cause: "+leader+" did not run for"))

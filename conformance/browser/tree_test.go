@@ -108,7 +108,7 @@ func TestLeasesAndUsers(t *testing.T) {
 	b.await(hasTexts("#role-rows tr:first-child span", "key app/lock|prefix app/public/"))
 
 	b.do(chromedp.Navigate("about:blank"))
-	c.mustCall("auth/enable", nil)
+	c.mustCall("auth/enable", request{})
 	b.do(chromedp.Navigate(b.url + "#tab=users"))
 	b.await(`document.getElementById("login").checkVisibility()`)
 	b.js(`document.getElementById("user").value = "ann"; document.getElementById("password").value = "pw"`)
