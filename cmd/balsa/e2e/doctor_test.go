@@ -387,6 +387,9 @@ func TestDoctorWithAuth(t *testing.T) {
 			t.Errorf("the bundle lacks %q: %+v", want, got)
 		}
 	}
+	if log := m[0].log.String(); strings.Contains(log, `"method":"Survey"`) {
+		t.Errorf("the diagnosis is logged as a slow request:\n%s", log)
+	}
 	if i := strings.Index(all+got.out+got.err, secret); i >= 0 {
 		t.Errorf("a secret: %.300s", (all + got.out + got.err)[max(0, i-200):])
 	}

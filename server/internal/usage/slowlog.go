@@ -52,6 +52,9 @@ var BlockingMethods = map[string]bool{
 	"/v3lockpb.Lock/Lock":             true,
 	"/v3electionpb.Election/Campaign": true,
 	"/balsa.usage.Usage/Space":        true, // it rests between its steps
+	// These wait for peers. While one hangs, an open console would flood the log.
+	"/balsa.Diagnosis/Diagnose": true, "/balsa.Diagnosis/Survey": true, "/balsa.Diagnosis/Quorum": true,
+	"/balsa.Diagnosis/Debug": true, "/balsa.History/Get": true,
 }
 
 // IsSlow reports whether a call that has ended was slow.
