@@ -35,7 +35,7 @@ var causes = []Kind{
 func (t *timeline) stalls() (stalls []Stall) {
 	var periods []Event
 	for _, e := range t.disruptions() {
-		if last := len(periods) - 1; last >= 0 && periods[last].overlaps(e.At, e.end(), periodGap) {
+		if last := len(periods) - 1; last >= 0 && periods[last].overlaps(e.At, e.end(), PeriodGap) {
 			periods[last].extend(e)
 			periods[last].Text = cmp.Or(periods[last].Text, e.Text)
 		} else {

@@ -15,8 +15,8 @@ const (
 	kindEventsMax = 100
 	// kindsMax bounds the kinds, which a file from a later release can add to. Events of further kinds are dropped.
 	kindsMax = 48
-	// periodGap is the longest gap at which two periods of the same kind still become one event.
-	periodGap = 5 * time.Second
+	// PeriodGap is the longest gap at which two periods of the same kind still become one event.
+	PeriodGap = 5 * time.Second
 	// retention is the age after which even the worst event is the first to be evicted.
 	retention = minutePointsMax * time.Minute
 )
@@ -53,7 +53,7 @@ func (t *tiers) addEvent(e Event) {
 		return
 	}
 	for i := len(list) - 1; i >= 0 && e.Kind.isPeriod(); i-- {
-		if list[i].Member == e.Member && list[i].overlaps(e.At, e.end(), periodGap) {
+		if list[i].Member == e.Member && list[i].overlaps(e.At, e.end(), PeriodGap) {
 			list[i].extend(e)
 			return
 		}

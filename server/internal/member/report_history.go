@@ -12,8 +12,6 @@ const (
 	// latencyWindow is short, so that a finding appears soon after its cause, and ends soon after the cure.
 	latencyWindow = 10 * time.Second
 	repairWindow  = 24 * time.Hour
-	// pauseGap is the longest time between two pauses that the history records as one event.
-	pauseGap = 5 * time.Second
 )
 
 // addHistory adds the latencies, events and trends to a report.
@@ -67,7 +65,7 @@ func addEvents(r *diagnosis.Report, events []history.Event) {
 
 // recentPauses returns the fewest pauses that the history could have merged into one event, oldest first.
 func recentPauses(e history.Event) (all []diagnosis.Pause) {
-	for at := e.At.Add(e.Duration - e.Peak); ; at = at.Add(-min(e.Peak+pauseGap, at.Sub(e.At))) {
+	for at := e.At.Add(e.Duration - e.Peak); ; at = at.Add(-min(e.Peak+history.PeriodGap, at.Sub(e.At))) {
 		if age := time.Since(at); age < 0 || age > diagnosis.ElectionWindow+e.Peak {
 			break
 		}
