@@ -263,7 +263,7 @@ function turn(by) {
 }
 
 // simulateAhead runs the simulator beyond what is shown, a little in each frame: the slider needs to know where a story
-// or a finite run ends. Once somebody has acted it stops, because each further action would replay the run.
+// or a finite run ends. After a user action it stops, because each further action would replay the run.
 function simulateAhead() {
 	const began = performance.now();
 	while (!film.isComplete && performance.now() - began < (sought === null ? 8 : 40)) {

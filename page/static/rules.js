@@ -95,7 +95,9 @@ function ofLine(line, c) {
 			return { text: "The run is over, and all properties held.", main: true };
 		case "call":
 			if (isSession(line.call)) return { text: `A client asks ${n} for a session, or to end it.` };
-			return { text: `A client asks ${n} to ${line.call.write ? `write command ${named(line.call.value)}` : "read"}.` };
+			return {
+				text: `A client asks ${n} to ${line.call.write ? `write command ${named(line.call.value)}` : "read"}.`,
+			};
 		case "answer":
 			if (isSession(line.call)) return null;
 			return { text: answer(n, line), main: line.call.client < 0 };
@@ -118,7 +120,7 @@ function answer(n, { call, index }) {
 		case "refused":
 			return `${n} rejects the request to write ${command}. That request has no effect.`;
 	}
-	return `The client is told that the outcome of ${command} is unknown.`;
+	return `The client learns that the outcome of ${command} is unknown.`;
 }
 
 // commandsIn names the commands between two indexes of a member's log, or counts them if there are many.

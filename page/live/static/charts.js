@@ -205,7 +205,8 @@ function describeCursor(plot) {
 	];
 	if (lines.length > 5) lines.splice(4, Infinity, `and ${lines.length - 4} more`);
 	const tooltip = $("tooltip");
-	tooltip.replaceChildren(element("b", {}, `${day(at)} ${clock(at)}`), ...lines.map((line) => element("p", {}, line)));
+	const heading = element("b", {}, `${day(at)} ${clock(at)}`);
+	tooltip.replaceChildren(heading, ...lines.map((line) => element("p", {}, line)));
 	tooltip.hidden = false;
 	const box = plot.over.getBoundingClientRect();
 	tooltip.style.left = `${Math.max(0, Math.min(box.left + left + 8, innerWidth - tooltip.offsetWidth - 20))}px`;

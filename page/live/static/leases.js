@@ -137,7 +137,8 @@ function applyFilter() {
 	const part = $("lease-filter").value.trim().toLowerCase();
 	matches = part ? ids.filter((id) => id.includes(part)) : ids;
 	const all = plural(ids.length, "lease");
-	text($("lease-count"), !ids.length ? "There are no leases." : part ? `${number(matches.length)} of ${all} match` : all);
+	const matching = part ? `${number(matches.length)} of ${all} match` : all;
+	text($("lease-count"), ids.length ? matching : "There are no leases.");
 }
 
 /** @param {AbortSignal} signal */

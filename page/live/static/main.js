@@ -55,7 +55,8 @@ async function diagnose() {
 	diagnosisDue = Infinity;
 	const result = await call("balsa/diagnosis").catch((e) => e);
 	diagnosisDue = requested + 1.5 * pause;
-	if (document.querySelector("main").hidden || $("overview").classList.contains("old")) return; // look has reported why
+	// look has reported a lost connection or a missing sign-in, and that verdict must stay.
+	if (document.querySelector("main").hidden || $("overview").classList.contains("old")) return;
 	if (result instanceof Error) return drawVerdict(`The diagnosis failed: ${result.message}.`, "warning");
 	diagnosis = result;
 	drawHealth(diagnosis, cluster.asked?.name ?? "a removed member");

@@ -82,7 +82,8 @@ async function updateCharts() {
 	drawCharts(report);
 	const { from, to, stepSeconds: step } = report;
 	const end = day(from) === day(to) ? clock(to) : `${day(to)} ${clock(to)}`;
-	text($("period"), `${day(from)} ${clock(from)} – ${end}, in steps of ${step < 60 ? `${step} s` : `${step / 60} min`}`);
+	const resolution = step < 60 ? `${step} s` : `${step / 60} min`;
+	text($("period"), `${day(from)} ${clock(from)} – ${end}, in steps of ${resolution}`);
 }
 
 /** @returns {Period} The period in the URL fragment, so that a link to it can be shared. */
