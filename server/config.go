@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -226,6 +227,8 @@ type Config struct {
 	// Progress receives the progress of long operations: see balsa.Config.Progress.
 	Progress func(balsa.Progress)
 
+	env serverenv.Env // set by Open and AwaitRoom, from their context
+
 	metrics *metrics.Metrics // set by withDefaults, like disk and signer
 	disk    *resources.Disk
 	repair  *storeRepair
@@ -266,14 +269,12 @@ func (c Config) withDefaults() (Config, error) {
 		c.AuditCalls = []string{AuditWrites, AuditRefusals}
 	}
 	c.metrics = metrics.New(!c.BasicMetrics)
-	c.disk = resources.NewDisk(c.Dir)
+	c.disk = c.newDisk()
 	c.repair = &storeRepair{}
 	switch {
 	case c.InMemory && (c.Dir != "" || c.OpenStore != nil):
 		return c, errors.New("server: Config.InMemory excludes Config.Dir and Config.OpenStore: leave them unset")
-	case c.InMemory:
-		c.disk = resources.NoDisk()
-	case c.Dir == "":
+	case !c.InMemory && c.Dir == "":
 		return c, errors.New("server: Config.Dir is empty: set a data directory")
 	}
 	if len(c.ListenClients) == 0 {
@@ -419,6 +420,7 @@ func (c Config) memberConfig() member.Config {
 		ID:                       c.ID,
 		Name:                     c.Name,
 		Dir:                      c.Dir,
+		Env:                      c.env,
 		Version:                  c.Version,
 		Logger:                   c.Logger,
 		AdvertiseClientURLs:      c.AdvertiseClientURLs,

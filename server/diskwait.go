@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/prometheus/client_golang/prometheus"
@@ -51,6 +51,7 @@ func (c Config) checkDisk() error {
 // gRPC connections, so that clients fail over to another member.
 func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Duration) error {
 	setDefault(&config.Logger, slog.Default())
+	config.env = serverenv.From(ctx)
 	w := newDiskWaiter(config, cause)
 	w.open(config)
 	defer w.close()
@@ -67,7 +68,7 @@ type diskWaiter struct {
 }
 
 func newDiskWaiter(c Config, cause error) *diskWaiter {
-	w := &diskWaiter{disk: resources.NewDisk(c.Dir), log: c.Logger}
+	w := &diskWaiter{disk: c.newDisk(), log: c.Logger}
 	var left *resources.DiskFullError
 	if errors.As(cause, &left) {
 		r := left.Status
@@ -112,26 +113,26 @@ func (w *diskWaiter) open(c Config) {
 	h := listener.NewHTTP(c.access().Guard(w.handler()), strangers)
 	w.stops = append(w.stops, h.Close)
 	start := func(f func()) { w.serving.Go(f) }
-	for _, d := range w.listen(c.ListenClients, c.ClientTLS) {
+	for _, d := range w.listen(c, c.ListenClients) {
 		sn := listener.NewMux(conns.Guard(d, nil), strangers)
 		w.stops = append(w.stops, sn.Close)
 		start(func() { sn.Serve() })
 		start(func() { h.Serve(sn.HTTP) })
 		start(func() { listener.CloseAccepted(sn.GRPC) })
 	}
-	for _, d := range w.listen(append(c.ListenClientHTTP, c.ListenHTTP...), c.ClientTLS) {
+	for _, d := range w.listen(c, append(c.ListenClientHTTP, c.ListenHTTP...)) {
 		start(func() { h.Serve(conns.Guard(d, nil).HTTP(strangers)) })
 	}
 }
 
 // listen listens on all addresses. If that fails it tries each address separately, and then one that is given both with
 // and without TLS gets only the first of the two.
-func (w *diskWaiter) listen(addresses []string, secure *tls.Config) (all []listener.Listener) {
-	if all, err := listener.Listen(addresses, secure); err == nil {
+func (w *diskWaiter) listen(c Config, addresses []string) (all []listener.Listener) {
+	if all, err := listener.Listen(c.env, addresses, c.ClientTLS); err == nil {
 		return all
 	}
 	for _, address := range addresses {
-		ds, err := listener.Listen([]string{address}, secure)
+		ds, err := listener.Listen(c.env, []string{address}, c.ClientTLS)
 		if err != nil {
 			w.log.Warn("failed to listen for probes while waiting for disk space", "address", address, "error", err)
 		}

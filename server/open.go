@@ -42,7 +42,7 @@ func (c Config) openListeners() (ds listener.Set, err error) {
 		to        *[]listener.Listener
 		addresses []string
 	}{{&ds.Clients, c.ListenClients}, {&ds.ClientHTTP, c.ListenClientHTTP}, {&ds.Probes, c.ListenHTTP}} {
-		if *group.to, err = listener.Listen(group.addresses, c.ClientTLS); err != nil {
+		if *group.to, err = listener.Listen(c.env, group.addresses, c.ClientTLS); err != nil {
 			ds.Close()
 			return listener.Set{}, err
 		}
@@ -84,7 +84,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		FS: files, Dir: dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
 		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(st),
 		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
-		TLS:               config.PeerTLS,
+		Network: config.env.Network, TLS: config.PeerTLS,
 		HeartbeatInterval: config.HeartbeatInterval, ElectionTimeout: config.ElectionTimeout,
 		// An encoded command is shorter than the request it was made from, except for a few bytes for each
 		// operation.
@@ -105,10 +105,18 @@ func (c Config) files() (vfs.FS, string) {
 	switch {
 	case c.InMemory:
 		return memfs.New(), "data"
-	case c.UnsafeNoFsync:
+	case c.UnsafeNoFsync && c.env.FS == nil:
 		return nosyncfs.OS(), c.Dir
 	}
-	return nil, c.Dir
+	return c.env.FS, c.Dir
+}
+
+// newDisk returns the monitor of the data directory's free space.
+func (c Config) newDisk() *resources.Disk {
+	if c.InMemory || c.env.FS != nil {
+		return resources.NoDisk()
+	}
+	return resources.NewDisk(c.Dir)
 }
 
 // openStore returns the store, and as what the node is to have it.

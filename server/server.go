@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -51,6 +52,7 @@ type Server struct {
 // Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
 // An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
+	config.env = serverenv.From(ctx)
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
@@ -106,7 +108,7 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 
 // newServer starts the services for other members, over a node that runs. It owns the node from here on.
 func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
-	if err := rpc.RemoveTempSnapshot(config.Dir); err != nil {
+	if err := rpc.RemoveTempSnapshot(config.env.Files(), config.Dir); err != nil {
 		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
 	events, _ := n.(member.EventSource)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -51,7 +52,7 @@ func (s *starter) overhear(ctx context.Context) error {
 	if wait == 0 {
 		return nil
 	}
-	l, err := transport.ListenAt(transport.SplitAddress(s.Server.ListenPeer))
+	l, err := serverenv.From(ctx).Listen(transport.SplitAddress(s.Server.ListenPeer))
 	if err != nil {
 		return nil // server.Open will report this
 	}

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
+
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // fileName is the history's file in the data directory.
@@ -101,43 +101,56 @@ func (w *writer) flush() {
 }
 
 // diskFile is the storage in a data directory.
-type diskFile string
+type diskFile struct {
+	files vfs.FS
+	name  string
+}
 
-func fileIn(dir string) diskFile { return diskFile(filepath.Join(dir, fileName)) }
-
-func (name diskFile) read() ([]byte, error) {
-	f, err := os.Open(string(name))
+func (d diskFile) read() ([]byte, error) {
+	f, err := d.files.Open(d.name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, fileBytesMax))
+	return io.ReadAll(io.NewSectionReader(f, 0, fileBytesMax))
 }
 
-func (name diskFile) append(records []byte) error {
-	f, err := os.OpenFile(string(name), os.O_WRONLY|os.O_APPEND, 0)
+func (d diskFile) append(records []byte) error {
+	f, err := d.files.Open(d.name)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(records)
+	size, err := f.Size()
+	if err == nil {
+		_, err = f.WriteAt(records, size)
+	}
 	return errors.Join(err, f.Close())
 }
 
-func (name diskFile) replace(file []byte) error {
-	temporary := string(name) + ".new"
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+func (d diskFile) replace(file []byte) error {
+	temporary := d.name + ".new"
+	d.files.Remove(temporary) // a crash may have left it, and Create would fail
+	f, err := d.files.Create(temporary)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(file)
-	if _, missing := os.Stat(string(name)); err == nil && missing == nil {
+	_, err = f.WriteAt(file, 0)
+	if err == nil && d.exists() {
 		err = f.Sync() // or a power failure could replace a day of history with an empty file
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(temporary, string(name))
+		err = d.files.Rename(temporary, d.name)
 	}
 	if err != nil {
-		os.Remove(temporary) // a full disk needs the space
+		d.files.Remove(temporary) // a full disk needs the space
 	}
 	return err
+}
+
+func (d diskFile) exists() bool {
+	f, err := d.files.Open(d.name)
+	if err == nil {
+		f.Close()
+	}
+	return !errors.Is(err, fs.ErrNotExist)
 }

@@ -3,15 +3,19 @@ package history
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Config configures a Recorder.
 type Config struct {
 	ID            uint64
 	Name, Version string
+	FS            vfs.FS // contains Dir
 	Dir           string // the data directory; empty keeps the history in memory
 	Logger        *slog.Logger
 	Totals        func() Totals // must not block
@@ -51,7 +55,7 @@ func New(config Config) *Recorder {
 	r := &Recorder{config: config, started: time.Now(), wake: make(chan struct{}, 1)}
 	r.last.at, r.last.cpu = r.started, processCPU()
 	if config.Dir != "" {
-		r.file = fileIn(config.Dir)
+		r.file = diskFile{config.FS, filepath.Join(config.Dir, fileName)}
 	}
 	return r
 }

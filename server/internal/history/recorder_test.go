@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // memoryFile is a storage that can fail or hang.
@@ -205,7 +207,9 @@ func TestDiskFailure(t *testing.T) {
 // TestFailedStartWritesNothing: a start that is rejected must leave the data directory unchanged.
 func TestFailedStartWritesNothing(t *testing.T) {
 	dir := t.TempDir()
-	r := New(Config{ID: 1, Dir: dir, Logger: slog.New(slog.DiscardHandler), Totals: func() Totals { return Totals{} }})
+	r := New(Config{
+		ID: 1, FS: vfs.OS(), Dir: dir, Logger: slog.New(slog.DiscardHandler), Totals: func() Totals { return Totals{} },
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r.Run(ctx, make(chan struct{}), func() string { return "" })

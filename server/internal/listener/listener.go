@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -59,7 +60,7 @@ type Set struct {
 func (ds Set) Close() { closeAll(slices.Concat(ds.Clients, ds.ClientHTTP, ds.Probes)) }
 
 // Listen listens on each address. An address that is given both with and without TLS gets one listener for both.
-func Listen(addresses []string, secure *tls.Config) (all []Listener, err error) {
+func Listen(env serverenv.Env, addresses []string, secure *tls.Config) (all []Listener, err error) {
 	at := map[endpoint.Endpoint]int{}
 	for _, address := range addresses {
 		p, err := endpoint.ParseListen(address)
@@ -70,7 +71,7 @@ func Listen(addresses []string, secure *tls.Config) (all []Listener, err error) 
 		isOpen = isOpen && !transport.AnyPort(p.Address) // the system chooses a port for each
 		if err == nil && !isOpen {
 			var l net.Listener
-			if l, err = transport.ListenAt(p.Network, p.Address); err == nil {
+			if l, err = env.Listen(p.Network, p.Address); err == nil {
 				all, i = append(all, Listener{Listener: l}), len(all)
 				at[p] = i
 			}

@@ -64,7 +64,7 @@ func (s *state) scrubbed() (bytes, seconds float64) {
 
 // evidenceTime outlasts the restart that a repair involves, unlike a counter. The kernel caches what it looks up.
 func (s *state) evidenceTime() float64 {
-	if s.Config.Dir == "" {
+	if !s.Config.hasRealDir() {
 		return 0
 	}
 	info, err := os.Stat(filepath.Join(s.Config.Dir, "corrupt"))

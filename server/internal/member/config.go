@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -21,6 +22,7 @@ type Config struct {
 	ID                 uint64
 	Name, Dir, Version string
 	Logger             *slog.Logger
+	Env                serverenv.Env
 
 	AdvertiseClientURLs, PeerURLs []string
 	InitialPeerURLs               map[uint64][]string // of the initial members, by ID
@@ -68,3 +70,6 @@ type Config struct {
 		ScrubStatus() (bytes int64, completed time.Time)
 	}
 }
+
+// hasRealDir reports whether Dir is a directory of the operating system.
+func (c *Config) hasRealDir() bool { return c.Dir != "" && c.Env.FS == nil }

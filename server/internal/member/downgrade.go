@@ -120,9 +120,9 @@ func (s *Member) SetDowngrade(ctx context.Context, enabled bool) error {
 	}
 	defer endTurn()
 	if enabled {
-		err = writeDowngradeFile(s.Config.Dir, s.Node.Status().Cluster)
+		err = writeDowngradeFile(s.Config.Env.Files(), s.Config.Dir, s.Node.Status().Cluster)
 	} else {
-		err = RemoveDowngradeFile(s.Config.Dir)
+		err = RemoveDowngradeFile(s.Config.Env.Files(), s.Config.Dir)
 	}
 	if err != nil {
 		return status.Errorf(codes.Internal, "balsa: failed to store the downgrade state: %v", err)
@@ -141,7 +141,7 @@ func (s *Member) adoptDowngrade() {
 	}
 	s.levels.capped.Store(true)
 	s.Config.Logger.Info("adopted enabled downgrade from another member")
-	if err := writeDowngradeFile(s.Config.Dir, s.Node.Status().Cluster); err != nil {
+	if err := writeDowngradeFile(s.Config.Env.Files(), s.Config.Dir, s.Node.Status().Cluster); err != nil {
 		s.Config.Logger.Warn("failed to store the downgrade state; a restart of this member loses it", "error", err)
 	}
 }

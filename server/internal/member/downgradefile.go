@@ -3,8 +3,8 @@ package member
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 
@@ -25,35 +25,47 @@ func clusterLine(cluster uint64) string { return fmt.Sprintf("%016x\n", cluster)
 
 // HasDowngradeFile reports whether the directory has the file for this cluster. A file that cannot be read counts,
 // because a raised level cannot be taken back.
-func HasDowngradeFile(dir string, cluster uint64) bool {
+func HasDowngradeFile(files vfs.FS, dir string, cluster uint64) bool {
 	if dir == "" {
 		return false
 	}
-	text, err := os.ReadFile(filepath.Join(dir, DowngradeFile))
-	return !errors.Is(err, fs.ErrNotExist) && (!downgradeFileText.Match(text) || string(text) == clusterLine(cluster))
+	f, err := files.Open(filepath.Join(dir, DowngradeFile))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	line := clusterLine(cluster)
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, int64(len(line))+1)) // one more byte shows that it is too long
+	return !downgradeFileText.Match(text) || string(text) == line
 }
 
-func writeDowngradeFile(dir string, cluster uint64) error {
+func writeDowngradeFile(files vfs.FS, dir string, cluster uint64) error {
 	if dir == "" {
 		return nil
 	}
-	f, err := os.OpenFile(filepath.Join(dir, DowngradeFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	name := filepath.Join(dir, DowngradeFile)
+	f, err := files.Create(name)
+	if errors.Is(err, fs.ErrExist) {
+		f, err = files.Open(name)
+	}
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(clusterLine(cluster))
-	return errors.Join(err, f.Sync(), f.Close(), vfs.OS().SyncDir(dir))
+	if err = f.Truncate(0); err == nil {
+		_, err = f.WriteAt([]byte(clusterLine(cluster)), 0)
+	}
+	return errors.Join(err, f.Sync(), f.Close(), files.SyncDir(dir))
 }
 
-func RemoveDowngradeFile(dir string) error {
+func RemoveDowngradeFile(files vfs.FS, dir string) error {
 	if dir == "" {
 		return nil
 	}
-	switch err := os.Remove(filepath.Join(dir, DowngradeFile)); {
+	switch err := files.Remove(filepath.Join(dir, DowngradeFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	}
-	return vfs.OS().SyncDir(dir)
+	return files.SyncDir(dir)
 }

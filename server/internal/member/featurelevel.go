@@ -125,7 +125,7 @@ func (s *Member) keepRaisingLevel(ctx context.Context, ready <-chan struct{}) {
 			s.Config.Logger.Info("feature level not raised", "feature-level", s.Store.Level(), "reason", logged)
 		}
 	}
-	if err := RemoveDowngradeFile(s.Config.Dir); err != nil {
+	if err := RemoveDowngradeFile(s.Config.Env.Files(), s.Config.Dir); err != nil {
 		s.Config.Logger.Warn("failed to remove obsolete downgrade file", "error", err)
 	}
 }

@@ -19,7 +19,8 @@ type EventSource interface {
 
 func newHistory(c Config) *history.Recorder {
 	return history.New(history.Config{
-		ID: c.ID, Name: c.Name, Version: c.Version, Dir: c.Dir, Logger: c.Logger, Totals: c.Metrics.Totals,
+		ID: c.ID, Name: c.Name, Version: c.Version, FS: c.Env.Files(), Dir: c.Dir,
+		Logger: c.Logger, Totals: c.Metrics.Totals,
 	})
 }
 

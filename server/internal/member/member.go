@@ -98,7 +98,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Timeout:        5*time.Second + 2*config.ElectionTimeout,
 	}
 	s.Watches.SetBudget(s.WatchMemory)
-	s.levels.capped.Store(HasDowngradeFile(config.Dir, n.Status().Cluster))
+	s.levels.capped.Store(HasDowngradeFile(config.Env.Files(), config.Dir, n.Status().Cluster))
 	s.Tokens.RemainingAtPeers = s.tokenRemainingAtPeers
 	s.forwarder = newForwarder(config, s.View, st, others)
 	metrics.Register(s.Metrics, collector{s})

@@ -50,7 +50,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	})
 	r.Load, r.Clients = s.Clients.Load()
 	s.addHistory(r)
-	if r.Fsync.Count < diagnosis.SamplesMin && s.Config.Dir != "" && !s.Config.NoFsync {
+	if r.Fsync.Count < diagnosis.SamplesMin && s.Config.hasRealDir() && !s.Config.NoFsync {
 		r.Fsync = s.sampler.probe.Latency(ctx)
 	}
 	if r.NeedsOldBytes() {

@@ -89,7 +89,7 @@ type Disk struct {
 
 func NewDisk(dir string) *Disk { return &Disk{Dir: dir, Measure: measureDisk} }
 
-// NoDisk is the Disk of a member without a data directory. It rejects nothing.
+// NoDisk is the Disk of a member whose data is not in real files. It rejects nothing.
 func NoDisk() *Disk {
 	return &Disk{Measure: func(string) (DiskSpace, error) { return DiskSpace{}, errors.ErrUnsupported }}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -113,11 +114,11 @@ func (s *snapshotter) awaitNewest(ctx context.Context) error {
 }
 
 // RemoveTempSnapshot removes the file that 0.2.0 leaves behind if it crashes during a snapshot.
-func RemoveTempSnapshot(dir string) error {
+func RemoveTempSnapshot(files vfs.FS, dir string) error {
 	if dir == "" { // the member is in memory
 		return nil
 	}
-	if err := os.Remove(filepath.Join(dir, SnapshotFile)); !errors.Is(err, os.ErrNotExist) {
+	if err := files.Remove(filepath.Join(dir, SnapshotFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

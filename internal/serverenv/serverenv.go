@@ -1,0 +1,54 @@
+// Package serverenv lets a test run whole servers on a simulated network and file system, such as memnet and memfs, and
+// so inside a testing/synctest bubble. The context of server.Open and server.AwaitRoom carries the environment:
+//
+//	ctx := serverenv.With(t.Context(), serverenv.Env{Network: network.Host("a"), FS: files})
+//	s, err := server.Open(ctx, config)
+//
+// The caller opens the store, so Config.OpenStore must pass the same FS to kv/disk. The audit log and key files are not
+// part of the data directory, and are always the operating system's. Package server/bootstrap cannot run on an Env:
+// it queries peers and reads the data directory through the operating system.
+package serverenv
+
+import (
+	"context"
+	"net"
+
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Env is the network and the file system of one server. A nil field selects the operating system's.
+type Env struct {
+	// Network carries client and peer traffic.
+	Network transport.Network
+	// FS contains the data directory. A vfs.FS reports no free space, modification times or fsync latency, so a server
+	// on it has none of them.
+	FS vfs.FS
+}
+
+type key struct{}
+
+// With returns a context that carries e.
+func With(ctx context.Context, e Env) context.Context { return context.WithValue(ctx, key{}, e) }
+
+// From returns the environment that ctx carries, or the zero Env.
+func From(ctx context.Context) Env {
+	e, _ := ctx.Value(key{}).(Env)
+	return e
+}
+
+// Listen is transport.ListenAt on e's network.
+func (e Env) Listen(network, address string) (net.Listener, error) {
+	if e.Network == nil {
+		return transport.ListenAt(network, address)
+	}
+	return e.Network.Listen(context.Background(), network, address)
+}
+
+// Files returns e's file system.
+func (e Env) Files() vfs.FS {
+	if e.FS == nil {
+		return vfs.OS()
+	}
+	return e.FS
+}
