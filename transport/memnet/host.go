@@ -29,7 +29,8 @@ type address struct {
 func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return net.JoinHostPort(a.host, strconv.Itoa(a.port)) }
 
-// resolve returns an address as h understands it: its own names all mean h.
+// resolve returns an address as h understands it: its own names all mean h. So does a loopback address, unless a host
+// has that name: tests can then run a server at 127.0.0.1 and its clients on other hosts.
 func (h *Host) resolve(text string) (a address, err error) {
 	name, port, err := net.SplitHostPort(text)
 	if err != nil {
@@ -39,7 +40,8 @@ func (h *Host) resolve(text string) (a address, err error) {
 		return a, &net.AddrError{Err: "invalid port", Addr: text}
 	}
 	ip, _ := netip.ParseAddr(name)
-	if a.host = name; name == "" || name == "localhost" || ip.IsUnspecified() || ip.IsLoopback() {
+	isOwn := name == "" || name == "localhost" || ip.IsUnspecified() || ip.IsLoopback() && h.net.hosts[name] == nil
+	if a.host = name; isOwn {
 		a.host = h.name
 	}
 	return a, nil

@@ -227,3 +227,19 @@ func TestDial(t *testing.T) {
 		expect("who does not listen any more", at, "dial tcp "+at+": connect: connection refused")
 	})
 }
+
+// TestLoopbackAddressAsName: a loopback address means the dialing host, unless another host has that name.
+func TestLoopbackAddressAsName(t *testing.T) {
+	n := New()
+	for name, to := range map[string]string{"client": "127.0.0.9:80", "127.0.0.1": "127.0.0.1:80"} {
+		l, err := n.Host(name).Listen(t.Context(), "tcp", ":80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		c, err := n.Host("client").DialContext(t.Context(), "tcp", to)
+		if err != nil || c.RemoteAddr() != l.Addr() {
+			t.Errorf("a dial of %s does not reach %s: %v", to, l.Addr(), err)
+		}
+	}
+}
