@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/checkpoint"
@@ -217,3 +218,19 @@ type closedOnce struct {
 }
 
 func (n closedOnce) Close() error { return n.close() }
+
+// once is sync.OnceValue, except that later callers wait on a channel. In a testing/synctest bubble the clock stands
+// still while a goroutine waits for a mutex, so f would never end if it waits for a timer.
+func once(f func() error) func() error {
+	var started atomic.Bool
+	var err error
+	done := make(chan struct{})
+	return func() error {
+		if !started.Swap(true) {
+			err = f()
+			close(done)
+		}
+		<-done
+		return err
+	}
+}

@@ -45,8 +45,7 @@ type Server struct {
 	stop    context.CancelFunc
 	wait    sync.WaitGroup
 	history sync.WaitGroup // for the last write of the history
-	close   sync.Once
-	result  error // of Close
+	close   func() error   // stopAll, once
 }
 
 // Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
@@ -112,12 +111,13 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
 	events, _ := n.(member.EventSource)
-	n = closedOnce{n, sync.OnceValue(n.Close)}
+	n = closedOnce{n, once(n.Close)}
 	s := &Server{
 		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
 		ready:      make(chan struct{}),
 		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
+	s.close = once(s.stopAll)
 	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
@@ -236,46 +236,46 @@ func (s *Server) Err() error { return s.member.StopReason() }
 // Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close
 // rejects new calls, gives calls in flight one second to finish, and stops the member. Acknowledged writes are durable
 // whether or not Close is called.
-func (s *Server) Close() error {
-	s.close.Do(func() {
-		s.health.Shutdown() // first, so that load balancers send no more clients here
-		s.transferLeadership()
-		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
-		s.stop()
-		for _, sn := range s.muxes {
-			sn.Close()
+func (s *Server) Close() error { return s.close() }
+
+func (s *Server) stopAll() error {
+	s.health.Shutdown() // first, so that load balancers send no more clients here
+	s.transferLeadership()
+	s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
+	s.stop()
+	for _, sn := range s.muxes {
+		sn.Close()
+	}
+	grace, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
+	ended := make(chan struct{})
+	s.start(func() {
+		s.grpc.GracefulStop()
+		// HTTP calls end with their gRPC calls. This flushes their responses.
+		if s.http.Shutdown(grace) == nil {
+			s.gateway.Websockets.Wait()
 		}
-		grace, cancel := context.WithTimeout(context.Background(), closeGrace)
-		defer cancel()
-		ended := make(chan struct{})
-		s.start(func() {
-			s.grpc.GracefulStop()
-			// HTTP calls end with their gRPC calls. This flushes their responses.
-			if s.http.Shutdown(grace) == nil {
-				s.gateway.Websockets.Wait()
-			}
-			close(ended)
-		})
-		select {
-		case <-ended:
-		case <-grace.Done():
-		}
-		s.history.Wait() // while the node still locks the data directory
-		// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
-		err := s.member.Node.Close()
-		s.member.Conns.CloseAll()
-		s.grpc.Stop()
-		s.peerTransport.Close()
-		s.gateway.Close()
-		s.http.Close()
-		s.probes.Close()
-		s.wait.Wait()
-		s.config.audit.Close()
-		if err != nil && !errors.Is(err, balsa.ErrClosed) {
-			s.result = err
-		}
+		close(ended)
 	})
-	return s.result
+	select {
+	case <-ended:
+	case <-grace.Done():
+	}
+	s.history.Wait() // while the node still locks the data directory
+	// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
+	err := s.member.Node.Close()
+	s.member.Conns.CloseAll()
+	s.grpc.Stop()
+	s.peerTransport.Close()
+	s.gateway.Close()
+	s.http.Close()
+	s.probes.Close()
+	s.wait.Wait()
+	s.config.audit.Close()
+	if err != nil && !errors.Is(err, balsa.ErrClosed) {
+		return err
+	}
+	return nil
 }
 
 // transferLeadership runs before this member stops serving. Otherwise calls to all members would wait for an

@@ -37,7 +37,7 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 		now.Length = len(now.Value) // with any other length the version would be read as damaged
 	}
 	bytes := batchBytes(batch)
-	if !s.folder.Deterministic && s.folder.SortDir == "" {
+	if s.folder.isThrottled() {
 		s.pace.rests.wrote(bytes)
 	}
 	if s.isPlaceholder() && s.startWriting() == nil { // the caller has its whole log, and replays it

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // rests spreads Pebble's work on files over the time that there is for it. At full speed it comes in bursts, on all
@@ -45,6 +47,13 @@ const (
 	sublevelsCalm, sublevelsUrgent = 4, 12
 	sizeCalm, sizeUrgent           = 150, 190
 )
+
+// isThrottled reports whether flushes and compactions pause for foreground writes. On memfs they must not: in a
+// testing/synctest bubble the clock stands still while a goroutine waits for a mutex, so a pause would never end.
+func (o *Options) isThrottled() bool {
+	_, inMemory := o.FS.(*memfs.FS)
+	return !o.Deterministic && o.SortDir == "" && !inMemory
+}
 
 func newRests() *rests {
 	began := time.Now()
