@@ -54,7 +54,7 @@ func TestAllocations(t *testing.T) {
 	}
 	floorClient := pb.NewKVClient(dial(t, l.Addr().String()))
 	floor := allocations(0, func() (any, error) { return floorClient.Range(ctx, get) })
-	client := pb.NewKVClient(dial(t, start(t, func(c *Config) { c.OpenStore = nil }).address()))
+	client := pb.NewKVClient(dial(t, start(t, keysInMemory).address()))
 	for _, test := range []struct {
 		name string
 		call func() (any, error)

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/server/audit"
-	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -29,7 +28,7 @@ func startAudited(t *testing.T, kinds ...string) (s *testServer, close func() st
 // auditTo opens an audit log for the configuration. Call read after the member is closed.
 func auditTo(t *testing.T, c *Config, kinds ...string) (read func() string) {
 	file := filepath.Join(t.TempDir(), "audit.log")
-	c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, resources.NewDisk(c.Dir)
+	c.AuditLog, c.AuditCalls, c.AuditLogBytes, c.disk = file, kinds, audit.BytesMin, c.newDisk()
 	if err := c.openAudit(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,8 +50,9 @@ func auditTo(t *testing.T, c *Config, kinds ...string) (read func() string) {
 var varying = regexp.MustCompile(`"time":"[0-9TZ:.-]{27}","member":"8e9e05c52164694d",|,"ms":[0-9.]+|("127.0.0.1):\d+`)
 
 // TestAuditLog: the log says who has called what, and never has a value, a password or a lease.
-func TestAuditLog(t *testing.T) {
-	t.Parallel()
+func TestAuditLog(t *testing.T) { simulate(t, testAuditLog) }
+
+func testAuditLog(t *testing.T) {
 	s, end := startAudited(t, AuditAll)
 	c := caller{t, s.conn}
 	const lease = "7777777"
@@ -81,7 +81,7 @@ func TestAuditLog(t *testing.T) {
 		"Grpc-Metadata-" + rpcinfo.MetadataCertificate} {
 		r.Header.Set(name, "c2VjcmV0") // "secret": the client may say so, and is not believed
 	}
-	if answer, err := http.DefaultClient.Do(r); err != nil {
+	if answer, err := httpClient(t).Do(r); err != nil {
 		t.Fatal(err)
 	} else {
 		answer.Body.Close()
@@ -128,8 +128,9 @@ func TestAuditLog(t *testing.T) {
 }
 
 // TestAuditedWatches: the log says since when and until when a client was told of which keys.
-func TestAuditedWatches(t *testing.T) {
-	t.Parallel()
+func TestAuditedWatches(t *testing.T) { simulate(t, testAuditedWatches) }
+
+func testAuditedWatches(t *testing.T) {
 	s, end := startAudited(t, AuditAll)
 	w := newWatcher(t, pb.NewWatchClient(s.conn))
 	w.create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("b")})
@@ -168,42 +169,43 @@ func TestAuditCalls(t *testing.T) {
 		{[]string{AuditRefusals, AuditAdmin}, "Put MoveLeader Snapshot Snapshot"},
 	} {
 		t.Run(strings.Join(test.kinds, ","), func(t *testing.T) {
-			t.Parallel()
-			s, end := startAudited(t, test.kinds...)
-			c := caller{t, s.conn}
-			c.call("Put", `key: "a"`)
-			c.call("Range", `key: "a"`)
-			c.call("Put", ``) // refused
-			c.call("Txn", `success: {request_range: {key: "a"}}`)
-			c.call("Txn", `success: {request_put: {key: "a"}}`)
-			c.call("MoveLeader", `targetID: 5`) // refused
-			snapshot, err := pb.NewMaintenanceClient(s.conn).Snapshot(t.Context(), &pb.SnapshotRequest{})
-			for err == nil {
-				_, err = snapshot.Recv()
-			}
-			c.call("AuthStatus", ``)
-			c.call("Check", ``)
-			stream, err := pb.NewKVClient(s.conn).RangeStream(t.Context(), &pb.RangeRequest{Key: []byte("a")})
-			for err == nil {
-				_, err = stream.Recv()
-			}
-			var got []string
-			for _, m := range regexp.MustCompile(`"method":"(\w+)"`).FindAllStringSubmatch(end(), -1) {
-				got = append(got, m[1])
-			}
-			if text := strings.Join(got, " "); text != test.want {
-				t.Errorf("got  %s\nwant %s", text, test.want)
-			}
+			simulate(t, func(t *testing.T) {
+				s, end := startAudited(t, test.kinds...)
+				c := caller{t, s.conn}
+				c.call("Put", `key: "a"`)
+				c.call("Range", `key: "a"`)
+				c.call("Put", ``) // refused
+				c.call("Txn", `success: {request_range: {key: "a"}}`)
+				c.call("Txn", `success: {request_put: {key: "a"}}`)
+				c.call("MoveLeader", `targetID: 5`) // refused
+				snapshot, err := pb.NewMaintenanceClient(s.conn).Snapshot(t.Context(), &pb.SnapshotRequest{})
+				for err == nil {
+					_, err = snapshot.Recv()
+				}
+				c.call("AuthStatus", ``)
+				c.call("Check", ``)
+				stream, err := pb.NewKVClient(s.conn).RangeStream(t.Context(), &pb.RangeRequest{Key: []byte("a")})
+				for err == nil {
+					_, err = stream.Recv()
+				}
+				var got []string
+				for _, m := range regexp.MustCompile(`"method":"(\w+)"`).FindAllStringSubmatch(end(), -1) {
+					got = append(got, m[1])
+				}
+				if text := strings.Join(got, " "); text != test.want {
+					t.Errorf("got  %s\nwant %s", text, test.want)
+				}
+			})
 		})
 	}
 }
 
 // TestAuditedRefusals: locks and elections, and logins of users without a password, are refused with the code Unknown,
 // as in etcd. The log has them among the refusals all the same.
-func TestAuditedRefusals(t *testing.T) {
-	t.Parallel()
+func TestAuditedRefusals(t *testing.T) { simulate(t, testAuditedRefusals) }
+
+func testAuditedRefusals(t *testing.T) {
 	s, end := startAudited(t, AuditRefusals)
-	s.Passwords.Cost = BcryptCostMin
 	c, root, ann := s.withUsers(t)
 	c.mustCall("UserAdd", `name:"bob" options:{no_password:true}`, "token", root)
 	c.call("Lock", `name:"z"`, "token", ann)

@@ -13,8 +13,9 @@ import (
 )
 
 // TestAuditNamesTheWrittenKey: a client cannot change a key under another name, and a lock's lease ID stays secret.
-func TestAuditNamesTheWrittenKey(t *testing.T) {
-	t.Parallel()
+func TestAuditNamesTheWrittenKey(t *testing.T) { simulate(t, testAuditNamesTheWrittenKey) }
+
+func testAuditNamesTheWrittenKey(t *testing.T) {
 	s, end := startAudited(t, AuditAll)
 	c := caller{t, s.conn}
 	const lease = "lease:0xdeadbeef"
@@ -55,8 +56,9 @@ func TestAuditNamesTheWrittenKey(t *testing.T) {
 }
 
 // TestAuditOfPaddedTxn: long compares do not push a put out of the log.
-func TestAuditOfPaddedTxn(t *testing.T) {
-	t.Parallel()
+func TestAuditOfPaddedTxn(t *testing.T) { simulate(t, testAuditOfPaddedTxn) }
+
+func testAuditOfPaddedTxn(t *testing.T) {
 	s, end := startAudited(t, AuditWrites)
 	padding := strings.Repeat(fmt.Sprintf("compare:{key:%q} ", strings.Repeat("p", 1000)), 100)
 	caller{t, s.conn}.mustCall("Txn", padding+`success:{request_txn:{success:{request_put:{key:"/app/mode"}}}}`)
@@ -68,9 +70,11 @@ func TestAuditOfPaddedTxn(t *testing.T) {
 // TestAuditedUserAtAMemberThatLags: the entry has the user although the member learns only from the proposal that
 // authentication is on.
 func TestAuditedUserAtAMemberThatLags(t *testing.T) {
-	t.Parallel()
+	simulate(t, testAuditedUserAtAMemberThatLags)
+}
+
+func testAuditedUserAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
-	fastPasswords(&config)
 	read := auditTo(t, &config, AuditWrites)
 	rights := &lateRights{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -34,17 +33,17 @@ func showing(t *testing.T, ca *certs.CA, name string) tls.Certificate {
 
 // TestCertificates: the name in a client's certificate says who it is, if the configuration says so, and if the client
 // does not say something else.
-func TestCertificates(t *testing.T) {
-	t.Parallel()
+func TestCertificates(t *testing.T) { simulate(t, testCertificates) }
+
+func testCertificates(t *testing.T) {
 	ca, pool := papers.NewCA(t), x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca.Cert)
 	own := showing(t, ca, "server")
 	for _, counts := range []bool{true, false} {
 		s := start(t, func(c *Config) {
-			fastPasswords(c)
 			c.ClientCertAuth = counts
 		})
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := s.config.env.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,13 +54,8 @@ func TestCertificates(t *testing.T) {
 		_, root, _ := s.withUsers(t)
 		as := func(name string) caller {
 			cert := showing(t, ca, name)
-			conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(
-				credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { conn.Close() })
-			return caller{t, conn}
+			return caller{t, dial(t, l.Addr().String(), grpc.WithTransportCredentials(
+				credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})))}
 		}
 		for name, want := range map[string]string{"ann": "header", "somebody": denied, "": unknown} {
 			if !counts {
@@ -87,16 +81,13 @@ func TestCertificates(t *testing.T) {
 			others.Wait()
 		}
 		cert := showing(t, ca, "ann")
-		overHTTP := http.Client{Transport: &http.Transport{
-			TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool},
-		}}
+		overHTTP := httpsClient(t, &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})
 		answer, err := overHTTP.Post("https://"+l.Addr().String()+"/v3/kv/range", "",
 			strings.NewReader(`{"key":"YQ=="}`))
 		if err != nil {
 			t.Fatal(err)
 		}
 		answer.Body.Close()
-		overHTTP.CloseIdleConnections()
 		if answer.StatusCode != http.StatusBadRequest {
 			t.Errorf("a certificate counts for a call over HTTP: %s", answer.Status)
 		}
@@ -105,9 +96,10 @@ func TestCertificates(t *testing.T) {
 
 // TestLoginWithAnOldToken: clients log in again when their token has ended, and still send it then. No other member is
 // asked about it: that can take a second.
-func TestLoginWithAnOldToken(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestLoginWithAnOldToken(t *testing.T) { simulate(t, testLoginWithAnOldToken) }
+
+func testLoginWithAnOldToken(t *testing.T) {
+	s := start(t, nil)
 	c, _, ann := s.withUsers(t)
 	asked := 0
 	s.Tokens.RemainingAtPeers = func(context.Context, string) time.Duration {

@@ -8,9 +8,10 @@ import (
 )
 
 // TestRights: each user may make the calls that etcd allows, and no others.
-func TestRights(t *testing.T) {
-	t.Parallel()
-	s := start(t, func(c *Config) { c.BcryptCost = BcryptCostMin })
+func TestRights(t *testing.T) { simulate(t, testRights) }
+
+func testRights(t *testing.T) {
+	s := start(t, nil)
 	got, err := rights.Try(t.Context(), s.conn)
 	if err != nil {
 		t.Fatal(err)

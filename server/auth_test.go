@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -60,18 +59,13 @@ func (c caller) login(user, password string) (token string) {
 	return r.Token
 }
 
-func fastPasswords(c *Config) { c.BcryptCost = BcryptCostMin }
-
 // TestUsersAtEveryMember: a token is good at every member, and a right counts there from the moment that it was given
 // or taken away.
-func TestUsersAtEveryMember(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestUsersAtEveryMember(t *testing.T) { simulate(t, testUsersAtEveryMember) }
+
+func testUsersAtEveryMember(t *testing.T) {
 	first := startFounder(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
-	for _, s := range servers {
-		s.Passwords.Cost = BcryptCostMin
-	}
 	_, root, ann := servers[0].withUsers(t)
 	at := func(i int) caller { return caller{t, servers[i%3].conn} }
 	for i := range 60 {
@@ -90,10 +84,10 @@ func TestUsersAtEveryMember(t *testing.T) {
 }
 
 // TestUsersAfterRestart: users read what they may at once, and their tokens are good.
-func TestUsersAfterRestart(t *testing.T) {
-	t.Parallel()
+func TestUsersAfterRestart(t *testing.T) { simulate(t, testUsersAfterRestart) }
+
+func testUsersAfterRestart(t *testing.T) {
 	config := testConfig(t)
-	fastPasswords(&config)
 	first := open(t, config)
 	<-first.Ready()
 	_, root, ann := first.withUsers(t)
@@ -120,9 +114,10 @@ func TestUsersAfterRestart(t *testing.T) {
 }
 
 // TestUsersOverHTTP: a token comes in the header "Authorization", with the word Bearer or without.
-func TestUsersOverHTTP(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestUsersOverHTTP(t *testing.T) { simulate(t, testUsersOverHTTP) }
+
+func testUsersOverHTTP(t *testing.T) {
+	s := start(t, nil)
 	s.withUsers(t)
 	_, answer := post(t, s.address(), "/v3/auth/authenticate", `{"name":"ann","password":"a"}`)
 	_, token, _ := strings.Cut(answer, `"token":"`)
@@ -138,7 +133,7 @@ func TestUsersOverHTTP(t *testing.T) {
 		if header != "" {
 			r.Header.Set("Authorization", header)
 		}
-		got, err := http.DefaultClient.Do(r)
+		got, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -180,9 +175,10 @@ func (c caller) create(stream pb.Watch_WatchClient, key string) *pb.WatchRespons
 
 // TestWatchLosesItsRight: a watcher ends before it shows anything that was written after its user lost the right. The
 // others of the stream go on.
-func TestWatchLosesItsRight(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestWatchLosesItsRight(t *testing.T) { simulate(t, testWatchLosesItsRight) }
+
+func testWatchLosesItsRight(t *testing.T) {
+	s := start(t, nil)
 	c, root, ann := s.withUsers(t)
 	c.mustCall("RoleGrantPermission", `name:"reader" perm:{key:"z"}`, "token", root)
 	stream, lost := c.watch("a", ann)
@@ -216,9 +212,10 @@ func TestWatchLosesItsRight(t *testing.T) {
 
 // TestWatchFromBeforeUsers: a watch that began while authentication was off ends with a code upon which clients begin
 // it again, and say then who they are.
-func TestWatchFromBeforeUsers(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestWatchFromBeforeUsers(t *testing.T) { simulate(t, testWatchFromBeforeUsers) }
+
+func testWatchFromBeforeUsers(t *testing.T) {
+	s := start(t, nil)
 	stream, _ := caller{t, s.conn}.watch("a", "")
 	c, root, _ := s.withUsers(t)
 	c.mustCall("Put", `key:"a" value:"secret"`, "token", root)
@@ -241,9 +238,10 @@ func (s *testServer) delayPuts(
 }
 
 // TestWriteOfLostRight: a write that was on its way when its right was taken away is not executed.
-func TestWriteOfLostRight(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestWriteOfLostRight(t *testing.T) { simulate(t, testWriteOfLostRight) }
+
+func testWriteOfLostRight(t *testing.T) {
+	s := start(t, nil)
 	c, root, _ := s.withUsers(t)
 	c.mustCall("RoleGrantPermission", `name:"reader" perm:{key:"k" permType:WRITE}`, "token", root)
 	ann := c.login("ann", "a")
@@ -264,9 +262,10 @@ func TestWriteOfLostRight(t *testing.T) {
 }
 
 // TestSlowPasswords: while as many passwords as may be are being checked, reads and writes go on.
-func TestSlowPasswords(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestSlowPasswords(t *testing.T) { simulate(t, testSlowPasswords) }
+
+func testSlowPasswords(t *testing.T) {
+	s := start(t, nil)
 	c, root, _ := s.withUsers(t)
 	for range cap(s.Passwords.Working) {
 		s.Passwords.Working <- struct{}{}

@@ -25,7 +25,7 @@ func startWithJWT(t *testing.T) (s *testServer, sign func(claim string, value an
 	}
 	s = start(t, func(c *Config) {
 		var err error
-		c.BcryptCost, c.AuthToken = BcryptCostMin, "jwt,sign-method=HS256,priv-key="+file
+		c.AuthToken = "jwt,sign-method=HS256,priv-key=" + file
 		if c.signer, err = authn.NewSigner(c.AuthToken); err != nil {
 			t.Fatal(err)
 		}
@@ -41,8 +41,9 @@ func startWithJWT(t *testing.T) (s *testServer, sign func(claim string, value an
 }
 
 // TestJWTTimes: nbf and exp are enforced, and iat is not, as in etcd.
-func TestJWTTimes(t *testing.T) {
-	t.Parallel()
+func TestJWTTimes(t *testing.T) { simulate(t, testJWTTimes) }
+
+func testJWTTimes(t *testing.T) {
 	s, sign := startWithJWT(t)
 	c, _, _ := s.withUsers(t)
 	past, future := time.Now().Add(-time.Hour).Unix(), time.Now().Add(time.Hour).Unix()
@@ -74,10 +75,11 @@ func (s *testServer) expire(t *testing.T, token string) {
 }
 
 // TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.
-func TestExpiredTokenOnOpenStream(t *testing.T) {
-	t.Parallel()
+func TestExpiredTokenOnOpenStream(t *testing.T) { simulate(t, testExpiredTokenOnOpenStream) }
+
+func testExpiredTokenOnOpenStream(t *testing.T) {
 	signed, _ := startWithJWT(t)
-	for kind, s := range map[string]*testServer{"jwt": signed, "simple": start(t, fastPasswords)} {
+	for kind, s := range map[string]*testServer{"jwt": signed, "simple": start(t, nil)} {
 		c, root, ann := s.withUsers(t)
 		c.mustCall("LeaseGrant", `ID:7 TTL:600`, "token", root)
 		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "token", ann), patience)

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
@@ -26,9 +26,6 @@ func (s *testServer) refusesStrangers(t *testing.T, calls ...string) {
 	for name := range rpcinfo.Methods {
 		if method := path.Base(name); strings.Contains(" "+strings.Join(calls, " ")+" ", " "+method+" ") {
 			got := s.firstError(t, name, false, true)
-			for strings.Contains(got, "no leader") || strings.Contains(got, "timed out") { // the machine is slow
-				got = s.firstError(t, name, false, true)
-			}
 			if got != "etcdserver: user name is empty" {
 				t.Errorf("%s without a user: %q", method, got)
 			}
@@ -38,13 +35,13 @@ func (s *testServer) refusesStrangers(t *testing.T, calls ...string) {
 
 // TestStrangersAfterAStart: a member that has just started has not read in its log yet that authentication is on.
 // Nobody may use that, and users do not notice it.
-func TestStrangersAfterAStart(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestStrangersAfterAStart(t *testing.T) { simulate(t, testStrangersAfterAStart) }
+
+func testStrangersAfterAStart(t *testing.T) {
 	configs := pairOf(t)
 	var pair [2]*testServer
 	for i := range pair {
-		fastPasswords(&configs[i])
+		keysInMemory(&configs[i]) // a store on disk knows the users at once
 		pair[i] = open(t, configs[i])
 	}
 	<-pair[0].Ready()
@@ -63,7 +60,7 @@ func TestStrangersAfterAStart(t *testing.T) {
 	for _, method := range []string{"Snapshot", "MemberRemove", "Compact", "LeaseGrant", "Put"} {
 		all.Go(func() { s.refusesStrangers(t, method) })
 	}
-	time.Sleep(10 * time.Millisecond) // the calls have begun
+	synctest.Wait() // the calls have begun
 	open(t, configs[1])
 	c := caller{t, s.conn}
 	for got := ""; !strings.HasPrefix(got, "header"); {
@@ -88,10 +85,10 @@ func (l *lateRights) Auth() *auth.State {
 }
 
 // TestStrangersAtAMemberThatLags: authentication was turned on at another member a moment ago.
-func TestStrangersAtAMemberThatLags(t *testing.T) {
-	t.Parallel()
+func TestStrangersAtAMemberThatLags(t *testing.T) { simulate(t, testStrangersAtAMemberThatLags) }
+
+func testStrangersAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
-	fastPasswords(&config)
 	rights := &lateRights{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
 		rights.Store = st
@@ -140,10 +137,10 @@ func (l *lateKeys) VisitLeaseKeys(id int64, visit func(string) bool) {
 }
 
 // TestLeaseKeysAreForReaders: the keys in the answer count, and not those that this member knew before it.
-func TestLeaseKeysAreForReaders(t *testing.T) {
-	t.Parallel()
+func TestLeaseKeysAreForReaders(t *testing.T) { simulate(t, testLeaseKeysAreForReaders) }
+
+func testLeaseKeysAreForReaders(t *testing.T) {
 	config := testConfig(t)
-	fastPasswords(&config)
 	keys := &lateKeys{}
 	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
 		keys.Store = st
@@ -167,11 +164,13 @@ func TestLeaseKeysAreForReaders(t *testing.T) {
 // TestRenewalsThroughAMemberThatLags: it passes on what a client without a user wants, and hears that authentication is
 // on after the member that keeps the leases.
 func TestRenewalsThroughAMemberThatLags(t *testing.T) {
-	t.Parallel()
+	simulate(t, testRenewalsThroughAMemberThatLags)
+}
+
+func testRenewalsThroughAMemberThatLags(t *testing.T) {
 	var all [2]*testServer
 	var rights [2]*lateRights
 	for i, config := range pairOf(t) {
-		fastPasswords(&config)
 		rights[i] = &lateRights{}
 		all[i] = openOver(t, config, func(st raftnode.Store) raftnode.Store {
 			rights[i].Store = st

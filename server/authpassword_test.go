@@ -10,9 +10,10 @@ import (
 )
 
 // TestEmptyPasswords: only a user who was added with an empty password logs in with one, as in etcd.
-func TestEmptyPasswords(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestEmptyPasswords(t *testing.T) { simulate(t, testEmptyPasswords) }
+
+func testEmptyPasswords(t *testing.T) {
+	s := start(t, nil)
 	c, root, _ := s.withUsers(t)
 	hash, err := bcrypt.GenerateFromPassword([]byte("h"), BcryptCostMin)
 	if err != nil {

@@ -3,7 +3,7 @@ package server
 import (
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,15 +12,14 @@ import (
 )
 
 // TestSheddingOverGRPC: the refusal arrives as it was meant, before the request was read.
-func TestSheddingOverGRPC(t *testing.T) {
-	t.Parallel()
+func TestSheddingOverGRPC(t *testing.T) { simulate(t, testSheddingOverGRPC) }
+
+func testSheddingOverGRPC(t *testing.T) {
 	s := start(t, nil)
 	client := pb.NewKVClient(s.conn)
-	var err error
-	for began := time.Now(); err == nil && time.Since(began) < patience; {
-		s.Budget.Shedding.Store(int32(membudget.ShedWrites)) // until the next collection, which may come at once
-		_, err = client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)})
-	}
+	synctest.Wait()                                      // for a measurement that is due now
+	s.Budget.Shedding.Store(int32(membudget.ShedWrites)) // until the next measurement
+	_, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "memory is nearly full") {
 		t.Error(err)
 	}

@@ -12,42 +12,25 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 )
 
-// dialFrom connects from another address of this machine, as another client.
+// dialFrom connects from another host, as another client.
 func dialFrom(t *testing.T, s *testServer, host string) *grpc.ClientConn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(host)}}
-	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			return d.DialContext(ctx, "tcp", address)
-		}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
+	return dial(t, s.address(), withDialer(simulationOf(t).network.Host(host).DialContext))
 }
 
 // dialLazy connects as a client that takes in little of what its program does not read. Others take more and more.
 func dialLazy(t *testing.T, s *testServer) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
+	return dial(t, s.address(), grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
 }
 
 // expectRefused checks that a client was refused, and told of the setting.
@@ -64,16 +47,13 @@ func expectRefused(t *testing.T, s *testServer, of clientlimit.Resource, err err
 }
 
 // TestClientConnections: a client that opens too many connections is told so, whatever it speaks, and others come in.
-func TestClientConnections(t *testing.T) {
-	t.Parallel()
+func TestClientConnections(t *testing.T) { simulate(t, testClientConnections) }
+
+func testClientConnections(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxClientConnections = 2 })
 	var open []net.Conn
 	for range 2 {
-		c, err := net.Dial("tcp", s.address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
+		c := dialTCP(t, s.address())
 		open = append(open, c)
 	}
 	eventually(t, "two connections", func() bool {
@@ -85,10 +65,7 @@ func TestClientConnections(t *testing.T) {
 		"--max-client-connections") {
 		t.Errorf("over gRPC: %v", err)
 	}
-	c, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := dialTCP(t, s.address())
 	fmt.Fprint(c, "GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
 	answer, err := io.ReadAll(c)
 	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 429 ") ||
@@ -111,8 +88,9 @@ func TestClientConnections(t *testing.T) {
 
 // TestClientConnectionsWithTLS: a client that speaks TLS gets the reason, too. The log and a metric have it, whatever
 // else was refused just before.
-func TestClientConnectionsWithTLS(t *testing.T) {
-	t.Parallel()
+func TestClientConnectionsWithTLS(t *testing.T) { simulate(t, testClientConnectionsWithTLS) }
+
+func testClientConnectionsWithTLS(t *testing.T) {
 	log := &logBuffer{}
 	files, client := testCerts(t)
 	s := start(t, func(c *Config) {
@@ -120,16 +98,12 @@ func TestClientConnectionsWithTLS(t *testing.T) {
 		c.MaxClientConnections, c.Logger = 1, slog.New(slog.NewTextHandler(log, nil))
 	})
 	s.Clients.Reject(clientlimit.Name{Address: "10.0.0.1"}, clientlimit.Watches, 1)
-	first, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer first.Close()
+	dialTCP(t, s.address())
 	eventually(t, "the first connection", func() bool {
 		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
 			clientlimit.Streams).Held[clientlimit.Connections].Load() == 1
 	})
-	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
+	web := httpsClient(t, client.Dial("127.0.0.1"))
 	r, err := web.Get("https://" + s.address() + "/version")
 	if err != nil {
 		t.Fatal(err)
@@ -144,8 +118,9 @@ func TestClientConnectionsWithTLS(t *testing.T) {
 }
 
 // TestClientStreams: a client with too many calls under way is refused the next one, and others are answered.
-func TestClientStreams(t *testing.T) {
-	t.Parallel()
+func TestClientStreams(t *testing.T) { simulate(t, testClientStreams) }
+
+func testClientStreams(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxClientStreams = 3 })
 	ctx, cancel := context.WithCancel(t.Context())
 	for range 3 {
@@ -180,8 +155,9 @@ func TestClientStreams(t *testing.T) {
 }
 
 // TestClientWatches: a client with too many watches is refused the next one. The others go on.
-func TestClientWatches(t *testing.T) {
-	t.Parallel()
+func TestClientWatches(t *testing.T) { simulate(t, testClientWatches) }
+
+func testClientWatches(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxClientWatches = 3 })
 	ctx, leave := context.WithCancel(t.Context())
 	first, err := pb.NewWatchClient(s.conn).Watch(ctx)
@@ -262,6 +238,12 @@ func TestClientRequestRate(t *testing.T) {
 			t.Errorf("%d after an hour", n)
 		}
 	})
+}
+
+// TestClientRequestRateIsEnforced: a client above its rate is rejected, and others are not.
+func TestClientRequestRateIsEnforced(t *testing.T) { simulate(t, testClientRequestRateIsEnforced) }
+
+func testClientRequestRateIsEnforced(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxClientRequestRate = 1 })
 	get := func(conn *grpc.ClientConn) error {
 		_, err := pb.NewKVClient(conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
@@ -277,9 +259,9 @@ func TestClientRequestRate(t *testing.T) {
 }
 
 // TestClientAnswers: a client that does not read is refused further reads. Others read, and it can write.
-func TestClientAnswers(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestClientAnswers(t *testing.T) { simulate(t, testClientAnswers) }
+
+func testClientAnswers(t *testing.T) {
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = 4 * size })
 	kv := pb.NewKVClient(s.conn)
@@ -346,7 +328,10 @@ func TestClientAnswers(t *testing.T) {
 // TestSmallReadsBesideALargeAnswer: an answer may be larger than the bound if it is the only one. Its client reads
 // single keys and counts meanwhile, but not without an end.
 func TestSmallReadsBesideALargeAnswer(t *testing.T) {
-	t.Parallel()
+	simulate(t, testSmallReadsBesideALargeAnswer)
+}
+
+func testSmallReadsBesideALargeAnswer(t *testing.T) {
 	const size = 1 << 20
 	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
 	kv := pb.NewKVClient(s.conn)
@@ -388,11 +373,11 @@ func TestSmallReadsBesideALargeAnswer(t *testing.T) {
 }
 
 // TestClientAnswersOverHTTP: a user who does not read answers over HTTP is refused further reads there.
-func TestClientAnswersOverHTTP(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestClientAnswersOverHTTP(t *testing.T) { simulate(t, testClientAnswersOverHTTP) }
+
+func testClientAnswersOverHTTP(t *testing.T) {
 	const size = 1 << 20
-	s := start(t, func(c *Config) { c.MaxClientAnswerBytes, c.BcryptCost = size, BcryptCostMin })
+	s := start(t, func(c *Config) { c.MaxClientAnswerBytes = size })
 	c, root, _ := s.withUsers(t)
 	for i := range 16 {
 		c.mustCall("Put", fmt.Sprintf(`key:"%d" value:"%s"`, i, strings.Repeat("v", size)), "token", root)
@@ -404,7 +389,7 @@ func TestClientAnswersOverHTTP(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("Authorization", root)
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

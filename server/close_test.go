@@ -3,33 +3,16 @@ package server
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/transport/memnet"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
-
-// goroutines returns the stacks of the goroutines that members and their servers have started.
-func goroutines() (stacks []string) {
-	buf := make([]byte, 4<<20)
-	for _, stack := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
-		for _, of := range []string{"balsa/host.", "balsa/transport.", "balsa/server.(*Server)",
-			"balsa/server/internal/", "grpc.(*Server)", "http.(*Server)"} {
-			if strings.Contains(stack, of) {
-				stacks = append(stacks, stack)
-				break
-			}
-		}
-	}
-	return stacks
-}
 
 // load is clients that call until stop is set.
 type load struct {
@@ -90,8 +73,7 @@ func (l *load) on(s *testServer, i int, next uint64) {
 		return err
 	})
 	l.callers.Go(func() {
-		client := http.Client{Timeout: time.Minute, Transport: &http.Transport{}}
-		defer client.CloseIdleConnections()
+		client := httpClient(l.t)
 		for !l.stop.Load() {
 			r, err := client.Get("http://" + s.address() + "/health")
 			if err == nil {
@@ -103,9 +85,12 @@ func (l *load) on(s *testServer, i int, next uint64) {
 }
 
 // TestCloseUnderLoad: when a member closes, all its calls end, with an outcome or with an error that clients take
-// for a broken connection. No goroutine is left. It tries a member alone, and three members. It is not parallel,
-// so that it counts only its own goroutines.
-func TestCloseUnderLoad(t *testing.T) {
+// for a broken connection. No goroutine is left. It tries a member alone, and three members.
+func TestCloseUnderLoad(t *testing.T) { simulate(t, testCloseUnderLoad) }
+
+func testCloseUnderLoad(t *testing.T) {
+	// With latency, calls are in flight at every moment, and the clock advances although the clients never pause.
+	simulationOf(t).network.BothWays(localHost, localHost, memnet.Link{Delay: time.Millisecond})
 	for _, members := range []int{1, 3} {
 		first := startFounder(t, func(c *Config) {
 			c.Pprof, c.ElectionTimeout, c.HeartbeatInterval = true, 300*time.Millisecond, 30*time.Millisecond
@@ -132,20 +117,9 @@ func TestCloseUnderLoad(t *testing.T) {
 		closing.Wait()
 		l.stop.Store(true)
 		l.callers.Wait()
-		// Closing takes a second for calls, three election timeouts for the lead, as much for proposals, and as
-		// much for a busy machine.
-		if took := time.Since(begun); took > 8*time.Second {
+		// Closing takes up to two election timeouts for the leadership transfer, and closeGrace for calls.
+		if took := time.Since(begun); took > 2*first.config.ElectionTimeout+closeGrace {
 			t.Errorf("%d members: Close and the last call took %v", members, took)
-		}
-		for _, s := range servers {
-			s.conn.Close()
-		}
-		left := goroutines()
-		for end := time.Now().Add(patience); len(left) > 0 && time.Now().Before(end); left = goroutines() {
-			time.Sleep(5 * time.Millisecond) // those that have done their work, and are about to return
-		}
-		if len(left) > 0 {
-			t.Errorf("%d members: %d goroutines are left: %s", members, len(left), strings.Join(left, "\n\n"))
 		}
 	}
 }

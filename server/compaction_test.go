@@ -9,8 +9,9 @@ import (
 
 // TestMemberCompacts: a member that is told to keep a moment of history compacts by itself. It is no failure
 // if clients compact as well.
-func TestMemberCompacts(t *testing.T) {
-	t.Parallel()
+func TestMemberCompacts(t *testing.T) { simulate(t, testMemberCompacts) }
+
+func testMemberCompacts(t *testing.T) {
 	s := start(t, func(c *Config) { c.CompactionPeriod = 100 * time.Millisecond })
 	client := pb.NewKVClient(s.conn)
 	var last int64

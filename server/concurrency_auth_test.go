@@ -11,9 +11,10 @@ import (
 
 // TestQueuesCheckBeforeProposing: a lock or election call without the permission writes nothing to the Raft log, not
 // even a lease, and fails with the error that other calls get.
-func TestQueuesCheckBeforeProposing(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestQueuesCheckBeforeProposing(t *testing.T) { simulate(t, testQueuesCheckBeforeProposing) }
+
+func testQueuesCheckBeforeProposing(t *testing.T) {
+	s := start(t, nil)
 	c, _, reader := s.withUsers(t)
 	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		if c.Txn != nil || c.DeleteRange != nil || c.LeaseGrant != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -89,7 +88,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 		}, d.Addr())
 	}
 	flood("websockets", func() (net.Conn, error) {
-		c, _, err := websocket.DefaultDialer.Dial("ws://"+address+"/v3/watch", nil)
+		c, _, err := websocketDialer(t).Dial("ws://"+address+"/v3/watch", nil)
 		if err != nil {
 			return nil, err
 		}
@@ -101,14 +100,11 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 }
 
 // TestUnfinishedHeadersAreCharged: many short lines take twenty times their length before any handler runs.
-func TestUnfinishedHeadersAreCharged(t *testing.T) {
-	t.Parallel()
+func TestUnfinishedHeadersAreCharged(t *testing.T) { simulate(t, testUnfinishedHeadersAreCharged) }
+
+func testUnfinishedHeadersAreCharged(t *testing.T) {
 	s := start(t, nil)
-	conn, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := dialTCP(t, s.address())
 	const lines = 8000
 	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
 	for began := time.Now(); ; time.Sleep(time.Millisecond) {

@@ -26,10 +26,9 @@ func startCorruptible(t *testing.T, change func(*Config)) []*testServer {
 // makeDiskCorruptible returns a flag that makes the member's disk return wrong values without a checksum error. It
 // returns nil if keys are in memory.
 func makeDiskCorruptible(c *Config) *atomic.Bool {
-	if KeepOnDisk == nil {
+	if c.OpenStore == nil {
 		return nil
 	}
-	KeepOnDisk(c)
 	open, corrupt := c.OpenStore, new(atomic.Bool)
 	c.OpenStore = func() (kv.Disk, error) {
 		d, err := open()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -80,8 +79,9 @@ func (s *testServer) corruptAlarms() []uint64 {
 
 // TestCorruptMemberIsFound: the leader finds the member whose data have changed, and all members have the alarm
 // that names it.
-func TestCorruptMemberIsFound(t *testing.T) {
-	t.Parallel()
+func TestCorruptMemberIsFound(t *testing.T) { simulate(t, testCorruptMemberIsFound) }
+
+func testCorruptMemberIsFound(t *testing.T) {
 	all := startCorruptible(t, func(c *Config) { c.CorruptCheckInterval = 50 * time.Millisecond })
 	for range 3 {
 		all[0].CheckMembers(t.Context(), 0)
@@ -99,8 +99,9 @@ func TestCorruptMemberIsFound(t *testing.T) {
 
 // TestUnknownIsNotTheSame: a member that cannot be compared counts neither as the same nor as corrupt. When it can
 // be compared, it is found.
-func TestUnknownIsNotTheSame(t *testing.T) {
-	t.Parallel()
+func TestUnknownIsNotTheSame(t *testing.T) { simulate(t, testUnknownIsNotTheSame) }
+
+func testUnknownIsNotTheSame(t *testing.T) {
 	all := startCorruptible(t, nil)
 	leader := all[0]
 	if err := leader.grant(t, 1); err != nil { // alarms are possible from now on, whoever is down
@@ -125,9 +126,9 @@ func TestUnknownIsNotTheSame(t *testing.T) {
 
 // TestComparedAtCompactions: after a compaction, the members are compared at its revision, and again only after
 // the next compaction.
-func TestComparedAtCompactions(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestComparedAtCompactions(t *testing.T) { simulate(t, testComparedAtCompactions) }
+
+func testComparedAtCompactions(t *testing.T) {
 	all := startCorruptible(t, func(c *Config) { c.CompactHashCheckInterval = 20 * time.Millisecond })
 	all[0].put(t)
 	all[1].corrupt(t)
@@ -141,16 +142,16 @@ func TestComparedAtCompactions(t *testing.T) {
 
 // TestComparedAtStart: a member that starts with other data than the others does not serve them. If it can ask no
 // other member, it serves.
-func TestComparedAtStart(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestComparedAtStart(t *testing.T) { simulate(t, testComparedAtStart) }
+
+func testComparedAtStart(t *testing.T) {
 	all := startCorruptible(t, func(c *Config) { c.InitialCorruptCheck = true })
 	restart := func(s *testServer) (*Server, error) {
 		if err := s.Server.Close(); err != nil {
 			t.Fatal(err)
 		}
 		config := s.config
-		return Open(t.Context(), config)
+		return openPublic(t, config)
 	}
 	same, err := restart(all[2])
 	if err != nil {
@@ -176,11 +177,11 @@ func TestComparedAtStart(t *testing.T) {
 		}
 	}
 	begin := time.Now()
-	alone, err := Open(t.Context(), all[2].config)
+	alone, err := openPublic(t, all[2].config)
 	if err != nil {
 		t.Fatalf("alone: %v", err)
 	}
-	if took := time.Since(begin); took > member.StartCompareTimeout/2 {
+	if took := time.Since(begin); took != 0 {
 		t.Errorf("it waited %v for members that do not run", took)
 	}
 	if err := alone.Close(); err != nil {
@@ -189,9 +190,9 @@ func TestComparedAtStart(t *testing.T) {
 }
 
 // TestSlowHashesAreCompared: the others have as long for their hashes as this member's own shows to be needed.
-func TestSlowHashesAreCompared(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestSlowHashesAreCompared(t *testing.T) { simulate(t, testSlowHashesAreCompared) }
+
+func testSlowHashesAreCompared(t *testing.T) {
 	all := startThree(t, nil)
 	for i, s := range all {
 		if err := s.Hashes.Acquire(t.Context()); err != nil {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"net/http"
 	"testing"
 
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -16,7 +15,7 @@ func TestRoutesByListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := listener.Listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
+	all, err := listener.Listen(config.env, []string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +34,7 @@ func TestRoutesByListener(t *testing.T) {
 	} {
 		var got [3]int
 		for i, l := range all {
-			r, err := http.Get("http://" + l.Addr().String() + path)
+			r, err := httpClient(t).Get("http://" + l.Addr().String() + path)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -96,14 +95,16 @@ func TestWaitingRoomAnswers(t *testing.T) {
 }
 
 // TestWaitingRoomAddresses: while a member waits, its addresses answer HTTP and refuse gRPC. Then they are free.
-func TestWaitingRoomAddresses(t *testing.T) {
+func TestWaitingRoomAddresses(t *testing.T) { simulate(t, testWaitingRoomAddresses) }
+
+func testWaitingRoomAddresses(t *testing.T) {
 	config := testConfig(t)
-	config.ListenClients = []string{loopback.Address(t)}
-	config.ListenHTTP = []string{loopback.Address(t)}
+	config.ListenClients = []string{freeAddress(t)}
+	config.ListenHTTP = []string{freeAddress(t)}
 	w := waitingRoomOf(t, &fakeDisk{})
 	w.open(config)
 	for _, address := range append(config.ListenHTTP, config.ListenClients...) {
-		r, err := http.Get("http://" + address + "/livez")
+		r, err := httpClient(t).Get("http://" + address + "/livez")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,17 +125,19 @@ func TestWaitingRoomAddresses(t *testing.T) {
 }
 
 // TestWaitingRoomWithTLS: probes with TLS hear that the member lives, also where it answers those without.
-func TestWaitingRoomWithTLS(t *testing.T) {
+func TestWaitingRoomWithTLS(t *testing.T) { simulate(t, testWaitingRoomWithTLS) }
+
+func testWaitingRoomWithTLS(t *testing.T) {
 	files, client := testCerts(t)
 	both := func(address string) []string { return []string{"http://" + address, "https://" + address} }
 	config := Config{
-		ClientTLS: files.Accept(), ListenClients: both(loopback.Address(t)), ListenHTTP: both(loopback.Address(t)),
+		env: testConfig(t).env, ClientTLS: files.Accept(),
+		ListenClients: both(freeAddress(t)), ListenHTTP: both(freeAddress(t)),
 	}
 	w := waitingRoomOf(t, &fakeDisk{})
 	w.open(config)
 	defer w.close()
-	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
-	defer web.CloseIdleConnections()
+	web := httpsClient(t, client.Dial("127.0.0.1"))
 	for _, u := range append(config.ListenClients, config.ListenHTTP...) {
 		r, err := web.Get(u + "/livez")
 		if err != nil {

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
-func TestDivergedLeaderStops(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestDivergedLeaderStops(t *testing.T) { simulate(t, testDivergedLeaderStops) }
+
+func testDivergedLeaderStops(t *testing.T) {
 	all := startThree(t, nil)
 	grant := balsa.Entry[kv.Command, kv.Response]{}
 	grant.Command.LeaseGrant = &kv.LeaseGrantRequest{ID: 1, TTL: 999}
@@ -23,7 +22,7 @@ func TestDivergedLeaderStops(t *testing.T) {
 	eventually(t, "the stop", func() bool { return errors.Is(all[0].Err(), balsa.ErrDiverged) })
 	all[1].put(t)
 	all[0].Server.Close()
-	if _, err := Open(t.Context(), all[0].config); !errors.Is(err, balsa.ErrDiverged) {
+	if _, err := openPublic(t, all[0].config); !errors.Is(err, balsa.ErrDiverged) {
 		t.Errorf("restart: %v", err)
 	}
 }

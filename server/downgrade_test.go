@@ -65,8 +65,9 @@ func TestDowngradeToOldRelease(t *testing.T) {
 }
 
 // TestDowngradeAtLevel1: the responses are etcd's. A member that is down keeps the cluster at level 1 meanwhile.
-func TestDowngradeAtLevel1(t *testing.T) {
-	t.Parallel()
+func TestDowngradeAtLevel1(t *testing.T) { simulate(t, testDowngradeAtLevel1) }
+
+func testDowngradeAtLevel1(t *testing.T) {
 	s := startFounder(t, atLevel1(t))
 	s.join(t, true).shutDown(t)
 	const success, inProgress = `version:"3.7"`, "etcdserver: cluster has a downgrade job in progress"
@@ -91,11 +92,12 @@ func TestDowngradeAtLevel1(t *testing.T) {
 
 // TestDowngradeOutlivesRestarts: a downgrade that is enabled while a member is down reaches that member later, and
 // survives a restart of all members. Once it is cancelled at any member, the cluster raises its level by itself.
-func TestDowngradeOutlivesRestarts(t *testing.T) {
-	t.Parallel()
+func TestDowngradeOutlivesRestarts(t *testing.T) { simulate(t, testDowngradeOutlivesRestarts) }
+
+func testDowngradeOutlivesRestarts(t *testing.T) {
 	all := startThree(t, atLevel1(t))
 	all[2].shutDown(t)
-	if err := errors.Join(member.RemoveDowngradeFile(all[2].config.Dir),
+	if err := errors.Join(member.RemoveDowngradeFile(all[2].config.env.FS, all[2].config.Dir),
 		all[0].downgrade(t, pb.DowngradeRequest_CANCEL),
 		all[1].downgrade(t, pb.DowngradeRequest_ENABLE)); err != nil {
 		t.Fatal(err)
@@ -108,8 +110,8 @@ func TestDowngradeOutlivesRestarts(t *testing.T) {
 		s.shutDown(t)
 	}
 	for _, s := range all[:2] { // the member that adopted the downgrade is enough
-		if !member.HasDowngradeFile(s.config.Dir, s.config.Cluster()) ||
-			member.RemoveDowngradeFile(s.config.Dir) != nil {
+		if !member.HasDowngradeFile(s.config.env.FS, s.config.Dir, s.config.Cluster()) ||
+			member.RemoveDowngradeFile(s.config.env.FS, s.config.Dir) != nil {
 			t.Fatalf("%s has not stored the downgrade", s.config.Name)
 		}
 	}
@@ -126,8 +128,9 @@ func TestDowngradeOutlivesRestarts(t *testing.T) {
 }
 
 // TestCancelIsNotUndone: a member that has heard of a cancel does not adopt the downgrade from one that has not yet.
-func TestCancelIsNotUndone(t *testing.T) {
-	t.Parallel()
+func TestCancelIsNotUndone(t *testing.T) { simulate(t, testCancelIsNotUndone) }
+
+func testCancelIsNotUndone(t *testing.T) {
 	all := startThree(t, atLevel1(t))
 	if err := all[0].SetDowngrade(t.Context(), false); err != nil {
 		t.Fatal(err)
@@ -140,8 +143,9 @@ func TestCancelIsNotUndone(t *testing.T) {
 
 // TestForcedClusterHasAllFeatures: the survivor of a cluster at level 1 waits for no lost member, and does not keep
 // that cluster's downgrade.
-func TestForcedClusterHasAllFeatures(t *testing.T) {
-	t.Parallel()
+func TestForcedClusterHasAllFeatures(t *testing.T) { simulate(t, testForcedClusterHasAllFeatures) }
+
+func testForcedClusterHasAllFeatures(t *testing.T) {
 	all := startThree(t, atLevel1(t))
 	if err := all[0].SetDowngrade(t.Context(), true); err != nil {
 		t.Fatal(err)
@@ -150,15 +154,17 @@ func TestForcedClusterHasAllFeatures(t *testing.T) {
 		s.shutDown(t)
 	}
 	c := all[0].config
-	if _, err := balsa.ForceNewCluster(t.Context(), balsa.Config{Dir: c.Dir, Logger: c.Logger}, true); err != nil {
+	node := balsa.Config{FS: c.env.FS, Dir: c.Dir, Logger: c.Logger}
+	if _, err := balsa.ForceNewCluster(t.Context(), node, true); err != nil {
 		t.Fatal(err)
 	}
 	openReady(t, c)[0].mustHaveAllFeatures(t)
 }
 
 // TestDowngradeMeetsTheRaise: either a downgrade is enabled, or the level is raised, and never both.
-func TestDowngradeMeetsTheRaise(t *testing.T) {
-	t.Parallel()
+func TestDowngradeMeetsTheRaise(t *testing.T) { simulate(t, testDowngradeMeetsTheRaise) }
+
+func testDowngradeMeetsTheRaise(t *testing.T) {
 	enabled := 0
 	for i := range 20 {
 		s := start(t, atLevel1(t))

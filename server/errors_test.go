@@ -18,8 +18,9 @@ import (
 )
 
 // TestProposeErrors: clients retry a write after some of these errors, and not after others. So each must be true.
-func TestProposeErrors(t *testing.T) {
-	t.Parallel()
+func TestProposeErrors(t *testing.T) { simulate(t, testProposeErrors) }
+
+func testProposeErrors(t *testing.T) {
 	notCommitted := func(err error) error { return fmt.Errorf("%w: %w", balsa.ErrNotCommitted, err) }
 	unknown := func(err error) error { return fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, err) }
 	s := start(t, nil)
@@ -56,8 +57,9 @@ func TestProposeErrors(t *testing.T) {
 	}
 }
 
-func TestReadErrors(t *testing.T) {
-	t.Parallel()
+func TestReadErrors(t *testing.T) { simulate(t, testReadErrors) }
+
+func testReadErrors(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	for _, test := range []struct {
@@ -92,8 +94,9 @@ func TestReadErrors(t *testing.T) {
 	}
 }
 
-func TestRequireLeader(t *testing.T) {
-	t.Parallel()
+func TestRequireLeader(t *testing.T) { simulate(t, testRequireLeader) }
+
+func testRequireLeader(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	calls := [][2]string{
@@ -124,8 +127,9 @@ func TestRequireLeader(t *testing.T) {
 
 // TestTimeouts: the server gives up after its own timeout, whatever the client's is. If the client itself has
 // ended the call, it gets another error.
-func TestTimeouts(t *testing.T) {
-	t.Parallel()
+func TestTimeouts(t *testing.T) { simulate(t, testTimeouts) }
+
+func testTimeouts(t *testing.T) {
 	s := start(t, nil)
 	s.Timeout = 30 * time.Millisecond
 	wait := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
@@ -160,8 +164,9 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
-func TestLimits(t *testing.T) {
-	t.Parallel()
+func TestLimits(t *testing.T) { simulate(t, testLimits) }
+
+func testLimits(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxRequestBytes, c.MaxTxnOps = 1000, 2 })
 	c := caller{t, s.conn}
 	put := func(n int) string { return fmt.Sprintf(`key:"a" value:%q`, strings.Repeat("x", n)) }

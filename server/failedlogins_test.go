@@ -8,10 +8,11 @@ import (
 )
 
 // TestFailedLoginsInTheLog: it has wrong passwords alone, and no long names.
-func TestFailedLoginsInTheLog(t *testing.T) {
-	t.Parallel()
+func TestFailedLoginsInTheLog(t *testing.T) { simulate(t, testFailedLoginsInTheLog) }
+
+func testFailedLoginsInTheLog(t *testing.T) {
 	log := &lockedBuffer{}
-	s := start(t, func(c *Config) { c.BcryptCost, c.Logger = BcryptCostMin, slog.New(slog.NewTextHandler(log, nil)) })
+	s := start(t, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(log, nil)) })
 	c, _, _ := s.withUsers(t)
 	before := len(log.String())
 	for range cap(s.Passwords.Waiting) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -61,9 +60,11 @@ func (s *testServer) mustRefuse(t *testing.T, want string) {
 // atLevel1 has a new member start with a downgrade enabled, so that its cluster is like one of 0.1.0.
 func atLevel1(t testing.TB) func(*Config) {
 	return func(c *Config) {
-		if err := os.WriteFile(filepath.Join(c.Dir, member.DowngradeFile), nil, 0o600); err != nil {
+		f, err := c.env.Files().Create(filepath.Join(c.Dir, member.DowngradeFile))
+		if err != nil {
 			t.Fatal(err)
 		}
+		f.Close()
 	}
 }
 
@@ -108,12 +109,9 @@ func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 }
 
 // crashBeforePublish runs the founders until each is known to have started, and stops them before any has published.
-func crashBeforePublish(t *testing.T, configs []Config) {
+func crashBeforePublish(t *testing.T, configs []Config) []Config {
 	var nodes []raftnode.Node
 	for _, c := range configs {
-		if KeepOnDisk != nil {
-			KeepOnDisk(&c)
-		}
 		c, err := c.withDefaults()
 		if err != nil {
 			t.Fatal(err)
@@ -130,16 +128,18 @@ func crashBeforePublish(t *testing.T, configs []Config) {
 			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
 		})
 	})
+	return configs
 }
 
 // TestNewClusterNeedsOnlyAQuorum: two of three founders have all features when they are ready.
 func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 	t.Parallel()
-	for name, before := range map[string]func(*testing.T, []Config){
-		"one never starts": func(*testing.T, []Config) {},
-		"one dies at once": crashBeforePublish,
-		"restored from level 1, and one dies at once": func(t *testing.T, configs []Config) {
-			old := start(t, atLevel1(t))
+	for name, founders := range map[string]func(*testing.T) []Config{
+		"one never starts": func(t *testing.T) []Config { return foundersOf(t, 3) },
+		"one dies at once": func(t *testing.T) []Config { return crashBeforePublish(t, foundersOf(t, 3)) },
+		"restored from level 1, and one dies at once": func(t *testing.T) []Config {
+			useRealFiles(t) // package backup reads and writes only those
+			old, configs := start(t, atLevel1(t)), foundersOf(t, 3)
 			old.put(t)
 			old.shutDown(t)
 			for _, c := range configs {
@@ -151,16 +151,15 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			crashBeforePublish(t, configs)
+			return crashBeforePublish(t, configs)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			configs := foundersOf(t, 3)
-			before(t, configs)
-			for _, s := range openReady(t, configs[:2]...) {
-				s.mustHaveAllFeatures(t)
-			}
+			simulate(t, func(t *testing.T) {
+				for _, s := range openReady(t, founders(t)[:2]...) {
+					s.mustHaveAllFeatures(t)
+				}
+			})
 		})
 	}
 }
@@ -168,14 +167,18 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 // TestUpgradedClusterWaitsForAllMembers: a cluster that has run at level 1 stays there while a member that has data is
 // down, also a learner, and also if an empty member joins. Then it raises the level by itself, and needs only a quorum.
 func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
-	t.Parallel()
+	simulate(t, testUpgradedClusterWaitsForAllMembers)
+}
+
+func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	one := startFounder(t, func(c *Config) {
 		atLevel1(t)(c)
 		c.MaxLearners = 3
 	})
 	down := one.join(t, true)
 	down.shutDown(t)
-	err := errors.Join(member.RemoveDowngradeFile(down.config.Dir), one.downgrade(t, pb.DowngradeRequest_CANCEL))
+	err := errors.Join(member.RemoveDowngradeFile(down.config.env.FS, down.config.Dir),
+		one.downgrade(t, pb.DowngradeRequest_CANCEL))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,8 +200,9 @@ func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
 
 // TestRaisedLevelIsInvisible: clients see the same before and after, and the level survives a restart. Not even an
 // alarm keeps a cluster at level 2.
-func TestRaisedLevelIsInvisible(t *testing.T) {
-	t.Parallel()
+func TestRaisedLevelIsInvisible(t *testing.T) { simulate(t, testRaisedLevelIsInvisible) }
+
+func testRaisedLevelIsInvisible(t *testing.T) {
 	s := start(t, atLevel1(t))
 	s.put(t)
 	visible := func() (all []string) {
@@ -213,7 +217,9 @@ func TestRaisedLevelIsInvisible(t *testing.T) {
 	}
 	before := visible()
 	eventually(t, "the level to be raised", func() bool { return s.Store.Level() == kv.LevelMax })
-	eventually(t, "the file to be removed", func() bool { return !member.HasDowngradeFile(s.config.Dir, 0) })
+	eventually(t, "the file to be removed", func() bool {
+		return !member.HasDowngradeFile(s.config.env.FS, s.config.Dir, 0)
+	})
 	s.shutDown(t)
 	s = openReady(t, s.config)[0]
 	if after := visible(); !slices.Equal(before, after) || s.Store.Level() != kv.LevelMax {

@@ -11,12 +11,10 @@ import (
 )
 
 // TestFullLeaseIsRefused: clients are told what to do.
-func TestFullLeaseIsRefused(t *testing.T) {
-	t.Parallel()
-	s := start(t, nil)
-	if s.config.OpenStore != nil {
-		t.Skip("a store on disk ends a lease with any number of keys")
-	}
+func TestFullLeaseIsRefused(t *testing.T) { simulate(t, testFullLeaseIsRefused) }
+
+func testFullLeaseIsRefused(t *testing.T) {
+	s := start(t, keysInMemory) // a store on disk ends a lease with any number of keys
 	if err := s.grant(t, 7); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 // post makes a call over HTTP.
 func post(t *testing.T, address, path, body string) (code int, answer string) {
 	t.Helper()
-	client := http.Client{Timeout: patience}
+	client := httpClient(t)
 	defer client.CloseIdleConnections()
 	r, err := client.Post("http://"+address+path, "application/json", strings.NewReader(body))
 	if err != nil {
@@ -42,7 +42,7 @@ func follow(t *testing.T, s *testServer) (lines *bufio.Reader, goAway func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func follow(t *testing.T, s *testServer) (lines *bufio.Reader, goAway func()) {
 // followOnWebsocket does the same over a websocket.
 func followOnWebsocket(t *testing.T, s *testServer) *websocket.Conn {
 	t.Helper()
-	conn, _, err := websocket.DefaultDialer.DialContext(t.Context(), "ws://"+s.address()+"/v3/watch", nil)
+	conn, _, err := websocketDialer(t).DialContext(t.Context(), "ws://"+s.address()+"/v3/watch", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,8 +85,9 @@ func awaitStreams(t *testing.T, s *testServer, want int) {
 }
 
 // TestGatewayClientsThatLeave: a stream ends with its client, which goes without a word.
-func TestGatewayClientsThatLeave(t *testing.T) {
-	t.Parallel()
+func TestGatewayClientsThatLeave(t *testing.T) { simulate(t, testGatewayClientsThatLeave) }
+
+func testGatewayClientsThatLeave(t *testing.T) {
 	s := start(t, nil)
 	_, goAway := follow(t, s)
 	conn := followOnWebsocket(t, s)
@@ -98,8 +99,9 @@ func TestGatewayClientsThatLeave(t *testing.T) {
 }
 
 // TestGatewayStops: clients that watch over HTTP are told when the member stops, and do not hold it up.
-func TestGatewayStops(t *testing.T) {
-	t.Parallel()
+func TestGatewayStops(t *testing.T) { simulate(t, testGatewayStops) }
+
+func testGatewayStops(t *testing.T) {
 	s := start(t, nil)
 	lines, _ := follow(t, s)
 	conn := followOnWebsocket(t, s)
@@ -107,7 +109,7 @@ func TestGatewayStops(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begun); took > patience/2 {
+	if took := time.Since(begun); took > 10*time.Millisecond { // net/http polls for idle connections, with jitter
 		t.Errorf("Close took %v", took)
 	}
 	const want = `{"error":{"code":14,"message":"etcdserver: server stopped"}}`
@@ -123,8 +125,9 @@ func TestGatewayStops(t *testing.T) {
 }
 
 // TestGatewayLimits: a body that is larger than any request is not read to its end.
-func TestGatewayLimits(t *testing.T) {
-	t.Parallel()
+func TestGatewayLimits(t *testing.T) { simulate(t, testGatewayLimits) }
+
+func testGatewayLimits(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxRequestBytes = 1 << 10 })
 	most := 2 * (1<<10 + etcdapi.GRPCOverheadBytes)
 	value := func(n int) string { return `{"key":"YQ==","value":"` + strings.Repeat("YWFh", n/4) + `"}` }
@@ -152,15 +155,16 @@ func TestGatewayLimits(t *testing.T) {
 }
 
 // TestHTTPAddresses: the addresses for probes answer no calls, and those for clients over HTTP do.
-func TestHTTPAddresses(t *testing.T) {
-	t.Parallel()
+func TestHTTPAddresses(t *testing.T) { simulate(t, testHTTPAddresses) }
+
+func testHTTPAddresses(t *testing.T) {
 	config := testConfig(t)
 	config.ListenHTTP, config.ListenClientHTTP = []string{"127.0.0.1:0"}, []string{"127.0.0.1:0"}
 	config, err := config.withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := listener.Listen([]string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
+	all, err := listener.Listen(config.env, []string{"127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +180,7 @@ func TestHTTPAddresses(t *testing.T) {
 		if code, answer := post(t, address, "/v3/kv/range", `{"key":"YQ=="}`); code != want {
 			t.Errorf("%d: a call: %d %s", i, code, answer)
 		}
-		r, err := http.Get("http://" + address + "/readyz")
+		r, err := httpClient(t).Get("http://" + address + "/readyz")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,16 +190,18 @@ func TestHTTPAddresses(t *testing.T) {
 	}
 }
 
-func TestNoGateway(t *testing.T) {
-	t.Parallel()
+func TestNoGateway(t *testing.T) { simulate(t, testNoGateway) }
+
+func testNoGateway(t *testing.T) {
 	s := start(t, func(c *Config) { c.NoGateway = true })
 	if code, answer := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 404 {
 		t.Errorf("%d %s", code, answer)
 	}
 }
 
-func TestCompressedCall(t *testing.T) {
-	t.Parallel()
+func TestCompressedCall(t *testing.T) { simulate(t, testCompressedCall) }
+
+func testCompressedCall(t *testing.T) {
 	s := start(t, nil)
 	if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("a")},
 		grpc.UseCompressor("gzip")); err != nil {

@@ -11,7 +11,9 @@ import (
 )
 
 // TestHashesWait: a call that wants a hash waits for the hash that is being made, and gives up with its client.
-func TestHashesWait(t *testing.T) {
+func TestHashesWait(t *testing.T) { simulate(t, testHashesWait) }
+
+func testHashesWait(t *testing.T) {
 	service := &rpc.MaintenanceService{Member: start(t, nil).Member}
 	if _, err := service.HashKV(t.Context(), &pb.HashKVRequest{}); err != nil {
 		t.Fatal(err)
@@ -29,8 +31,9 @@ func TestHashesWait(t *testing.T) {
 }
 
 // TestHashOutlastsCompaction: as in etcd, a revision's hash is the same before and after the compaction at it.
-func TestHashOutlastsCompaction(t *testing.T) {
-	t.Parallel()
+func TestHashOutlastsCompaction(t *testing.T) { simulate(t, testHashOutlastsCompaction) }
+
+func testHashOutlastsCompaction(t *testing.T) {
 	s := start(t, nil)
 	c, maintenance := caller{t, s.conn}, pb.NewMaintenanceClient(s.conn)
 	hash := func(revision int64) uint32 { // 0 if it fails

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -22,7 +21,7 @@ func httpGet(t *testing.T, s *testServer, path string) (code int, body string) {
 
 func httpGetAt(t *testing.T, address, path string) (code int, body string) {
 	t.Helper()
-	client := http.Client{Timeout: patience}
+	client := httpClient(t)
 	defer client.CloseIdleConnections()
 	r, err := client.Get("http://" + address + path)
 	if err != nil {
@@ -36,8 +35,9 @@ func httpGetAt(t *testing.T, address, path string) (code int, body string) {
 	return r.StatusCode, string(b)
 }
 
-func TestHTTP(t *testing.T) {
-	t.Parallel()
+func TestHTTP(t *testing.T) { simulate(t, testHTTP) }
+
+func testHTTP(t *testing.T) {
 	s := start(t, nil)
 	for _, test := range []struct {
 		path string
@@ -68,7 +68,7 @@ func TestHTTP(t *testing.T) {
 	}
 	browser, _ := http.NewRequest(http.MethodGet, "http://"+s.address()+"/", nil)
 	browser.Header.Set("Accept", "text/html,*/*")
-	r, err := http.DefaultClient.Do(browser)
+	r, err := httpClient(t).Do(browser)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestHTTP(t *testing.T) {
 	if r.Body.Close(); r.StatusCode != http.StatusNotFound || !strings.Contains(string(hint), "--page read") {
 		t.Errorf("a browser gets %s: %s", r.Status, hint)
 	}
-	r, err = http.Post("http://"+s.address()+"/health", "text/plain", nil)
+	r, err = httpClient(t).Post("http://"+s.address()+"/health", "text/plain", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,9 @@ func TestHTTP(t *testing.T) {
 }
 
 // TestHeaderBytes: a client cannot have the server keep a header of any length.
-func TestHeaderBytes(t *testing.T) {
+func TestHeaderBytes(t *testing.T) { simulate(t, testHeaderBytes) }
+
+func testHeaderBytes(t *testing.T) {
 	s := start(t, nil)
 	for _, test := range []struct{ bytes, code int }{{listener.HeaderBytesMax / 2, 200},
 		{2 * listener.HeaderBytesMax, 431}} {
@@ -96,7 +98,7 @@ func TestHeaderBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("X-Long", strings.Repeat("x", test.bytes))
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,8 +108,9 @@ func TestHeaderBytes(t *testing.T) {
 	}
 }
 
-func TestUnhealthy(t *testing.T) {
-	t.Parallel()
+func TestUnhealthy(t *testing.T) { simulate(t, testUnhealthy) }
+
+func testUnhealthy(t *testing.T) {
 	s := start(t, nil)
 	s.node.failRead(balsa.ErrOverloaded)
 	code, body := httpGet(t, s, "/health")
@@ -145,8 +148,9 @@ func TestUnhealthy(t *testing.T) {
 }
 
 // TestHealthUnderAlarms: under an alarm, probes get the same answers as from etcd.
-func TestHealthUnderAlarms(t *testing.T) {
-	t.Parallel()
+func TestHealthUnderAlarms(t *testing.T) { simulate(t, testHealthUnderAlarms) }
+
+func testHealthUnderAlarms(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	check := func(path string, code int, want string) {
@@ -168,8 +172,9 @@ func TestHealthUnderAlarms(t *testing.T) {
 	check("/livez", 200, "ok")
 }
 
-func TestMetrics(t *testing.T) {
-	t.Parallel()
+func TestMetrics(t *testing.T) { simulate(t, testMetrics) }
+
+func testMetrics(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	c.call("Put", `key:"a"`)
@@ -211,8 +216,9 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-func TestPprof(t *testing.T) {
-	t.Parallel()
+func TestPprof(t *testing.T) { simulate(t, testPprof) }
+
+func testPprof(t *testing.T) {
 	s := start(t, func(c *Config) { c.Pprof = true })
 	if code, _ := httpGet(t, s, "/debug/pprof/"); code != 200 {
 		t.Errorf("%d", code)
@@ -226,8 +232,9 @@ func handled(code, method string) string {
 }
 
 // TestHalfClosedHealthCheck: netcat half-closes the connection after its request, and still reads the response.
-func TestHalfClosedHealthCheck(t *testing.T) {
-	t.Parallel()
+func TestHalfClosedHealthCheck(t *testing.T) { simulate(t, testHalfClosedHealthCheck) }
+
+func testHalfClosedHealthCheck(t *testing.T) {
 	s := start(t, nil)
 	slow := func(ctx context.Context) error {
 		select {
@@ -239,14 +246,10 @@ func TestHalfClosedHealthCheck(t *testing.T) {
 	}
 	s.node.read.Store(&slow)
 	for _, path := range []string{"/health", "/readyz"} {
-		conn, err := net.Dial("tcp", s.address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
+		conn := dialTCP(t, s.address())
 		conn.SetDeadline(time.Now().Add(patience))
 		fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", path)
-		conn.(*net.TCPConn).CloseWrite()
+		conn.(interface{ CloseWrite() error }).CloseWrite()
 		if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.0 200 ") {
 			t.Errorf("%s: %v, %s", path, err, got)
 		}
@@ -254,8 +257,9 @@ func TestHalfClosedHealthCheck(t *testing.T) {
 }
 
 // TestPeerPortHTTP: the peer port serves what scripts read at etcd's.
-func TestPeerPortHTTP(t *testing.T) {
-	t.Parallel()
+func TestPeerPortHTTP(t *testing.T) { simulate(t, testPeerPortHTTP) }
+
+func testPeerPortHTTP(t *testing.T) {
 	s := start(t, nil)
 	for path, want := range map[string]string{
 		"/version": `{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0","balsa":"1.2.3"}`,

@@ -26,7 +26,7 @@ import (
 
 // watchOverWebsocket watches the key "b". The function that it returns checks that the watch still has events.
 func watchOverWebsocket(t *testing.T, s *testServer) (expectAlive func()) {
-	conn, _, err := websocket.DefaultDialer.Dial("ws://"+s.address()+"/v3/watch", nil)
+	conn, _, err := websocketDialer(t).Dial("ws://"+s.address()+"/v3/watch", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,10 @@ func (w stalledWriter) SetWriteDeadline(time.Time) error { w.expire(); return ni
 
 // TestStalledHTTPClientIsEvictedAlone: all calls over HTTP share the gateway's connection to the gRPC server.
 func TestStalledHTTPClientIsEvictedAlone(t *testing.T) {
-	t.Parallel()
+	simulate(t, testStalledHTTPClientIsEvictedAlone)
+}
+
+func testStalledHTTPClientIsEvictedAlone(t *testing.T) {
 	s := start(t, nil)
 	expectAlive := watchOverWebsocket(t, s)
 	if _, err := pb.NewKVClient(s.conn).Put(t.Context(),
@@ -94,15 +97,16 @@ func TestStalledHTTPClientIsEvictedAlone(t *testing.T) {
 }
 
 // TestLargeHTTPHeaderFailsAlone: the gateway's connection stays open when a header block finds no memory.
-func TestLargeHTTPHeaderFailsAlone(t *testing.T) {
-	t.Parallel()
+func TestLargeHTTPHeaderFailsAlone(t *testing.T) { simulate(t, testLargeHTTPHeaderFailsAlone) }
+
+func testLargeHTTPHeaderFailsAlone(t *testing.T) {
 	s := start(t, nil)
 	expectAlive := watchOverWebsocket(t, s)
 	s.setRoom(400 << 10)
 	r, _ := http.NewRequest("POST", "http://"+s.address()+"/v3/kv/range", strings.NewReader(`{"key":"YQ=="}`))
 	r.Header.Set("Grpc-Metadata-Large", strings.Repeat("~", 20<<10))
 	r.Close = true
-	response, err := http.DefaultClient.Do(r)
+	response, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,8 +115,9 @@ func TestLargeHTTPHeaderFailsAlone(t *testing.T) {
 }
 
 // TestSecondRequestIsNotDecoded: grpc-go looks for a second request where a method has only one, without Receive.
-func TestSecondRequestIsNotDecoded(t *testing.T) {
-	t.Parallel()
+func TestSecondRequestIsNotDecoded(t *testing.T) { simulate(t, testSecondRequestIsNotDecoded) }
+
+func testSecondRequestIsNotDecoded(t *testing.T) {
 	s := start(t, nil)
 	stream, err := s.conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName,
 		grpc.UseCompressor(gzip.Name))
@@ -131,15 +136,14 @@ func TestSecondRequestIsNotDecoded(t *testing.T) {
 
 // TestGrowingConnectionEvictsItself: net/http answers "OPTIONS *" without a handler, so these headers add up.
 func TestGrowingConnectionEvictsItself(t *testing.T) {
-	t.Parallel()
+	simulate(t, testGrowingConnectionEvictsItself)
+}
+
+func testGrowingConnectionEvictsItself(t *testing.T) {
 	s := start(t, nil)
 	s.Conns.SetBytesMax(listener.ConnBytesMin)
 	expectAlive := watchOverWebsocket(t, s)
-	conn, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := dialTCP(t, s.address())
 	conn.SetDeadline(time.Now().Add(patience))
 	for range 10 {
 		fmt.Fprintf(conn, "OPTIONS * HTTP/1.1\r\nHost: a\r\n%s\r\n", strings.Repeat("a:\r\n", 5000))
@@ -151,11 +155,7 @@ func TestGrowingConnectionEvictsItself(t *testing.T) {
 // dialHTTP2 opens a connection that net/http serves, and sends the initial window of its streams.
 func dialHTTP2(t *testing.T, window uint32) (*testServer, net.Conn) {
 	s, client := startTLS(t)
-	conn, err := tls.Dial("tcp", s.address(), offeringBoth(client.Dial("127.0.0.1")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := tls.Client(dialTCP(t, s.address()), offeringBoth(client.Dial("127.0.0.1")))
 	io.WriteString(conn, listener.Preface)
 	conn.Write(http2Frame(4, 0, 0, "\x00\x04"+string(binary.BigEndian.AppendUint32(nil, window))))
 	return s, conn
@@ -168,7 +168,10 @@ func http2Frame(kind, flags byte, stream uint32, payload string) []byte {
 
 // TestUnreadHTTP2ResponsesAreCharged: net/http keeps a request after its handler, until the response is written.
 func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
-	t.Parallel()
+	simulate(t, testUnreadHTTP2ResponsesAreCharged)
+}
+
+func testUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 	s, conn := dialHTTP2(t, 0)
 	held := func() int64 {
 		conns, streams, _ := s.Conns.Usage()
@@ -198,16 +201,14 @@ func TestUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 
 // TestRejectionsThroughTheRelay: net/http's client stops reading while its write blocks. If the gRPC server stopped
 // reading until it has written a rejection, both would wait.
+//
+// It runs on the real clock: its clients never pause, so a simulated one would never cancel their calls.
 func TestRejectionsThroughTheRelay(t *testing.T) {
 	t.Parallel()
 	s, client := startTLS(t)
 	s.Budget.Meter.Streams.SetRoom(0)
-	conn, err := grpc.NewClient("passthrough:///"+s.address(),
+	conn := dial(t, s.address(),
 		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
 	kv, put := pb.NewKVClient(conn), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 300<<10)}
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup

@@ -11,8 +11,9 @@ import (
 
 // TestNotServingBeforeTheHandOver: before the lead goes, the health service says that clients should go elsewhere,
 // because from then on they would wait here.
-func TestNotServingBeforeTheHandOver(t *testing.T) {
-	t.Parallel()
+func TestNotServingBeforeTheHandOver(t *testing.T) { simulate(t, testNotServingBeforeTheHandOver) }
+
+func testNotServingBeforeTheHandOver(t *testing.T) {
 	s := start(t, nil)
 	during := make(chan grpc_health_v1.HealthCheckResponse_ServingStatus, 1)
 	lead := func(balsa.NodeID) error {

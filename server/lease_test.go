@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -76,8 +75,9 @@ func cluster(t *testing.T) []*testServer {
 }
 
 // TestLeasesAtEveryMember: a client can renew its lease at every member, from the moment that it has it.
-func TestLeasesAtEveryMember(t *testing.T) {
-	t.Parallel()
+func TestLeasesAtEveryMember(t *testing.T) { simulate(t, testLeasesAtEveryMember) }
+
+func testLeasesAtEveryMember(t *testing.T) {
 	for _, s := range cluster(t) {
 		h := newHolder(t, s)
 		id := h.grant(60)
@@ -88,7 +88,7 @@ func TestLeasesAtEveryMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, err := h.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
-		if err != nil || r.TTL < 30 || r.TTL > 60 || r.GrantedTTL != 60 || len(r.Keys) != 1 ||
+		if err != nil || r.TTL < 59 || r.TTL > 60 || r.GrantedTTL != 60 || len(r.Keys) != 1 ||
 			r.Header.MemberId != s.View.SelfID {
 			t.Errorf("its time to live is %v, %v", r, err)
 		}
@@ -101,9 +101,9 @@ func TestLeasesAtEveryMember(t *testing.T) {
 
 // TestLeaseOutlivesItsKeeper: a lease that is renewed lasts while the lead changes hands, and any other lease
 // ends. Its keys go with it, in one revision.
-func TestLeaseOutlivesItsKeeper(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestLeaseOutlivesItsKeeper(t *testing.T) { simulate(t, testLeaseOutlivesItsKeeper) }
+
+func testLeaseOutlivesItsKeeper(t *testing.T) {
 	servers := cluster(t)
 	h, kvs := newHolder(t, servers[1]), pb.NewKVClient(servers[1].conn)
 	held, abandoned := h.grant(2), h.grant(2)
@@ -145,10 +145,10 @@ func TestLeaseOutlivesItsKeeper(t *testing.T) {
 	eventually(t, "the other lease's end", func() bool { return left() == 0 })
 }
 
-// TestStreamOfRenewals: one client renews many leases a second, also where they have to be passed on. Other
-// clients are served meanwhile.
-func TestStreamOfRenewals(t *testing.T) {
-	t.Parallel()
+// TestStreamOfRenewals: one client renews many leases on one stream, also where they have to be forwarded.
+func TestStreamOfRenewals(t *testing.T) { simulate(t, testStreamOfRenewals) }
+
+func testStreamOfRenewals(t *testing.T) {
 	servers := cluster(t)
 	const leases, rounds = 500, 20
 	ids := make([]int64, leases*rounds)
@@ -165,17 +165,16 @@ func TestStreamOfRenewals(t *testing.T) {
 		ids[i] = ids[i-leases]
 	}
 	for _, s := range servers[:2] {
-		begin := time.Now()
 		if got := newHolder(t, s).renew(ids...); slices.Min(got) != 600 {
 			t.Errorf("a lease of 600 s is renewed to %d", slices.Min(got))
 		}
-		t.Logf("%.0f renewals a second; the member leads: %v", float64(len(ids))/time.Since(begin).Seconds(), s.leads())
 	}
 }
 
 // TestRenewalsEndWithTheMember: a stream that waits for its client must not hold up a stop.
-func TestRenewalsEndWithTheMember(t *testing.T) {
-	t.Parallel()
+func TestRenewalsEndWithTheMember(t *testing.T) { simulate(t, testRenewalsEndWithTheMember) }
+
+func testRenewalsEndWithTheMember(t *testing.T) {
 	s := start(t, nil)
 	h := newHolder(t, s)
 	h.renew(h.grant(60))
@@ -184,7 +183,7 @@ func TestRenewalsEndWithTheMember(t *testing.T) {
 	if _, err := h.stream.Recv(); err == nil {
 		t.Error("the stream has not ended")
 	}
-	if took := time.Since(begin); took > 5*time.Second {
+	if took := time.Since(begin); took != 0 {
 		t.Errorf("Close took %v", took)
 	}
 }

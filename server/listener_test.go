@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -59,22 +58,19 @@ func startTLS(t *testing.T) (s *testServer, client *certs.Files) {
 }
 
 // TestTLS: gRPC and HTTP share a port with TLS, too, also for clients of HTTP that could speak HTTP/2.
-func TestTLS(t *testing.T) {
-	t.Parallel()
+func TestTLS(t *testing.T) { simulate(t, testTLS) }
+
+func testTLS(t *testing.T) {
 	s, client := startTLS(t)
-	conn, err := grpc.NewClient("passthrough:///"+s.address(),
+	conn := dial(t, s.address(),
 		grpc.WithTransportCredentials(credentials.NewTLS(client.Dial("127.0.0.1"))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
 	if got := (caller{t, conn}).call("Put", `key:"a"`); !strings.HasPrefix(got, "header:") {
 		t.Errorf("gRPC: %s", got)
 	}
 	for _, http2 := range []bool{false, true} {
-		web := http.Client{Transport: &http.Transport{
-			TLSClientConfig: client.Dial("127.0.0.1"), ForceAttemptHTTP2: http2,
-		}}
+		transport := httpTransport(t, client.Dial("127.0.0.1"))
+		transport.ForceAttemptHTTP2 = http2
+		web := http.Client{Transport: transport}
 		r, err := web.Post("https://"+s.address()+"/v3/kv/range", "", strings.NewReader(`{"key":"YQ=="}`))
 		if err != nil {
 			t.Fatal(err)
@@ -88,10 +84,11 @@ func TestTLS(t *testing.T) {
 }
 
 // TestStrangers: a client that is not let in costs its own connection, and is told why.
-func TestStrangers(t *testing.T) {
-	t.Parallel()
+func TestStrangers(t *testing.T) { simulate(t, testStrangers) }
+
+func testStrangers(t *testing.T) {
 	s, client := startTLS(t)
-	r, err := http.Get("http://" + s.address() + "/health")
+	r, err := httpClient(t).Get("http://" + s.address() + "/health")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,8 +96,8 @@ func TestStrangers(t *testing.T) {
 		t.Errorf("without TLS: %s %s", r.Status, text)
 	}
 	r.Body.Close()
-	c, err := tls.Dial("tcp", s.address(), &tls.Config{InsecureSkipVerify: true})
-	if err == nil {
+	c := tls.Client(dialTCP(t, s.address()), &tls.Config{InsecureSkipVerify: true})
+	if err = c.Handshake(); err == nil {
 		fmt.Fprint(c, listener.Preface)
 		_, err = c.Read(make([]byte, 1))
 		c.Close()
@@ -108,13 +105,8 @@ func TestStrangers(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "certificate required") {
 		t.Errorf("without a certificate: %v", err)
 	}
-	silent, err := net.Dial("tcp", s.address()) // the others do not wait for it
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
-	defer web.CloseIdleConnections()
+	dialTCP(t, s.address()) // it stays silent, and the others do not wait for it
+	web := httpsClient(t, client.Dial("127.0.0.1"))
 	if r, err := web.Get("https://" + s.address() + "/health"); err != nil || r.StatusCode != 200 {
 		t.Errorf("a client of the cluster: %v", err)
 	} else {

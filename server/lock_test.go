@@ -58,8 +58,9 @@ func awaitQueue(t *testing.T, conn *grpc.ClientConn, name string, want int64) {
 }
 
 // TestWaitersThatGoLeaveNoKey: the key of a client that has gone would hold up all that come after it.
-func TestWaitersThatGoLeaveNoKey(t *testing.T) {
-	t.Parallel()
+func TestWaitersThatGoLeaveNoKey(t *testing.T) { simulate(t, testWaitersThatGoLeaveNoKey) }
+
+func testWaitersThatGoLeaveNoKey(t *testing.T) {
 	s := start(t, nil)
 	holds, gives, next := newLocker(t, s), newLocker(t, s), newLocker(t, s)
 	for name, wait := range map[string]func(*locker, context.Context) error{
@@ -92,8 +93,9 @@ func TestWaitersThatGoLeaveNoKey(t *testing.T) {
 
 // TestLockOfALeaseThatHasEnded: a client whose lease ends while it waits does not get the lock when its turn would
 // come.
-func TestLockOfALeaseThatHasEnded(t *testing.T) {
-	t.Parallel()
+func TestLockOfALeaseThatHasEnded(t *testing.T) { simulate(t, testLockOfALeaseThatHasEnded) }
+
+func testLockOfALeaseThatHasEnded(t *testing.T) {
 	s := start(t, nil)
 	holds, waits := newLocker(t, s), newLocker(t, s)
 	key, err := holds.lock(t.Context(), "l")
@@ -116,8 +118,9 @@ func TestLockOfALeaseThatHasEnded(t *testing.T) {
 }
 
 // TestLocksAreHeldByOne: of many clients that want a lock, one has it at a time, and each gets it in the end.
-func TestLocksAreHeldByOne(t *testing.T) {
-	t.Parallel()
+func TestLocksAreHeldByOne(t *testing.T) { simulate(t, testLocksAreHeldByOne) }
+
+func testLocksAreHeldByOne(t *testing.T) {
 	s := start(t, nil)
 	var held sync.Mutex
 	var wait sync.WaitGroup
@@ -153,7 +156,10 @@ func TestLocksAreHeldByOne(t *testing.T) {
 // TestWaitersAreToldThatTheServerStops: clients that wait for a lock are told, because they can wait at another
 // member.
 func TestWaitersAreToldThatTheServerStops(t *testing.T) {
-	t.Parallel()
+	simulate(t, testWaitersAreToldThatTheServerStops)
+}
+
+func testWaitersAreToldThatTheServerStops(t *testing.T) {
 	s := start(t, nil)
 	holds, waits := newLocker(t, s), newLocker(t, s)
 	if _, err := holds.lock(t.Context(), "l"); err != nil {

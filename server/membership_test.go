@@ -12,20 +12,19 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// joinedElectionTimeout is the election timeout of members that need each other. It is long, so that they do not
-// lose their leader because the machine is busy.
+// joinedElectionTimeout is the election timeout of members that need each other. It is long, so that those on
+// the real clock do not lose their leader because the machine is busy.
 const joinedElectionTimeout = 500 * time.Millisecond
 
 // startFounder starts a member that others can join.
 func startFounder(t *testing.T, change func(*Config)) *testServer {
 	return start(t, func(c *Config) {
-		c.ListenPeer = loopback.Address(t)
+		c.ListenPeer = freeAddress(t)
 		c.Members = []Member{{ID: c.ID, Name: c.Name, PeerURLs: []string{"http://" + c.ListenPeer}}}
 		c.AdvertiseClientURLs = nil
 		c.ElectionTimeout, c.HeartbeatInterval = joinedElectionTimeout, 20*time.Millisecond
@@ -39,7 +38,7 @@ func startFounder(t *testing.T, change func(*Config)) *testServer {
 func (s *testServer) add(t *testing.T, learner bool) Config {
 	t.Helper()
 	c := testConfig(t)
-	c.ListenPeer = loopback.Address(t)
+	c.ListenPeer = freeAddress(t)
 	r, err := pb.NewClusterClient(s.conn).MemberAdd(t.Context(),
 		&pb.MemberAddRequest{PeerURLs: []string{"http://" + c.ListenPeer}, IsLearner: learner})
 	if err != nil {
@@ -87,8 +86,9 @@ func (s *testServer) leads() bool {
 
 // TestMembersComeAndGo: a cluster grows from one member to three and shrinks again. Each call is made at a member
 // that does not lead.
-func TestMembersComeAndGo(t *testing.T) {
-	t.Parallel()
+func TestMembersComeAndGo(t *testing.T) { simulate(t, testMembersComeAndGo) }
+
+func testMembersComeAndGo(t *testing.T) {
 	one := startFounder(t, nil)
 	c := caller{t, one.conn}
 	c.call("Put", `key: "a" value: "1"`)
@@ -155,8 +155,9 @@ func TestMembersComeAndGo(t *testing.T) {
 }
 
 // TestLearner: a learner answers serializable ranges and its status.
-func TestLearner(t *testing.T) {
-	t.Parallel()
+func TestLearner(t *testing.T) { simulate(t, testLearner) }
+
+func testLearner(t *testing.T) {
 	one := startFounder(t, nil)
 	learner := one.join(t, true)
 	time.Sleep(2 * member.ViewAgeMax)
@@ -192,8 +193,9 @@ func TestLearner(t *testing.T) {
 }
 
 // TestConcurrentAdds: of calls at the same time, the slower ones decide again, and none undoes another's change.
-func TestConcurrentAdds(t *testing.T) {
-	t.Parallel()
+func TestConcurrentAdds(t *testing.T) { simulate(t, testConcurrentAdds) }
+
+func testConcurrentAdds(t *testing.T) {
 	const adds = 8
 	one := startFounder(t, func(c *Config) { c.MaxLearners = adds })
 	two := one.join(t, false)
@@ -219,8 +221,9 @@ func TestConcurrentAdds(t *testing.T) {
 }
 
 // TestChangeErrors compares the library's error for a change with what the client sees.
-func TestChangeErrors(t *testing.T) {
-	t.Parallel()
+func TestChangeErrors(t *testing.T) { simulate(t, testChangeErrors) }
+
+func testChangeErrors(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	refused := func(reason balsa.ChangeReason) error { return &balsa.ChangeError{Reason: reason, Detail: "so it is"} }
@@ -263,8 +266,9 @@ func TestChangeErrors(t *testing.T) {
 }
 
 // TestChangeDoneAlready: a change was made, although its call was told that it was stale. It is not made twice.
-func TestChangeDoneAlready(t *testing.T) {
-	t.Parallel()
+func TestChangeDoneAlready(t *testing.T) { simulate(t, testChangeDoneAlready) }
+
+func testChangeDoneAlready(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	stale := func(ctx context.Context, change balsa.Change) error {
@@ -291,7 +295,10 @@ func TestChangeDoneAlready(t *testing.T) {
 // TestNothingWaitsForAnUnstartedMember: a promotion and a removal do not wait for a voter that was added and never
 // started. That voter still becomes one when it starts.
 func TestNothingWaitsForAnUnstartedMember(t *testing.T) {
-	t.Parallel()
+	simulate(t, testNothingWaitsForAnUnstartedMember)
+}
+
+func testNothingWaitsForAnUnstartedMember(t *testing.T) {
 	one := startFounder(t, func(c *Config) { c.MaxLearners = 2 })
 	two := one.join(t, false)
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
@@ -315,8 +322,9 @@ func TestNothingWaitsForAnUnstartedMember(t *testing.T) {
 	eventually(t, "the late one to be a voter", func() bool { return one.voters() == 3 })
 }
 
-func TestMoveLeader(t *testing.T) {
-	t.Parallel()
+func TestMoveLeader(t *testing.T) { simulate(t, testMoveLeader) }
+
+func testMoveLeader(t *testing.T) {
 	one := startFounder(t, nil)
 	two := one.join(t, false)
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
@@ -348,8 +356,9 @@ func TestMoveLeader(t *testing.T) {
 }
 
 // TestPeerURLsOfFirstMembers: a member that joins knows all URLs of the cluster's first members.
-func TestPeerURLsOfFirstMembers(t *testing.T) {
-	t.Parallel()
+func TestPeerURLsOfFirstMembers(t *testing.T) { simulate(t, testPeerURLsOfFirstMembers) }
+
+func testPeerURLsOfFirstMembers(t *testing.T) {
 	one := startFounder(t,
 		func(c *Config) { c.Members[0].PeerURLs = append(c.Members[0].PeerURLs, "http://elsewhere:1") })
 	two := one.join(t, true)
@@ -370,8 +379,9 @@ func TestPeerURLsOfFirstMembers(t *testing.T) {
 }
 
 // TestDeleteRemoved: what a removed member has published is deleted at the latest when another member starts.
-func TestDeleteRemoved(t *testing.T) {
-	t.Parallel()
+func TestDeleteRemoved(t *testing.T) { simulate(t, testDeleteRemoved) }
+
+func testDeleteRemoved(t *testing.T) {
 	s := start(t, nil)
 	for _, c := range []kv.Command{{Publish: &kv.MemberAttributes{ID: 7, Name: "gone"}},
 		{PeerURLs: &kv.MemberPeerURLs{ID: 8, URLs: []string{"http://a:1"}}}} {

@@ -19,8 +19,9 @@ func with(t *testing.T, pairs ...string) context.Context {
 }
 
 // TestForce: a forced change reaches the library as forced, and etcd's rules do not apply to it.
-func TestForce(t *testing.T) {
-	t.Parallel()
+func TestForce(t *testing.T) { simulate(t, testForce) }
+
+func testForce(t *testing.T) {
 	s := start(t, nil)
 	cluster := pb.NewClusterClient(s.conn)
 	if _, err := cluster.MemberAdd(t.Context(), &pb.MemberAddRequest{PeerURLs: []string{"http://a:1"}}); err != nil {
@@ -45,8 +46,9 @@ func TestForce(t *testing.T) {
 }
 
 // TestRefusalIsExplained: the error names the member that does not answer.
-func TestRefusalIsExplained(t *testing.T) {
-	t.Parallel()
+func TestRefusalIsExplained(t *testing.T) { simulate(t, testRefusalIsExplained) }
+
+func testRefusalIsExplained(t *testing.T) {
 	s := start(t, nil)
 	f := func(context.Context, balsa.Change) error {
 		return &balsa.ChangeError{Reason: balsa.ChangeUnreachable,
@@ -64,8 +66,9 @@ func TestRefusalIsExplained(t *testing.T) {
 
 // TestReplace: one call puts a new member in the place of an old one, also at the same URL. The headers say that
 // the new one is catching up, until it has.
-func TestReplace(t *testing.T) {
-	t.Parallel()
+func TestReplace(t *testing.T) { simulate(t, testReplace) }
+
+func testReplace(t *testing.T) {
 	one := startFounder(t, nil)
 	two := one.join(t, false)
 	three := one.join(t, false)

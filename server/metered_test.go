@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -49,8 +48,9 @@ func expectMemoryLimit(t *testing.T, what string, err error) {
 
 // TestCancelledCallsHoldNothing: a call that is cancelled between its request and the end of its stream reaches no
 // interceptor.
-func TestCancelledCallsHoldNothing(t *testing.T) {
-	t.Parallel()
+func TestCancelledCallsHoldNothing(t *testing.T) { simulate(t, testCancelledCallsHoldNothing) }
+
+func testCancelledCallsHoldNothing(t *testing.T) {
 	s := start(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -66,8 +66,9 @@ func TestCancelledCallsHoldNothing(t *testing.T) {
 
 // TestRequestsAreChargedByShape: requests that are short on the wire and large in memory are rejected before they are
 // decoded, compressed or not, over gRPC and in JSON.
-func TestRequestsAreChargedByShape(t *testing.T) {
-	t.Parallel()
+func TestRequestsAreChargedByShape(t *testing.T) { simulate(t, testRequestsAreChargedByShape) }
+
+func testRequestsAreChargedByShape(t *testing.T) {
 	s := start(t, nil)
 	s.setRoom(16 << 20)
 	wide, deep := &pb.TxnRequest{}, &pb.TxnRequest{}
@@ -103,8 +104,9 @@ func TestRequestsAreChargedByShape(t *testing.T) {
 }
 
 // TestLargeHeaders: headers are charged, have a bound, and do not become labels of metrics.
-func TestLargeHeaders(t *testing.T) {
-	t.Parallel()
+func TestLargeHeaders(t *testing.T) { simulate(t, testLargeHeaders) }
+
+func testLargeHeaders(t *testing.T) {
 	s := start(t, nil)
 	get := func(bytes int) error {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "client-api-version", strings.Repeat("v", bytes))
@@ -125,11 +127,12 @@ func TestLargeHeaders(t *testing.T) {
 
 // TestWebsocketRequestIsBounded: one request has a bound also if it comes in many messages, and a stream may carry more
 // than that in many requests.
-func TestWebsocketRequestIsBounded(t *testing.T) {
-	t.Parallel()
+func TestWebsocketRequestIsBounded(t *testing.T) { simulate(t, testWebsocketRequestIsBounded) }
+
+func testWebsocketRequestIsBounded(t *testing.T) {
 	s := start(t, func(c *Config) { c.MaxRequestBytes = 1 << 10 })
 	open := func(path string) *websocket.Conn {
-		conn, _, err := websocket.DefaultDialer.Dial("ws://"+s.address()+path, nil)
+		conn, _, err := websocketDialer(t).Dial("ws://"+s.address()+path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -180,40 +183,41 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 			}
 		},
 		"a body over HTTP": func(t *testing.T, s *testServer) {
-			if conn, err := net.Dial("tcp", s.address()); err == nil {
-				t.Cleanup(func() { conn.Close() })
-				fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n%8000s", "")
-			}
+			conn := dialTCP(t, s.address())
+			fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n%8000s", "")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := start(t, func(c *Config) { c.MaxClientAnswerBytes = -1 })
-			client := pb.NewKVClient(s.conn)
-			if _, err := client.Put(t.Context(), large); err != nil {
-				t.Fatal(err)
-			}
-			s.expectNothingHeld(t)
-			s.setRoom(12 << 20)
-			stall(t, s)
-			s.awaitHeld(t, 4<<20+1<<19)
-			for began := time.Now(); ; s.Budget.EvictStalled() {
-				_, err := client.Put(t.Context(), large)
-				if err == nil {
-					break
+			simulate(t, func(t *testing.T) {
+				s := start(t, func(c *Config) { c.MaxClientAnswerBytes = -1 })
+				client := pb.NewKVClient(s.conn)
+				if _, err := client.Put(t.Context(), large); err != nil {
+					t.Fatal(err)
 				}
-				if expectMemoryLimit(t, "a put", err); time.Since(began) > patience {
-					t.Fatalf("%d bytes stay held", s.Budget.Held())
+				s.expectNothingHeld(t)
+				s.setRoom(12 << 20)
+				stall(t, s)
+				s.awaitHeld(t, 4<<20+1<<19)
+				for began := time.Now(); ; s.Budget.EvictStalled() {
+					_, err := client.Put(t.Context(), large)
+					if err == nil {
+						break
+					}
+					if expectMemoryLimit(t, "a put", err); time.Since(began) > patience {
+						t.Fatalf("%d bytes stay held", s.Budget.Held())
+					}
+					time.Sleep(100 * time.Millisecond)
 				}
-			}
-			s.expectNothingHeld(t)
+				s.expectNothingHeld(t)
+			})
 		})
 	}
 }
 
 // TestStreamsAreBounded: watch streams cannot take the memory of short calls, of lease renewals or of health checks.
-func TestStreamsAreBounded(t *testing.T) {
-	t.Parallel()
+func TestStreamsAreBounded(t *testing.T) { simulate(t, testStreamsAreBounded) }
+
+func testStreamsAreBounded(t *testing.T) {
 	s := start(t, nil)
 	s.Budget.Meter.Streams.SetRoom(1 << 20)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -247,8 +251,9 @@ func TestStreamsAreBounded(t *testing.T) {
 }
 
 // TestDroppedResponseOverHTTP: a write whose response does not fit is not reported as if it had no effect.
-func TestDroppedResponseOverHTTP(t *testing.T) {
-	t.Parallel()
+func TestDroppedResponseOverHTTP(t *testing.T) { simulate(t, testDroppedResponseOverHTTP) }
+
+func testDroppedResponseOverHTTP(t *testing.T) {
 	s := start(t, nil)
 	client := pb.NewKVClient(s.conn)
 	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)}); err != nil {

@@ -114,17 +114,18 @@ func TestMethods(t *testing.T) {
 		},
 	} {
 		t.Run(state, func(t *testing.T) {
-			t.Parallel()
-			s := start(t, nil)
-			test.enter(s)
-			time.Sleep(2 * member.ViewAgeMax)
-			refusal := regexp.MustCompile(test.refusal)
-			for name, m := range rpcinfo.Methods {
-				want := test.refused(m)
-				if got := s.firstError(t, name, test.wantsLeader, want); refusal.MatchString(got) != want {
-					t.Errorf("%s: refused %v, want %v: %q", name, !want, want, got)
+			simulate(t, func(t *testing.T) {
+				s := start(t, nil)
+				test.enter(s)
+				time.Sleep(2 * member.ViewAgeMax)
+				refusal := regexp.MustCompile(test.refusal)
+				for name, m := range rpcinfo.Methods {
+					want := test.refused(m)
+					if got := s.firstError(t, name, test.wantsLeader, want); refusal.MatchString(got) != want {
+						t.Errorf("%s: refused %v, want %v: %q", name, !want, want, got)
+					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -154,8 +155,9 @@ func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isRefuse
 }
 
 // TestMethodsAreThere: a server has each method in the table. The other way round, no server would start.
-func TestMethodsAreThere(t *testing.T) {
-	t.Parallel()
+func TestMethodsAreThere(t *testing.T) { simulate(t, testMethodsAreThere) }
+
+func testMethodsAreThere(t *testing.T) {
 	s := start(t, nil)
 	for name := range rpcinfo.Methods {
 		if s.Metrics.Calls.Methods[name] == nil {

@@ -55,8 +55,9 @@ func checkRises(t *testing.T, before, after, want map[string]float64) {
 const putsCounted = 20
 
 // TestMetricsAreTrue makes a known number of calls, and looks for each of them.
-func TestMetricsAreTrue(t *testing.T) {
-	t.Parallel()
+func TestMetricsAreTrue(t *testing.T) { simulate(t, testMetricsAreTrue) }
+
+func testMetricsAreTrue(t *testing.T) {
 	s := start(t, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -192,8 +193,9 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 }
 
 // TestClientVersionsAreBounded: the versions that clients claim to have do not fill the memory.
-func TestClientVersionsAreBounded(t *testing.T) {
-	t.Parallel()
+func TestClientVersionsAreBounded(t *testing.T) { simulate(t, testClientVersionsAreBounded) }
+
+func testClientVersionsAreBounded(t *testing.T) {
 	s := start(t, nil)
 	for i := range 2 * metrics.ClientVersionsMax {
 		ctx, cancel := context.WithTimeout(

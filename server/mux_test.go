@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -17,18 +18,15 @@ import (
 )
 
 // TestHostileConnections: whatever some clients send, the others are answered.
-func TestHostileConnections(t *testing.T) {
-	t.Parallel()
+func TestHostileConnections(t *testing.T) { simulate(t, testHostileConnections) }
+
+func testHostileConnections(t *testing.T) {
 	s := start(t, nil)
 	var held []net.Conn
 	for _, first := range []string{"", "P", "PRI * HTTP/2.0\r\n\r\n", listener.Preface,
 		listener.Preface + "\xff\xff\xff\xff\xff\xff",
 		"\x16\x03\x01\x02", "GET", "\x00\x00", listener.Preface + listener.Preface} {
-		c, err := net.Dial("tcp", s.address())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
+		c := dialTCP(t, s.address())
 		if _, err := c.Write([]byte(first)); err != nil {
 			t.Fatal(err)
 		}
@@ -40,31 +38,28 @@ func TestHostileConnections(t *testing.T) {
 	if code, _ := httpGet(t, s, "/health"); code != 200 {
 		t.Errorf("HTTP: %d", code)
 	}
-	// A stop does not wait for clients that send nothing.
+	// A stop waits for silent clients only as long as for calls in flight.
 	begin := time.Now()
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begin); took > listener.HandshakeTimeout/2 {
+	if took := time.Since(begin); took != closeGrace {
 		t.Errorf("Close took %v", took)
 	}
 	for _, c := range held {
 		c.SetReadDeadline(time.Now().Add(5 * time.Second))
-		if _, err := io.Copy(io.Discard, c); errors.Is(err, context.DeadlineExceeded) {
+		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("a connection is open after Close")
 		}
 	}
 }
 
 // This request comes in pieces, the first of them one byte.
-func TestSlowRequest(t *testing.T) {
-	t.Parallel()
+func TestSlowRequest(t *testing.T) { simulate(t, testSlowRequest) }
+
+func testSlowRequest(t *testing.T) {
 	s := start(t, nil)
-	c, err := net.Dial("tcp", s.address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := dialTCP(t, s.address())
 	for _, piece := range []string{"P", "RI", "NT /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"} {
 		if _, err := c.Write([]byte(piece)); err != nil {
 			t.Fatal(err)
@@ -80,8 +75,9 @@ func TestSlowRequest(t *testing.T) {
 	}
 }
 
-func TestHealthService(t *testing.T) {
-	t.Parallel()
+func TestHealthService(t *testing.T) { simulate(t, testHealthService) }
+
+func testHealthService(t *testing.T) {
 	s := start(t, nil)
 	client := grpc_health_v1.NewHealthClient(s.conn)
 	check := func(want grpc_health_v1.HealthCheckResponse_ServingStatus) {
@@ -103,14 +99,12 @@ func TestHealthService(t *testing.T) {
 }
 
 // TestConnectionsLeaveNothing: a closed connection takes nothing of the budget.
-func TestConnectionsLeaveNothing(t *testing.T) {
-	t.Parallel()
+func TestConnectionsLeaveNothing(t *testing.T) { simulate(t, testConnectionsLeaveNothing) }
+
+func testConnectionsLeaveNothing(t *testing.T) {
 	s := start(t, nil)
 	for range 3 {
-		c, err := net.Dial("tcp", s.address())
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := dialTCP(t, s.address())
 		c.Write([]byte("GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
 		if _, err := io.Copy(io.Discard, c); err != nil {
 			t.Error(err)
@@ -130,7 +124,7 @@ func TestRefusedWithUnreadBytes(t *testing.T) {
 	t.Parallel()
 	files, _ := testCerts(t)
 	clear := start(t, nil)
-	web, err := listener.Listen([]string{"127.0.0.1:0"}, nil)
+	web, err := listener.Listen(clear.config.env, []string{"127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,11 +137,7 @@ func TestRefusedWithUnreadBytes(t *testing.T) {
 		{"on the port for all", clear.address(), "HTTP/1.1 4"},
 		{"on the port for HTTP", web[0].Addr().String(), "HTTP/1.1 4"},
 	} {
-		c, err := net.Dial("tcp", test.address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
+		c := dialTCP(t, test.address)
 		const body = 1 << 20
 		fmt.Fprintf(c, "POST /version HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n", body)
 		c.Write(make([]byte, body/2))

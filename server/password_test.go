@@ -12,8 +12,9 @@ import (
 )
 
 // TestLoginsAreBounded: of many logins at once, some wait, and one more is refused early.
-func TestLoginsAreBounded(t *testing.T) {
-	t.Parallel()
+func TestLoginsAreBounded(t *testing.T) { simulate(t, testLoginsAreBounded) }
+
+func testLoginsAreBounded(t *testing.T) {
 	p := authn.NewPasswords(BcryptCostMin)
 	hash, err := p.Hash(t.Context(), "right")
 	if err != nil {

@@ -17,8 +17,9 @@ import (
 
 // TestServersCallEachOther: the members' servers call each other over a connection that all callers share. It
 // finds a member again that was restarted.
-func TestServersCallEachOther(t *testing.T) {
-	t.Parallel()
+func TestServersCallEachOther(t *testing.T) { simulate(t, testServersCallEachOther) }
+
+func testServersCallEachOther(t *testing.T) {
 	one := startFounder(t, nil)
 	two := one.join(t, false)
 	to := balsa.NodeID(two.config.ID)

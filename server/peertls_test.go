@@ -5,16 +5,15 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/papers"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // TestServersSpeakTLS: a server joins by TLS, and the servers call each other. While they may also speak without TLS,
 // clients that ask for the status are told.
-func TestServersSpeakTLS(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
+
+func testServersSpeakTLS(t *testing.T) {
 	for _, orClear := range []bool{false, true} {
 		p := papers.New(t, papers.NewCA(t))
 		secure := &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name), OrClear: orClear}
@@ -44,7 +43,8 @@ func TestServersSpeakTLS(t *testing.T) {
 		if unsafe := strings.Contains(strings.Join(status.Errors, "\n"), "unsafe"); unsafe != orClear {
 			t.Errorf("or clear: %v, errors in the status: %q", orClear, status.Errors)
 		}
-		if _, err := balsa.FindPlace(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
+		plain := balsa.Config{Network: one.config.env.Network}
+		if _, err := plain.FindPlace(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
 			t.Errorf("or clear: %v, a question without TLS: %v", orClear, err)
 		}
 		if !orClear {

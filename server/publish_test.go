@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
 // TestFollowerRemovesItself: a follower that removes itself answers as soon as it is removed. It does not wait for
 // what it can no longer do. The leader deletes what it has published.
-func TestFollowerRemovesItself(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestFollowerRemovesItself(t *testing.T) { simulate(t, testFollowerRemovesItself) }
+
+func testFollowerRemovesItself(t *testing.T) {
 	one := startFounder(t, nil)
 	two := one.join(t, false)
 	three := two.join(t, false)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -16,9 +15,9 @@ import (
 // TestFullCluster: the members have different quotas. The cluster fills up, also through the member with the
 // larger quota. Reads and deletes go on, and a restart changes nothing. After a compaction, the space and the
 // writes come back by themselves.
-func TestFullCluster(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestFullCluster(t *testing.T) { simulate(t, testFullCluster) }
+
+func testFullCluster(t *testing.T) {
 	configs := foundersOf(t, 3)
 	var all []*testServer
 	for i, c := range configs {

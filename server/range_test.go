@@ -32,7 +32,14 @@ func everything() *pb.RangeRequest {
 
 // TestLargeRanges: an answer that is encoded in parts has exactly what the store's own answer has.
 func TestLargeRanges(t *testing.T) {
-	t.Parallel()
+	t.Run("short", func(t *testing.T) { simulate(t, func(t *testing.T) { compareLargeRanges(t, 30) }) })
+	t.Run("long", func(t *testing.T) {
+		long.Test(t)
+		simulate(t, func(t *testing.T) { compareLargeRanges(t, 150) })
+	})
+}
+
+func compareLargeRanges(t *testing.T, requests int) {
 	s := start(t, nil)
 	fill(t, s, 6000, 100)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -58,7 +65,7 @@ func TestLargeRanges(t *testing.T) {
 		return b
 	}
 	large := 0
-	for i := range 150 {
+	for i := range requests {
 		r := everything()
 		if random.IntN(2) == 0 {
 			r.Key = fmt.Appendf(nil, "/k/%09d", random.IntN(6000))
@@ -93,7 +100,7 @@ func TestLargeRanges(t *testing.T) {
 			large++
 		}
 	}
-	if large < 20 {
+	if large < requests*2/15 {
 		t.Errorf("only %d answers had several parts", large)
 	}
 	s.expectNothingHeld(t)
@@ -101,9 +108,9 @@ func TestLargeRanges(t *testing.T) {
 
 // TestAnswersAreRefusedEarly: without room for a large answer, each way to ask for it is refused, and small requests go
 // on.
-func TestAnswersAreRefusedEarly(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestAnswersAreRefusedEarly(t *testing.T) { simulate(t, testAnswersAreRefusedEarly) }
+
+func testAnswersAreRefusedEarly(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
@@ -146,7 +153,7 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 			return err
 		},
 		"Range over HTTP": func() error {
-			r, err := http.Post("http://"+s.address()+"/v3/kv/range", "application/json",
+			r, err := httpClient(t).Post("http://"+s.address()+"/v3/kv/range", "application/json",
 				strings.NewReader(`{"key": "AA==", "range_end": "AA==", "serializable": true}`))
 			if err != nil {
 				return err
@@ -186,12 +193,10 @@ func TestAnswersAreRefusedEarly(t *testing.T) {
 
 // TestManyDeletesAreRefusedEarly: a command that deletes more keys than there is memory for never gets into the log,
 // where it would end every member.
-func TestManyDeletesAreRefusedEarly(t *testing.T) {
-	t.Parallel()
-	s := start(t, nil)
-	if s.config.OpenStore != nil {
-		t.Skip("a store on disk deletes any number of keys")
-	}
+func TestManyDeletesAreRefusedEarly(t *testing.T) { simulate(t, testManyDeletesAreRefusedEarly) }
+
+func testManyDeletesAreRefusedEarly(t *testing.T) {
+	s := start(t, keysInMemory) // a store on disk deletes any number of keys
 	fill(t, s, member.ManyKeys+1, 1)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
 	all := &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
@@ -218,8 +223,9 @@ func TestManyDeletesAreRefusedEarly(t *testing.T) {
 
 // TestLargeRequests: what a large request takes is given back when its call has ended, also on a stream, and when it
 // cannot be decoded.
-func TestLargeRequests(t *testing.T) {
-	t.Parallel()
+func TestLargeRequests(t *testing.T) { simulate(t, testLargeRequests) }
+
+func testLargeRequests(t *testing.T) {
 	s := start(t, nil)
 	large := make([]byte, 1<<20)
 	if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: large}); err != nil {
@@ -260,8 +266,9 @@ func (s *testServer) expectNothingHeld(t *testing.T) {
 }
 
 // TestAnswersThatNobodyTakes: a client that takes nothing holds its answer, and a connection that ends gives it back.
-func TestAnswersThatNobodyTakes(t *testing.T) {
-	t.Parallel()
+func TestAnswersThatNobodyTakes(t *testing.T) { simulate(t, testAnswersThatNobodyTakes) }
+
+func testAnswersThatNobodyTakes(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 1000)
 	conn := dial(t, s.address())
@@ -298,8 +305,9 @@ func (c *overtaken) Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, err
 }
 
 // TestCompactionDuringAnswer: a client that asks for the newest revision never hears that it is compacted.
-func TestCompactionDuringAnswer(t *testing.T) {
-	t.Parallel()
+func TestCompactionDuringAnswer(t *testing.T) { simulate(t, testCompactionDuringAnswer) }
+
+func testCompactionDuringAnswer(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
 	for _, revision := range []int64{0, 3} {
@@ -329,8 +337,9 @@ func TestCompactionDuringAnswer(t *testing.T) {
 
 // TestExpectedBytes: the first keys of a range do not say how large the others are, and the answer is still measured
 // right.
-func TestExpectedBytes(t *testing.T) {
-	t.Parallel()
+func TestExpectedBytes(t *testing.T) { simulate(t, testExpectedBytes) }
+
+func testExpectedBytes(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 20_000, 100)
 	for i := range 200 {
@@ -362,8 +371,9 @@ func TestExpectedBytes(t *testing.T) {
 }
 
 // TestRangesAreCounted: each answer counts once, however it was read.
-func TestRangesAreCounted(t *testing.T) {
-	t.Parallel()
+func TestRangesAreCounted(t *testing.T) { simulate(t, testRangesAreCounted) }
+
+func testRangesAreCounted(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 100)
 	count := func() int64 { return int64(s.Store.Counts().Ranges) + s.Metrics.PagedRanges.Load() }

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/long"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -28,7 +26,7 @@ func foundersOf(t *testing.T, n int) (all []Config) {
 	var members []Member
 	var ids []uint64
 	for i := range n {
-		urls := []string{"http://" + loopback.Address(t)}
+		urls := []string{"http://" + freeAddress(t)}
 		members = append(members, Member{ID: MemberID(urls, foundersToken), Name: fmt.Sprint("m", i), PeerURLs: urls})
 		ids = append(ids, members[i].ID)
 	}
@@ -63,9 +61,9 @@ func localReads(s *testServer) map[string]func(context.Context) error {
 // TestNothingOlderAfterAStart: the state on a member's disk is older than what the member has served. When it
 // starts alone, it answers nothing from that state, and says why. When the other member has started, it answers
 // everything.
-func TestNothingOlderAfterAStart(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
+func TestNothingOlderAfterAStart(t *testing.T) { simulate(t, testNothingOlderAfterAStart) }
+
+func testNothingOlderAfterAStart(t *testing.T) {
 	configs := pairOf(t)
 	var pair [2]*testServer
 	for i, c := range configs {
@@ -147,17 +145,15 @@ func TestNothingOlderAfterAStart(t *testing.T) {
 }
 
 // TestNothingOldFromANewMember: when a new member answers its first read, it has what was there before it joined.
-func TestNothingOldFromANewMember(t *testing.T) {
-	t.Parallel()
+func TestNothingOldFromANewMember(t *testing.T) { simulate(t, testNothingOldFromANewMember) }
+
+func testNothingOldFromANewMember(t *testing.T) {
 	one := startFounder(t, nil)
 	for i := range 100 {
 		(caller{t, one.conn}).call("Put", fmt.Sprintf(`key: "a" value: "%d"`, i))
 	}
 	joined := caller{t, open(t, one.add(t, true)).conn}
 	got := joined.call("Range", `key: "a" serializable: true`)
-	for strings.HasPrefix(got, "Unavailable") { // the machine has other things to do
-		got = joined.call("Range", `key: "a" serializable: true`)
-	}
 	if !strings.Contains(got, `value:"99"`) {
 		t.Errorf("the first answer: %s", got)
 	}

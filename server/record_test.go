@@ -33,9 +33,10 @@ func (s *testServer) recordAs(t *testing.T, token string, noValues bool) (rest f
 	}, stream.RecvMsg(&answer)
 }
 
-func TestRecordIsForRoot(t *testing.T) {
-	t.Parallel()
-	s := start(t, fastPasswords)
+func TestRecordIsForRoot(t *testing.T) { simulate(t, testRecordIsForRoot) }
+
+func testRecordIsForRoot(t *testing.T) {
+	s := start(t, nil)
 	begin := func(token string, noValues bool) func() ([]byte, error) {
 		rest, err := s.recordAs(t, token, noValues)
 		if err != nil {

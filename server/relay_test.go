@@ -26,20 +26,16 @@ func offeringBoth(c *tls.Config) *tls.Config {
 }
 
 // TestGRPCOfferingBothProtocols: calls, errors and streams pass the relay, and the server knows whose they are.
-func TestGRPCOfferingBothProtocols(t *testing.T) {
-	t.Parallel()
+func TestGRPCOfferingBothProtocols(t *testing.T) { simulate(t, testGRPCOfferingBothProtocols) }
+
+func testGRPCOfferingBothProtocols(t *testing.T) {
 	files, client := testCerts(t)
 	s := start(t, func(c *Config) {
-		fastPasswords(c)
 		c.ListenClients = []string{"127.0.0.1:0", "https://127.0.0.1:0"}
 		c.ClientTLS, c.ClientCertAuth, c.MaxClientStreams = files.Accept(), true, 2
 	})
-	conn, err := grpc.NewClient("passthrough:///"+s.Addrs()[1].String(),
+	conn := dial(t, s.Addrs()[1].String(),
 		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	w, err := pb.NewWatchClient(conn).Watch(ctx)
@@ -83,10 +79,12 @@ func TestGRPCOfferingBothProtocols(t *testing.T) {
 
 // TestHTTPAndGRPCOnOneConnection: a proxy sends both on one connection. A browser's page cannot make a gRPC call, and
 // has its websockets.
-func TestHTTPAndGRPCOnOneConnection(t *testing.T) {
-	t.Parallel()
+func TestHTTPAndGRPCOnOneConnection(t *testing.T) { simulate(t, testHTTPAndGRPCOnOneConnection) }
+
+func testHTTPAndGRPCOnOneConnection(t *testing.T) {
 	s, client := startTLS(t)
-	transport := &http.Transport{TLSClientConfig: client.Dial("127.0.0.1"), ForceAttemptHTTP2: true}
+	transport := httpTransport(t, client.Dial("127.0.0.1"))
+	transport.ForceAttemptHTTP2 = true
 	conn, err := transport.NewClientConn(t.Context(), "https", s.address())
 	if err != nil {
 		t.Fatal(err)
@@ -112,8 +110,8 @@ func TestHTTPAndGRPCOnOneConnection(t *testing.T) {
 			t.Errorf("%+v: %s", test, got)
 		}
 	}
-	dialer := websocket.Dialer{NetDialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		return (&tls.Dialer{Config: offeringBoth(client.Dial("127.0.0.1"))}).DialContext(ctx, network, address)
+	dialer := websocket.Dialer{NetDialTLSContext: func(_ context.Context, _, address string) (net.Conn, error) {
+		return tls.Client(dialTCP(t, address), offeringBoth(client.Dial("127.0.0.1"))), nil
 	}}
 	socket, _, err := dialer.Dial("wss://"+s.address()+"/v3/watch", nil)
 	if err != nil {

@@ -42,8 +42,9 @@ func (s *testServer) withRoom(t *testing.T, room int64) (*rpc.KVService, context
 }
 
 // TestLargeResponseOfASmallWrite: it is rejected before it has any effect, whether the value is there or comes with it.
-func TestLargeResponseOfASmallWrite(t *testing.T) {
-	t.Parallel()
+func TestLargeResponseOfASmallWrite(t *testing.T) { simulate(t, testLargeResponseOfASmallWrite) }
+
+func testLargeResponseOfASmallWrite(t *testing.T) {
 	s := start(t, nil)
 	value := make([]byte, 100<<10)
 	if _, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: value}); err != nil {
@@ -70,8 +71,9 @@ type unmeasured struct{ raftnode.Store }
 func (unmeasured) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
 
 // TestDroppedResponse: a write whose response outgrows the memory has its whole effect, and an error that admits that.
-func TestDroppedResponse(t *testing.T) {
-	t.Parallel()
+func TestDroppedResponse(t *testing.T) { simulate(t, testDroppedResponse) }
+
+func testDroppedResponse(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 2000, 1)
 	service, ctx := s.withRoom(t, 200<<10)
@@ -83,8 +85,9 @@ func TestDroppedResponse(t *testing.T) {
 }
 
 // TestKeptValuesCountForTheQuota: a put with ignore_value adds a version as large as the one before.
-func TestKeptValuesCountForTheQuota(t *testing.T) {
-	t.Parallel()
+func TestKeptValuesCountForTheQuota(t *testing.T) { simulate(t, testKeptValuesCountForTheQuota) }
+
+func testKeptValuesCountForTheQuota(t *testing.T) {
 	config := testConfig(t)
 	config.QuotaBackendBytes = 150 << 10
 	client := pb.NewKVClient(openOver(t, config, func(st raftnode.Store) raftnode.Store { return st }).conn)

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,14 +19,15 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // TestUnimplemented: a call of a method that no service has is answered with an error that names the method and
 // Balsa.
-func TestUnimplemented(t *testing.T) {
+func TestUnimplemented(t *testing.T) { simulate(t, testUnimplemented) }
+
+func testUnimplemented(t *testing.T) {
 	err := dial(t, start(t, nil).address()).Invoke(t.Context(), "/etcdserverpb.Future/Call", &emptypb.Empty{},
 		&emptypb.Empty{})
 	if status.Code(err) != codes.Unimplemented || !strings.Contains(err.Error(), "balsa: etcdserverpb.Future/Call") {
@@ -35,15 +35,17 @@ func TestUnimplemented(t *testing.T) {
 	}
 }
 
-// patience is how long a test waits for something that takes milliseconds on a machine with time for it.
+// patience is how long a test waits for something that takes milliseconds.
 const patience = 30 * time.Second
 
 // testConfig is a cluster of one on free ports.
 func testConfig(t testing.TB) Config {
 	urls := []string{"http://localhost:2380"}
 	id := MemberID(urls, "etcd-cluster")
-	return Config{
-		Name: "default", Dir: t.TempDir(), ID: id, ClusterID: ClusterID([]uint64{id}),
+	env, dir := newEnv(t)
+	c := Config{
+		env: env, BcryptCost: BcryptCostMin,
+		Name: "default", Dir: dir, ID: id, ClusterID: ClusterID([]uint64{id}),
 		Members:       []Member{{ID: id, Name: "default", PeerURLs: urls}},
 		ListenClients: []string{"127.0.0.1:0"}, ListenPeer: "127.0.0.1:0",
 		AdvertiseClientURLs: []string{"http://localhost:2379"},
@@ -51,6 +53,10 @@ func testConfig(t testing.TB) Config {
 		Version: "1.2.3", Logger: slog.New(slog.NewTextHandler(testLog{t},
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
+	if KeepOnDisk != nil {
+		KeepOnDisk(&c)
+	}
+	return c
 }
 
 // testLog sends log lines to the test.
@@ -70,7 +76,7 @@ type faultyNode struct {
 	lead    atomic.Pointer[func(balsa.NodeID) error]
 	status  atomic.Pointer[func(balsa.Status) balsa.Status]
 	behind  atomic.Pointer[error]
-	close   sync.Once
+	close   func() error
 }
 
 func (n *faultyNode) Behind() error {
@@ -81,10 +87,7 @@ func (n *faultyNode) Behind() error {
 }
 
 // A test may call Close before the server does.
-func (n *faultyNode) Close() (err error) {
-	n.close.Do(func() { err = n.Node.Close() })
-	return err
-}
+func (n *faultyNode) Close() error { return n.close() }
 
 func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 	if f := n.propose.Load(); f != nil {
@@ -184,24 +187,14 @@ func open(t testing.TB, config Config) *testServer {
 	return openOver(t, config, func(st raftnode.Store) raftnode.Store { return st })
 }
 
-// KeepOnDisk, if it is not nil, has each member keep its keys on disk. No file of this package may import Pebble, so
-// TestServer of package kv/disk sets it.
-var KeepOnDisk func(*Config)
-
-// StartedIn starts a member for that test, and returns its data folder.
-func StartedIn(t testing.TB) string { return start(t, nil).config.Dir }
-
 // openOver is open with another store between the member and its own.
 func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
 	t.Helper()
-	if KeepOnDisk != nil && config.OpenStore == nil {
-		KeepOnDisk(&config)
-	}
 	config, err := config.withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
-	clients, err := listener.Listen(config.ListenClients, config.ClientTLS)
+	clients, err := listener.Listen(config.env, config.ListenClients, config.ClientTLS)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +202,7 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &faultyNode{Node: inner}
+	n := &faultyNode{Node: inner, close: once(inner.Close)}
 	inside := newServer(config, n, over(st)).serve(listener.Set{Clients: clients})
 	s := &testServer{Server: inside, Member: inside.member, node: n}
 	t.Cleanup(func() {
@@ -221,18 +214,10 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	return s
 }
 
-func dial(t testing.TB, address string) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return conn
-}
-
 // TestRestart: after a restart, a member has its data, and its clients find it.
-func TestRestart(t *testing.T) {
-	t.Parallel()
+func TestRestart(t *testing.T) { simulate(t, testRestart) }
+
+func testRestart(t *testing.T) {
 	config := testConfig(t)
 	first := open(t, config)
 	<-first.Ready()
@@ -290,8 +275,9 @@ func TestOpenThatFailsLeavesThePort(t *testing.T) {
 }
 
 // TestCloseWhileWaiting: a call that waits for a cluster without a majority must not hold up a stop.
-func TestCloseWhileWaiting(t *testing.T) {
-	t.Parallel()
+func TestCloseWhileWaiting(t *testing.T) { simulate(t, testCloseWhileWaiting) }
+
+func testCloseWhileWaiting(t *testing.T) {
 	s := start(t, nil)
 	waiting := make(chan struct{}, 1)
 	f := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
@@ -307,11 +293,12 @@ func TestCloseWhileWaiting(t *testing.T) {
 	go func() { ended <- caller{t, s.conn}.call("Put", `key: "a"`) }()
 	<-waiting
 	begin := time.Now()
+	go s.Close() // a second caller waits for the first
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("Close took %v", took)
+	if took := time.Since(begin); took != closeGrace {
+		t.Errorf("Close took %v, want %v", took, closeGrace)
 	}
 	<-ended
 }

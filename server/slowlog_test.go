@@ -55,10 +55,11 @@ func warnings(b *lockedBuffer) *slog.Logger {
 
 // TestSlowRequests: the log of a slow call has what is needed to find its client, and no values that the client
 // has written.
-func TestSlowRequests(t *testing.T) {
-	t.Parallel()
+func TestSlowRequests(t *testing.T) { simulate(t, testSlowRequests) }
+
+func testSlowRequests(t *testing.T) {
 	log := &lockedBuffer{}
-	s := start(t, func(c *Config) { c.SlowRequest, c.Logger = 1, warnings(log) }) // whatever takes time at all is slow
+	s := start(t, func(c *Config) { c.SlowRequest, c.Logger = -1, warnings(log) }) // every call is slow
 	c := caller{t, s.conn}
 	c.call("Put", `key: "/a/\x00\xff" value: "secret"`)
 	c.call("Put", fmt.Sprintf(`key: %q value: "secret"`, strings.Repeat("k", 101)))
@@ -95,8 +96,9 @@ func TestSlowRequests(t *testing.T) {
 }
 
 // TestWhatIsSlow: calls that last are not slow for that reason. Of the others, the log says what they waited for.
-func TestWhatIsSlow(t *testing.T) {
-	t.Parallel()
+func TestWhatIsSlow(t *testing.T) { simulate(t, testWhatIsSlow) }
+
+func testWhatIsSlow(t *testing.T) {
 	s := start(t, nil)
 	const term = 1 << 40
 	calm := func(st balsa.Status) balsa.Status {
@@ -145,16 +147,17 @@ func TestWhatIsSlow(t *testing.T) {
 
 // TestSlowRequestOverHTTP: the log names the client that has made the call, and not this member, or whatever the
 // client says in a header.
-func TestSlowRequestOverHTTP(t *testing.T) {
-	t.Parallel()
+func TestSlowRequestOverHTTP(t *testing.T) { simulate(t, testSlowRequestOverHTTP) }
+
+func testSlowRequestOverHTTP(t *testing.T) {
 	log := &lockedBuffer{}
-	s := start(t, func(c *Config) { c.SlowRequest, c.Logger = 1, warnings(log) })
+	s := start(t, func(c *Config) { c.SlowRequest, c.Logger = -1, warnings(log) })
 	r, err := http.NewRequest("POST", "http://"+s.address()+"/v3/kv/range", strings.NewReader(`{"key": "Zm9v"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Header.Set("X-Forwarded-For", "10.9.8.7")
-	response, err := http.DefaultClient.Do(r)
+	response, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,9 @@ import (
 )
 
 // TestSnapshot: the saved file has what the member has.
-func TestSnapshot(t *testing.T) {
+func TestSnapshot(t *testing.T) { simulate(t, testSnapshot) }
+
+func testSnapshot(t *testing.T) {
 	s := start(t, nil)
 	conn := dial(t, s.address())
 	for _, value := range []string{"one", "two", string(make([]byte, 3*rpc.SnapshotBlobBytes))} {
@@ -62,7 +64,9 @@ func (s snapshots) Send(r *pb.SnapshotResponse) error {
 }
 
 // TestSnapshotsWait: snapshots are sent one at a time. A call that waits for its turn gives up with its client.
-func TestSnapshotsWait(t *testing.T) {
+func TestSnapshotsWait(t *testing.T) { simulate(t, testSnapshotsWait) }
+
+func testSnapshotsWait(t *testing.T) {
 	s := start(t, nil)
 	service := rpc.NewSnapshotter(s.Member, s.start)
 	service.Sending <- struct{}{}
@@ -79,7 +83,9 @@ func TestSnapshotsWait(t *testing.T) {
 
 // TestSnapshotIsPinned: with the NOSPACE alarm raised, the file has the state at the start of the call, although all
 // keys are deleted and compacted while it is sent.
-func TestSnapshotIsPinned(t *testing.T) {
+func TestSnapshotIsPinned(t *testing.T) { simulate(t, testSnapshotIsPinned) }
+
+func testSnapshotIsPinned(t *testing.T) {
 	s := start(t, nil)
 	keys := pb.NewKVClient(dial(t, s.address()))
 	for i := range byte(8) {
@@ -116,7 +122,9 @@ func TestSnapshotIsPinned(t *testing.T) {
 }
 
 // TestSnapshotEndsAtClose: a stalled client does not keep the store open.
-func TestSnapshotEndsAtClose(t *testing.T) {
+func TestSnapshotEndsAtClose(t *testing.T) { simulate(t, testSnapshotEndsAtClose) }
+
+func testSnapshotEndsAtClose(t *testing.T) {
 	s := start(t, nil)
 	stream := snapshots{ctx: t.Context(), receive: func([]byte) { s.Node.Close(); <-t.Context().Done() }}
 	if err := rpc.NewSnapshotter(s.Member, s.start).Send(stream); status.Code(err) != codes.Unavailable {
@@ -126,7 +134,10 @@ func TestSnapshotEndsAtClose(t *testing.T) {
 
 // TestSnapshotAfterACrash: a member that starts removes the file of a snapshot that was being written when it
 // crashed.
-func TestSnapshotAfterACrash(t *testing.T) {
+func TestSnapshotAfterACrash(t *testing.T) { simulate(t, testSnapshotAfterACrash) }
+
+func testSnapshotAfterACrash(t *testing.T) {
+	useRealFiles(t)
 	config := testConfig(t)
 	s := open(t, config)
 	if err := s.Close(); err != nil {

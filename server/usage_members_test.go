@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 func askMembers(t *testing.T, s *testServer) *usagepb.MembersAnswer {
@@ -21,8 +24,10 @@ func askMembers(t *testing.T, s *testServer) *usagepb.MembersAnswer {
 }
 
 // TestStates: any member says how all of them are, and goes on when one has died.
-func TestStates(t *testing.T) {
-	t.Parallel()
+func TestStates(t *testing.T) { simulate(t, testStates) }
+
+func testStates(t *testing.T) {
+	simulationOf(t).network.BothWays(localHost, localHost, memnet.Link{Delay: time.Millisecond})
 	all := startThree(t, nil)
 	for range 3 {
 		(caller{t, all[0].conn}).call("Put", `key: "a" value: "1"`)
@@ -33,7 +38,8 @@ func TestStates(t *testing.T) {
 	steps := map[string]bool{}
 	for _, m := range askMembers(t, all[1]).Members {
 		for _, took := range m.Took {
-			steps[took.Step] = took.Count > 0 && took.Seconds > 0
+			isLocal := took.Step != "majority" && took.Step != "acknowledge" // local steps take no simulated time
+			steps[took.Step] = took.Count > 0 && (isLocal || took.Seconds > 0)
 		}
 	}
 	for _, step := range []string{"gather", "disk", "majority", "apply", "sync", "acknowledge"} {
@@ -47,6 +53,20 @@ func TestStates(t *testing.T) {
 	all[0].awaitStates(t, "one member is dead", func(m *usagepb.MemberState) bool {
 		return (m.Silent != "") == (m.Id == all[2].config.ID) && m.Name != ""
 	})
+}
+
+// TestLocalStepsAreTimed runs on the real clock, where a member's own work takes time.
+func TestLocalStepsAreTimed(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	s.put(t)
+	for _, step := range []string{"gather", "disk", "apply", "sync"} {
+		eventually(t, "the time of "+step, func() bool {
+			return slices.ContainsFunc(askMembers(t, s).Members[0].Took, func(took *usagepb.Took) bool {
+				return took.Step == step && took.Seconds > 0
+			})
+		})
+	}
 }
 
 // awaitStates waits until something holds of what the server says of each member.
@@ -65,8 +85,9 @@ func (s *testServer) awaitStates(t *testing.T, what string, holds func(*usagepb.
 
 // TestPage: a page answers where nothing else does. It gets the calls, also if other clients over HTTP do not, and
 // pages of other sites can make none.
-func TestPage(t *testing.T) {
-	t.Parallel()
+func TestPage(t *testing.T) { simulate(t, testPage) }
+
+func testPage(t *testing.T) {
 	s := start(t, func(c *Config) {
 		c.NoGateway = true
 		c.Page = func(calls http.Handler) http.Handler {
@@ -93,7 +114,7 @@ func TestPage(t *testing.T) {
 		if test.site != "" {
 			r.Header.Set("Origin", test.site)
 		}
-		answer, err := http.DefaultClient.Do(r)
+		answer, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,8 +26,9 @@ func askSpace(t *testing.T, s *testServer, q *usagepb.Question) *usagepb.SpaceAn
 }
 
 // TestUsage: clients' keys and requests are reported by prefix.
-func TestUsage(t *testing.T) {
-	t.Parallel()
+func TestUsage(t *testing.T) { simulate(t, testUsage) }
+
+func testUsage(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	const keys = 3*member.ScanStep/2 + 7 // the scan has to rest
@@ -71,8 +72,9 @@ func TestUsage(t *testing.T) {
 }
 
 // TestRequestsOfClients: a request is reported soon after a member has answered it.
-func TestRequestsOfClients(t *testing.T) {
-	t.Parallel()
+func TestRequestsOfClients(t *testing.T) { simulate(t, testRequestsOfClients) }
+
+func testRequestsOfClients(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
 	c.call("Put", `key: "other/1" value: "1"`)
@@ -100,8 +102,9 @@ func TestRequestsOfClients(t *testing.T) {
 }
 
 // TestSpaceIsRemembered: a client that asks again soon gets the same answer, and only few answers are kept.
-func TestSpaceIsRemembered(t *testing.T) {
-	t.Parallel()
+func TestSpaceIsRemembered(t *testing.T) { simulate(t, testSpaceIsRemembered) }
+
+func testSpaceIsRemembered(t *testing.T) {
 	s := start(t, nil)
 	u := rpc.NewUsage(s.Member)
 	ask := func(prefix string) int64 {

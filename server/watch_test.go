@@ -85,7 +85,9 @@ func (w watcher) expect(want ...string) {
 	}
 }
 
-func TestWatchService(t *testing.T) {
+func TestWatchService(t *testing.T) { simulate(t, testWatchService) }
+
+func testWatchService(t *testing.T) {
 	s := start(t, func(c *Config) { c.WatchProgressInterval = 100 * time.Millisecond })
 	conn := s.conn
 	store, ctx := pb.NewKVClient(conn), t.Context()
@@ -147,7 +149,9 @@ func TestWatchService(t *testing.T) {
 }
 
 // TestStreamsWantALeader: a stream whose client wants a leader ends at a member that knows of none.
-func TestStreamsWantALeader(t *testing.T) {
+func TestStreamsWantALeader(t *testing.T) { simulate(t, testStreamsWantALeader) }
+
+func testStreamsWantALeader(t *testing.T) {
 	s := start(t, nil)
 	conn := s.conn
 	patient := newWatcher(t, pb.NewWatchClient(conn))
@@ -168,7 +172,9 @@ func TestStreamsWantALeader(t *testing.T) {
 	patient.expect("0 @2 PUT a=1")
 }
 
-func TestRangeStream(t *testing.T) {
+func TestRangeStream(t *testing.T) { simulate(t, testRangeStream) }
+
+func testRangeStream(t *testing.T) {
 	s := start(t, nil)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
 	value := make([]byte, 100<<10)

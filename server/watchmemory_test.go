@@ -19,8 +19,9 @@ import (
 
 // TestWatchWaitsForMemory: while other calls hold the budget, small events flow and a large one waits. In the end
 // nothing stays charged.
-func TestWatchWaitsForMemory(t *testing.T) {
-	t.Parallel()
+func TestWatchWaitsForMemory(t *testing.T) { simulate(t, testWatchWaitsForMemory) }
+
+func testWatchWaitsForMemory(t *testing.T) {
 	s := start(t, nil)
 	w := newWatcher(t, pb.NewWatchClient(s.conn))
 	c, large := caller{t, s.conn}, strings.Repeat("x", 500<<10)
@@ -64,8 +65,9 @@ func writeMany(t *testing.T, s *testServer, lease int64, keys, keyBytes int) {
 }
 
 // TestKeysOfALargeLease: a follower returns more keys than fit in a message between members.
-func TestKeysOfALargeLease(t *testing.T) {
-	t.Parallel()
+func TestKeysOfALargeLease(t *testing.T) { simulate(t, testKeysOfALargeLease) }
+
+func testKeysOfALargeLease(t *testing.T) {
 	leader := startFounder(t, nil)
 	follower := leader.join(t, false)
 	eventually(t, "two voters", func() bool { return leader.voters() == 2 })
@@ -82,8 +84,9 @@ func TestKeysOfALargeLease(t *testing.T) {
 }
 
 // TestListsAreCharged: a response that grows with the stored data is charged, and fails if that does not fit.
-func TestListsAreCharged(t *testing.T) {
-	t.Parallel()
+func TestListsAreCharged(t *testing.T) { simulate(t, testListsAreCharged) }
+
+func testListsAreCharged(t *testing.T) {
 	s := start(t, nil)
 	leases, users := &rpc.LeaseService{Member: s.Member}, &rpc.AuthService{Member: s.Member}
 	id := newHolder(t, s).grant(600)

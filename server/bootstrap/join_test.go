@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/server"
@@ -48,15 +49,16 @@ func TestJoinEtcd(t *testing.T) {
 }
 
 // TestJoinInVain: when it has tried long enough, the server returns the reason itself.
-func TestJoinInVain(t *testing.T) {
-	t.Parallel()
+func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
+
+func testJoinInVain(t *testing.T) {
 	s := &starter{log: slog.New(slog.DiscardHandler)}
 	tries := 0
 	err := s.patiently(t.Context(), func(context.Context) error {
 		tries++
 		return &waitError{invalid("not yet"), 2 * joinPause}
 	})
-	if err == nil || err.Error() != "not yet" || tries < 2 {
+	if err == nil || err.Error() != "not yet" || tries != 4 {
 		t.Errorf("%v after %d tries", err, tries)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

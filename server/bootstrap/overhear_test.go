@@ -2,13 +2,15 @@ package bootstrap
 
 import (
 	"errors"
-	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -44,31 +46,25 @@ func TestOverhearWait(t *testing.T) {
 }
 
 // A peer that connects during the wait is heard even if its handshake ends after the wait.
-func TestOverhearSlowHandshake(t *testing.T) {
-	t.Parallel()
-	c := testConfig(t, "a")
+func TestOverhearSlowHandshake(t *testing.T) { synctest.Test(t, testOverhearSlowHandshake) }
+
+func testOverhearSlowHandshake(t *testing.T) {
+	c, host := testConfig(t, "a"), memnet.New().Host("a")
 	s := &starter{Config: c, log: c.Server.Logger}
 	s.Server.ID = 1
 	hello := wire.AppendHello(nil, wire.Hello{ClusterID: s.Server.Cluster(), From: 2, To: raft.NodeID(s.Server.ID)})
-	// On a busy machine this test can miss the wait, so it has several attempts.
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
-		result := make(chan error, 1)
-		go func() { result <- s.overhear(t.Context()) }()
-		for len(result) == 0 {
-			conn, err := net.Dial("tcp", c.Server.ListenPeer)
-			if err != nil {
-				time.Sleep(overhearStep)
-				continue
-			}
-			defer conn.Close()
-			time.Sleep(5 * overhearTimeLocal)
-			conn.Write(hello)
-			break
-		}
-		var known *Error
-		if errors.As(<-result, &known) && known.Reason == FolderLost {
-			return
-		}
+	result := make(chan error, 1)
+	go func() { result <- s.overhear(serverenv.With(t.Context(), serverenv.Env{Network: host})) }()
+	time.Sleep(overhearTimeLocal - overhearStep)
+	conn, err := host.DialContext(t.Context(), "tcp", c.Server.ListenPeer)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Error("the peer was not heard")
+	defer conn.Close()
+	time.Sleep(5 * overhearTimeLocal)
+	conn.Write(hello)
+	var known *Error
+	if err := <-result; !errors.As(err, &known) || known.Reason != FolderLost {
+		t.Errorf("the peer was not heard: %v", err)
+	}
 }

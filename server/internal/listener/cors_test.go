@@ -4,20 +4,28 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // TestSlowBodies: the server does not wait for a client that stops in the middle of its body. It keeps a client
 // that waits long for its answer.
-func TestSlowBodies(t *testing.T) {
-	t.Parallel()
+func TestSlowBodies(t *testing.T) { synctest.Test(t, testSlowBodies) }
+
+func testSlowBodies(t *testing.T) {
+	host := memnet.New().Host("a")
+	l, err := host.Listen(t.Context(), "tcp", ":80")
+	if err != nil {
+		t.Fatal(err)
+	}
 	const timeout = 100 * time.Millisecond
 	read := make(chan error, 1)
-	s := httptest.NewServer(TimeBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := &http.Server{Handler: TimeBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, err := io.ReadAll(r.Body)
 		read <- err
 		if err == nil {
@@ -27,10 +35,11 @@ func TestSlowBodies(t *testing.T) {
 			case <-time.After(3 * timeout):
 			}
 		}
-	}), timeout))
+	}), timeout)}
+	go s.Serve(l)
 	defer s.Close()
 	for body, whole := range map[string]bool{"{}": true, "{": false} {
-		conn, err := net.Dial("tcp", s.Listener.Addr().String())
+		conn, err := host.DialContext(t.Context(), "tcp", "a:80")
 		if err != nil {
 			t.Fatal(err)
 		}
