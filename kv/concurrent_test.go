@@ -16,10 +16,10 @@ import (
 // TestReadersDuringApply: one goroutine applies transactions that write or delete many keys at once, and
 // compactions that leave no history. Meanwhile every read sees all of one transaction and nothing of the next.
 // There are so many keys that reads and commands release the lock in their middle.
-func TestReadersDuringApply(t *testing.T) { eachStore(t, readersDuringApply) }
+func TestReadersDuringApply(t *testing.T) { eachStoreFor(t, 60, readersDuringApply) }
 
-func readersDuringApply(t *testing.T, s *Store) {
-	const keys, rounds = 3 * scanChunk, 60
+func readersDuringApply(t *testing.T, s *Store, rounds int) {
+	const keys = 3 * scanChunk
 	if s.disk != nil {
 		s.disk.partBytes = scanChunk * 200
 	}

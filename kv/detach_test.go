@@ -11,7 +11,7 @@ import (
 // TestDetachAndRaiseOnDisk: a store on a disk that was detached and raised is as one in memory, also when it is opened
 // again.
 func TestDetachAndRaiseOnDisk(t *testing.T) {
-	for name, used := range map[string]testDisk{"simple": simpleDisk(), "pebble": anyDisk()} {
+	for name, used := range map[string]testDisk{"simple": simpleDisk(), "pebble": pebbleDisk()} {
 		t.Run(name, func(t *testing.T) {
 			open := func() DurableStore {
 				t.Helper()

@@ -35,14 +35,16 @@ func putAt(t *testing.T, s DurableStore) {
 
 // TestPowerCutOnDisk: the log is compacted once Sync has returned, so the store alone has the writes from then on. It
 // also has to know which entries it contains, or they are applied twice or never.
-func TestPowerCutOnDisk(t *testing.T) {
+func TestPowerCutOnDisk(t *testing.T) { eachDisk(t, powerCutOnDisk) }
+
+func powerCutOnDisk(t *testing.T, newDisk func() testDisk) {
 	want := storeOf(put("a", "1"))
 	for name, makeDurable := range map[string]func(DurableStore) error{
 		"Sync":      func(s DurableStore) error { putAt(t, s); return s.Sync() },
 		"Close":     func(s DurableStore) error { putAt(t, s); return s.Close() },
 		"RestoreAt": func(s DurableStore) error { return s.RestoreAt(bytes.NewReader(snapshotOf(t, want)), 7, 3) },
 	} {
-		disk := anyDisk()
+		disk := newDisk()
 		s := openOn(t, disk.open)
 		if err := makeDurable(s); err != nil {
 			t.Fatalf("%s: %v", name, err)

@@ -97,9 +97,11 @@ func TestFollower(t *testing.T) {
 }
 
 // TestFollowerOnDisk: the same if the changes are in memory no more, and all is trimmed that may be.
-func TestFollowerOnDisk(t *testing.T) {
+func TestFollowerOnDisk(t *testing.T) { eachDisk(t, followerOnDisk) }
+
+func followerOnDisk(t *testing.T, newDisk func() testDisk) {
 	for seed := range int64(10) {
-		s := openEmpty(t, 1000)
+		s := openEmpty(t, newDisk, 1000)
 		follow(t, seed, s.Store, func() {
 			for s.Trim() {
 			}

@@ -164,9 +164,9 @@ func TestLeasesAfter(t *testing.T) {
 // TestLeaseKeysDuringApply: transactions put, delete and detach many keys of a lease at once, and then the lease
 // is revoked. Every read sees the lease with all of its keys or with none. There are so many keys that a
 // revocation releases the lock in its middle.
-func TestLeaseKeysDuringApply(t *testing.T) { eachStore(t, leaseKeysDuringApply) }
+func TestLeaseKeysDuringApply(t *testing.T) { eachStoreFor(t, 20, leaseKeysDuringApply) }
 
-func leaseKeysDuringApply(t *testing.T, s *Store) {
+func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 	const keys = 3 * scanChunk
 	var done, revoking, readMeanwhile atomic.Bool
 	var running sync.WaitGroup
@@ -195,7 +195,7 @@ func leaseKeysDuringApply(t *testing.T, s *Store) {
 	}
 	mustApply(s, grant(1, 1))
 	until := time.Now().Add(time.Minute) // the machine may have something else to do than the readers
-	for round := 0; round < 20 || !readMeanwhile.Load() && time.Now().Before(until); round++ {
+	for round := 0; round < rounds || !readMeanwhile.Load() && time.Now().Before(until); round++ {
 		batch := []Command{txn(attach), del("k", "l"), txn(attach), txn(detach), txn(attach)}
 		s.Apply(slices.Values(entries(batch)))
 		revoking.Store(true)

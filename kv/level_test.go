@@ -44,7 +44,7 @@ func TestLevel(t *testing.T) {
 // the disk, and stays when the store is restored as a new cluster.
 func TestLevelOfPublish(t *testing.T) {
 	command := Command{Publish: &MemberAttributes{ID: 1, Name: "m"}, Caller: &auth.Caller{}}
-	onDisk := openStore(t, snapshotOf(t, storeOf(put("a", "1"))))
+	onDisk := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"))))
 	defer onDisk.Close()
 	mustApply(onDisk.Store, command)
 	reopened, err := Open(onDisk.disk.disk, 1<<20)
@@ -55,7 +55,7 @@ func TestLevelOfPublish(t *testing.T) {
 	detached.Detach()
 	for name, s := range map[string]*Store{
 		"in memory": storeOf(command), "reopened": reopened.Store, "detached": restored(t, snapshotOf(t, detached)),
-		"sent to a disk": openStore(t, snapshotOf(t, storeOf(command))).Store,
+		"sent to a disk": openStore(t, simpleDisk, snapshotOf(t, storeOf(command))).Store,
 	} {
 		if s.Level() != LevelMax || command.Level() != LevelMax {
 			t.Errorf("%s: level %d after a command of level %d", name, s.Level(), command.Level())

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -248,8 +249,8 @@ func (r *memReader) Leased(lease int64, from string, visit func([]byte) bool) er
 	})
 }
 
-// OpenPebble opens the disk of package kv/disk. It is set while that package runs these tests. They cannot import it:
-// whoever embeds the store would then have Pebble and all that it needs in go.sum.
+// OpenPebble opens the disk of package kv/disk. That package imports this one, so only the external test package can
+// import it: see TestMain.
 var OpenPebble func(vfs.FS) (Disk, error)
 
 // testDisk is a disk that can lose what was not synced.
@@ -275,26 +276,26 @@ func simpleDiskWith(durable *memState) testDisk {
 	}
 }
 
-// anyDisk is a disk of package kv/disk if that runs the tests.
-func anyDisk() testDisk {
-	if OpenPebble == nil {
-		return simpleDisk()
-	}
-	return pebbleDisk(memfs.New())
+// eachDisk runs a test with simple disks, and with those of package kv/disk.
+func eachDisk(t *testing.T, test func(t *testing.T, newDisk func() testDisk)) {
+	t.Run("simple", func(t *testing.T) { test(t, simpleDisk) })
+	t.Run("pebble", func(t *testing.T) { test(t, pebbleDisk) })
 }
 
-func pebbleDisk(fs *memfs.FS) testDisk {
+func pebbleDisk() testDisk { return pebbleDiskOn(memfs.New()) }
+
+func pebbleDiskOn(fs *memfs.FS) testDisk {
 	return testDisk{
 		open:  func() (Disk, error) { return OpenPebble(fs) },
 		crash: func() { fs = fs.CrashClone(memfs.CrashConfig{}) },
-		fork:  func() testDisk { return pebbleDisk(fs.CrashClone(memfs.CrashConfig{})) },
+		fork:  func() testDisk { return pebbleDiskOn(fs.CrashClone(memfs.CrashConfig{})) },
 	}
 }
 
-// openEmpty returns an empty store on anyDisk.
-func openEmpty(t *testing.T, cacheBytes int64) DurableStore {
+// openEmpty returns an empty store on a new disk.
+func openEmpty(t *testing.T, newDisk func() testDisk, cacheBytes int64) DurableStore {
 	t.Helper()
-	disk, err := anyDisk().open()
+	disk, err := newDisk().open()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -305,14 +306,18 @@ func openEmpty(t *testing.T, cacheBytes int64) DurableStore {
 	return s
 }
 
-// eachStore runs a test with a store in memory, or with one on a disk if package kv/disk runs the tests.
+// eachStore runs a test with a store in memory, and with one on a disk of package kv/disk.
 func eachStore(t *testing.T, test func(t *testing.T, s *Store)) {
-	if OpenPebble == nil {
-		test(t, New())
-		return
-	}
-	t.Run("on a disk", func(t *testing.T) {
-		s := openEmpty(t, 1<<20)
-		test(t, s.Store)
+	t.Run("memory", func(t *testing.T) { test(t, New()) })
+	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store) })
+}
+
+// eachStoreFor is eachStore for a test of so many rounds. On Pebble they are slow, so only the long run has them all.
+func eachStoreFor(t *testing.T, rounds int, test func(t *testing.T, s *Store, rounds int)) {
+	t.Run("memory", func(t *testing.T) { test(t, New(), rounds) })
+	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store, rounds/10) })
+	t.Run("pebble long", func(t *testing.T) {
+		long.Test(t)
+		test(t, openEmpty(t, pebbleDisk, 1<<20).Store, rounds)
 	})
 }

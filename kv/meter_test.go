@@ -60,7 +60,7 @@ func TestResponsesDoNotChangeTheState(t *testing.T) {
 	drops := 0
 	for seed := range int64(6) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		want, unread, short := New(), openEmpty(t, 0).Store, openEmpty(t, 20_000).Store
+		want, unread, short := New(), openEmpty(t, simpleDisk, 0).Store, openEmpty(t, simpleDisk, 20_000).Store
 		for step := range 150 {
 			g.current, _ = want.Revision()
 			c := g.command()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 type logEntry = balsa.Entry[Command, Response]
@@ -171,9 +172,17 @@ func revisionsOf(t *testing.T, s *Store) (text string) {
 // TestOnDisk: a store on a disk answers as the model does, and holds what a store in memory holds, whatever batches it
 // gets, and whatever happens to it in between.
 func TestOnDisk(t *testing.T) {
-	for seed := range int64(40) {
-		playOnDisk(t, anyDisk(), seed)
+	play := func(t *testing.T, newDisk func() testDisk, from, to int64) {
+		for seed := from; seed < to; seed++ {
+			playOnDisk(t, newDisk(), seed)
+		}
 	}
+	t.Run("simple", func(t *testing.T) { play(t, simpleDisk, 0, 40) })
+	t.Run("pebble", func(t *testing.T) { play(t, pebbleDisk, 0, 5) })
+	t.Run("pebble long", func(t *testing.T) {
+		long.Test(t)
+		play(t, pebbleDisk, 5, 40)
+	})
 }
 
 func playOnDisk(t *testing.T, disk testDisk, seed int64) {
@@ -197,9 +206,9 @@ func playOnDisk(t *testing.T, disk testDisk, seed int64) {
 }
 
 // openStore returns a store on a disk with the state of a snapshot.
-func openStore(t *testing.T, snapshot []byte) DurableStore {
+func openStore(t *testing.T, newDisk func() testDisk, snapshot []byte) DurableStore {
 	t.Helper()
-	s := openEmpty(t, 100_000)
+	s := openEmpty(t, newDisk, 100_000)
 	if err := s.Restore(bytes.NewReader(snapshot)); err != nil {
 		t.Fatal(err)
 	}
@@ -207,9 +216,11 @@ func openStore(t *testing.T, snapshot []byte) DurableStore {
 }
 
 // TestRestoreOnDiskUnderReads: a read and a snapshot that have begun go on with the old disk. It is closed after them.
-func TestRestoreOnDiskUnderReads(t *testing.T) {
+func TestRestoreOnDiskUnderReads(t *testing.T) { eachDisk(t, restoreOnDiskUnderReads) }
+
+func restoreOnDiskUnderReads(t *testing.T, newDisk func() testDisk) {
 	old := snapshotOf(t, largeStore())
-	s := openStore(t, old)
+	s := openStore(t, newDisk, old)
 	want := dump(t, s.Store, 0)
 	write, err := s.Snapshot()
 	if err != nil {
@@ -257,8 +268,10 @@ func TestRestoreOnDiskUnderReads(t *testing.T) {
 }
 
 // TestRestoreOnDiskIsAllOrNothing: a snapshot that is damaged, or cannot be, leaves the state as it was.
-func TestRestoreOnDiskIsAllOrNothing(t *testing.T) {
-	s := openStore(t, snapshotOf(t, storeOf(put("a", "1"), put("b", "2"))))
+func TestRestoreOnDiskIsAllOrNothing(t *testing.T) { eachDisk(t, restoreOnDiskIsAllOrNothing) }
+
+func restoreOnDiskIsAllOrNothing(t *testing.T, newDisk func() testDisk) {
+	s := openStore(t, newDisk, snapshotOf(t, storeOf(put("a", "1"), put("b", "2"))))
 	want := s.Hash()
 	good := snapshotOf(t, storeOf(put("a", "1"), put("b", "2"), put("c", "3"), del("a"), put("a", "4")))
 	for n := range len(good) {
@@ -313,7 +326,7 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 // TestKeepsAloneOnceTheWayBackIsClosed: 0.1.0 has its keys in memory, and starts only from whole snapshots.
 // So the log is cut without them only once the state has something that it cannot read anyway.
 func TestKeepsAloneOnceTheWayBackIsClosed(t *testing.T) {
-	s := openStore(t, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
+	s := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
 	defer s.Close()
 	if _, alone := s.KeepsAlone(); alone {
 		t.Error("with nothing but keys it wants no whole snapshots")

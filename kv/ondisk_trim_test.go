@@ -7,8 +7,10 @@ import (
 
 // TestTrimOnDiskKeepsUp: on busy processors Trim has its turn only once in hundreds of writes. The store must not grow
 // for ever then.
-func TestTrimOnDiskKeepsUp(t *testing.T) {
-	s := openStore(t, snapshotOf(t, New()))
+func TestTrimOnDiskKeepsUp(t *testing.T) { eachDisk(t, trimOnDiskKeepsUp) }
+
+func trimOnDiskKeepsUp(t *testing.T, newDisk func() testDisk) {
+	s := openStore(t, newDisk, snapshotOf(t, New()))
 	defer s.Close()
 	var all TxnRequest
 	for i := range 4 * trimPerStep {

@@ -83,12 +83,14 @@ func applyLog(t *testing.T, s DurableStore, log []Command) {
 
 // TestPartsOnDisk: after each commit, in the middle of a batch or of a command, readers see the state after some whole
 // command. So does a member that crashes there, and it ends like the others, whether its log has the command or not.
-func TestPartsOnDisk(t *testing.T) {
+func TestPartsOnDisk(t *testing.T) { eachDisk(t, partsOnDisk) }
+
+func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 	t.Parallel()
 	crashes := 0
 	for seed := range int64(12) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
-		disk, memory := anyDisk(), New()
+		disk, memory := newDisk(), New()
 		s, hooked := openHooked(t, disk, seed%3*1000)
 		s.disk.partBytes = 1 + int(seed%4/3)*2*200
 		log, states := []Command{}, []string{observed(t, memory)}
@@ -179,7 +181,7 @@ func TestLargeCommands(t *testing.T) {
 		keep.Success = append(keep.Success, Op{Put: &PutRequest{Key: b(key(i)), IgnoreValue: true, IgnoreLease: true}})
 	}
 	for name, c := range map[string]Command{"delete": del("\x00", "\x00"), "revoke": revoke(7), "keep": txn(keep)} {
-		s, hooked := openHooked(t, anyDisk(), 0)
+		s, hooked := openHooked(t, simpleDisk(), 0)
 		s.disk.partBytes = part
 		mustApply(s.Store, grant(7, 60))
 		for i := range keys {

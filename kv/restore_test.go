@@ -238,7 +238,7 @@ func TestRestoreRefuses(t *testing.T) {
 		{"what a compaction removes", "would have left one", of(5, 4, "000161"+"00020000"+"00010000"+"01020000", 1, 3)},
 	} {
 		b := goldenBytes(t, test.blocks)
-		onDisk := openStore(t, snapshotOf(t, New()))
+		onDisk := openStore(t, simpleDisk, snapshotOf(t, New()))
 		if err := onDisk.Restore(bytes.NewReader(b)); (err == nil) != (test.want == "") {
 			t.Errorf("%s: a store on disk says %v", test.name, err)
 		}

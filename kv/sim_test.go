@@ -3,11 +3,13 @@ package kv
 import (
 	"bytes"
 	"errors"
+	stdflag "flag"
 	oldrand "math/rand"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -24,8 +26,18 @@ func TestSimulated(t *testing.T) {
 
 // TestSimulatedOnDisk: the same with the store on disks that lose what was not synced, fill up and rot.
 func TestSimulatedOnDisk(t *testing.T) {
-	if OpenPebble == nil {
-		t.Skip("package kv/disk runs this test")
+	t.Run("short", func(t *testing.T) { simulateOnDisk(t, "1") })
+	t.Run("long", func(t *testing.T) {
+		long.Test(t)
+		simulateOnDisk(t, "50")
+	})
+}
+
+// simulateOnDisk runs so many seeds, unless -sim.seeds says otherwise.
+func simulateOnDisk(t *testing.T, seeds string) {
+	if f := stdflag.Lookup("sim.seeds").Value; f.String() == "0" {
+		f.Set(seeds)
+		defer f.Set("0")
 	}
 	m := sim.Machine[Command, Response]{
 		Disk: sim.Memory(func(fs vfs.FS) (balsa.StateMachine[Command, Response], error) {
@@ -51,7 +63,7 @@ func TestSimulatedOnDisk(t *testing.T) {
 	for i := range traces {
 		sim.Test(t, m, sim.Options{Trace: &traces[i]})
 	}
-	n := min(traces[0].Len(), traces[1].Len()) // the time decides how many seeds there are
+	n := min(traces[0].Len(), traces[1].Len())
 	a, b := traces[0].Bytes()[:n], traces[1].Bytes()[:n]
 	if n == 0 {
 		t.Fatal("there is no trace")
