@@ -60,11 +60,20 @@ func git(dir string, args ...string) ([]byte, error) {
 // Member is a program of today that can be built with the library of each release.
 const Member = "./internal/released/member"
 
-// Build builds a program of the release, or Member, and returns its path. pkg is its package, as in "./cmd/balsa".
+// Build returns the path of a program of the release, or of Member. pkg is its package, as in "./cmd/balsa". The
+// program is built once and then shared by all tests on this machine, so the caller must not modify it.
+func (r Release) Build(t testing.TB, pkg string) string {
+	t.Helper()
+	return cached(t, r.Name+"-"+r.buildKey(t, pkg), filepath.Base(pkg), func(program string) {
+		r.compile(t, pkg, program)
+	})
+}
+
+// compile builds pkg as the file program.
 //
 // Go's cache knows a package by its folder. So an overlay shows the source in the same folder each time. With
 // -trimpath the folder would not matter, but the standard library and gRPC would be compiled once more for that.
-func (r Release) Build(t testing.TB, pkg string) string {
+func (r Release) compile(t testing.TB, pkg, program string) {
 	t.Helper()
 	source := r.source(t)
 	top, err := repository()
@@ -77,7 +86,7 @@ func (r Release) Build(t testing.TB, pkg string) string {
 		files.show(filepath.Join(top, Member), filepath.Join(shown, Member))); err != nil {
 		t.Fatal(err)
 	}
-	return build(t, shown, pkg, "-overlay", files.write(t))
+	build(t, shown, pkg, program, "-overlay", files.write(t))
 }
 
 // BuildToday builds a program from today's source, and returns its path.
@@ -87,19 +96,19 @@ func BuildToday(t testing.TB, pkg string) string {
 	if err != nil {
 		t.Fatalf("find the module's directory: %v", err)
 	}
-	return build(t, string(bytes.TrimSpace(module)), pkg)
+	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	build(t, string(bytes.TrimSpace(module)), pkg, program)
+	return program
 }
 
-func build(t testing.TB, dir, pkg string, flags ...string) string {
+func build(t testing.TB, dir, pkg, program string, flags ...string) {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
 	args := append([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", program}, flags...)
 	cmd := exec.Command("go", append(args, pkg)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build %s in %s: %v\n%s", pkg, dir, err, out)
 	}
-	return program
 }
 
 // overlay says where the files are that go build is shown in other places.

@@ -1,0 +1,81 @@
+package released
+
+import (
+	"crypto/sha256"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+//go:embed member
+var memberSource embed.FS
+
+// buildKey hashes everything that a program of the release depends on. The commit includes go.mod and go.sum.
+func (r Release) buildKey(t testing.TB, pkg string) string {
+	t.Helper()
+	toolchain, err := exec.Command("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT",
+		"CGO_ENABLED").Output()
+	hash := sha256.New()
+	fmt.Fprintf(hash, "%s %s %s", r.Commit, pkg, toolchain)
+	if err == nil && pkg == Member {
+		err = fs.WalkDir(memberSource, ".", func(name string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			text, err := memberSource.ReadFile(name)
+			fmt.Fprintf(hash, "%q %q", name, text)
+			return err
+		})
+	}
+	if err != nil {
+		t.Fatalf("compute the cache key of %s: %v", pkg, err)
+	}
+	return fmt.Sprintf("%x", hash.Sum(nil)[:12])
+}
+
+// cached returns the path of a file in the user's cache directory. If it is missing, one of all concurrent callers, in
+// any process, creates it at the path that it passes to create.
+func cached(t testing.TB, key, name string, create func(path string)) string {
+	t.Helper()
+	root, err := os.UserCacheDir()
+	dir := filepath.Join(root, "balsa", "released", key)
+	if err != nil || os.MkdirAll(dir, 0o755) != nil { // a home directory may be missing or read-only
+		dir = t.TempDir()
+	}
+	path := filepath.Join(dir, name)
+	if exists(path) {
+		return path
+	}
+	lock, err := vfs.OS().Lock(filepath.Join(dir, "lock"))
+	for errors.Is(err, vfs.ErrLocked) {
+		time.Sleep(50 * time.Millisecond)
+		lock, err = vfs.OS().Lock(filepath.Join(dir, "lock"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	if exists(path) {
+		return path
+	}
+	partial := path + ".new"
+	os.Remove(partial) // go build may take the output of an interrupted build for up to date
+	create(partial)
+	if err := os.Rename(partial, path); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
