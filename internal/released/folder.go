@@ -6,11 +6,17 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"testing"
 )
+
+// sizeRecord is a PAX record with the size of a file that is stored without its trailing zeros. Most of a data
+// directory is the preallocated space of its WAL, which would take longer to unpack than the test takes to run.
+const sizeRecord = "BALSA.size"
 
 // Folder unpacks a folder that the release has left, and returns its path.
 func (r Release) Folder(t testing.TB, name string) string {
@@ -26,6 +32,12 @@ func (r Release) Folder(t testing.TB, name string) string {
 func Unpack(t testing.TB, packed []byte) string {
 	t.Helper()
 	dir := t.TempDir()
+	unpackInto(t, packed, dir)
+	return dir
+}
+
+func unpackInto(t testing.TB, packed []byte, dir string) {
+	t.Helper()
 	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
 		err = unpack(z, dir)
@@ -33,7 +45,6 @@ func Unpack(t testing.TB, packed []byte) string {
 	if err != nil {
 		t.Fatalf("unpack: %v", err)
 	}
-	return dir
 }
 
 // unpack writes the files and folders of a tar archive into dir.
@@ -51,7 +62,7 @@ func unpack(archive io.Reader, dir string) error {
 		case tar.TypeDir:
 			err = os.MkdirAll(name, 0o700)
 		case tar.TypeReg:
-			err = unpackFile(files, name, h.FileInfo().Mode().Perm())
+			err = unpackFile(files, name, h)
 		}
 		if err != nil {
 			return err
@@ -59,23 +70,52 @@ func unpack(archive io.Reader, dir string) error {
 	}
 }
 
-func unpackFile(r io.Reader, name string, mode os.FileMode) error {
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
+func unpackFile(r io.Reader, name string, h *tar.Header) error {
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, h.FileInfo().Mode().Perm())
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(f, r)
+	if size, absent := strconv.ParseInt(h.PAXRecords[sizeRecord], 10, 64); absent == nil {
+		err = errors.Join(err, f.Truncate(size))
+	}
 	return errors.Join(err, f.Close())
 }
 
-// RecordFolder packs a folder that the release leaves.
+// RecordFolder packs a folder that the release leaves, without its sockets.
 func RecordFolder(t testing.TB, name, dir string) {
 	t.Helper()
 	var packed bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // it fails only for a level that does not exist
-	w := tar.NewWriter(z)
-	if err := errors.Join(w.AddFS(os.DirFS(dir)), w.Close(), z.Close()); err != nil {
+	w, root := tar.NewWriter(z), os.DirFS(dir)
+	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || name == "." || d.Type() == fs.ModeSocket:
+			return err
+		case d.IsDir():
+			return w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o700})
+		}
+		return packFile(w, root, name)
+	})
+	if err := errors.Join(err, w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
 	Record(t, name+".tar.gz", packed.String())
+}
+
+func packFile(w *tar.Writer, root fs.FS, name string) error {
+	content, err := fs.ReadFile(root, name)
+	if err != nil {
+		return err
+	}
+	h := &tar.Header{Name: name, Mode: 0o600}
+	if size := len(content); bytes.HasSuffix(content, make([]byte, 4096)) {
+		content, h.PAXRecords = bytes.TrimRight(content, "\x00"), map[string]string{sizeRecord: strconv.Itoa(size)}
+	}
+	h.Size = int64(len(content))
+	if err := w.WriteHeader(h); err != nil {
+		return err
+	}
+	_, err = w.Write(content)
+	return err
 }

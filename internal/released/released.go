@@ -4,11 +4,12 @@
 //
 // Each release has a folder in testdata with its name, which never changes. releases.txt lists the releases. The
 // script "add" records a new one: it runs the same tests in the source of that release, where they write what they
-// read otherwise (see Recording).
+// read otherwise (see Recording). It also runs package recorder, which makes the release write each Fixture.
 package released
 
 import (
 	"embed"
+	"errors"
 	"os"
 	"path"
 	"path/filepath"
@@ -87,7 +88,8 @@ func Recording() string { return os.Getenv("RELEASED_RECORD") }
 // Record writes a text that the release leaves.
 func Record(t testing.TB, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(Recording(), name), []byte(text), 0o644); err != nil {
+	file := filepath.Join(Recording(), name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -81,28 +81,28 @@ func releasedJSON[V any](t *testing.T, r released.Release, name string) (v V) {
 	return v
 }
 
-// recordOrCheck calls record while a release is being added. Otherwise it calls check for 0.2.0 and each later release.
-func recordOrCheck(t *testing.T, record func(), check func(*testing.T, released.Release)) {
+// recordOrCheck calls record while a release is being added. Otherwise it calls check for each release from first on.
+func recordOrCheck(t *testing.T, first string, record func(), check func(*testing.T, released.Release)) {
 	if released.Recording() != "" {
 		record()
 		return
 	}
 	t.Parallel()
-	for _, r := range released.Since(t, "0.2.0") {
+	for _, r := range released.Since(t, first) {
 		t.Run(r.Name, func(t *testing.T) { check(t, r) })
 	}
 }
 
 func joinBank(t *testing.T, h *balsa.Host, config balsa.GroupConfig) branch {
 	t.Helper()
-	b := &bank{balances: map[string]int{}}
+	b := emptyBank()
 	return branch{orFatal(balsa.Join(t.Context(), h, config, b))(t), b}
 }
 
 // TestReleasedHost: a host's directory has all its groups, with and without a snapshot, and not the one that was
 // removed.
 func TestReleasedHost(t *testing.T) {
-	recordOrCheck(t, func() {
+	recordOrCheck(t, "0.2.0", func() {
 		config := soleMember(t.TempDir())
 		h := orFatal(balsa.OpenHost(t.Context(), config))(t)
 		defer h.Close()
@@ -154,7 +154,7 @@ type fileBankState struct {
 
 func openFileBank(t *testing.T, dir string, alone bool) branch {
 	t.Helper()
-	f := &fileBank{file: filepath.Join(dir, "bank.json"), alone: alone, bank: &bank{balances: map[string]int{}}}
+	f := &fileBank{file: filepath.Join(dir, "bank.json"), alone: alone, bank: emptyBank()}
 	stored, err := os.ReadFile(f.file)
 	if err == nil {
 		err = f.Restore(bytes.NewReader(stored))
@@ -212,7 +212,7 @@ func (f *fileBank) KeepsAlone() (int64, bool)                 { return 0, f.alon
 // and with the small one of a SoleKeeper.
 func TestReleasedDurable(t *testing.T) {
 	kinds := map[string]bool{"durable": false, "solekeeper": true}
-	recordOrCheck(t, func() {
+	recordOrCheck(t, "0.2.0", func() {
 		for name, alone := range kinds {
 			dir := t.TempDir()
 			recordJSON(t, name+".json", fillBank(t, openFileBank(t, dir, alone), 100, true))
@@ -238,7 +238,7 @@ func TestReleasedBackup(t *testing.T) {
 		Backup balsa.Backup
 		Bank   bankContent
 	}
-	recordOrCheck(t, func() {
+	recordOrCheck(t, "0.2.0", func() {
 		b := openBank(t, soleMember(t.TempDir()))
 		want := content{Bank: fillBank(t, b, 100, true)}
 		var file strings.Builder
@@ -289,7 +289,7 @@ func (w *firstWrite) Write(b []byte) (int, error) {
 
 // TestReleasedRecording: a recording replays to its end, with the same decisions.
 func TestReleasedRecording(t *testing.T) {
-	recordOrCheck(t, func() {
+	recordOrCheck(t, "0.2.0", func() {
 		dir := t.TempDir()
 		addresses := map[balsa.NodeID]string{1: loopback.Address(t), 2: loopback.Address(t)}
 		one := openBank(t, bankConfig(dir, 1, addresses))

@@ -34,6 +34,8 @@ type bank struct {
 	balances map[string]int
 }
 
+func emptyBank() *bank { return &bank{balances: map[string]int{}} }
+
 func (b *bank) Apply(batch iter.Seq[balsa.Entry[booking, int]]) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,7 +88,7 @@ func bankConfig(dir string, id balsa.NodeID, addresses map[balsa.NodeID]string) 
 
 func openBank(t *testing.T, c balsa.Config) branch {
 	t.Helper()
-	b := branch{bank: &bank{balances: map[string]int{}}}
+	b := branch{bank: emptyBank()}
 	n, err := balsa.Open(t.Context(), c, b.bank)
 	if err != nil {
 		t.Fatal(err)

@@ -13,9 +13,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// recordArchive records an encrypted archive and its key. It has keys, leases, users and a compaction both in the full
-// backup and in the log after it.
-func recordArchive(t *testing.T) {
+// archives are the names of the recorded archives, and whether each is encrypted.
+var archives = map[string]bool{"server-archive": true, "server-archive-plain": false}
+
+// recordArchive records an archive, with its key if it is encrypted. It has keys, leases, users and a compaction both
+// in the full backup and in the log after it.
+func recordArchive(t *testing.T, name string, encrypted bool) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s := startStored(t, dir)
 	write := func(half string, lease int64, compaction int) {
@@ -30,23 +33,28 @@ func recordArchive(t *testing.T) {
 	write("first", 0x10, storedCompaction-1)
 	s.do("user add root:root-pw", "role add root", "user grant-role root root", "auth enable")
 	s.stop()
-	recipient, identity := newAgeKey(t)
-	archive := filepath.Join(filepath.Dir(identity), "archive")
-	s = startStored(t, dir, "--backup-url", archive, "--backup-recipients", recipient)
+	recorded, flags := t.TempDir(), []string(nil)
+	if encrypted {
+		recipient, identity := newAgeKey(t)
+		recorded, flags = filepath.Dir(identity), []string{"--backup-recipients", recipient}
+	}
+	s = startStored(t, dir, append(flags, "--backup-url", filepath.Join(recorded, "archive"))...)
 	await(t, "the full backup", func() bool {
 		got := try(t, "", "status", "-wtext", "--endpoints", s.client, "--user=root:root-pw")
 		return strings.Contains(got.out, "the newest")
 	})
 	write("second", 0x20, storedCompaction)
-	released.Record(t, "server-archive.txt", s.content())
+	released.Record(t, name+".txt", s.content())
 	s.stop()
-	released.RecordFolder(t, "server-archive", filepath.Dir(archive))
+	released.RecordFolder(t, name, recorded)
 }
 
-// TestReleasedArchive restores the archive of each release after 0.2.0, and one in the first format.
+// TestReleasedArchive restores the archives of each release from 0.3.0 on, and one in the first format.
 func TestReleasedArchive(t *testing.T) {
 	if released.Recording() != "" {
-		recordArchive(t)
+		for name, encrypted := range archives {
+			recordArchive(t, name, encrypted)
+		}
 		return
 	}
 	t.Parallel()
@@ -57,18 +65,23 @@ func TestReleasedArchive(t *testing.T) {
 		}
 		return data
 	}
-	expectArchived(t, released.Unpack(t, read("server-archive.tar.gz")), string(read("server-archive.txt")))
-	for _, r := range released.Since(t, "0.2.0")[1:] {
-		expectArchived(t, r.Folder(t, "server-archive"), r.Text(t, "server-archive.txt"))
+	expectArchived(t, released.Unpack(t, read("server-archive.tar.gz")), true, string(read("server-archive.txt")))
+	for _, r := range released.Since(t, "0.3.0") {
+		for name, encrypted := range archives {
+			expectArchived(t, r.Folder(t, name), encrypted, r.Text(t, name+".txt"))
+		}
 	}
 }
 
-func expectArchived(t *testing.T, recorded, want string) {
+func expectArchived(t *testing.T, recorded string, encrypted bool, want string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	got := try(t, "", "backup", "restore", filepath.Join(recorded, "archive"), "--data-dir", dir, "--bump-revision=0",
-		"--identity", filepath.Join(recorded, "key.txt"), "--initial-advertise-peer-urls=http://"+loopback.Address(t))
-	if got.code != cli.ExitOK {
+	args := []string{"backup", "restore", filepath.Join(recorded, "archive"), "--data-dir", dir, "--bump-revision=0",
+		"--initial-advertise-peer-urls=http://" + loopback.Address(t)}
+	if encrypted {
+		args = append(args, "--identity", filepath.Join(recorded, "key.txt"))
+	}
+	if got := try(t, "", args...); got.code != cli.ExitOK {
 		t.Fatalf("restore: %+v", got)
 	}
 	expectStored(t, dir, want)

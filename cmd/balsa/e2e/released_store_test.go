@@ -53,7 +53,7 @@ func startStored(t *testing.T, dir string, flags ...string) *storedServer {
 		}
 	})
 	t.Cleanup(s.stop)
-	p.awaitReady(t)
+	await(t, "the server to be ready", func() bool { return strings.Contains(p.log.String(), "ready to serve client") })
 	s.token, _ = s.login("root") // which fails if authentication is disabled
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -81,8 +82,8 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	t.Helper()
 	u.load.awaitMore(t, 100)
 	began := time.Now()
-	p.cmd.Process.Signal(signal)
-	if err := p.cmd.Wait(); err != nil && signal != syscall.SIGKILL {
+	p.Signal(signal)
+	if err := p.Wait(); err != nil && signal != syscall.SIGKILL {
 		t.Fatalf("%s: %v\n%s", p.name, err, p.log)
 	}
 	u.load.awaitMore(t, 100)
@@ -95,8 +96,8 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 
 // TestUpgrade: a cluster of each release, one of whose members has joined it, gets a rolling upgrade to this version
 // under read and write load, with the same data directories and flags. Two members roll back for a while, and two are
-// killed. A downgrade holds the feature level through all of that, until it is canceled. In the end every acknowledged
-// write is on all members.
+// killed. If the cluster is at feature level 1, a downgrade holds it there through all of that, until it is canceled.
+// In the end every acknowledged write is on all members.
 func TestUpgrade(t *testing.T) {
 	long.Test(t)
 	if testing.Short() {
@@ -131,6 +132,9 @@ func joinWith(t *testing.T, r released.Release, old string) {
 	}
 }
 
+// levelOneReleases start a cluster at feature level 1. Later ones start it at level 3, where no downgrade is possible.
+var levelOneReleases = []string{"0.1.0", "0.2.0"}
+
 func upgradeFrom(t *testing.T, r released.Release) {
 	old, today := r.Build(t, "./cmd/balsa"), binary(t)
 	t.Run("joins", func(t *testing.T) { joinWith(t, r, old) })
@@ -146,41 +150,25 @@ func upgradeFrom(t *testing.T, r released.Release) {
 	defer stop()
 
 	a, b, c := u.c.processes[0], u.c.processes[1], u.c.processes[2]
-	grant := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
-		defer cancel()
-		conn := dialProcess(t, a)
-		defer conn.Close()
-		_, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
-		return err
-	}
-	status := func(want string) {
-		t.Helper()
-		got := try(t, "", "status", "-w", "text", "--endpoints", a.client)
-		if got.code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
-			t.Errorf("status says %+v, want %q", got, want)
-		}
-	}
-	downgrade := func(action string) {
-		t.Helper()
-		got := try(t, "", "downgrade", action, "--endpoints", a.client)
-		if got.code != cli.ExitOK || got.out != "Downgrade "+action+" success, cluster version 3.7\n" {
-			t.Fatalf("downgrade %s: %+v", action, got)
-		}
-	}
-	if r.Name != "0.1.0" {
-		downgrade("enable")
+	if r.Name == "0.2.0" {
+		u.downgrade("enable")
 	}
 	u.change(a, syscall.SIGTERM, today)
 	for _, asked := range []*process{a, b} {
 		newPatient(t, asked).first("mixed-versions", "different versions", a.name)
 	}
-	if r.Name == "0.1.0" {
-		status("Not available yet: leases and alarms, users and roles. joined, m1, m2 are running an older version")
-		if err := grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
+	switch {
+	case r.Name == "0.1.0":
+		u.expectStatus("Not available yet: leases and alarms, users and roles. " +
+			"joined, m1, m2 are running an older version")
+		if err := u.grant(); err == nil || !strings.Contains(err.Error(), "upgrade m1 (") {
 			t.Errorf("a lease beside members that cannot read it: %v", err)
 		}
-		downgrade("enable")
+		u.downgrade("enable")
+	case !slices.Contains(levelOneReleases, r.Name):
+		if err := u.grant(); err != nil {
+			t.Errorf("a lease beside members that can read it: %v", err)
+		}
 	}
 	u.change(b, syscall.SIGKILL, today)
 	u.change(joined, syscall.SIGTERM, today)
@@ -196,18 +184,16 @@ func upgradeFrom(t *testing.T, r released.Release) {
 			t.Errorf("%s:\n%s", p.name, p.log)
 		}
 	}
-	status("A downgrade is enabled")
-	if err := grant(); err == nil || !strings.Contains(err.Error(), "a downgrade is enabled") {
-		t.Errorf("a lease while a downgrade is enabled: %v", err)
+	if slices.Contains(levelOneReleases, r.Name) {
+		u.endDowngrade()
 	}
-	downgrade("cancel")
 	await(t, "the level to be raised", func() bool {
 		return strings.Contains(try(t, "", "downgrade", "validate", "--endpoints", a.client).err, "feature level 3")
 	})
 	if r.Name != "0.1.0" { // it reads the raised level
 		u.change(a, syscall.SIGKILL, old)
 	}
-	await(t, "a lease", func() bool { return grant() == nil })
+	await(t, "a lease", func() bool { return u.grant() == nil })
 	stop()
 	u.load.stop()
 	u.load.wait.Wait()
@@ -216,4 +202,40 @@ func upgradeFrom(t *testing.T, r released.Release) {
 		t.Error("nothing was read")
 	}
 	u.c.verify(t, u.load.acked)
+}
+
+// grant asks the first member for a lease, which needs feature level 2.
+func (u *upgrade) grant() error {
+	ctx, cancel := context.WithTimeout(u.t.Context(), clitest.Timeout)
+	defer cancel()
+	conn := dialProcess(u.t, u.c.processes[0])
+	defer conn.Close()
+	_, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 600})
+	return err
+}
+
+func (u *upgrade) expectStatus(want string) {
+	u.t.Helper()
+	got := try(u.t, "", "status", "-w", "text", "--endpoints", u.c.processes[0].client)
+	if got.code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
+		u.t.Errorf("status says %+v, want %q", got, want)
+	}
+}
+
+func (u *upgrade) downgrade(action string) {
+	u.t.Helper()
+	got := try(u.t, "", "downgrade", action, "--endpoints", u.c.processes[0].client)
+	if got.code != cli.ExitOK || got.out != "Downgrade "+action+" success, cluster version 3.7\n" {
+		u.t.Fatalf("downgrade %s: %+v", action, got)
+	}
+}
+
+// endDowngrade checks that the downgrade still holds the feature level, and cancels it.
+func (u *upgrade) endDowngrade() {
+	u.t.Helper()
+	u.expectStatus("A downgrade is enabled")
+	if err := u.grant(); err == nil || !strings.Contains(err.Error(), "a downgrade is enabled") {
+		u.t.Errorf("a lease while a downgrade is enabled: %v", err)
+	}
+	u.downgrade("cancel")
 }

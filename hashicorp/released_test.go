@@ -1,0 +1,37 @@
+package hashicorp_test
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// TestReleasedDirectory: the directory of each release that has the adapter keeps its server, and its commands in a
+// snapshot and in the log after it.
+func TestReleasedDirectory(t *testing.T) {
+	if released.Recording() != "" {
+		onBalsa(t, func(t *testing.T, c *cluster) {
+			c.onDisk = true
+			s := c.bootstrap(1)
+			s.put("in the snapshot")
+			is(t, s.Snapshot().Error(), nil)
+			s.put("in the log")
+			released.RecordFolder(t, "hashicorp", s.options.Dir)
+		})
+		return
+	}
+	for _, r := range released.Since(t, "0.3.0") {
+		onBalsa(t, func(t *testing.T, c *cluster) {
+			c.onDisk = true
+			s := c.server()
+			s.options.Dir = r.Folder(t, "hashicorp")
+			s.start()
+			c.in(raft.Leader).put("new")
+			s.has("in the snapshot", "in the log", "new")
+			is(t, len(s.members()), 1)
+			is(t, s.members()[0], s.Server)
+		})
+	}
+}

@@ -1,0 +1,150 @@
+package recorder
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/released"
+)
+
+// TestReplacement interrupts host.Discard.
+func TestReplacement(t *testing.T) {
+	t.Parallel()
+	const old = "corrupt/replaced/"
+	replaced := replaceTo("!discarding", "!stopped", old+"identity", old+"wal/wal-*", old+"store/current")
+	play := func(s *scene) {
+		s.revert()
+		s.launch(m0)
+		s.awaitExit(m0)
+		s.interrupt(s.server(m0) + " --auto-replace")
+	}
+	const about = "A reverted member was killed while --auto-replace replaced its directory."
+	recordStages(t, "replace", about, []stage{
+		{"marked", markers{"discarding", "identity", "!" + old + "*"}},
+		{"identity-moved", markers{"discarding", old + "identity", "mirror/identity"}},
+		{"mirror-moved", markers{"discarding", old + "mirror", "!identity", "store", "wal/wal-*"}},
+		{"wal-moving", markers{"discarding", old + "wal/wal-*", "wal/wal-*"}},
+		{"emptied", markers{"discarding", old + "wal-summary", "!wal/wal-*", "!replacing"}},
+		{"replacing", markers{"discarding", "replacing", "!identity"}},
+		{"new-identity", markers{"discarding", "replacing", "identity"}},
+	}, starts{restartTo("discarding"), replaced}, play)
+	record(t, "replacing", about, markers{"replacing", "identity", "!discarding"}, starts{rejoinTo(), replaced}, play)
+}
+
+// planRecovery kills a cluster of three, and returns the command that makes survivor its only member.
+func (s *scene) planRecovery(survivor, dead string) (apply string) {
+	s.bootstrap("", m0, m1, m2)
+	s.kill(m0, m1, m2)
+	s.Run(s.t, fmt.Sprintf("recover report %s report.json", survivor))
+	s.Run(s.t, "recover plan report.json -o plan.json --dead="+dead)
+	s.wipe("report.json")
+	return "recover apply plan.json " + survivor
+}
+
+// TestRecovery interrupts the swap of package offline.
+func TestRecovery(t *testing.T) {
+	t.Parallel()
+	const ready, install = "recovery-*.ready", "recovery-*.install"
+	again := released.Start{Name: "apply-again", Command: "recover apply plan.json m0",
+		After: markers{"!recovery*", "!fenced", "before-*/identity", "before-*/wal/wal-*", "before-*/store/current"}}
+	play := func(s *scene) { s.interrupt(s.planRecovery(m0, "m1,m2")) }
+	const about = "balsa recover apply was killed."
+	// Without the fence, the member is still one of the old cluster.
+	record(t, "recovery-0-building", about, markers{"recovery.tmp/identity", "!fenced"},
+		starts{rejoinTo(), again}, play)
+	recordStages(t, "recovery", about, []stage{
+		{"fenced", markers{"recovery.tmp/plan.json", "fenced"}},
+		{"ready", markers{ready, "fenced", "!before-*"}},
+		{"moving-out", markers{ready, "before-*/store", "wal/wal-*"}},
+		{"install", markers{install, "fenced", "!store", "!founders"}},
+		{"moving-in", markers{install + "/identity", "founders"}},
+		{"identity-moved", markers{install, "!" + install + "/identity", "fenced"}},
+		{"unfenced", markers{install, "!fenced"}},
+		{"complete", markers{"before-*", "!recovery*", "!fenced"}},
+	}, starts{restart, again}, play)
+}
+
+// TestAutoRestore interrupts the staging of package autorestore.
+func TestAutoRestore(t *testing.T) {
+	t.Parallel()
+	const flag, committed = "--backup-auto-restore", "auto-restore/committed"
+	recordStages(t, "auto-restore", "A server with "+flag+" was killed while it restored its directory.", []stage{
+		{"partial", markers{"auto-restore/partial/identity"}},
+		{"prepared", markers{"auto-restore/prepared-*"}},
+		{"committed", markers{committed, "!founders", "!archive-origin"}},
+		{"moving", markers{committed + "/snapshots", "founders"}},
+		{"identity-moved", markers{committed + "/mirror", "identity"}},
+		{"moved", markers{committed, "!" + committed + "/*"}},
+	}, starts{
+		{Name: "restart", Flags: flag, After: markers{"!auto-restore", "archive-origin"}},
+		{Name: "without-flag"},
+	}, func(s *scene) {
+		s.archive()
+		s.interrupt(s.server(m0) + " " + flag)
+	})
+}
+
+// etcd returns one of etcd's programs.
+func (s *scene) etcd(name string) released.Program {
+	return released.Program{Binary: filepath.Join(*etcdDir, name+"-3.7"), Dir: s.Dir}
+}
+
+// runEtcd starts etcd as the only member, and writes keys.
+func (s *scene) runEtcd() {
+	s.define(m0, m0)
+	s.running[m0] = s.etcd("etcd").Start(s.t, s.fixture.Flags[m0])
+	s.awaitReady(m0)
+	for _, key := range []string{"first", "second"} {
+		s.fixture.Keys[key] = "from-etcd"
+		s.Run(s.t, "put "+key+" from-etcd --endpoints="+clientURL(m0))
+	}
+}
+
+// TestMigration interrupts the layout of package migration.
+func TestMigration(t *testing.T) {
+	t.Parallel()
+	const fence, committed, kept = "member/wal/ffffffffffffffff-*", "migration/committed", "member.pre-balsa/"
+	converted := markers{"identity", fence, kept + "snap/db", kept + "wal/*.wal", "!member/snap/db"}
+	finished := restartTo(append(markers{"!migration"}, converted...)...)
+	play := func(s *scene) {
+		s.runEtcd()
+		s.stop(m0)
+		s.interrupt(s.server(m0))
+	}
+	const about = "The first start on etcd's data directory was killed."
+	recordStages(t, "migration", about, []stage{
+		{"converting", markers{"migration/prepared/current", "!" + fence}},
+		{"fenced", markers{fence, "!migration/vote"}},
+		{"voted", markers{fence, "migration/vote", "!migration/new"}},
+		{"built", markers{"migration/new/identity", "migration/new/store"}},
+		{"committed", markers{committed, "member/snap/db"}},
+		{"db-moved", markers{committed, kept + "snap/db", "!member/snap"}},
+		{"wal-moved", markers{committed, "member/snap", kept + "wal/*.wal", "!founders"}},
+		{"moving", markers{committed + "/identity", "store"}},
+	}, starts{finished}, play)
+	record(t, "migration-9-identity-moved", about, markers{committed + "/mirror", "identity"},
+		starts{restartTo(converted...)}, play)
+	record(t, "migrated", about, append(markers{"!migration"}, converted...), starts{finished}, play)
+
+	recordStages(t, "migration-restore", "etcdutl restored only member/, and the next start was killed.",
+		[]stage{
+			{"mirror-moved", markers{"migration/replaced/mirror", "identity"}},
+			{"identity-moved", markers{"migration/replaced/identity", "store"}},
+			{"set-aside", markers{"replaced-*/identity", "!identity", "!migration/prepared"}},
+		}, starts{restartTo(append(markers{"!migration", "replaced-*/identity", "replaced-*/store"}, converted...)...)},
+		func(s *scene) {
+			s.runEtcd()
+			s.Run(s.t, "snapshot save backup.db --endpoints="+clientURL(m0))
+			s.stop(m0)
+			s.start(m0)
+			s.Run(s.t, "del first --endpoints="+clientURL(m0)) // which the restore undoes
+			s.stop(m0)
+			s.wipe("m0/member")
+			s.etcd("etcdutl").Run(s.t, "snapshot restore backup.db "+identityFlags(m0, m0)+" --data-dir=restored")
+			s.copy(s.path("restored/member"), s.path("m0/member"))
+			s.wipe("restored")
+			s.wipe("backup.db")
+			s.interrupt(s.server(m0))
+		})
+}
