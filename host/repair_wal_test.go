@@ -1,0 +1,52 @@
+package host
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// TestRepairedMemberProtectsLostEntry: an entry is committed on n1 and n3, and then corrupted in the WAL of n3. If n3
+// voted by the log that it has left, n2 would be elected without the entry.
+func TestRepairedMemberProtectsLostEntry(t *testing.T) {
+	c := newCluster(t, 3).startAll()
+	n1, n2, n3 := c.elect(1), c.member(2), c.member(3)
+	c.pass(5)
+	c.without(n2, func() {
+		n1.propose("acknowledged")
+		c.pass(5)
+	})
+	n3.close()
+	corruptWAL(t, n3, "acknowledged")
+	n3.start()
+	c.without(n1, func() {
+		for range 10 * c.raft.ElectionTicks {
+			if c.pass(1); n2.role() == raft.Leader || n3.role() == raft.Leader {
+				t.Fatal("a member without the committed entry was elected")
+			}
+		}
+	})
+	c.pass(10 * c.raft.ElectionTicks)
+	c.expectExecuted("acknowledged")
+}
+
+// corruptWAL flips a bit of a command in the member's first segment.
+func corruptWAL(t *testing.T, m *member, command string) {
+	t.Helper()
+	const name = "data/wal/wal-0000000000000001"
+	file, err := m.fs.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.NewSectionReader(file, 0, 1<<20))
+	at := bytes.Index(content, []byte(command))
+	if err != nil || at < 0 {
+		t.Fatalf("%s does not contain %q: %v", name, command, err)
+	}
+	if err := m.fs.Flip(name, int64(at), 1); err != nil {
+		t.Fatal(err)
+	}
+}
