@@ -268,6 +268,7 @@ func (s *State) putRole(r Role) {
 	}
 	s.bytes += r.bytes()
 	s.roles = s.roles.with(&role{Role: &r})
+	//mutant:skip revoked-permission-stays-cached
 	s.replaceHolders(r.Name, func(u *User) *User { return u })
 }
 

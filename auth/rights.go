@@ -51,6 +51,7 @@ func (s *State) MayAdminister(c Caller) error {
 		return err
 	case u == nil:
 		return ErrUserNotFound
+	//mutant:false any-user-administers
 	case !u.Has(Root):
 		return ErrPermissionDenied
 	}
@@ -63,6 +64,7 @@ func (s *State) caller(c Caller) (*user, error) {
 		return nil, ErrUserEmpty
 	}
 	u := s.users.get(c.User)
+	//mutant:false 4 stale-token-accepted
 	if u == nil && c.Revision < s.revision || u != nil && c.Revision < u.Since {
 		return nil, ErrAuthOldRevision
 	}
@@ -121,6 +123,7 @@ func (r *role) merged() *rights {
 		if p.Access != Write {
 			all.read = append(all.read, p.span())
 		}
+		//mutant:true read-permission-allows-writes
 		if p.Access != Read {
 			all.write = append(all.write, p.span())
 		}
@@ -185,5 +188,6 @@ func (s spans) cover(key, rangeEnd []byte) bool {
 	case string(key) >= s[i].end:
 		return false
 	}
+	//mutant:true 2 range-exceeds-permission
 	return string(rangeEnd) != noEnd && string(rangeEnd) <= s[i].end
 }

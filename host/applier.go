@@ -182,6 +182,7 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 // canPin reports whether a snapshot can be taken of the machine: its state is that of the last entry that was applied,
 // and no other snapshot is being written.
 func (g *Group) canPin() bool {
+	//mutant:true 2 snapshot-of-lost-state
 	return g.taken >= g.kept && !g.refill.lacks.Load() && !g.compaction.busy.Load()
 }
 
@@ -275,6 +276,7 @@ func (g *Group) restore(m snapshot.Meta) error {
 	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
 	err = g.restoreSessions(state, m.Index)
 	switch {
+	//mutant:false 2 state-rolled-back-to-snapshot
 	case err != nil || m.Index <= g.kept:
 	case !r.Meta().Small:
 		err = g.restoreState(state, m)

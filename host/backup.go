@@ -201,6 +201,7 @@ func (r *BackupReader) next() error {
 	if _, err := io.ReadFull(r.from, sum[:]); err != nil {
 		return r.ends(err)
 	}
+	//mutant:false backup-checksum-ignored
 	if !bytes.Equal(sum[:], r.sum.Sum(nil)) {
 		return badBackup("checksum mismatch: it is corrupt")
 	}

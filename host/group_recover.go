@@ -27,6 +27,7 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	}
 	state := logState(g.host.log.Group(g.id))
 	if state.HardState == (raft.HardState{}) { // else the log has gone on from it
+		//mutant:skip vote-lost-on-rejoin
 		state.HardState = former.HardState
 	}
 	state.Former, g.mayBeAhead = former.Former, former.repair
@@ -137,6 +138,7 @@ func (g *Group) findConfigurations(s *raft.LogState) error {
 // is not read.
 func findConfigurations(log recoveredLog, dir string, id raft.GroupID, s *raft.LogState) error {
 	for _, i := range log.Group(id).Configurations {
+		//mutant:true configurations-lost-on-restart
 		if i <= s.Applied || i < s.First || i > s.Last {
 			continue
 		}
@@ -197,6 +199,7 @@ func holds(s raft.LogState, m snapshot.Meta) bool {
 			term = run.Term
 		}
 	}
+	//mutant:true 2 log-conflicting-with-snapshot-kept
 	return m.Index <= s.Last && term == m.Term
 }
 
@@ -211,6 +214,7 @@ func (g *Group) resetLog(s raft.LogState, m snapshot.Meta) (raft.LogState, error
 
 // resetTo returns the state of an empty log that starts after the snapshot and replaces s.
 func resetTo(s raft.LogState, m snapshot.Meta) raft.LogState {
+	//mutant:boundary vote-lost-on-log-reset
 	if s.HardState.CurrentTerm < m.Term {
 		// The snapshot came from a leader of its term or a later one. This member has never sent a vote in a term
 		// that it has not stored.

@@ -115,6 +115,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 			return r, err
 		}
 		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
+		//mutant:skip removed-snapshots-return
 		if err := fsys.SyncDir(path.Join(h.config.Dir, "snapshots")); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
@@ -124,6 +125,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		h.registry.noteRemoved(id, true)
 	}
 	// Before the new member stores anything: with the old name, the next start would delete that.
+	//mutant:skip rejoin-not-synced
 	if err := fsys.SyncDir(dir); err != nil {
 		return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 	}

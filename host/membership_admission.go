@@ -34,6 +34,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		if !ok {
 			continue
 		}
+		//mutant:false wiped-member-admitted
 		if g.rejects(c, peer, incarnation) {
 			if g.id == allHosts || !current && !added {
 				return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member "+

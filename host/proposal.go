@@ -180,6 +180,7 @@ func (g *Group) Abandon(p *Proposal) (raft.Index, error) {
 // held.
 func (g *Group) undecided(p *Proposal) error {
 	switch {
+	//mutant:false unknown-outcome-reported-as-failed
 	case p.term != 0:
 		return ErrUnknownOutcome
 	case g.leader.Load() == 0:
@@ -356,6 +357,7 @@ func (g *Group) refused(r raft.Refused) {
 	for _, id := range r.IDs {
 		p := g.waiting[id]
 		switch {
+		//mutant:false 2 stale-rejection-retries-a-proposal
 		case p == nil || p.term != r.Term: // an old refusal: the proposal has its outcome, or was given again
 		case r.Reason == raft.RefusedOverloaded:
 			g.finish(p, 0, errLeaderOverloaded)
@@ -376,6 +378,7 @@ func (g *Group) refused(r raft.Refused) {
 // proposalOf finds the proposal of a committed entry by the entry's header, if it was made here and its caller
 // still waits. From now on no entry of a later term takes it back. Called by the applier with mu held.
 func (g *Group) proposalOf(header []byte) *Proposal {
+	//mutant:false result-of-another-members-proposal
 	if binary.LittleEndian.Uint64(header) != g.origin {
 		return nil
 	}
@@ -393,6 +396,7 @@ func (g *Group) proposalOf(header []byte) *Proposal {
 func (g *Group) passed(t raft.Term) []*Proposal {
 	var ps []*Proposal
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
+		//mutant:boundary 2 proposal-retried-in-its-term
 		if p := g.waiting[id]; p.term != 0 && p.term < t {
 			if g.takeBack(p) {
 				ps = append(ps, p)

@@ -149,6 +149,7 @@ func (g *Group) apart() (wait []*Proposal) {
 		if o.pass != g.passes {
 			o.pass, o.ready = g.passes, o.given
 		}
+		//mutant:true 3 pipeline-reordered-across-terms
 		if p.place == o.ready+1 && !refuses && (o.term == term || o.executed == o.given) {
 			o.ready = p.place
 			return false

@@ -261,6 +261,7 @@ func (g *Group) beginRead(r *sharedRead, now time.Duration) {
 	case r.level.kind == atLeast:
 		heap.Push(&s.ready, readsAt{r.level.index, asked{reads: []*sharedRead{r}, lease: true}})
 		g.endReady()
+	//mutant:true 3 staleness-bound-ignored
 	case r.level.kind == atMostOld && s.fresh.known && now-s.fresh.at <= r.level.age:
 		g.endReads([]*sharedRead{r}, g.applied, nil)
 	case r.level.kind == monotonic:
@@ -337,6 +338,7 @@ func (g *Group) aborted(ids []raft.ReadID) {
 // endReady ends the reads whose entry the state machine has executed.
 func (g *Group) endReady() {
 	s := &g.readers
+	//mutant:true 2 read-before-apply
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
 		r := heap.Pop(&s.ready).(readsAt)
 		if !r.lease && r.at >= s.slept && (!s.fresh.known || r.at > s.fresh.at) {
@@ -356,6 +358,7 @@ func (g *Group) endReady() {
 // sleptUntil takes in that the clock may have stood still before now. From now on nobody knows how long ago
 // earlier times are.
 func (g *Group) sleptUntil(now time.Duration) {
+	//mutant:skip staleness-ignores-suspend
 	g.readers.fresh.known, g.readers.slept = false, now
 }
 

@@ -260,6 +260,7 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	}
 	var logs []wal.Recovered
 	for _, p := range plans {
+		//mutant:false repaired-member-forgets-lost-entries
 		if logs = append(logs, p.Recovered); p.former.repair {
 			if err := h.markRepairing(p.Group, p.former); err != nil {
 				return err

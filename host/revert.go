@@ -104,6 +104,7 @@ func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 
 // lacksBatch reports whether a WAL that ends at position certainly lacks the batch s.
 func lacksBatch(starts []datadir.Start, position uint64, s stamp.Stamp) bool {
+	//mutant:false reverted-disk-undetected
 	if s.Position > position {
 		return true
 	}

@@ -153,6 +153,7 @@ func (s *Snapshotter) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool
 		return
 	}
 	// Until the log is reset to m, only the checkpoint tells a start that m was received, and the log was not lost.
+	//mutant:false 2 checkpoint-released-before-log-reset
 	if !resumed || !holds(logState(s.host.log.Group(g.id)), m) {
 		m.Index--
 	}

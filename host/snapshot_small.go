@@ -74,6 +74,7 @@ func readApplied(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error
 // taken when it was at had. No command came between had and the snapshot.
 func (p place) canResume(had place, m snapshot.Meta) error {
 	switch {
+	//mutant:true lost-state-undetected
 	case p == had || p.index > m.Index:
 		return nil
 	case p.index < had.index:

@@ -76,6 +76,8 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	hasState := !g.refill.lacks.Load() // otherwise the sync does nothing
 	// This comes before the snapshot exists. Once the snapshot is the newest, a durable state machine's own state
 	// counts only if it is at least as new.
+	//mutant:skip compaction-before-state-machine-sync
+	//mutant:false state-machine-sync-error-ignored
 	if err := g.sync(); err != nil {
 		g.unwritten = err
 		s.giveUp(work, err)
@@ -190,6 +192,7 @@ func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotW
 		}
 	}
 	// A state machine may ignore the writer's error. The log must not be compacted for a truncated snapshot.
+	//mutant:false partial-snapshot-committed
 	if err := work.write(&counted); err != nil || counted.err != nil {
 		w.Abort()
 		return 0, cmp.Or(counted.err, err)

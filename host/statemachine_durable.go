@@ -104,6 +104,7 @@ func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
 		return fmt.Errorf("the log ends with entry %d", s.Last)
 	case index < s.First-1 && term > s.BaseTerm:
 		return fmt.Errorf("the log starts after it, with the earlier term %d", s.BaseTerm)
+	//mutant:false state-of-another-log-accepted
 	case index >= s.First-1 && !holds(*s, snapshot.Meta{Index: index, Term: term}):
 		return errors.New("the log has an entry of another term there")
 	}
@@ -130,6 +131,7 @@ func (g *Group) lacking() []Entry { return after(g.entries, g.kept) }
 // after returns the entries of a batch that come after entry i.
 func after(batch []Entry, i raft.Index) []Entry {
 	n := 0
+	//mutant:boundary 2 entry-reapplied-after-restart
 	for n < len(batch) && batch[n].Index <= i {
 		n++
 	}

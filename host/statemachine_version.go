@@ -47,6 +47,7 @@ func knownVersion(m Machine) uint32 {
 // knows returns an error unless a state machine supports a command version, which the cluster uses from entry i on.
 func knows(m Machine, version uint32, i raft.Index) error {
 	known := knownVersion(m)
+	//mutant:true unknown-command-version-applied
 	if version <= known {
 		return nil
 	}

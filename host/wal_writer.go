@@ -68,6 +68,7 @@ func (w *Writer) Step() (more bool) {
 		return false
 	}
 	w.busy.Store(true)
+	//mutant:false failed-save-acknowledged
 	if err := w.save(); err != nil {
 		w.busy.Store(false)
 		w.host.fail(err) // the disk's state is unknown: this batch must never count as durable

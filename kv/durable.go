@@ -67,9 +67,11 @@ func (s DurableStore) Sync() error {
 		return errClosed
 	}
 	defer d.release()
+	//mutant:skip kv-backlog-not-synced
 	if err := d.writeBacklog(); err != nil {
 		return err
 	}
+	//mutant:skip kv-store-not-synced
 	if err := d.disk.Sync(); err != nil {
 		return d.fail(fmt.Errorf("kv: sync the store: %w", err))
 	}

@@ -111,10 +111,12 @@ func (s *Store) grantLease(r *LeaseGrantRequest) (*LeaseGrantResponse, error) {
 // between. So readers see the lease with all its keys, or not at all.
 func (v *view) revokeLease(r *LeaseRevokeRequest) (*LeaseRevokeResponse, error) {
 	leases := &v.s.leases
+	//mutant:false kv-lease-revoked-by-a-stale-lessor
 	if r.Keeper != 0 && r.Keeper != leases.keeper.Token {
 		return nil, ErrNotKeeper
 	}
 	l := leases.byID[r.ID]
+	//mutant:false 3 kv-regranted-lease-revoked
 	if l == nil || r.Grant != 0 && r.Grant != l.Grant {
 		return nil, ErrLeaseNotFound
 	}

@@ -144,6 +144,7 @@ type keptReader struct {
 
 // read reads from a disk that has got so many batches.
 func (k *keptReader) read(disk Disk, writes int64, read func(DiskReader) error) (err error) {
+	//mutant:false kv-stale-disk-reader
 	if writes != k.writes {
 		if k.writes, err = writes, k.end(); err != nil {
 			return err

@@ -71,6 +71,7 @@ const pendingBytesMax = 8 << 20
 // beginOnDisk prepares for a command. The disk keeps an error, and the command fails with it.
 func (s *Store) beginOnDisk(c *Command) {
 	d := s.disk
+	//mutant:false kv-partial-command-survives-a-crash
 	if d.unfinished {
 		s.mu.Unlock()
 		_ = d.undoUnfinished()
@@ -192,6 +193,7 @@ func (s *Store) commit() error {
 		return err
 	}
 	// A trim must not reach the disk before its compaction does. The first batch shows whether the disk takes writes.
+	//mutant:false 1 kv-trim-before-compaction-is-written
 	now := s.compacted != d.state.Compacted || d.backlog.writes.Load() == 0
 	on := &d.state
 	on.Current, on.Compacted, on.Keys, on.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes

@@ -62,6 +62,7 @@ func (v *view) checkRevision(r *RangeRequest) error {
 		return nil
 	case r.Revision > v.current:
 		return ErrFutureRevision
+	//mutant:false kv-compacted-revision-served
 	case r.Revision < v.compacted:
 		return ErrCompacted
 	}

@@ -44,6 +44,7 @@ func (r *recent) find(key string, revision int64, value bool) (v version, known 
 	defer r.mu.Unlock()
 	e := r.index.find(key)
 	if e == nil {
+		//mutant:true 1 kv-deleted-key-has-no-history
 		return version{}, revision >= r.deleted && r.filter.lacks(key)
 	}
 	if v = e.version(); v.mod <= revision {
@@ -179,5 +180,6 @@ func (r *recent) forget(e indexEntry) {
 		return
 	}
 	r.values.drop(e.slot(), v.moment())
+	//mutant:skip kv-evicted-key-reported-absent
 	r.filter.add(e.key())
 }

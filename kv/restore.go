@@ -173,6 +173,7 @@ func (b *blockReader) next() error {
 	if err := b.readFull(sum[:]); err != nil {
 		return err
 	}
+	//mutant:false kv-snapshot-checksum-ignored
 	if got := binary.LittleEndian.Uint32(sum[:]); got != b.sum {
 		return fmt.Errorf("checksum mismatch in block %d (stored %08x, computed %08x): it is corrupt; use another copy",
 			b.n, got, b.sum)

@@ -208,6 +208,7 @@ func (p *snapshot) copyVersions(at place) (next place, more bool) {
 			from = at.moment
 		}
 		for ver := range c.from(from) {
+			//mutant:false kv-snapshot-has-later-writes
 			if ver.mod > v.current {
 				break
 			}

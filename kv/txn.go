@@ -40,6 +40,7 @@ const opsMaxApplied = 1<<31 - 1
 func (v *view) txn(r *TxnRequest) (*TxnResponse, error) {
 	var room [4]bool
 	path := v.choose(r, room[:0])
+	//mutant:false kv-transaction-partly-applied
 	if _, err := v.checkOps(r, path); err != nil {
 		return nil, err
 	}

@@ -60,6 +60,7 @@ func (v *view) pause() {
 		v.s.yield()
 		return
 	}
+	//mutant:skip kv-compaction-overtakes-a-read
 	v.pin()
 	v.s.mu.RUnlock()
 	v.s.mu.RLock()

@@ -98,6 +98,7 @@ func (v *view) record(c *chain, next version) {
 		return
 	}
 	if next.lease != c.latest.lease {
+		//mutant:skip kv-key-keeps-its-old-lease
 		s.leases.move(c, c.latest.lease, next.lease)
 	}
 	c.push(next)

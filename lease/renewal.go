@@ -59,6 +59,7 @@ func (l *Lessor) read() {
 func (l *Lessor) ReadEnded(clock time.Duration, err error) {
 	l.advance(clock)
 	for _, r := range l.reading {
+		//mutant:true lease-renewed-without-a-quorum
 		if err == nil {
 			l.answer(r, l.settle(r))
 		} else {
@@ -85,6 +86,7 @@ func (l *Lessor) settle(r *Renewal) error {
 	}
 	x := l.track(g)
 	if !r.Look {
+		//mutant:false expiring-lease-renewed
 		if x.ending {
 			return ErrNotYet
 		}

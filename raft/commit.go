@@ -11,6 +11,7 @@ package raft
 func (r *Raft) advanceCommitIndex() {
 	var n Index
 	n, r.scratch = r.members.quorum.index(r.scratch, r.reached)
+	//mutant:true 2 commit-old-term-by-counting
 	if n > r.commitIndex && r.log.has(r.currentTerm, n) {
 		if c := r.members.inForce(); c.Index > r.commitIndex && c.Index <= n {
 			r.commitDue = n // a server that is leaving may not hear of a later commit

@@ -47,6 +47,7 @@ func (r *Raft) hardState() HardState {
 // save hands out what has changed since the last one.
 func (r *Raft) save() {
 	d := &r.disk
+	//mutant:true 2 hard-state-not-saved
 	if d.lastHanded == r.log.last && d.handedState == r.hardState() && d.first == r.log.first && !d.reset {
 		return
 	}
@@ -70,11 +71,15 @@ func (r *Raft) truncate(i Index) {
 	must.Be2(i > r.commitIndex, "truncation at %d keeps the committed entries up to %d", i, r.commitIndex)
 	r.log.truncateFrom(i)
 	r.ledTerm = 0
+	//mutant:skip truncated-configuration-stays
 	r.undoConfigurations(i)
 	d := &r.disk
+	//mutant:skip replaced-entries-not-saved
 	d.lastHanded = min(d.lastHanded, i-1)
+	//mutant:skip replaced-entries-count-as-durable
 	d.index = min(d.index, i-1)
 	for k := range d.saves {
+		//mutant:skip stale-save-counts-as-durable
 		d.saves[k].last = min(d.saves[k].last, i-1)
 	}
 	r.event(EventTruncated, 0, i)
@@ -85,6 +90,7 @@ func (r *Raft) Persisted(seq uint64) {
 	d := &r.disk
 	must.Be2(seq <= d.seq, "save %d was handed out, the last is %d", seq, d.seq)
 	n := 0
+	//mutant:true 2 pending-save-counts-as-durable
 	for n < len(d.saves) && d.saves[n].seq <= seq {
 		d.term = d.saves[n].hardState
 		d.index = max(d.index, d.saves[n].last)
@@ -106,6 +112,7 @@ func (r *Raft) Persisted(seq uint64) {
 func (r *Raft) release(seq uint64) {
 	d := &r.disk
 	n := 0
+	//mutant:true 2 response-released-before-sync
 	for n < len(d.withheld) && d.withheld[n].seq <= seq {
 		r.effects.Messages = append(r.effects.Messages, d.withheld[n].Envelope)
 		n++
@@ -120,6 +127,7 @@ func (r *Raft) termIsDurable() bool { return r.disk.term == r.hardState() }
 // a term, crashed, and had forgotten the term or its vote: it could vote twice in that term.
 func (r *Raft) sendWhenTermDurable(to NodeID, m Message) {
 	d := &r.disk
+	//mutant:true vote-sent-before-sync
 	if r.termIsDurable() {
 		r.send(to, m)
 		return

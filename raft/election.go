@@ -99,6 +99,7 @@ func (r *Raft) requestVotes(m RequestVote) {
 
 // onRequestVote is the receiver of Figure 3.1's RequestVote RPC. The numbers are the figure's steps.
 func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
+	//mutant:false 5 vote-during-a-lease
 	if !m.Transfer && (m.Term > r.currentTerm && r.hearsLeader() || m.Term >= r.currentTerm && r.hasPromised()) {
 		// Not in the figure: a server that hears a current leader, or has made it a promise, neither votes nor
 		// adopts the term (§4.2.3, §6.4.1).
@@ -117,6 +118,11 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 	// 1. Reply false if term < currentTerm (§3.3).
 	// 2. If votedFor is null or candidateId, and the candidate's log is at least as up-to-date as the receiver's log,
 	//    grant the vote (§3.4, §3.6).
+	//mutant:true 1 vote-in-a-stale-term
+	//mutant:true 2 vote-twice-in-a-term
+	//mutant:true 4 vote-ignores-the-lost-log
+	//mutant:true 5 vote-for-a-stale-log
+	//mutant:true 7 vote-by-a-non-member
 	grant := m.Term == r.currentTerm &&
 		(r.votedFor == 0 || r.votedFor == from) &&
 		!r.former.isAhead(m.LastLogTerm, m.LastLogIndex) &&
@@ -128,6 +134,7 @@ func (r *Raft) onRequestVote(from NodeID, m RequestVote) {
 		r.sendWhenTermDurable(from, r.refusal(from, m))
 		return
 	}
+	//mutant:skip vote-not-recorded
 	r.votedFor = from
 	r.resetElectionTimer()
 	r.event(EventVoted, from, 0)
@@ -164,6 +171,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 	wanted := r.role == Candidate && !m.PreVote || r.role == PreCandidate && m.PreVote
 	// A refused pre-vote carries the voter's own term, which does not say to which candidacy it belongs.
 	late := m.Term != asked && (m.VoteGranted || !m.PreVote)
+	//mutant:false 2 stale-vote-counted
 	if !wanted || late {
 		return
 	}
@@ -185,6 +193,7 @@ func (r *Raft) onRequestVoteReply(from NodeID, m RequestVoteReply) {
 // countOwnVote adds the candidate's vote for itself once it is durable. If it were counted earlier, a server that
 // crashes could lead the same term twice, with different entries.
 func (r *Raft) countOwnVote() {
+	//mutant:false 1 own-vote-counted-before-sync
 	if !r.termIsDurable() || r.votesGranted[r.config.ID] {
 		return
 	}

@@ -177,6 +177,7 @@ func (f *inflow) of(from NodeID, incarnation uint64) (last *inStream) {
 
 func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	r.updateTerm(m.Term)
+	//mutant:boundary forwarded-proposal-rejected-after-restart
 	if m.Term <= r.inflow.forgotten {
 		return // it may be in the log: appended again it would be executed twice, and a refusal could be a lie
 	}
@@ -206,7 +207,9 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 	}
 	switch {
 	case s.refusal != 0:
+	//mutant:boundary forwarded-proposal-duplicated
 	case m.Seq <= s.takenSeq: // a copy: the answer may have been lost
+	//mutant:false forwarded-proposals-reordered
 	case m.Seq > s.takenSeq+1:
 		return // a message before it is missing, and will be sent again
 	default:

@@ -78,6 +78,7 @@ func (r *Raft) holdsLease() bool {
 		return false
 	case r.commitIndex < r.proposals.termFirst:
 		return false // earlier leaders may have committed more than is known here
+	//mutant:boundary lease-survives-a-transfer
 	case r.commitIndex <= l.timeoutNowAt:
 		// A server that was told to stand for election may do so late, and promises do not bind its voters. It is
 		// certain to lose once an entry is committed that was not in the log when it was told.
@@ -107,6 +108,7 @@ func (r *Raft) countPromise(p *peer, m AppendEntriesReply) {
 		return
 	}
 	for _, begun := range r.lease.rounds {
+		//mutant:true lease-extended-by-an-earlier-round
 		if begun.seq <= m.ReadSeq {
 			p.promised = max(p.promised, begun.at+r.config.Lease)
 		}

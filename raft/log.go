@@ -62,6 +62,7 @@ func (l *log) has(term Term, index Index) bool {
 // upToDate reports whether a log that ends in (lastTerm, lastIndex) is at least as up-to-date as this one (§3.6.1).
 func (l *log) upToDate(lastTerm Term, lastIndex Index) bool {
 	own := l.lastTerm()
+	//mutant:true 2 longer-log-beats-newer-term
 	return lastTerm > own || lastTerm == own && lastIndex >= l.last
 }
 

@@ -151,6 +151,7 @@ const removedPeerTimeouts = 5
 // A server that lacks a part of its former log may not: its vote for itself would be one for a log that ends before
 // that (former.go).
 func (r *Raft) mayStand() bool {
+	//mutant:true 1 campaign-with-a-lost-log
 	return !r.lacksFormer() && r.takesPart(func(m Member) bool { return m.Suffrage == Voter || m.Old == Voter })
 }
 

@@ -135,8 +135,10 @@ func (r *Raft) beginChange(c Change) *ChangeError {
 		return refuse(ChangeInvalid, "it has no ID")
 	case now.Change == c.ID:
 		return nil // the change has begun before
+	//mutant:false stale-change-accepted
 	case c.Base != now.Change:
 		return refuse(ChangeStale, "the membership has changed since this change was planned; read the members again")
+	//mutant:false change-before-first-commit
 	case r.commitIndex < r.proposals.termFirst:
 		// Before that, this change could stand beside one of an earlier term, whose leader may yet commit it:
 		// neither leader would know of the other's.
@@ -238,6 +240,7 @@ func (c Configuration) afterPending() Configuration {
 		m := &next.Members[i]
 		m.Old, m.Suffrage = m.Suffrage, m.Target
 	}
+	//mutant:true joint-consensus-skipped
 	if slices.Equal(c.Voters(), next.Voters()) {
 		return next.afterJoint()
 	}
@@ -302,6 +305,7 @@ func (r *Raft) tendMembers() {
 	// The next step waits until the configuration in force is committed, and an entry of this term too. Suppose
 	// that an earlier leader has appended a joint configuration. If this leader went on from it sooner, the new
 	// voters alone would commit it, and the old ones might know nothing of it.
+	//mutant:false 1 joint-left-before-commit
 	if c.Index > r.commitIndex || r.commitIndex < r.proposals.termFirst {
 		return
 	}

@@ -131,7 +131,9 @@ var elected = []happening{{server: 1, input: input{inputCampaign, 0}}}
 //   - Votes are counted instead of voters. With three servers, one other vote is a quorum anyway.
 //   - A delayed TimeoutNow makes a server campaign regardless of its log. Only leases depend on that check.
 //   - No save starts when only the vote has changed. The vote is then withheld, and never sent.
-//   - A committed joint configuration is rolled back. That is safe; package internal/mutants has the proof.
+//   - A committed joint configuration is rolled back. That is safe: a leader of an earlier term that has advanced to
+//     the new voters can no longer commit or be elected, and one of a later term first needs a majority of the old
+//     voters. TestCommittedJointConfigurationIsLeft covers the rule, which exists so that a committed change completes.
 //
 // These may need wider bounds, so other tests must cover them:
 //

@@ -18,6 +18,7 @@ func majority(voters []NodeID) int { return len(voters)/2 + 1 }
 
 // has reports whether the voters for which yes is true are enough. Only voters are asked.
 func (q quorum) has(yes func(NodeID) bool) bool {
+	//mutant:true 2 joint-quorum-ignores-old-voters
 	return hasMajority(q.voters, yes) && (len(q.old) == 0 || hasMajority(q.old, yes))
 }
 
@@ -53,6 +54,7 @@ func (q quorum) index(scratch []Index, reached func(NodeID) Index) (Index, []Ind
 	if len(q.old) > 0 {
 		var old Index
 		old, scratch = majorityIndex(q.old, scratch, reached)
+		//mutant:skip joint-commit-ignores-old-voters
 		i = min(i, old)
 	}
 	return i, scratch

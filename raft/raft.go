@@ -220,6 +220,7 @@ func (r *Raft) becomeFollower(leader NodeID) {
 func (r *Raft) leaveRole() {
 	r.leader, r.leaderUnreachable = 0, false
 	r.peers, r.votesGranted, r.votesRefused = nil, nil, nil
+	//mutant:skip match-survives-a-leader-change
 	r.ack = acknowledgement{}
 	r.transfer = transfer{}
 	r.refusals = nil
@@ -244,6 +245,7 @@ func (r *Raft) Tick() {
 		r.tickLeader()
 		return
 	}
+	//mutant:true 2 campaign-during-a-lease
 	if r.electionElapsed >= r.electionTimeout+r.campaignDelay() && !r.awaitPromise() {
 		r.timeOut()
 	}
@@ -374,6 +376,8 @@ func (r *Raft) evict() {
 // apply hands out committed entries, as far as they are durable here. Otherwise the state machine could be ahead
 // of its own log after a restart.
 func (r *Raft) apply() {
+	//mutant:min 1 apply-before-sync
+	//mutant:min 2 apply-before-commit
 	limit := min(r.commitIndex, r.disk.index)
 	for r.applying < limit && !r.applyLoading && r.applyingBytes < r.config.ApplyBytesMax {
 		from := r.applying + 1

@@ -60,6 +60,7 @@ func (r *Raft) beginRead(id ReadID, lease bool) error {
 	r.rouse()
 	s := &r.reads
 	switch {
+	//mutant:true 2 read-index-served-from-lease
 	case r.role == Leader && lease && r.holdsLease():
 		r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: []ReadID{id}, Index: r.commitIndex})
 	case r.role == Leader:
@@ -90,6 +91,8 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 // server are a quorum. The thesis starts a round in any case. But a round only shows that a quorum was still in this
 // term after the reads began, and so does the request: the follower sent it after they began.
 func (r *Raft) isConfirmedBy(from NodeID) bool {
+	//mutant:true 1 follower-read-before-first-commit
+	//mutant:true 2 follower-read-without-a-quorum
 	return r.commitIndex >= r.proposals.termFirst &&
 		r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || id == from })
 }
@@ -103,6 +106,7 @@ func (r *Raft) register(rd read) {
 	if rd.from != 0 && len(s.early)+len(s.next) >= readsQueuedMax {
 		return
 	}
+	//mutant:false read-before-first-commit
 	if r.commitIndex < r.proposals.termFirst {
 		s.early = append(s.early, rd)
 		return
@@ -125,6 +129,7 @@ func (r *Raft) startReadRound() {
 		return
 	}
 	s.current, s.next = s.next, s.current[:0]
+	//mutant:skip read-confirmed-by-an-earlier-round
 	s.round++
 	s.number, s.index = s.round, r.commitIndex
 	r.confirmReads() // a group of one has its majority
@@ -137,6 +142,7 @@ func (r *Raft) confirmReads() {
 		return
 	}
 	returned := func(id NodeID) bool { return id == r.config.ID || r.peer(id).readSeq >= s.number }
+	//mutant:false read-without-a-quorum
 	if !r.members.quorum.has(returned) {
 		return
 	}
@@ -183,6 +189,7 @@ func (r *Raft) askForReads() {
 func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 	r.updateTerm(m.Term)
 	s := &r.reads
+	//mutant:false 2 stale-read-index-accepted
 	if len(s.asked) == 0 || m.Seq != s.lastSeq {
 		return // the answer is to an older request
 	}

@@ -60,6 +60,7 @@ func (r *Raft) sendNext(p *peer) bool {
 // sendLoaded sends entries that were read from the log on disk.
 func (r *Raft) sendLoaded(p *peer, es []Entry) {
 	p.loading = false
+	//mutant:false 4 stale-loaded-entries-sent
 	if len(es) == 0 || es[0].Index != p.nextIndex || p.nextIndex < r.log.first || !r.log.matches(es) {
 		return // nextIndex has moved, the log was compacted, or the read failed: replicate tries again
 	}
@@ -94,6 +95,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	r.updateTerm(m.Term)
 
 	// 1. Reply false if term < currentTerm (§3.3).
+	//mutant:false append-from-a-stale-leader
 	if m.Term < r.currentTerm {
 		// The reply has no PrevLogIndex. The sender of m may lead again, in our term and with another log, and
 		// must not take this for an answer to what it sends then.
@@ -114,6 +116,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	if r.contradictsCompacted(m.PrevLogIndex, m.PrevLogTerm) {
 		return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
 	}
+	//mutant:false append-without-a-match
 	if m.PrevLogIndex >= r.log.first && !r.log.has(m.PrevLogTerm, m.PrevLogIndex) {
 		if m.PrevLogIndex <= r.commitIndex {
 			return r.incomplete(m.PrevLogIndex, m.PrevLogTerm)
@@ -137,6 +140,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	//    entry is the last that this request proves equal to the leader's, which is not the last that we have.
 	match := m.PrevLogIndex + Index(len(m.Entries))
 	before := r.commitIndex
+	//mutant:min 1 commit-beyond-the-match
 	r.commitIndex = max(r.commitIndex, min(m.LeaderCommit, match))
 
 	// The leader may count this server only for what survives a crash (§3.8).
@@ -175,6 +179,7 @@ func (r *Raft) hear(from NodeID) error {
 	}
 	r.leaderUnreachable = false
 	r.resetElectionTimer()
+	//mutant:skip lease-promise-not-kept
 	r.promise()
 	return nil
 }
@@ -198,6 +203,7 @@ func (r *Raft) appendMissing(es []Entry) error {
 			return r.incomplete(e.Index, e.Term)
 		}
 		if e.Index <= r.log.last {
+			//mutant:skip conflicting-entries-kept
 			r.truncate(e.Index)
 		}
 		r.append(es[i:]...)
@@ -226,6 +232,7 @@ func (r *Raft) acknowledge() {
 
 func (r *Raft) sendAcknowledgement() {
 	r.ack.silent = false
+	//mutant:min 1 append-acknowledged-before-sync
 	r.sendWhenTermDurable(r.leader, AppendEntriesReply{
 		Term: r.currentTerm, Success: true, MatchIndex: min(r.ack.match, r.disk.index),
 		PrevLogIndex: r.ack.prev, ReadSeq: r.ack.readSeq, Promise: r.config.Promise, Asleep: r.sleep.asleep,
@@ -236,9 +243,11 @@ func (r *Raft) sendAcknowledgement() {
 func (r *Raft) onAppendEntriesReply(from NodeID, m AppendEntriesReply) {
 	r.updateTerm(m.Term)
 	p := r.peer(from)
+	//mutant:false 2 stale-acknowledgement-counted
 	if p == nil || m.Term < r.currentTerm {
 		return // not leader, not of this leadership, or not a member
 	}
+	//mutant:false lost-entries-counted
 	if m.ReadSeq < p.since {
 		return // from before the peer lost its log
 	}

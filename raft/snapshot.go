@@ -60,6 +60,7 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 	r.updateTerm(m.Term)
 
 	// 1. Reply immediately if term < currentTerm.
+	//mutant:false snapshot-from-a-stale-leader
 	if m.Term < r.currentTerm {
 		r.sendWhenTermDurable(from, AppendEntriesReply{Term: r.currentTerm})
 		return nil
@@ -69,8 +70,10 @@ func (r *Raft) onInstallSnapshot(from NodeID, m InstallSnapshot) error {
 	}
 	index, term := m.LastIncludedIndex, m.LastIncludedTerm
 	switch {
+	//mutant:false stale-snapshot-installed
 	case index <= r.commitIndex:
 		// The snapshot came late. What we have is newer.
+	//mutant:false snapshot-drops-acknowledged-entries
 	case r.log.has(term, index):
 		// 6. If existing log entry has same index and term as lastIndex and lastTerm, discard log up through lastIndex
 		//    (but retain any following entries) and reply. This differs: the entries are committed, so they are applied
@@ -97,6 +100,7 @@ func (r *Raft) install(index Index, term Term, configuration []byte) {
 	r.outgrowFormer()
 	c, err := DecodeConfiguration(configuration)
 	must.Be1(err == nil, "the configuration of the snapshot at %d was checked when it came", index)
+	//mutant:skip snapshot-configuration-ignored
 	r.resetConfigurations(ConfigurationAt{Index: index, Configuration: c})
 	d := &r.disk
 	d.index, d.lastHanded, d.reset = index, index, true

@@ -112,6 +112,7 @@ func (s *scan) block(b []byte, n uint32) ([]byte, error) {
 	}
 	b = b[:blockHeaderBytes+n]
 	crc := blockCRC(b, s.crc)
+	//mutant:false snapshot-checksum-ignored
 	if crc != binary.LittleEndian.Uint32(b[4:]) {
 		return nil, s.corrupt("block checksum mismatch")
 	}

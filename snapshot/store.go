@@ -320,6 +320,7 @@ func (s *Store) takeOld(id raft.GroupID, keep raft.Index) (unread []*entry, old 
 	var kept []*entry
 	for i, e := range g.entries {
 		p := e.meta.place()
+		//mutant:boundary 1 newest-snapshot-pruned
 		if i >= newest || p.index >= keep || s.claimed[p] {
 			kept = append(kept, e)
 			continue
@@ -455,6 +456,7 @@ func (s *Store) publish(file vfs.File, name string, m Meta, size int64) error {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	// Without this the caller would compact its log, and a loss of power could then bring back the folder as it was.
+	//mutant:skip snapshot-name-not-synced
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}

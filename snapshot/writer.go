@@ -114,6 +114,7 @@ func (w *Writer) writeBuf() error {
 }
 
 func (w *Writer) sync() error {
+	//mutant:skip snapshot-not-synced
 	if err := w.file.Sync(); err != nil {
 		return w.fail(err)
 	}

@@ -38,6 +38,7 @@ func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {
 			"that only its data directory holds are not in the new cluster: keep that directory if you may need "+
 			"them, and rejoin with an empty one (Config.Join, or balsa server --join)",
 			uint64(c.ID), h.ClusterID, cluster, uint64(h.From))
+	//mutant:false peer-of-another-cluster-admitted
 	case h.ClusterID != cluster:
 		hint := ""
 		if len(c.Former) > 0 {

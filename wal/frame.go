@@ -84,6 +84,8 @@ func parseFrame(b []byte, seq uint64, seed uint32) (f frame, payload []byte, ok 
 	}
 	f.payload = int(n)
 	end := frameHeaderBytes + f.payload
+	//mutant:true 1 wal-recycled-frame-accepted
+	//mutant:true 2 wal-frame-checksum-ignored
 	return f, b[frameHeaderBytes:end:end], f.seq == seq && frameCRC(b[:end], seed) == f.crc
 }
 

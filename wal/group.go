@@ -174,6 +174,7 @@ func (l *Log) forget(g *group) {
 
 // begin drops the entries before rec.First, and after a reset all of them.
 func (l *Log) begin(g *group, rec *wire.Record) {
+	//mutant:false 1 wal-reset-keeps-entries
 	if rec.Reset || rec.First > g.last {
 		members := g.members
 		l.truncate(g, g.first)
@@ -195,6 +196,7 @@ func (l *Log) begin(g *group, rec *wire.Record) {
 
 // appendEntries adds es, which stand in s. They may supersede a suffix.
 func (l *Log) appendEntries(g *group, es []raft.Entry, s span) {
+	//mutant:skip wal-overwritten-entries-kept
 	l.truncate(g, es[0].Index)
 	l.retain(g, s)
 	g.spans = append(g.spans, s)

@@ -182,6 +182,7 @@ func (l *Log) commit(records uint32) error {
 	if err != nil {
 		return l.fail(err)
 	}
+	//mutant:skip wal-idle-tail-not-sealed
 	l.unvouched = true
 	l.publish(at)
 	l.position.Store(l.lsn - 1)
@@ -253,6 +254,8 @@ func (l *Log) put(s *segment, at int64, b []byte, records uint32) ([]byte, error
 	if l.options.Written != nil {
 		l.options.Written()
 	}
+	//mutant:skip wal-frame-not-synced
+	//mutant:false wal-sync-error-ignored
 	if err := s.file.Sync(); err != nil {
 		return b, err
 	}

@@ -79,6 +79,8 @@ func (l *Log) takeDead() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.segments[0]
+	//mutant:false 2 wal-live-segment-removed
+	//mutant:false 3 wal-segment-recycled-during-a-read
 	if len(l.segments) == 1 || s.live > 0 || s.readers.Load() > 0 {
 		return nil
 	}
@@ -117,6 +119,7 @@ func (l *Log) remove(s *segment) error {
 		err = l.unlink(s)
 	}
 	if err == nil {
+		//mutant:skip wal-removal-not-synced
 		err = l.fs.SyncDir(l.dir)
 	}
 	if err != nil {
@@ -143,6 +146,7 @@ func (l *Log) recycle(s *segment) error {
 		return l.fail(errors.Join(err, s.file.Close()))
 	}
 	if _, err = s.file.WriteAt(zeroBlock[:], 0); err == nil {
+		//mutant:skip wal-spare-keeps-its-header
 		err = s.file.Sync()
 	}
 	if err != nil {

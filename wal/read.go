@@ -44,6 +44,7 @@ func (l *Log) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]r
 			if got[i].Index < from {
 				continue
 			}
+			//mutant:false wal-overwritten-entries-read
 			if got[i].Index > p.last {
 				break
 			}
@@ -112,6 +113,7 @@ func (p piece) read(d folder) ([]raft.Entry, error) {
 		return nil, fmt.Errorf("read group %d from entry %d: %w", p.group, p.first, err)
 	}
 	reason := "checksum mismatch"
+	//mutant:true wal-read-checksum-ignored
 	if crc32.Checksum(b, castagnoli) == p.crc {
 		r, rest, err := wire.DecodeRecord(b)
 		if err == nil && len(rest) == 0 && len(r.Entries) > 0 && r.Group == p.group && r.Entries[0].Index == p.first {

@@ -313,6 +313,7 @@ func (r *recovery) judgeEnd(i int, at int64) error {
 		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, though the segment was created with it",
 			r.lsn))
 	}
+	//mutant:false wal-corruption-taken-for-torn-write
 	if p, later := r.nextFrame(f, at, r.lsn); p >= 0 {
 		return r.damaged(f, at, fmt.Sprintf("there is no valid frame %d, "+
 			"though frame %d at offset %d was written after it", r.lsn, later.lsn, p))
@@ -342,6 +343,7 @@ func (r *recovery) judgeSpare() (reusable bool, err error) {
 	if err := r.load(f, f.size); err != nil {
 		return false, err
 	}
+	//mutant:false wal-corrupt-header-taken-for-unused
 	if p, fr := r.nextFrame(f, blockBytes, 0); p >= 0 {
 		return false, r.damaged(f, 0,
 			fmt.Sprintf("invalid header, although frame %d at offset %d was written after it", fr.lsn, p))

@@ -48,6 +48,7 @@ func (r *recovery) resume(reusable bool) error {
 			File: oldest, Reason: "earlier segments are missing and still needed", Lost: lost,
 		}
 	}
+	//mutant:skip wal-recovered-tail-not-sealed
 	cut.syncedLSN = l.lsn
 	if err := r.makeSegment(s, cut, frames, reusable); err != nil {
 		return fmt.Errorf("wal: create %s: %w", l.path(segmentName(seq)), err)
@@ -66,6 +67,7 @@ func (r *recovery) firstFrames(s *segment) (frames []byte, err error) {
 		b, records := l.restate()
 		frames = l.seal(s, b, records)
 	}
+	//mutant:false wal-last-frame-dropped
 	if h := r.held; h != nil {
 		b := append(make([]byte, frameHeaderBytes), h.payload...)
 		h.seq, h.offset = s.seq, blockBytes+int64(len(frames))
@@ -114,6 +116,7 @@ func (r *recovery) makeBlank(s *segment, temp string, reusable bool) (err error)
 		}
 		r.spare = nil
 		// Else a crash could give the old name back to a file that is half made into another segment.
+		//mutant:nil wal-spare-rename-not-synced
 		return l.fs.SyncDir(l.dir)
 	}
 	if s.file, s.zeroed, err = l.createBlank(temp, s.size); err == nil {

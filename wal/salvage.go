@@ -63,6 +63,7 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 			scan.segment(seq, b)
 		}
 	}
+	//mutant:true wal-salvage-trusts-the-tail
 	s.Complete = known.intact && len(scan.unsure) == 0 && (known.sealed || scan.ends)
 	for id := range s.extents {
 		s.trimExtents(id)

@@ -88,6 +88,7 @@ func (l *Log) encodeBegin(g *group, s *Save) {
 		return
 	}
 	l.checkBegin(g, s)
+	//mutant:true 2 wal-reset-not-written
 	if s.First == g.stagedFirst && (!s.Reset || g.stagedLast < s.First) {
 		return
 	}

@@ -111,6 +111,7 @@ var errNoHeader = errors.New("no valid header")
 // parseHeader fails with errNoHeader for anything that is not a whole header, and with ErrUnsupported for a newer one.
 func parseHeader(b []byte) (header, error) {
 	le := binary.LittleEndian
+	//mutant:false 3 wal-header-checksum-ignored
 	if len(b) < headerBytes || le.Uint64(b) != headerMagic ||
 		le.Uint32(b[headerCRCAfter:]) != crc32.Checksum(b[:headerCRCAfter], castagnoli) {
 		return header{}, errNoHeader
@@ -206,6 +207,7 @@ func (d folder) name(temp string, seq uint64) error {
 	if err := d.fs.Rename(d.path(temp), d.path(segmentName(seq))); err != nil {
 		return err
 	}
+	//mutant:nil wal-segment-name-not-synced
 	return d.fs.SyncDir(d.dir)
 }
 
@@ -218,5 +220,6 @@ func (d folder) start(s *segment, h header) error {
 	if _, err := s.file.WriteAt(block[:], 0); err != nil {
 		return err
 	}
+	//mutant:nil wal-header-not-synced
 	return s.file.Sync()
 }

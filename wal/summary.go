@@ -124,6 +124,7 @@ func (l *Log) summarize(changed []staged, sync bool) error {
 		case was.position != position:
 			full := was.first != is.first || was.lastRun != is.lastRun || was.members != is.members
 			w.buf = appendSummary(w.buf, g.state(), full)
+			//mutant:false 2 wal-summary-vote-not-synced
 			sync = sync || was.hardState != is.hardState || was.members != is.members
 			g.summarized = is
 		}
@@ -161,6 +162,7 @@ func (l *Log) writeSummaryRecord(sync bool) error {
 		return err
 	}
 	w.segment, w.noted = l.tail.seq, false
+	//mutant:nil wal-summary-not-synced
 	return w.file.Sync()
 }
 
@@ -231,6 +233,7 @@ func (r *recovery) checkSummary() error {
 	if err != nil {
 		return err
 	}
+	//mutant:false wal-lost-tail-undetected
 	if r.lsn <= s.position {
 		e := &CorruptError{File: l.dir, Reason: fmt.Sprintf("the log ends with frame %d, but frame %d was durable",
 			r.lsn-1, s.position)}

@@ -188,6 +188,7 @@ func (s *Stream) readLate() bool {
 	}
 	for _, w := range s.arriving {
 		s.late.ranges.remove(w.key, w.end, w.single, w)
+		//mutant:skip watch-event-duplicated
 		w.next = max(w.next, s.late.at)
 		s.current.add(w)
 	}

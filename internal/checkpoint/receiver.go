@@ -194,6 +194,7 @@ func (r *Receiver) advance() error {
 		}
 	}
 	// Otherwise a power failure could keep the snapshot that the caller writes next, without these files.
+	//mutant:nil checkpoint-names-not-synced
 	return r.dir.FS.SyncDir(r.dir.Path)
 }
 
@@ -212,6 +213,7 @@ func (r *Receiver) createPart() (err error) {
 
 // publish makes the content of the part durable, verifies it as it was written, and then gives it its final name.
 func (r *Receiver) publish(suffix string, verify func() error) error {
+	//mutant:skip checkpoint-file-not-synced
 	if err := r.part.Sync(); err != nil {
 		return err
 	}

@@ -1,14 +1,26 @@
-// Command mutants breaks one rule at a time, in a copy of the source, and sees which test fails. If all tests pass with
-// a broken rule, the next change may break that rule unnoticed.
+// Command mutants injects one safety bug at a time and checks that a test fails. Run it in the module's root:
 //
-//	go run ./internal/mutants -list
-//	go run ./internal/mutants -tests                 # the tests of the room that has the fault
-//	go run ./internal/mutants -seeds 2000            # random seeds of the simulator, for raft, host, wal and snapshot
-//	go run ./internal/mutants -seeds 2000 -blind     # the same, with only what clients see
-//	go run ./internal/mutants -seeds 2000 -only lease,raft/read.go
-//	go run ./internal/mutants -seeds 300 -workload groups -only host/quiesce,host/snapshot_refill.go,host/group_
+//	go run ./internal/mutants                        # all mutants
+//	go run ./internal/mutants -sample 20 -seed 7     # a sample that needs few test binaries
+//	go run ./internal/mutants -only NAME,DIR -update # some mutants or packages, and record their killers
+//	go run ./internal/mutants -only raft -seeds 500  # with simulator seeds instead of tests
 //
-// It keeps the results in mutants.out, a Markdown page that is not committed.
+// A mutant is a directive on the line above the statement that it breaks. It names no identifier, so it survives
+// renames and moves:
+//
+//	//mutant:skip NAME          do not execute the statement
+//	//mutant:nil NAME           return a nil error without evaluating the result
+//	//mutant:true [N] NAME      make the condition, or its Nth operand, true
+//	//mutant:false [N] NAME     make it false
+//	//mutant:boundary [N] NAME  swap < with <=, or > with >=
+//	//mutant:min N NAME         replace the statement's first call of min with its Nth argument
+//
+// The condition is that of an if, a for or a case, or a boolean that is returned or assigned. Its operands are what &&
+// and || join, counted from 1. A forced condition is still evaluated.
+//
+// All mutants of a package are compiled into the same test binary through an overlay, and the environment selects one.
+// killers.txt names the test to try first. If that does not kill the mutant, the tests of its package and of the
+// packages above it follow, and then simulator seeds.
 package main
 
 import (
@@ -16,29 +28,41 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
+type options struct {
+	list, update   bool
+	only, workload string
+	sample, seeds  int
+	seed           uint64
+}
+
+// repeat returns the command that tries m again.
+func (o options) repeat(m *mutant) string {
+	command := "go run ./internal/mutants -only " + m.name
+	if o.seeds > 0 || o.workload != "" {
+		command += fmt.Sprintf(" -seeds %d -workload=%s", o.seeds, o.workload)
+	}
+	return command
+}
+
 func main() {
 	var o options
-	flag.BoolVar(&o.list, "list", false, "list the mutants")
-	flag.StringVar(&o.only, "only", "", "those of a room, or whose name or file has one of these, separated by commas")
-	flag.BoolVar(&o.tests, "tests", false, "run the tests of the packages that have mutants")
-	flag.StringVar(&o.run, "run", "",
-		"with -tests: those tests alone; that they do not notice a fault is not written down")
-	flag.IntVar(&o.seeds, "seeds", 0, "run seeds of the simulator, at most so many")
-	flag.StringVar(&o.workload, "workload", "", "with -seeds: the workload of the simulator, such as groups")
-	flag.BoolVar(&o.blind, "blind", false, "with -seeds: leave only what clients see, without assertions and without "+
-		"what the simulator knows of the members")
-	flag.BoolVar(&o.again, "again", false, "also those that the page has a result of")
-	flag.BoolVar(&o.survivors, "survivors", false, "only those that the page says nothing has noticed, again")
-	flag.StringVar(&o.page, "o", "mutants.out", "the page")
-	flag.DurationVar(&o.limit, "limit", 3*time.Minute, "how long the seeds of one mutant may take")
-	flag.DurationVar(&o.total, "total", 24*time.Hour, "begin no other mutant after so long")
+	flag.BoolVar(&o.list, "list", false, "list the mutants instead of running them")
+	flag.BoolVar(&o.update, "update", false, "record the killers in "+hintFile)
+	flag.StringVar(&o.only, "only", "", "names of mutants or package directories, separated by commas")
+	flag.IntVar(&o.sample, "sample", 0, "run a sample of this many mutants")
+	flag.Uint64Var(&o.seed, "seed", 0, "the seed of the sample")
+	flag.IntVar(&o.seeds, "seeds", 0, "try this many simulator seeds, and no tests")
+	flag.StringVar(&o.workload, "workload", "", "the simulator's workload")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -49,97 +73,107 @@ func main() {
 	}
 }
 
-type options struct {
-	list      bool
-	only      string
-	tests     bool
-	run       string
-	seeds     int
-	workload  string
-	blind     bool
-	again     bool
-	survivors bool
-	page      string
-	limit     time.Duration
-	total     time.Duration
-}
-
-// picks reports whether -only names the mutant.
-func (o *options) picks(m *mutant) bool {
-	for part := range strings.SplitSeq(o.only, ",") {
-		isRoom := slices.ContainsFunc(rooms, func(r room) bool { return r.name == part })
-		if m.room().name == part || !isRoom && (strings.Contains(m.name, part) || strings.Contains(m.file, part)) {
-			return true
-		}
-	}
-	return false
-}
-
 func run(ctx context.Context, o options) error {
-	switch {
-	case o.list:
-		for i := range mutants {
-			if m := &mutants[i]; o.picks(m) {
-				fmt.Printf("%-40s %-26s %s\n", m.name, m.file, m.disaster)
-			}
+	known, err := readHints(hintFile)
+	if err != nil {
+		return fmt.Errorf("%w; run this command in the module's root", err)
+	}
+	all, err := findMutants(".")
+	if err != nil {
+		return err
+	}
+	chosen, err := choose(all, o.only)
+	if err != nil {
+		return err
+	}
+	if o.sample > 0 {
+		chosen = sample(chosen, known, o.sample, o.seed)
+	}
+	if o.list {
+		for _, m := range chosen {
+			fmt.Printf("%-48s %-40s %v\n", m.name, m.position(), known[m.name])
 		}
 		return nil
-	case !o.tests && o.seeds <= 0:
-		return errors.New("say -list, -tests or -seeds")
 	}
-	p, err := readPage(o.page)
+	r, err := newRunner(ctx, ".", all, chosen)
 	if err != nil {
 		return err
 	}
-	t, err := copyTree(ctx, ".")
-	if err != nil {
+	defer r.close()
+	err = killAll(r, o, chosen, known)
+	if o.update {
+		err = errors.Join(err, known.write(hintFile, all))
+	}
+	return err
+}
+
+// choose returns the mutants that only names, or all if it is empty.
+func choose(all []*mutant, only string) ([]*mutant, error) {
+	if only == "" {
+		return all, nil
+	}
+	names := strings.Split(only, ",")
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(m *mutant) bool { return m.name == name || m.pkg() == name }) {
+			return nil, fmt.Errorf("%q is neither a mutant nor a package with mutants; see -list", name)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool {
+		return !slices.Contains(names, m.name) && !slices.Contains(names, m.pkg())
+	}), nil
+}
+
+// sample draws n mutants from two test binaries, or from as many as it takes, because a build costs more than a run.
+func sample(all []*mutant, known hints, n int, seed uint64) []*mutant {
+	all = slices.Clone(all)
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	binaries := map[string]bool{}
+	var drawn []*mutant
+	for _, next := range all {
+		binaries[known.binary(next)] = true
+		drawn = slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !binaries[known.binary(m)] })
+		if len(binaries) >= 2 && len(drawn) >= n {
+			break
+		}
+	}
+	return drawn[:min(n, len(drawn))]
+}
+
+// killAll prints a line for each mutant, and stores the killers in known.
+func killAll(r *runner, o options, chosen []*mutant, known hints) error {
+	start := time.Now()
+	killers, errs := make([]test, len(chosen)), make([]error, len(chosen))
+	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
+	var wg sync.WaitGroup
+	for i, m := range chosen {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			candidates := r.candidates(m, known[m.name], o.workload)
+			if o.seeds > 0 {
+				candidates = seeds(o.seeds, o.workload)
+			}
+			switch killers[i], errs[i] = r.kill(m, candidates); {
+			case errs[i] != nil:
+				errs[i] = fmt.Errorf("%s: %s: %w\n\t%s", m.position(), m.name, errs[i], o.repeat(m))
+			case killers[i] != known[m.name] && o.seeds == 0 && !o.update:
+				fmt.Printf("%-48s killed by %v (stale hint: run with -update)\n", m.name, killers[i])
+			default:
+				fmt.Printf("%-48s killed by %v\n", m.name, killers[i])
+			}
+		})
+	}
+	wg.Wait()
+	killed := 0
+	for i, m := range chosen {
+		if errs[i] == nil {
+			known[m.name] = killers[i]
+			killed++
+		}
+	}
+	fmt.Printf("killed %d of %d mutants in %v\n", killed, len(chosen), time.Since(start).Round(time.Second))
+	if err := context.Cause(r.ctx); err != nil {
 		return err
 	}
-	defer t.remove()
-	if o.blind {
-		if err := t.blind(); err != nil {
-			return err
-		}
-	}
-	return runAll(ctx, o, t, p)
-}
-
-// wants reports whether to try a mutant whose last result is this one. The result is empty if there is none yet.
-func (o *options) wants(result string) bool {
-	if o.survivors {
-		return strings.HasPrefix(result, survives)
-	}
-	return o.again || result == ""
-}
-
-func runAll(ctx context.Context, o options, t *tree, p *page) error {
-	began := time.Now()
-	var failures []error
-	for i := range mutants {
-		m := &mutants[i]
-		cell := p.row(m.name).cell(o)
-		possible := o.tests || m.room().simulated
-		if !possible || !o.picks(m) || !o.wants(*cell) || time.Since(began) > o.total || ctx.Err() != nil {
-			continue
-		}
-		start := time.Now()
-		result, err := t.try(ctx, o, m)
-		if err != nil {
-			failures = append(failures, err)
-			fmt.Printf("%-40s FAILED\n", m.name)
-			continue
-		}
-		fmt.Printf("%-40s %s (%v)\n", m.name, result, time.Since(start).Round(time.Second))
-		if ctx.Err() != nil {
-			break // a run that was interrupted proves nothing
-		}
-		if o.run != "" && result == survives {
-			continue // neither do some of the tests
-		}
-		*cell = result
-		if err := p.write(o.page); err != nil {
-			return err
-		}
-	}
-	return errors.Join(append(failures, ctx.Err())...)
+	return errors.Join(errs...)
 }

@@ -1,110 +1,117 @@
 package main
 
 import (
-	"go/format"
+	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa/internal/long"
+	"time"
 )
 
-// TestEveryMutantApplies: a table of faults that cannot be planted any more would show nothing. It is a long test so
-// that a rename does not fail go test ./...
-func TestEveryMutantApplies(t *testing.T) {
-	long.Test(t)
-	seen := map[string]bool{}
-	for _, m := range append(mutants, blinders...) {
-		if seen[m.name] {
-			t.Errorf("%s is there twice", m.name)
-		}
-		seen[m.name] = true
-		b, err := os.ReadFile(filepath.Join("../..", m.file))
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		broken, err := m.apply(string(b))
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		formatted, err := format.Source([]byte(broken))
-		if err != nil {
-			t.Errorf("%s: %v", m.name, err)
-		} else if string(formatted) != broken {
-			t.Errorf("%s is not as gofmt would have it", m.name)
-		}
+// TestDirectives checks that every directive in the module fits its statement.
+func TestDirectives(t *testing.T) {
+	all, err := findMutants("../..")
+	if err != nil || len(all) == 0 {
+		t.Fatalf("found %d mutants: %v", len(all), err)
 	}
 }
 
-func TestFailedTest(t *testing.T) {
-	for _, test := range []struct{ out, want string }{
-		{"--- FAIL: TestA (0.01s)\n    a_test.go:3: no\nFAIL\n", "TestA"},
-		{"--- FAIL: TestA (0.01s)\n    --- FAIL: TestA/some_case (0.00s)\n", "TestA/some_case"},
-		{"--- FAIL: TestA (0.01s)\n--- FAIL: TestB (0.00s)\n", "TestA"},
-		{"panic: test timed out after 1m0s\n", "a test without an end"},
-		{"panic: balsa: broken invariant: a\n", "a panic"},
+func TestInvalidDirectives(t *testing.T) {
+	for _, c := range []struct{ directive, statement, want string }{
+		{"skip", "f()", "want an operator"},
+		{"negate a", "f()", "no such operator"},
+		{"skip 1 a", "f()", "no such operator"},
+		{"skip a", "", "no statement"},
+		{"skip a", "x := 1", "cannot skip"},
+		{"nil a", "return f()", "only an error"},
+		{"true a", "return f()", "no condition"},
+		{"true a", "x = y + 1", "no condition"},
+		{"false 3 a", "if x && (y) {}", "only 2 operands"},
+		{"boundary a", "if x == y {}", "not a comparison"},
+		{"min 3 a", "x = min(x, y)", "no call of min"},
 	} {
-		if got := failedTest(test.out); got != test.want {
-			t.Errorf("%q: %s, want %s", test.out, got, test.want)
+		text := fmt.Sprintf("package p\nfunc f() int {\n//mutant:%s\n%s\n}\n", c.directive, c.statement)
+		_, err := parseMutants("p.go", []byte(text))
+		if err == nil || !strings.HasPrefix(err.Error(), "p.go:3: ") || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s above %q: got %v, want p.go:3 and %q", c.directive, c.statement, err, c.want)
 		}
 	}
 }
 
-func TestFirstRed(t *testing.T) {
-	for _, test := range []struct{ out, want string }{
-		{"sim: seed 17: Log Matching does not hold: n1 and n2 (at 3s, step 9)", "17 | Log Matching"},
-		{"sim: seed 3: Assertion does not hold: n1: balsa: broken invariant: entry 4 follows 9 (at 3s, step 9)",
-			"3 | Assertion: entry N follows N"},
-		{"panic: balsa: broken invariant: a|b", "from 1 on | Assertion: a/b"},
-		{"panic: test timed out after 1m0s", "from 1 on | a run without an end"},
-	} {
-		if got := firstRed(test.out, 1); got != test.want {
-			t.Errorf("%q: %s, want %s", test.out, got, test.want)
-		}
-	}
-}
-
-// TestPicks: a room's name is that room alone, whatever else has it in its name.
-func TestPicks(t *testing.T) {
-	for only, want := range map[string]int{"": len(mutants), "kv": len(ofKV), "kv/view.go,no-sync": 3} {
-		n := 0
-		for i := range mutants {
-			if o := (options{only: only}); o.picks(&mutants[i]) {
-				n++
-			}
-		}
-		if n != want {
-			t.Errorf("-only %q: %d mutants, want %d", only, n, want)
-		}
-	}
-}
-
-// TestPage: results are kept from one run to the next.
-func TestPage(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "mutants.md")
-	p, err := readPage(name)
+// TestVerdicts runs the mutants of a small module. The tests there fail only on the exact result of each operator.
+func TestVerdicts(t *testing.T) {
+	const root = "testdata/module"
+	all, err := findMutants(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := row{tests: "`raft.TestA/b`", seeds: "17 | Log Matching", blind: survives + " of 90"}
-	*p.row(mutants[0].name) = want
-	if err := p.write(name); err != nil {
+	r, err := newRunner(t.Context(), root, all, all)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if p, err = readPage(name); err != nil || *p.row(mutants[0].name) != want {
-		t.Errorf("read back: %+v, %v; want %+v", *p.row(mutants[0].name), err, want)
+	defer r.close()
+	want := map[string]string{
+		"skipped": "TestSkip", "no-error": "TestNil", "forced-true": "TestTrue", "forced-false": "TestFalse",
+		"off-by-one": "TestBoundary", "unclamped": "TestMin", "untested": "",
 	}
-	if got := *p.row(mutants[1].name); got != (row{}) {
-		t.Errorf("a row of nothing: %+v", got)
+	for _, m := range all {
+		if m.name == "hangs" {
+			defer checkHang(t, r, m) // last, because it shortens the timeout
+			continue
+		}
+		for _, hint := range []test{{}, {"p", "TestRenamed", ""}, {"moved", "TestSkip", ""}, {"p", "TestBroken", ""}} {
+			killer, err := r.kill(m, r.candidates(m, hint, ""))
+			if killer.name != want[m.name] || errors.Is(err, errSurvived) != (killer.name == "") {
+				t.Errorf("%s with hint %q: killed by %q (%v), want %q", m.name, hint, killer, err, want[m.name])
+			}
+		}
+		delete(want, m.name)
 	}
-	own := row{tests: "`server.TestB`"} // of a room that the simulator does not run
-	*p.row(ofServer[0].name) = own
-	if err := p.write(name); err != nil {
+	if len(want) > 0 {
+		t.Errorf("mutants not found: %v", want)
+	}
+}
+
+func checkHang(t *testing.T, r *runner, m *mutant) {
+	r.timeout = 50 * time.Millisecond
+	if _, err := r.kill(m, r.candidates(m, test{}, "")); err == nil || errors.Is(err, errSurvived) {
+		t.Errorf("a hang gave the verdict %v, want none", err)
+	}
+}
+
+func TestSample(t *testing.T) {
+	var all []*mutant
+	for i := range 60 {
+		all = append(all, &mutant{name: fmt.Sprint(i), file: &source{path: fmt.Sprintf("p%d/f.go", i%6)}})
+	}
+	seen := map[*mutant]bool{}
+	for seed := range uint64(100) {
+		drawn, packages := sample(all, nil, 25, seed), map[string]bool{}
+		for _, m := range drawn {
+			seen[m], packages[m.pkg()] = true, true
+		}
+		if len(drawn) != 25 || len(packages) != 3 || !slices.Equal(drawn, sample(all, nil, 25, seed)) {
+			t.Fatalf("seed %d: %d mutants of %d packages, want the same 25 of 3", seed, len(drawn), len(packages))
+		}
+	}
+	if len(seen) != len(all) {
+		t.Errorf("%d of %d mutants were ever drawn", len(seen), len(all))
+	}
+}
+
+func TestHints(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "killers.txt")
+	h := hints{"a": {"raft", "TestA/b", ""}, "b": {"sim", "TestSeeds", "-seed=1 -shrink=0"}, "gone": {"p", "Test", ""}}
+	if err := h.write(file, []*mutant{{name: "a"}, {name: "b"}, {name: "new"}}); err != nil {
 		t.Fatal(err)
 	}
-	if p, err = readPage(name); err != nil || *p.row(ofServer[0].name) != own || *p.row(mutants[0].name) != want {
-		t.Errorf("read back: %+v and %+v, %v", *p.row(ofServer[0].name), *p.row(mutants[0].name), err)
+	delete(h, "gone")
+	if got, err := readHints(file); err != nil || !maps.Equal(got, h) {
+		text, _ := os.ReadFile(file)
+		t.Errorf("read %v (%v) from:\n%s", got, err, text)
 	}
 }

@@ -95,6 +95,7 @@ func (f *checkedFile) ReadAt(b []byte, offset int64) (int, error) {
 	switch {
 	case n < len(b):
 		err = readError(f.name, err)
+	//mutant:false disk-block-checksum-ignored
 	case !validBlock(b):
 		err = &damage{f.name, fmt.Sprintf("damaged block at offset %d (checksum mismatch)", offset)}
 	default:

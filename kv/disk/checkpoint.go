@@ -34,6 +34,7 @@ func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
 		return nil, wrap(errClosed)
 	}
 	s.pace.rests.hurry() // commands wait for this flush
+	//mutant:skip disk-checkpoint-not-flushed
 	if err := s.Sync(); err != nil {
 		return nil, err
 	}
@@ -232,6 +233,7 @@ func (f *folder) copyFile(files *checkpoint.Received, i int, name string) error 
 	size := files.Files[i].Size
 	buf := make([]byte, min(size+1, 1<<20))
 	if _, err = io.CopyBuffer(io.NewOffsetWriter(to, 0), io.NewSectionReader(from, 0, size), buf); err == nil {
+		//mutant:skip disk-restored-file-not-synced
 		err = to.Sync()
 	}
 	return errors.Join(err, to.Close())

@@ -153,6 +153,7 @@ func verifyBlocks(file readable, blocks []sstblock.Handle) error {
 		if err != nil {
 			return err
 		}
+		//mutant:false disk-checkpoint-checksum-ignored
 		if binary.LittleEndian.Uint32(b) != maskChecksum(sum) {
 			return fmt.Errorf("checksum mismatch in the block at offset %d", h.Offset)
 		}

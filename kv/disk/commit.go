@@ -87,6 +87,7 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 		}
 	}
 	w.key = append(w.key[:0], stateKey...)
+	//mutant:skip disk-applied-index-not-in-batch
 	w.set(appendState(w.val[:0], &batch.State))
 	if s.commitCounted(&w, batch.Changes) == nil {
 		s.written.Store(lastRevision(batch))
@@ -188,6 +189,7 @@ func (w *writer) lease(c *kv.DiskChange) {
 	if c.Before.Lease == c.Now.Lease {
 		return
 	}
+	//mutant:false disk-key-keeps-its-old-lease
 	if c.Before.Lease != 0 {
 		w.key = appendLeased(w.key[:0], c.Before.Lease, c.Key)
 		w.delete()

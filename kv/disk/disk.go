@@ -370,6 +370,7 @@ func (s *store) Sync() error {
 	}
 	// Also without a write: after a failed fsync, what Open has read is durable only with the staged MANIFEST.
 	if s.startWriting() == nil {
+		//mutant:skip disk-sync-does-not-flush
 		s.flush()
 	}
 	return s.leave()
@@ -392,9 +393,11 @@ func (s *store) Successor() (kv.Disk, error) {
 
 // Succeed implements kv.Disk.
 func (s *store) Succeed() error {
+	//mutant:skip disk-restore-switches-before-sync
 	if err := s.Sync(); err != nil {
 		return err
 	}
+	//mutant:skip disk-restore-does-not-switch
 	if err := s.takeOver(false); err != nil {
 		s.fail(err)
 		return s.stopped()

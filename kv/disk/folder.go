@@ -219,6 +219,7 @@ func (f *folder) removeOthers() error {
 		if number == f.current {
 			continue
 		}
+		//mutant:false disk-unnamed-store-deleted
 		if f.current == 0 && f.hasKeys(number) {
 			return &damage{f.Dir, fmt.Sprintf("%s%d has keys, but the file %q is missing", storePrefix, number,
 				currentFile)}
@@ -314,6 +315,7 @@ func parseCurrent(b []byte) (number uint64, err error) {
 		}
 		return 0, fmt.Errorf("format %d, and this version of Balsa reads %d: a newer one wrote it", b[4], currentFormat)
 	}
+	//mutant:false 3 disk-current-checksum-ignored
 	if len(b) != currentBytes || string(b[:4]) != currentMagic ||
 		binary.LittleEndian.Uint32(b[13:]) != crc32.Checksum(b[:13], castagnoli) {
 		return 0, errDamaged
@@ -343,6 +345,7 @@ func (f *folder) writeCurrent(file string, number uint64) error {
 	if err := f.stage.Rename(name+newSuffix, name); err != nil {
 		return err
 	}
+	//mutant:nil disk-switch-not-synced
 	return f.stage.SyncDir(f.Dir)
 }
 
@@ -365,6 +368,7 @@ func writeFile(files vfs.FS, name string, b []byte) error {
 		return err
 	}
 	if _, err = file.WriteAt(b, 0); err == nil {
+		//mutant:skip disk-current-file-not-synced
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())

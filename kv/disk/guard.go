@@ -32,6 +32,7 @@ func (g *guard) do(f func() error) {
 	if err := f(); errors.Is(err, fs.ErrNotExist) && errors.As(err, &missing) {
 		g.fail(&damage{g.PathDir(missing.Path), "it is missing"})
 	} else if err != nil {
+		//mutant:skip disk-write-error-ignored
 		g.fail(err)
 	}
 }
@@ -43,6 +44,7 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 			return nil, err
 		}
 	}
+	//mutant:skip disk-marker-before-manifest-is-synced
 	g.syncBeforeMarker(name)
 	f := &guardedFile{g: g, category: category}
 	if strings.HasPrefix(g.PathBase(name), manifestPrefix) {
@@ -128,6 +130,7 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 }
 
 func (f *guardedFile) Sync() error {
+	//mutant:skip disk-file-not-synced
 	f.g.do(func() error { return f.File.Sync() })
 	if f.manifest != "" && f.g.stopped() == nil {
 		f.g.synced.Store(&manifestEnd{f.manifest, f.written})
@@ -136,6 +139,7 @@ func (f *guardedFile) Sync() error {
 }
 
 func (f *guardedFile) SyncData() error {
+	//mutant:skip disk-table-not-synced
 	f.g.do(func() error { return f.File.SyncData() })
 	return nil
 }

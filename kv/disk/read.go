@@ -111,6 +111,7 @@ func (r *reader) Scan(
 			return err
 		case end != "" && string(key) >= end:
 			return nil
+		//mutant:false disk-scan-sees-later-writes
 		case r.v.ModRevision > revision: // goes on with an older version of the key, or with the next key
 			if steps++; steps < stepsMax {
 				valid = r.it.Next()
@@ -121,6 +122,7 @@ func (r *reader) Scan(
 			continue
 		}
 		steps = 0
+		//mutant:true disk-scan-returns-tombstones
 		if r.v.Version.Version > 0 {
 			if value {
 				if err := r.value(r.it); err != nil {

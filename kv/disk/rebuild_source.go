@@ -247,6 +247,7 @@ func seal(b []byte) []byte { return binary.LittleEndian.AppendUint32(b, crc32.Ch
 // unseal returns a message without its checksum. It is not empty.
 func unseal(b []byte) ([]byte, error) {
 	n := len(b) - 4
+	//mutant:false 2 disk-rebuild-checksum-ignored
 	if n < 1 || binary.LittleEndian.Uint32(b[n:]) != crc32.Checksum(b[:n], castagnoli) {
 		return nil, errMessage
 	}

@@ -214,8 +214,11 @@ func (t *trimmer) change(m moment, value []byte) error {
 	// A tombstone before the floor was removed at its own change.
 	gone := !c.was && c.before.ModRevision < t.floor
 	if c.before.ModRevision > 0 && !gone && !m.before(t.replaced) {
+		//mutant:skip disk-trim-resurrects-deleted-key
 		t.drop(c.key, &c.before)
 	}
+	//mutant:boundary 2 disk-trim-drops-tombstone-at-floor
+	//mutant:true 1 disk-trim-drops-live-version
 	if c.deletes && m.mod < t.floor {
 		t.drop(c.key, &kv.Stored{Version: kv.Version{ModRevision: m.mod}, Sub: m.sub})
 	}

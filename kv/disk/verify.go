@@ -30,6 +30,7 @@ func (s *store) openExisting(o *pebble.Options) error {
 	// A MANIFEST is fsynced with a snapshot of the files, and with the change after that, before a marker names it.
 	// Only that change has the sequence number. Without it Pebble would show some keys of the tables and hide others.
 	incomplete := &damage{name, fmt.Sprintf("it has no valid record at offset %d", scan.end)}
+	//mutant:false 1 disk-corrupt-manifest-accepted
 	if scan.corrupt || scan.records == 0 {
 		return incomplete
 	}

@@ -42,6 +42,7 @@ func (f *File) decode(content []byte) (body []byte, err error) {
 		return nil, errorf("it is not %s file of this version, %w", f.Noun, errFormat)
 	}
 	content, sum := content[:len(content)-4], binary.LittleEndian.Uint32(content[len(content)-4:])
+	//mutant:false marker-checksum-ignored
 	if crc32.Checksum(content, castagnoli) != sum {
 		return nil, ErrChecksum
 	}
@@ -120,6 +121,7 @@ func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
 	}
 	_, err = f.WriteAt(content, 0)
 	if err == nil {
+		//mutant:skip marker-file-not-synced
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -128,6 +130,7 @@ func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
 	if err := fsys.Rename(temp, name); err != nil {
 		return err
 	}
+	//mutant:nil marker-name-not-synced
 	return fsys.SyncDir(dir)
 }
 

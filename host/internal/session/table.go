@@ -200,10 +200,12 @@ func (t *Table) Admit(i raft.Index, c Tag) (Verdict, *Response) {
 		n, _ := s.find(c.Wanted)
 		t.drop(s, n)
 	}
+	//mutant:false released-command-reapplied
 	if c.Serial < s.wanted {
 		return Released, nil
 	}
 	n, found := s.find(c.Serial)
+	//mutant:false duplicate-command-reapplied
 	if found {
 		return Duplicate, s.responses[n]
 	}

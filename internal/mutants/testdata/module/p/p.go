@@ -1,0 +1,43 @@
+// Package p has a mutant for each operator.
+package p
+
+import (
+	"errors"
+	"time"
+)
+
+func increment(n int) int {
+	//mutant:skip skipped
+	n++
+	return n
+}
+
+func fail() error {
+	//mutant:nil no-error
+	return errors.New("failed")
+}
+
+func decide(a, b bool, n int) bool {
+	//mutant:true 1 forced-true
+	//mutant:false 2 forced-false
+	//mutant:boundary 3 off-by-one
+	return a && (b || n < 3)
+}
+
+func clamp(n int) int {
+	//mutant:min 1 unclamped
+	return min(n, 9)
+}
+
+func untested(n int) int {
+	switch {
+	//mutant:false untested
+	case n > 0:
+		n--
+	}
+	//mutant:true hangs
+	for n > 100 {
+		time.Sleep(time.Hour)
+	}
+	return n
+}
