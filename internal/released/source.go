@@ -82,7 +82,8 @@ func (r Release) compile(t testing.TB, pkg, program string) {
 	}
 	shown := filepath.Join(top, "internal", "released", "testdata", r.Name)
 	files := overlay{}
-	if err := errors.Join(files.show(source, shown),
+	// cgo runs in the package's directory, so that must exist. It stays empty, and git and go:embed ignore it.
+	if err := errors.Join(os.MkdirAll(filepath.Join(shown, pkg), 0o755), files.show(source, shown),
 		files.show(filepath.Join(top, Member), filepath.Join(shown, Member))); err != nil {
 		t.Fatal(err)
 	}
