@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -31,7 +32,7 @@ func (c Config) bind() (*prebound, error) {
 		var l net.Listener
 		var err error
 		if c.Network == nil {
-			if l, err = transport.ListenAt(transport.SplitAddress(address)); err == nil {
+			if l, err = endpoint.FreeOnClose(transport.ListenAt(transport.SplitAddress(address))); err == nil {
 				sockets = append(sockets, l)
 			}
 		} else if l, err = c.Network.Listen(context.Background(), "tcp", address); err == nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/internal/rawsock"
 )
 
@@ -47,7 +48,7 @@ func (c Config) network() network {
 func tcp() network {
 	return network{
 		listen: func(address string) (net.Listener, error) {
-			l, err := ListenAt(SplitAddress(address))
+			l, err := endpoint.FreeOnClose(ListenAt(SplitAddress(address)))
 			if err == nil && IsSocket(address) {
 				l = socketListener{l, address}
 			}

@@ -22,10 +22,23 @@ func TestAddress(t *testing.T) {
 		}
 		defer l.Close()
 	}
-	mu.Lock()
-	next = (next + endPort - firstPort - n) % (endPort - firstPort)
-	mu.Unlock()
+	tried.Add(-n)
 	if a := Address(t); seen[a] {
 		t.Errorf("%s is taken", a)
+	}
+}
+
+// TestPortIsReserved: another process starts its search anywhere, and must skip ports on which nothing listens yet.
+func TestPortIsReserved(t *testing.T) {
+	port, release, err := Reserve(1, 100)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer release()
+	for _, offset := range []int{0, 1, 100} {
+		tried.Store(int64(port + offset - firstPort - 1))
+		if got := Port(t); got == port+offset {
+			t.Errorf("port %d was given out twice", got)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -40,7 +41,7 @@ func From(ctx context.Context) Env {
 // Listen is transport.ListenAt on e's network.
 func (e Env) Listen(network, address string) (net.Listener, error) {
 	if e.Network == nil {
-		return transport.ListenAt(network, address)
+		return endpoint.FreeOnClose(transport.ListenAt(network, address))
 	}
 	return e.Network.Listen(context.Background(), network, address)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/spf13/cobra"
 )
@@ -122,7 +123,7 @@ func (d *Cluster) Prepare() error {
 	}
 	for i := range d.Nodes {
 		for _, address := range []string{d.clientAddress(i), d.peerAddress(i)} {
-			l, err := net.Listen("tcp", address)
+			l, err := endpoint.FreeOnClose(net.Listen("tcp", address))
 			if err != nil {
 				return fmt.Errorf("member %s: %w", d.name(i), explainDevPort(err, address))
 			}

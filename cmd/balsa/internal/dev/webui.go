@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/page/live"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -17,7 +18,7 @@ import (
 //
 // That port has no TLS. With --tls the UI requires a secret, or it would bypass client certificates.
 func (d *Cluster) serveWebUI(servers []*server.Server) (url string, end func()) {
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", d.ClientPort-1))
+	l, err := endpoint.FreeOnClose(net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", d.ClientPort-1)))
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
 	}
