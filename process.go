@@ -112,6 +112,11 @@ func (p *process) connect(members *host.Group) (err error) {
 		}
 	}
 	p.members = members
+	// Before the host starts: the leader may send the address of this member's next move at once.
+	if s := members.Configuration(); s.Index > 0 {
+		self, _ := s.Member(p.config.ID)
+		p.wasAt = self.Address
+	}
 	t := p.config.transport(p.host)
 	if t.Network != nil {
 		t.Network = p.bound
@@ -133,10 +138,6 @@ func (p *process) connect(members *host.Group) (err error) {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.host.Start()
 	p.running.Go(p.watchPeers)
-	if s := members.Status().Configuration; s.Index > 0 {
-		self, _ := s.Member(p.config.ID)
-		p.wasAt = self.Address
-	}
 	return nil
 }
 
