@@ -67,26 +67,33 @@ type cluster struct {
 	members  []balsa.Member
 	nodes    []*balsa.Node[int, int]
 	machines []*adder
+	address  func(i int) string    // returns a new address for member i
 	drift    float64               // Config.ClockDrift
 	changes  []func(*balsa.Config) // of each member's Config
 }
 
 func newCluster(t *testing.T, n int, changes ...func(*balsa.Config)) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), nodes: make([]*balsa.Node[int, int], n), machines: make([]*adder, n)}
-	c.changes = changes
+	c := &cluster{t: t, dir: t.TempDir(), changes: changes, address: func(int) string { return loopback.Address(t) }}
+	c.bootstrap(n)
+	return c
+}
+
+// bootstrap starts n members, which run until the end of the test.
+func (c *cluster) bootstrap(n int) {
+	c.t.Helper()
+	c.nodes, c.machines = make([]*balsa.Node[int, int], n), make([]*adder, n)
 	for i := range n {
-		c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1), Address: loopback.Address(t)})
+		c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1), Address: c.address(i)})
 	}
-	for i := range n {
-		c.start(i)
-	}
-	t.Cleanup(func() {
+	c.t.Cleanup(func() {
 		for i := range n {
 			c.stop(i)
 		}
 	})
-	return c
+	for i := range n {
+		c.start(i)
+	}
 }
 
 func (c *cluster) config(i int) balsa.Config {

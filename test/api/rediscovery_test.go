@@ -81,15 +81,15 @@ func TestAllMembersMove(t *testing.T) {
 
 // TestOneMemberMoves: the others are not told, and find it all the same. A member that is started later, with
 // addresses of long ago, knows from its log where the others are.
-func TestOneMemberMoves(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestOneMemberMoves(t *testing.T) { withJitter(t, 3, testOneMemberMoves) }
+
+func testOneMemberMoves(t *testing.T, c *cluster) {
 	first := slices.Clone(c.members)
 	now := slices.Clone(first)
 	c.add(0, 1)
 	for _, i := range []int{1, 0, 2} { // one after another, so that in the end none is where it was
 		c.stop(i)
-		now[i].Address = loopback.Address(t)
+		now[i].Address = c.address(i)
 		c.members = slices.Clone(first)
 		c.members[i].Address = now[i].Address
 		c.start(i)
@@ -159,13 +159,12 @@ func TestLoneMemberMoves(t *testing.T) {
 // TestAddressOfTheNextMove: an administrator tells the cluster a new address before the member is there. The
 // address stays, and the member is still reached where it is. The member has started before the change, so what it
 // was told is older.
-func TestAddressOfTheNextMove(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestAddressOfTheNextMove(t *testing.T) { withJitter(t, 3, testAddressOfTheNextMove) }
+
+func testAddressOfTheNextMove(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	next := slices.Clone(c.members)
-	next[2].Address = loopback.Address(t)
+	next[2].Address = c.address(2)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := c.nodes[0].ChangeMembers(ctx, balsa.Change{Members: next}); err != nil {
