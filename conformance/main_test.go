@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // These are the programs under test, which TestMain sets. programs is the folder with those of the real etcd.
@@ -34,6 +36,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	defer proctest.Cleanup()
 	workDir = dir
 	if err := build(); err != nil {
 		fmt.Println(err)
@@ -59,13 +62,6 @@ func build() error {
 	programs = strings.TrimSpace(string(out))
 	say("etcd and etcdctl are in %s", programs)
 
-	// Build it in Balsa's own module. With the requirements of this module it could be built with other versions
-	// than those that it ships with.
-	balsaProgram = filepath.Join(workDir, "balsa")
-	compile := exec.Command("go", "build", "-o", balsaProgram, "./cmd/balsa")
-	compile.Dir = ".."
-	if out, err := compile.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build ./cmd/balsa: %w\n%s", err, out)
-	}
-	return nil
+	balsaProgram, err = proctest.Binary()
+	return err
 }

@@ -53,7 +53,7 @@ func newSwapping(t testing.TB, version string, size int, walDir bool, extra ...s
 	s.cluster = connect(t, t.Name(), endpoints, all...)
 	for _, m := range s.members {
 		s.running[m] = all[slices.Index(endpoints, m.endpoint)]
-		s.flags[m] = s.running[m].cmd.Args[1:]
+		s.flags[m] = s.running[m].Cmd.Args[1:]
 	}
 	return s
 }
@@ -113,7 +113,7 @@ func (s *swapping) until(t testing.TB, what string, done func() bool) {
 		}
 		if time.Now().After(deadline) {
 			for _, p := range s.processes {
-				t.Logf("%s:\n%s", p.name, p.tail())
+				t.Logf("%s:\n%s", p.name, p.Log.Tail())
 			}
 			t.Fatalf("timed out waiting for %s", what)
 		}
@@ -150,12 +150,7 @@ func (s *swapping) exitCode(t testing.TB, m *member) int {
 	t.Helper()
 	p := s.running[m]
 	s.processes = slices.DeleteFunc(s.processes, func(o *process) bool { return o == p })
-	select {
-	case <-p.done:
-	case <-time.After(patience):
-		t.Fatalf("%s still runs\n%s", p.name, p.tail())
-	}
-	return p.cmd.ProcessState.ExitCode()
+	return p.ExitCode()
 }
 
 // identity returns what the migration must keep, as one member reports it.

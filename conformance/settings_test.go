@@ -17,6 +17,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	ports "github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 var (
@@ -59,33 +62,25 @@ type invocation struct {
 // starts reports whether the program serves at $CLIENT or $METRICS before it exits or the time is up.
 func (in invocation) starts(t *testing.T, program string, limit time.Duration) (ok bool, output string) {
 	t.Helper()
-	port, dir := freePorts(t, 1, 2, 3), t.TempDir()
+	port, dir := ports.Port(t, 1, 2, 3), t.TempDir()
 	expand := strings.NewReplacer("$CLIENT", strconv.Itoa(port), "$METRICS", strconv.Itoa(port+1), "$PEER",
 		strconv.Itoa(port+2), "$SPARE", strconv.Itoa(port+3), "$PKI", filepath.Dir(balsaAsEtcd(t))).Replace
 	if err := os.WriteFile(filepath.Join(dir, "etcd.yml"), []byte(expand(in.file)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer
 	cmd := exec.Command(program)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{}, &out, &out
+	cmd.Dir, cmd.Env = dir, []string{}
 	for _, arg := range in.args {
 		cmd.Args = append(cmd.Args, expand(arg))
 	}
 	for _, pair := range in.env {
 		cmd.Env = append(cmd.Env, expand(pair))
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	exited := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // the output has the reason
-		close(exited)
-	}()
-	ok = awaitServing(exited, limit, port, port+1)
-	_ = cmd.Process.Kill() // it may have exited
-	<-exited
-	return ok, out.String()
+	p, err := proctest.StartShared(cmd)
+	noError(t, err)
+	ok = awaitServing(p.Done(), limit, port, port+1)
+	p.Kill()
+	return ok, p.Log.String()
 }
 
 func awaitServing(exited <-chan struct{}, limit time.Duration, ports ...int) bool {

@@ -3,19 +3,16 @@ package alerts
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -39,50 +36,18 @@ type member struct {
 	args    []string
 	link    *link // the way from the other members to this one
 	calls   *clientv3.Client
-	process *exec.Cmd // nil while it is stopped
+	process *proctest.Process // nil while it is stopped
 }
 
-// balsa builds the program once.
-var balsa = sync.OnceValues(func() (string, error) {
-	program := filepath.Join(programs, "balsa")
-	build := exec.Command("go", "build", "-o", program, "./cmd/balsa")
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/balsa: %w\n%s", err, out)
-	}
-	return program, nil
-})
-
-// programs is the folder of the programs that balsa builds.
-var programs string
-
-var program = flag.String("balsa", "", "take this program instead of building one")
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "balsa-alerts-")
-		if err != nil {
-			fmt.Println(err)
-			return 1
-		}
-		defer os.RemoveAll(dir)
-		programs = dir
-		return m.Run()
-	}())
+	defer proctest.Cleanup()
+	m.Run()
 }
 
 // startBalsa starts a cluster of Balsa. Its members have all their metrics without further flags.
 func startBalsa(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	path := *program
-	if path == "" {
-		var err error
-		if path, err = balsa(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return startCluster(t, append([]string{path, "server"}, flags...)...)
+	return startCluster(t, append([]string{proctest.Balsa(t), "server"}, flags...)...)
 }
 
 // backupFlag gives a cluster an archive in its own directory.
@@ -111,14 +76,14 @@ func startCluster(t *testing.T, program ...string) *cluster {
 	for _, arg := range program {
 		c.program = append(c.program, strings.ReplaceAll(arg, "$DIR", c.dir))
 	}
-	ports := freePorts(t, 2*members)
 	url := func(address string) string { return "http://" + address }
 	var initial []string
 	for i := range c.members {
-		m := &member{name: fmt.Sprintf("m%d", i), client: ports[2*i], link: newLink(t, ports[2*i+1])}
+		client, peer := fmt.Sprint("127.0.0.1:", loopback.Port(t)), loopback.Address(t)
+		m := &member{name: fmt.Sprintf("m%d", i), client: client, link: newLink(t, peer)}
 		m.args = []string{"--name=" + m.name, "--data-dir=" + filepath.Join(c.dir, m.name),
 			"--listen-client-urls=" + url(m.client), "--advertise-client-urls=" + url(m.client),
-			"--listen-peer-urls=" + url(ports[2*i+1]), "--initial-advertise-peer-urls=" + url(m.link.address)}
+			"--listen-peer-urls=" + url(peer), "--initial-advertise-peer-urls=" + url(m.link.address)}
 		initial = append(initial, m.name+"="+url(m.link.address))
 		c.members[i] = m
 	}
@@ -132,14 +97,6 @@ func startCluster(t *testing.T, program ...string) *cluster {
 		t.Cleanup(func() { m.calls.Close() })
 		c.start(t, m)
 	}
-	t.Cleanup(func() {
-		for _, m := range c.members {
-			if m.process != nil {
-				_ = m.process.Process.Kill() // its data are not needed any more
-				_ = m.process.Wait()
-			}
-		}
-	})
 	for _, m := range c.members {
 		c.await(t, m)
 	}
@@ -148,30 +105,15 @@ func startCluster(t *testing.T, program ...string) *cluster {
 
 func (c *cluster) start(t *testing.T, m *member) {
 	t.Helper()
-	log, err := os.OpenFile(c.log(m), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	m.process = exec.Command(c.program[0], append(c.program[1:len(c.program):len(c.program)], m.args...)...)
-	m.process.Stdout, m.process.Stderr = log, log
-	if err := m.process.Start(); err != nil {
-		t.Fatal(err)
-	}
+	m.process = proctest.Start(t, exec.Command(c.program[0], slices.Concat(c.program[1:], m.args)...))
 }
 
-func (c *cluster) log(m *member) string { return filepath.Join(c.dir, m.name+".log") }
-
-// stop asks a member to end, and waits for it.
+// stop stops a member gracefully.
 func (c *cluster) stop(t *testing.T, m *member) {
 	t.Helper()
-	if err := m.process.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	ended := time.AfterFunc(patience, func() { _ = m.process.Process.Kill() })
-	_ = m.process.Wait() // etcd ends by the signal, which is no error
-	if !ended.Stop() {
-		t.Errorf("%s did not end within %v of SIGTERM", m.name, patience)
+	err := m.process.Stop()
+	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited { // etcd exits by the signal
+		t.Error(err)
 	}
 	m.process = nil
 }
@@ -187,8 +129,7 @@ func (c *cluster) await(t *testing.T, m *member) {
 			return
 		}
 		if time.Now().After(deadline) {
-			log, _ := os.ReadFile(c.log(m))
-			t.Fatalf("%s does not answer: %v\n%s", m.name, err, log[max(0, len(log)-3000):])
+			t.Fatalf("%s does not respond: %v", m.name, err)
 		}
 	}
 }
@@ -231,23 +172,4 @@ func (c *cluster) instances() (all []string) {
 		all = append(all, m.client)
 	}
 	return all
-}
-
-// freePorts returns addresses with n free ports. They are below those that the system gives to outgoing
-// connections, so that none of these takes a port before its member has it.
-func freePorts(t *testing.T, n int) (addresses []string) {
-	t.Helper()
-	for range 1000 {
-		address := fmt.Sprintf("127.0.0.1:%d", 10000+rand.IntN(20000))
-		l, err := net.Listen("tcp", address)
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		if addresses = append(addresses, address); len(addresses) == n {
-			return addresses
-		}
-	}
-	t.Fatal(errors.New("too few ports are free"))
-	return nil
 }

@@ -360,9 +360,9 @@ func (s *scene) suspendInSync() {
 			}
 		})
 		time.Sleep(5 * time.Millisecond)
-		_ = m.process.Process.Signal(syscall.SIGSTOP)
+		m.process.Signal(syscall.SIGSTOP)
 		time.Sleep(1200 * time.Millisecond)
-		_ = m.process.Process.Signal(syscall.SIGCONT)
+		m.process.Signal(syscall.SIGCONT)
 		cancel()
 		writes.Wait()
 		if slowSyncs(s.t, m) > before {

@@ -8,15 +8,13 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
-	"sync"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/page/live"
 	"github.com/chromedp/chromedp"
 )
@@ -25,61 +23,27 @@ import (
 type cluster struct {
 	t         *testing.T
 	addresses []string // for clients
-	members   []*exec.Cmd
+	members   []*proctest.Process
 }
-
-// folder is where build puts the program.
-var folder string
 
 func TestMain(m *testing.M) {
-	var err error
-	if folder, err = os.MkdirTemp("", "balsa-browser"); err != nil {
-		panic(err)
-	}
-	code := m.Run()
-	os.RemoveAll(folder)
-	os.Exit(code)
+	defer proctest.Cleanup()
+	m.Run()
 }
-
-// build builds cmd/balsa, and returns its name.
-var build = sync.OnceValues(func() (string, error) {
-	program := filepath.Join(folder, "balsa")
-	cmd := exec.Command("go", "build", "-o", program, "./cmd/balsa")
-	cmd.Dir = "../.." // another module
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return program, nil
-})
 
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	program, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &cluster{t: t}
-	var peers, all []string
+	c, dir := &cluster{t: t}, t.TempDir()
+	var members []proctest.Member
 	for i := range 3 {
-		c.addresses = append(c.addresses, loopback.Address(t))
-		peers = append(peers, "http://"+loopback.Address(t))
-		all = append(all, fmt.Sprintf("m%d=%s", i+1, peers[i]))
+		members = append(members,
+			proctest.Member{Name: fmt.Sprint("m", i+1), Client: loopback.Address(t), Peer: loopback.Address(t)})
 	}
-	for i, address := range c.addresses {
-		m := exec.Command(program, "server", "--name", fmt.Sprintf("m%d", i+1), "--page=edit", "--log-level=error",
-			"--cluster-name=shop",
-			"--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster", strings.Join(all, ","),
-			"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
-			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i])
-		m.Args, m.Stderr = append(m.Args, flags...), os.Stderr
-		if err := m.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			m.Process.Kill()
-			m.Wait()
-		})
-		c.members = append(c.members, m)
+	for _, m := range members {
+		args := slices.Concat([]string{"server", "--page=edit", "--log-level=error", "--cluster-name=shop"},
+			m.Flags(dir, members), flags)
+		c.members = append(c.members, proctest.Start(t, exec.Command(proctest.Balsa(t), args...)))
+		c.addresses = append(c.addresses, m.Client)
 	}
 	for end := time.Now().Add(patience); !c.call("put", map[string]any{"key": []byte("a"), "value": []byte("1")}); {
 		if time.Now().After(end) {

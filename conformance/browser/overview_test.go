@@ -21,7 +21,7 @@ func TestOverview(t *testing.T) {
 	c.put("load", "")
 	b.await(says("waits", "It waits most for"))
 
-	c.members[2].Process.Kill()
+	c.members[2].Kill()
 	b.await(says("findings", "m3 is unreachable") + " && " + says("findings", "Start m3 again"))
 	b.await(`document.title.startsWith("⚠")`)
 	for _, text := range []string{c.addresses[2], "Since", "systemctl restart balsa"} {
@@ -29,7 +29,7 @@ func TestOverview(t *testing.T) {
 	}
 	b.await(says("events", "m3 became unreachable") + " && " + says("history-missing", "No history from m3"))
 
-	c.members[1].Process.Kill()
+	c.members[1].Kill()
 	b.await(says("findings", "One of m2 and m3 must return"))
 }
 
@@ -41,14 +41,14 @@ func TestStall(t *testing.T) {
 	leader := b.text(`document.getElementById("facts").innerText.split(" ")[0]`)
 	b.do(chromedp.Navigate("about:blank"))
 	paused := slices.Index([]string{"m1", "m2", "m3"}, leader)
-	c.members[paused].Process.Signal(syscall.SIGSTOP)
+	c.members[paused].Signal(syscall.SIGSTOP)
 	others := &cluster{t: t, addresses: []string{c.addresses[(paused+1)%3]}}
 	for end := time.Now().Add(patience); !others.call("put", map[string]any{"key": []byte("k")}); {
 		if time.Now().After(end) {
 			t.Fatal("the others elect no leader")
 		}
 	}
-	c.members[paused].Process.Signal(syscall.SIGCONT)
+	c.members[paused].Signal(syscall.SIGCONT)
 
 	b.do(chromedp.Navigate(b.url))
 	b.await(says("stall-list", "Likely cause: "+leader+" did not run for"))

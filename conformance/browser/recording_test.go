@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"net/http/httputil"
@@ -13,34 +12,27 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // runUntil starts the program, and returns when it has printed something that matches.
-func runUntil(t *testing.T, pattern string, args ...string) (cmd *exec.Cmd, match string) {
+func runUntil(t *testing.T, pattern string, args ...string) (p *proctest.Process, match string) {
 	t.Helper()
-	program, _ := build()
-	cmd = exec.CommandContext(t.Context(), program, args...)
-	cmd.Stderr = os.Stderr
-	out, _ := cmd.StdoutPipe()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cmd.Wait() })
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if match = regexp.MustCompile(pattern).FindString(lines.Text()); match != "" {
-			return cmd, match
-		}
-	}
-	t.Fatalf("%v never prints %s", args, pattern)
-	return nil, ""
+	p = proctest.Start(t, exec.Command(proctest.Balsa(t), args...))
+	proctest.Await(t, pattern, func() bool {
+		match = regexp.MustCompile(pattern).FindString(p.Log.String())
+		return match != ""
+	})
+	return p, match
 }
 
 // TestRealIncident: a leader is killed, and the playground shows how the next one saw that.
 func TestRealIncident(t *testing.T) {
 	c := startCluster(t)
-	program, _ := build()
+	program := proctest.Balsa(t)
 	var files []string
-	var recorders []*exec.Cmd
+	var recorders []*proctest.Process
 	for i, address := range c.addresses {
 		files = append(files, filepath.Join(t.TempDir(), fmt.Sprint(i, ".rec")))
 		r, _ := runUntil(t, "Ctrl-C", "record", files[i], "--endpoints", address, "--command-timeout=1m")
@@ -58,9 +50,9 @@ func TestRealIncident(t *testing.T) {
 		t.Fatalf("no recording tells %q", words)
 		return 0
 	}
-	c.members[whoTells("leads in term")].Process.Kill()
+	c.members[whoTells("leads in term")].Kill()
 	next := whoTells("It has the votes of a quorum")
-	recorders[next].Process.Signal(os.Interrupt)
+	recorders[next].Signal(os.Interrupt)
 	recorders[next].Wait()
 
 	_, address := runUntil(t, `http://[\d.:]+`, "replay", files[next], "--page")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/page/live"
 	"github.com/chromedp/chromedp"
 )
@@ -18,7 +19,7 @@ import (
 func TestSecretAndUsers(t *testing.T) {
 	c := startCluster(t)
 	c.put("app/mode", "on")
-	program, _ := build() // startCluster has built it
+	program := proctest.Balsa(t)
 	for _, command := range []string{
 		"user add root:pw", "user add ann:pw", "role add app", "role grant-permission app read app/ --prefix",
 		"user grant-role ann app", "auth enable",

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // TestMain is the program "etcd" for etcd's tests, if that is the name by which it was started.
@@ -17,7 +19,8 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "etcd" {
 		os.Exit(runBalsa(filepath.Dir(os.Args[0]), os.Args[1:]))
 	}
-	os.Exit(m.Run())
+	defer proctest.Cleanup()
+	m.Run()
 }
 
 // runBalsa runs the program balsa of a folder in the place of etcd, and returns its exit code.

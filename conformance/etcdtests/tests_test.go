@@ -15,6 +15,7 @@ import (
 	"time"
 
 	// They are built and run as programs. The imports keep what they need in go.mod.
+	"github.com/balsa-raft/balsa/internal/proctest"
 	_ "go.etcd.io/etcd/tests/v3/common"
 	_ "go.etcd.io/etcd/tests/v3/e2e"
 )
@@ -87,10 +88,8 @@ func install(t *testing.T, etcd, balsa string) {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "-o", filepath.Join(balsa, "balsa"), "./cmd/balsa")
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build ./cmd/balsa: %v\n%s", err, out)
+	if err := os.Symlink(proctest.Balsa(t), filepath.Join(balsa, "balsa")); err != nil {
+		t.Fatal(err)
 	}
 	self, err := os.Executable()
 	if err == nil {

@@ -2,6 +2,7 @@ package helm
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // controlPlane is a kube-apiserver that stores its data in Balsa.
@@ -73,12 +76,7 @@ func startStaticPod(t *testing.T, subnet, pki string) {
 
 // background runs a program until the test ends.
 func background(t *testing.T, program string, args ...string) {
-	log := &logBuffer{}
-	log.showOnFailure(t, filepath.Base(program))
-	cmd := command(t.Context(), nil, program, args...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = log, log, time.Second
-	check(t, cmd.Start())
-	t.Cleanup(func() { cmd.Wait() })
+	proctest.Start(t, command(context.Background(), nil, program, args...))
 }
 
 func httpsClient(ca []byte, serverName string) *http.Client {

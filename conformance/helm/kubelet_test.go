@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 const replicasMax = 9
@@ -24,8 +26,8 @@ type kubelet struct {
 	t                      *testing.T
 	api                    *controlPlane
 	namespace, subnet, dir string
-	logs                   [replicasMax]logBuffer
-	hookLog                logBuffer
+	logs                   [replicasMax]proctest.Buffer
+	hookLog                proctest.Buffer
 	ready                  [replicasMax]atomic.Bool
 	running                sync.WaitGroup
 	jobs                   map[string]bool // by UID; those that were started
@@ -59,9 +61,9 @@ func startKubelet(t *testing.T, api *controlPlane, namespace string) *kubelet {
 		jobs: map[string]bool{}}
 	check(t, api.call("POST", "/api/v1/namespaces", object{"metadata": object{"name": namespace,
 		"labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}}, nil))
-	k.hookLog.showOnFailure(t, "hooks")
+	showOnFailure(t, "hooks", &k.hookLog)
 	for i := range 5 {
-		k.logs[i].showOnFailure(t, podName(i))
+		showOnFailure(t, podName(i), &k.logs[i])
 	}
 	service, err := net.Listen("tcp", k.serviceIP()+":24379")
 	check(t, err)

@@ -1,8 +1,8 @@
 package helm
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -10,10 +10,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 const (
@@ -47,10 +48,13 @@ func buildAndRun(m *testing.M) (int, error) {
 		return 0, err
 	}
 	defer os.RemoveAll(bin)
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", bin, "./cmd/balsa").CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("go build: %w\n%s", err, out)
+	defer proctest.Cleanup()
+	balsa, err := proctest.Binary()
+	if err != nil {
+		return 0, err
 	}
-	if err := os.Symlink("balsa", filepath.Join(bin, "etcd")); err != nil {
+	err = errors.Join(os.Symlink(balsa, filepath.Join(bin, "balsa")), os.Symlink(balsa, filepath.Join(bin, "etcd")))
+	if err != nil {
 		return 0, err
 	}
 	return m.Run(), nil
@@ -123,29 +127,11 @@ func reserveSubnet(t *testing.T) (subnet string) {
 	return subnet
 }
 
-// logBuffer collects the output of processes.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.Write(p)
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.text.String()
-}
-
 // showOnFailure prints the end of the log if the test fails.
-func (b *logBuffer) showOnFailure(t *testing.T, name string) {
+func showOnFailure(t *testing.T, name string, log *proctest.Buffer) {
 	t.Cleanup(func() {
-		if text := b.String(); t.Failed() {
-			t.Logf("%s:\n%s", name, text[max(0, len(text)-2500):])
+		if t.Failed() {
+			t.Logf("%s:\n%s", name, log.Tail())
 		}
 	})
 }

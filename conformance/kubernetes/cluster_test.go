@@ -4,16 +4,14 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -48,6 +46,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	defer proctest.Cleanup()
 	stop, err := startBalsa(dir)
 	defer stop()
 	if err != nil {
@@ -57,58 +56,41 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// startBalsa builds Balsa, and starts three members, each in a process of its own. stop ends those that run.
+// startBalsa starts three members, each in a process of its own. stop ends those that run.
 func startBalsa(dir string) (stop func(), err error) {
-	var running []*exec.Cmd
+	if program, err = proctest.Binary(); err != nil {
+		return func() {}, err
+	}
+	port, release, err := loopback.Reserve(1, 2, 3, 4, 5)
+	if err != nil {
+		return func() {}, err
+	}
+	var running []*proctest.Process
 	stop = func() {
 		for _, p := range running {
-			_ = p.Process.Signal(syscall.SIGTERM)
+			p.Kill()
 		}
-		for _, p := range running {
-			_ = p.Wait()
-		}
+		release()
 	}
-	program = filepath.Join(dir, "balsa")
-	build := exec.Command("go", "build", "-o", program, "./cmd/balsa")
-	build.Dir = filepath.Join("..", "..")
-	if out, err := build.CombinedOutput(); err != nil {
-		return stop, fmt.Errorf("go build ./cmd/balsa: %w\n%s", err, out)
-	}
-	ports, err := freePorts(2 * members)
-	if err != nil {
-		return stop, err
-	}
-	url := func(port int) string { return fmt.Sprintf("http://127.0.0.1:%d", port) }
-	var initial []string
+	var cluster []proctest.Member
 	for i := range members {
-		initial = append(initial, fmt.Sprintf("k%d=%s", i, url(ports[2*i+1])))
-		endpoints = append(endpoints, url(ports[2*i]))
+		cluster = append(cluster, proctest.Member{Name: fmt.Sprint("k", i),
+			Client: fmt.Sprint("127.0.0.1:", port+2*i), Peer: fmt.Sprint("127.0.0.1:", port+2*i+1)})
 	}
-	for i := range members {
-		name := fmt.Sprintf("k%d", i)
-		log, err := os.Create(filepath.Join(dir, name+".log"))
+	for _, m := range cluster {
+		args := append([]string{"server", "--watch-progress-notify-interval=1s"}, m.Flags(dir, cluster)...)
+		p, err := proctest.StartShared(exec.Command(program, args...))
 		if err != nil {
 			return stop, err
 		}
-		defer log.Close()
-		p := exec.Command(program, "server", "--name="+name, "--data-dir="+filepath.Join(dir, name),
-			"--listen-client-urls="+endpoints[i], "--advertise-client-urls="+endpoints[i],
-			"--listen-peer-urls="+url(ports[2*i+1]), "--initial-advertise-peer-urls="+url(ports[2*i+1]),
-			"--initial-cluster="+strings.Join(initial, ","), "--watch-progress-notify-interval=1s")
-		p.Stdout, p.Stderr = log, log
-		if err := p.Start(); err != nil {
-			return stop, err
-		}
-		running = append(running, p)
+		running, endpoints = append(running, p), append(endpoints, "http://"+m.Client)
 	}
-	if err := awaitAll(); err != nil {
-		for i := range members {
-			log, _ := os.ReadFile(filepath.Join(dir, fmt.Sprintf("k%d.log", i)))
-			err = fmt.Errorf("%w\n%s", err, log[max(0, len(log)-2000):])
+	if err = awaitAll(); err != nil {
+		for _, p := range running {
+			err = fmt.Errorf("%w\n%s", err, p.Log.Tail())
 		}
-		return stop, err
 	}
-	return stop, nil
+	return stop, err
 }
 
 // awaitAll waits until every member answers.
@@ -135,22 +117,4 @@ func awaitAll() error {
 		}
 	}
 	return nil
-}
-
-// freePorts returns n free ports. They are below those that the system gives to outgoing connections, so that none
-// of these takes a port before its member has it.
-func freePorts(n int) ([]int, error) {
-	var ports []int
-	for range 1000 {
-		port := 10000 + rand.IntN(20000)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		if ports = append(ports, port); len(ports) == n {
-			return ports, nil
-		}
-	}
-	return nil, fmt.Errorf("no %d free ports found", n)
 }

@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,65 +13,41 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
-// asProgram is set in the environment of processes that are members: the test's binary is the program, too.
-const asProgram = "RUN_AS_PROGRAM"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
-		main()
-		return
-	}
-	os.Exit(m.Run())
+	proctest.RunMain(main)
+	m.Run()
 }
 
 // member is a process of the program.
 type member struct {
-	program string
-	args    []string
-	url     string
-	cmd     *exec.Cmd
+	args []string
+	url  string
+	*proctest.Process
 }
 
 // startMembers starts three members, which are killed with the test.
 func startMembers(t *testing.T) (members []*member) {
 	t.Helper()
 	dir := t.TempDir()
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
 	var peers, clients []string
 	for range 3 {
 		peers, clients = append(peers, loopback.Address(t)), append(clients, loopback.Address(t))
 	}
 	for i, address := range clients {
-		m := &member{program: program, url: "http://" + address, args: []string{
+		m := &member{url: "http://" + address, args: []string{
 			"-id", strconv.Itoa(i + 1), "-dir", dir,
 			"-peers", strings.Join(peers, ","), "-clients", strings.Join(clients, ","),
 		}}
 		m.start(t)
-		t.Cleanup(m.kill)
 		members = append(members, m)
 	}
 	return members
 }
 
-func (m *member) start(t *testing.T) {
-	t.Helper()
-	m.cmd = exec.Command(m.program, m.args...)
-	m.cmd.Env = append(os.Environ(), asProgram+"=yes")
-	m.cmd.Stderr = t.Output()
-	if err := m.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (m *member) kill() {
-	m.cmd.Process.Kill()
-	m.cmd.Wait()
-}
+func (m *member) start(t *testing.T) { m.Process = proctest.Start(t, proctest.Self(m.args...)) }
 
 // add adds one, and returns the status of the answer.
 func (m *member) add() int {
@@ -116,7 +90,7 @@ func TestKilled(t *testing.T) {
 				switch members[i%len(members)].add() {
 				case http.StatusOK:
 					if added.Add(1) == 100 {
-						members[1].cmd.Process.Kill()
+						members[1].Kill()
 					}
 				case http.StatusServiceUnavailable: // it was not added
 				default:
@@ -128,7 +102,7 @@ func TestKilled(t *testing.T) {
 	clients.Wait()
 
 	for _, m := range members {
-		m.kill()
+		m.Kill()
 	}
 	for _, m := range members {
 		m.start(t)

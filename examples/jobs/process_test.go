@@ -5,60 +5,39 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
-// asProgram is set in the environment of processes that are members: the test's binary is the program, too.
-const asProgram = "RUN_AS_PROGRAM"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
-		main()
-		return
-	}
-	os.Exit(m.Run())
+	proctest.RunMain(main)
+	m.Run()
 }
 
 // member is a process of the program.
 type member struct {
 	url string
-	cmd *exec.Cmd
+	*proctest.Process
 }
 
 // startMembers starts three members, which are killed with the test.
 func startMembers(t *testing.T) (members []*member) {
 	t.Helper()
 	dir := t.TempDir()
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
 	var peers, clients []string
 	for range 3 {
 		peers, clients = append(peers, loopback.Address(t)), append(clients, loopback.Address(t))
 	}
 	for i, address := range clients {
-		m := &member{url: "http://" + address, cmd: exec.Command(program, "-id", strconv.Itoa(i+1), "-dir", dir,
-			"-peers", strings.Join(peers, ","), "-clients", strings.Join(clients, ","))}
-		m.cmd.Env = append(os.Environ(), asProgram+"=yes")
-		m.cmd.Stderr = t.Output()
-		if err := m.cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			m.cmd.Process.Kill()
-			m.cmd.Wait()
-		})
-		members = append(members, m)
+		cmd := proctest.Self("-id", strconv.Itoa(i+1), "-dir", dir,
+			"-peers", strings.Join(peers, ","), "-clients", strings.Join(clients, ","))
+		members = append(members, &member{"http://" + address, proctest.Start(t, cmd)})
 	}
 	return members
 }
@@ -107,7 +86,7 @@ func TestKilled(t *testing.T) {
 			c := &client{members: members, next: i}
 			for n := range jobsOfClient {
 				if i == 0 && n == jobsOfClient/2 {
-					members[0].cmd.Process.Kill()
+					members[0].Kill()
 				}
 				if status, answer := c.ask(t, "PUT", fmt.Sprintf("/jobs/%d-%d", i, n), "x"); status != http.StatusOK {
 					t.Errorf("a job was answered with %d %s", status, answer)
@@ -144,8 +123,7 @@ func TestKilled(t *testing.T) {
 		t.Errorf("%d jobs were put, and %d finished", clients*jobsOfClient, len(finished))
 	}
 
-	members[1].cmd.Process.Signal(syscall.SIGTERM)
-	if err := members[1].cmd.Wait(); err != nil {
+	if err := members[1].Stop(); err != nil {
 		t.Errorf("a member that was told to stop: %v", err)
 	}
 }

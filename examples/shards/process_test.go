@@ -6,27 +6,22 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // TestMain lets the test's own program be the hosts, too, so that nothing has to be built.
 func TestMain(m *testing.M) {
-	if os.Getenv("SHARDS_HOST") != "" {
-		main()
-		return
-	}
+	proctest.RunMain(main)
 	flag.Set("sim.seeds", "8") // each takes time; the flag can still say otherwise
-	os.Exit(m.Run())
+	m.Run()
 }
 
 // processes are hosts, each in a process of its own.
@@ -34,11 +29,11 @@ type processes struct {
 	t       *testing.T
 	flags   []string
 	clients []string
-	running map[int]*exec.Cmd
+	running map[int]*proctest.Process
 }
 
 func newProcesses(t *testing.T) *processes {
-	p := &processes{t: t, running: map[int]*exec.Cmd{}}
+	p := &processes{t: t, running: map[int]*proctest.Process{}}
 	var peers []string
 	for range 4 {
 		peers, p.clients = append(peers, loopback.Address(t)), append(p.clients, loopback.Address(t))
@@ -50,16 +45,7 @@ func newProcesses(t *testing.T) *processes {
 }
 
 func (p *processes) start(id int) {
-	c := exec.Command(os.Args[0], append(p.flags, "-id", strconv.Itoa(id))...)
-	c.Env, c.Stderr = append(os.Environ(), "SHARDS_HOST=yes"), p.t.Output()
-	if err := c.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	p.running[id] = c
-	p.t.Cleanup(func() {
-		c.Process.Kill()
-		c.Wait()
-	})
+	p.running[id] = proctest.Start(p.t, proctest.Self(append(p.flags, "-id", strconv.Itoa(id))...))
 }
 
 // ask asks one host, until it answers otherwise than that it cannot now.
@@ -101,7 +87,7 @@ func TestProcesses(t *testing.T) {
 	p.ask(2, "POST", "/shards/2/split?at=m", "")
 	p.start(4)
 	p.ask(3, "POST", "/shards/3/move?from=2&to=4", "") // refused until the fourth host is there
-	p.running[1].Process.Kill()
+	p.running[1].Kill()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
 		var now plan
 		if err := json.Unmarshal([]byte(p.ask(4, "GET", "/shards", "")), &now); err != nil {
@@ -120,8 +106,7 @@ func TestProcesses(t *testing.T) {
 			t.Errorf("key %c has %q, want %d", 'a'+i, got, i)
 		}
 	}
-	p.running[2].Process.Signal(syscall.SIGTERM)
-	if err := p.running[2].Wait(); err != nil {
+	if err := p.running[2].Stop(); err != nil {
 		t.Errorf("a host that was told to stop: %v", err)
 	}
 }

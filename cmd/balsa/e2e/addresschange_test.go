@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -86,7 +87,7 @@ func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*pro
 	t.Helper()
 	var to []memberAddresses
 	for _, p := range c.processes {
-		p.cmd.Process.Kill()
+		p.Signal(os.Kill)
 		to = append(to, memberAddresses{p.client, strings.TrimPrefix(p.peer, "http://")})
 		if !round {
 			to[len(to)-1] = memberAddresses{loopback.Address(t), loopback.Address(t)}

@@ -4,12 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // outcome is what a command has written and how it ended.
@@ -46,23 +44,7 @@ func tryWith(t *testing.T, environ []string, stdin string, args ...string) outco
 	return outcome{out.String(), err.String(), code}
 }
 
-// syncBuffer is a buffer that can be read while it is being written.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *syncBuffer) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(b)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
+type syncBuffer = proctest.Buffer
 
 // devProcess is a "balsa dev" that runs in this process.
 type devProcess struct {
@@ -124,40 +106,14 @@ func (d *devProcess) endpoints() string {
 	return strings.Join(all, ",")
 }
 
-// Client ports are below the ephemeral range. A slot is such a port, the one below it for the web UI and the one above
-// it for peers, repeated in steps of dev.PortStep. A thousand ports hold up to ten members.
-const (
-	firstClientPort = 15_000
-	slotPorts       = 3
-	slotsOfThousand = dev.PortStep / slotPorts
-	slots           = 15 * slotsOfThousand
-)
-
-var nextSlot atomic.Int64
-
-func init() { nextSlot.Store(rand.Int64N(slots)) }
-
-// freePorts returns the client port for a "balsa dev" of that size. No other test of this process gets any of its
-// ports, even an unused one: its server may be about to start, or be down.
+// freePorts reserves the ports of a "balsa dev" of that size, and returns its client port.
 func freePorts(t *testing.T, nodes int) int {
 	t.Helper()
-	for range slots {
-		slot := int(nextSlot.Add(1) % slots)
-		port := firstClientPort + slot/slotsOfThousand*1000 + slot%slotsOfThousand*slotPorts
-		d := dev.Cluster{Dir: filepath.Join(t.TempDir(), "none"), Nodes: nodes, ClientPort: port}
-		if d.Prepare() == nil {
-			return port
-		}
+	var offsets []int
+	for i := range nodes {
+		offsets = append(offsets, i*dev.PortStep, i*dev.PortStep+1, i*dev.PortStep+2)
 	}
-	t.Fatal("no free ports")
-	return 0
+	return loopback.Port(t, offsets...) + 1 // the web UI is on the port below
 }
 
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(clitest.Timeout); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", clitest.Timeout, what)
-		}
-	}
-}
+var await = proctest.Await

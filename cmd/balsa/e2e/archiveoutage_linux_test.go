@@ -15,11 +15,9 @@ import (
 func TestArchiveOutageOnSmallDisk(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	program, ok := ownMounts(t)
-	if !ok {
+	if !ownMounts(t) {
 		return
 	}
-	*prebuilt = program
 	disk, archive := t.TempDir(), t.TempDir()
 	smallDisk(t, disk, 256)
 	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive, "--data-dir", filepath.Join(disk, "data"))

@@ -147,7 +147,7 @@ func (n *backedUpCluster) stopAndWipe(value string) {
 	p := n.c.processes[0]
 	n.awaitLog("took a full backup", p)
 	n.put(value)
-	p.cmd.Process.Signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	p.wait()
 	n.wipe(p)
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -103,10 +102,7 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	}
 	p.restart(t, "--force-new-cluster")
 	expectKeys(t, conn, want)
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	p.cmd.Wait()
+	noError(t, p.Stop())
 	read("stopped")
 
 	if err := os.Rename(filepath.Join(folder, "store"), filepath.Join(n.dir, "away")); err != nil {

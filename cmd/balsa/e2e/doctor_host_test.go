@@ -121,7 +121,7 @@ func TestDoctorNetwork(t *testing.T) {
 // slowDown delays each fsync of a process, until the returned function is called.
 func slowDown(t *testing.T, p *process, delay time.Duration) (stop func()) {
 	out := &syncBuffer{}
-	strace := exec.Command("strace", "-f", "-o", os.DevNull, "-p", fmt.Sprint(p.cmd.Process.Pid),
+	strace := exec.Command("strace", "-f", "-o", os.DevNull, "-p", fmt.Sprint(p.Cmd.Process.Pid),
 		"-e", "trace=fdatasync,fsync", "-e", fmt.Sprint("inject=fdatasync,fsync:delay_exit=", delay.Microseconds()))
 	strace.Stderr = out
 	if err := strace.Start(); err != nil {
@@ -178,9 +178,9 @@ func TestDoctorPauses(t *testing.T) {
 	t.Parallel()
 	p := newTestCluster(t, 1).bootstrap()
 	stop := repeat(t, 1, func(context.Context) {
-		p.cmd.Process.Signal(syscall.SIGSTOP)
+		p.Signal(syscall.SIGSTOP)
 		time.Sleep(2500 * time.Millisecond)
-		p.cmd.Process.Signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 		time.Sleep(1500 * time.Millisecond)
 	})
 	defer stop()

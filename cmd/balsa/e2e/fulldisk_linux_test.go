@@ -20,25 +20,26 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// inNamespace is the variable that tells a test that it runs in a namespace of its own, and where the program is.
+// inNamespace is the variable that tells a test that it runs in a namespace of its own.
 const inNamespace = "BALSA_TEST_IN_NAMESPACE"
 
 // ownMounts reruns the test in a private mount namespace, which needs no privileges. It reports whether this is that
 // process.
-func ownMounts(t *testing.T) (program string, ok bool) {
+func ownMounts(t *testing.T) bool {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	if program = os.Getenv(inNamespace); program != "" {
-		return program, true
+	if os.Getenv(inNamespace) != "" {
+		return true
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), inNamespace+"="+binary(t))
+	cmd.Env = append(os.Environ(), inNamespace+"=1", proctest.BinaryVariable+"="+binary(t))
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
@@ -59,7 +60,7 @@ func ownMounts(t *testing.T) (program string, ok bool) {
 	default:
 		t.Log(out)
 	}
-	return "", false
+	return false
 }
 
 // smallDisk mounts an empty file system of size MiB.
@@ -122,14 +123,13 @@ func (c *processCluster) say(t *testing.T, code int, want string, args ...string
 // TestFullDisk: one of three members has a small disk, and clients write all the time.
 func TestFullDisk(t *testing.T) {
 	long.Test(t)
-	program, ok := ownMounts(t)
-	if !ok {
+	if !ownMounts(t) {
 		return
 	}
 	dir := t.TempDir()
 	small := filepath.Join(dir, "m2")
 	smallDisk(t, small, 256)
-	c := startClusterIn(t, dir, program)
+	c := startClusterIn(t, dir, binary(t))
 	m := c.processes[2]
 	defer func() {
 		if t.Failed() {
@@ -191,7 +191,7 @@ func TestFullDisk(t *testing.T) {
 	l.acked["large/0"] = string(value)
 	c.verify(t, l.acked)
 	for _, p := range c.processes {
-		if err := p.cmd.Process.Signal(syscall.Signal(0)); err != nil {
+		if err := p.Cmd.Process.Signal(syscall.Signal(0)); err != nil {
 			t.Errorf("%s has ended: %v", p.name, err)
 		}
 	}
@@ -201,14 +201,13 @@ func TestFullDisk(t *testing.T) {
 // the WALs run out of space. Then the members wait, and come back with every acknowledged write.
 func TestFullLogs(t *testing.T) {
 	long.Test(t)
-	program, ok := ownMounts(t)
-	if !ok {
+	if !ownMounts(t) {
 		return
 	}
 	dir := t.TempDir()
 	shared := filepath.Join(dir, "shared")
 	smallDisk(t, shared, 256)
-	c := startClusterIn(t, shared, program)
+	c := startClusterIn(t, shared, binary(t))
 	l := startLoad(c, 4)
 	l.awaitMore(t, 2000)
 	l.stop()

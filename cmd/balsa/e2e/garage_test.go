@@ -51,7 +51,6 @@ func startGarage(t *testing.T) *garage {
 		credentials: []string{"AWS_ACCESS_KEY_ID=" + key, "AWS_SECRET_ACCESS_KEY=" + secret},
 	}
 	g.start(t)
-	t.Cleanup(g.kill)
 	admin := func(command string) (out []byte) {
 		await(t, "garage "+command, func() bool {
 			cmd := exec.Command(program, strings.Fields(command)...)

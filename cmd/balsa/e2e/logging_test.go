@@ -5,13 +5,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // TestClosedPipes: the member keeps serving when the readers of its log and audit log have gone, and the other log
@@ -31,16 +31,12 @@ func TestClosedPipes(t *testing.T) {
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--audit-log", "-",
 		"--log-outputs", "stderr,stdout,"+file)
 	c.Env, c.Stdout, c.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+m.Socket), w, w
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer c.Process.Kill()
+	p := proctest.Start(t, c)
 	m.Await("READY=1")
 	if got := try(t, "", "put", "--endpoints", client, "a", "b"); got.code != cli.ExitOK {
 		t.Errorf("%+v", got)
 	}
-	c.Process.Signal(syscall.SIGTERM)
-	if err := c.Wait(); err != nil {
+	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
 	if log, _ := os.ReadFile(file); !strings.Contains(string(log), "broken pipe") {

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/pages"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -120,7 +120,7 @@ func (p *pods) at(pod, port string) string {
 }
 
 // start starts pod i with the flags of the manifest, but local addresses and another directory.
-func (p *pods) start(program string, i int) *exec.Cmd {
+func (p *pods) start(program string, i int) *proctest.Process {
 	p.t.Helper()
 	c := p.set.Spec.Template.Spec.Containers[0]
 	if len(c.Env) != 1 || c.Env[0].ValueFrom.FieldRef.FieldPath != "metadata.labels['apps.kubernetes.io/pod-index']" {
@@ -150,16 +150,7 @@ func (p *pods) start(program string, i int) *exec.Cmd {
 		}
 		args = append(args, flag+"="+strings.Join(list, ","))
 	}
-	cmd := exec.Command(program, args...)
-	cmd.Stderr = p.t.Output()
-	if err := cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	return cmd
+	return proctest.Start(p.t, exec.Command(program, args...))
 }
 
 // awaitReady asks as the readiness probe does.
@@ -198,7 +189,7 @@ func TestCounterManifest(t *testing.T) {
 		"../../../examples/counter").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	var running []*exec.Cmd
+	var running []*proctest.Process
 	for i := range p.set.Spec.Replicas {
 		running = append(running, p.start(program, i))
 	}
@@ -206,10 +197,9 @@ func TestCounterManifest(t *testing.T) {
 		p.awaitReady(i)
 	}
 	grace := time.Duration(p.set.Spec.Template.Spec.TerminationGracePeriodSeconds) * time.Second
-	late := time.AfterFunc(grace, func() { running[0].Process.Kill() })
+	late := time.AfterFunc(grace, running[0].Kill)
 	defer late.Stop()
-	running[0].Process.Signal(syscall.SIGTERM)
-	if err := running[0].Wait(); err != nil {
+	if err := running[0].Stop(); err != nil {
 		t.Errorf("a pod that is told to end: %v", err)
 	}
 	p.awaitReady(1)

@@ -109,7 +109,7 @@ func unexpected(err error) string {
 // statusBytes returns a figure of the memory of a process.
 func statusBytes(t *testing.T, p *process, name string) (bytes int64) {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 	if _, line, _ := strings.Cut(string(b), name); err == nil {
 		_, err = fmt.Sscan(line, &bytes)
 	}

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"net"
@@ -23,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -36,98 +36,57 @@ const (
 	resumeTries = 4
 )
 
-// process is a "balsa server" in a process of its own.
+// process is a "balsa server" that a test can start several times.
 type process struct {
 	name, client, peer string
 	args, env          []string // without env it has the environment of the test
 	binary             string
-	cmd                *exec.Cmd
-	log                *syncBuffer
+
+	*proctest.Process                  // of the latest start
+	log               *proctest.Buffer // likewise
 }
 
-// start starts the process. Each start has a log of its own.
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	p.log = &syncBuffer{}
-	p.cmd = exec.Command(p.binary, p.args...)
-	p.cmd.Env = p.env
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd := exec.Command(p.binary, p.args...)
+	cmd.Env = p.env
+	p.Process = proctest.Start(t, cmd)
+	p.log = p.Log
 }
 
 func (p *process) awaitReady(t *testing.T) {
 	t.Helper()
-	defer func() {
-		if t.Failed() {
-			t.Logf("%s:\n%s", p.name, p.log)
-		}
-	}()
-	await(t, p.name+" to be ready", func() bool {
-		return strings.Contains(p.log.String(), `"msg":"ready to serve client requests"`)
-	})
+	p.AwaitLog(t, `"msg":"`+proctest.Ready+`"`)
 }
 
-// kill sends SIGKILL, so the process cannot finish anything.
-func (p *process) kill() {
-	p.cmd.Process.Kill()
-	p.cmd.Wait()
-}
+func (p *process) kill() { p.Kill() }
+
+// realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
+// TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
+var realBinary = os.Getenv("LONG_TESTS") != "" || os.Getenv(proctest.BinaryVariable) != ""
 
 // binary returns the path of the program.
 func binary(t *testing.T) string {
 	t.Helper()
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
+	if realBinary {
+		return proctest.Balsa(t)
 	}
+	self, err := os.Executable()
+	noError(t, err)
+	path := filepath.Join(t.TempDir(), "balsa")
+	noError(t, os.Symlink(self, path))
 	return path
 }
-
-var buildDir string // removed by TestMain
-
-// realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
-// TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
-var realBinary = os.Getenv("LONG_TESTS") != ""
-
-var prebuilt = flag.String("binary", "", "test this program, such as a release's, instead of building one")
-
-var built = sync.OnceValues(func() (path string, err error) {
-	if *prebuilt != "" {
-		return filepath.Abs(*prebuilt)
-	}
-	if buildDir, err = os.MkdirTemp("", "balsa-test"); err != nil {
-		return "", err
-	}
-	path = filepath.Join(buildDir, "balsa")
-	if !realBinary {
-		self, err := os.Executable()
-		if err != nil {
-			return "", err
-		}
-		return path, os.Symlink(self, path)
-	}
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "..").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return path, nil
-})
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "balsa" {
 		os.Exit(root.Main(cli.DevVersion))
 	}
-	if !realBinary {
-		debug.SetGCPercent(400) // the live heap is small, and each command builds the whole command tree
-	}
+	debug.SetGCPercent(400)      // the live heap is small, and each command builds the whole command tree
 	os.Unsetenv("NOTIFY_SOCKET") // if a service manager has started the tests, it must hear nothing of their servers
 	long.Overlap()
-	code := m.Run()
-	if buildDir != "" {
-		os.RemoveAll(buildDir)
-	}
-	os.Exit(code)
+	defer proctest.Cleanup()
+	m.Run()
 }
 
 // processCluster is a number of processes that are members. Some may be added and removed while clients write.
@@ -193,26 +152,16 @@ func startClusterIn(t *testing.T, dir, binary string, more ...string) *processCl
 	t.Helper()
 	port := freePorts(t, 3)
 	c := &processCluster{}
-	var initial []string
-	var all []*process
+	var members []proctest.Member
 	for i := range 3 {
-		p := &process{
-			name: fmt.Sprintf("m%d", i), binary: binary, log: &syncBuffer{},
-			client: fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i),
-			peer:   fmt.Sprintf("http://127.0.0.1:%d", port+dev.PortStep*i+1),
-		}
-		initial = append(initial, p.name+"="+p.peer)
-		all = append(all, p)
+		members = append(members, proctest.Member{Name: fmt.Sprintf("m%d", i),
+			Client: fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i),
+			Peer:   fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i+1)})
 	}
-	for _, p := range all {
-		p.args = []string{
-			"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
-			"--listen-client-urls", "http://" + p.client, "--advertise-client-urls", "http://" + p.client,
-			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer, "--initial-cluster",
-			strings.Join(initial, ","),
-			"--initial-cluster-state", "new", "--initial-cluster-token", "process-test",
-		}
-		p.args = append(p.args, more...)
+	for _, m := range members {
+		p := &process{name: m.Name, binary: binary, client: m.Client, peer: "http://" + m.Peer}
+		p.args = slices.Concat([]string{"server"}, m.Flags(dir, members),
+			[]string{"--initial-cluster-state", "new", "--initial-cluster-token", "process-test"}, more)
 		p.start(t)
 		c.connect(t, p)
 	}
@@ -397,7 +346,7 @@ func TestProcesses(t *testing.T) {
 	})
 	l.soon(t, "all were started again", func() time.Duration {
 		for _, p := range c.processes {
-			p.cmd.Process.Kill() // kill all of them before waiting for the first
+			p.Signal(os.Kill) // kill all of them before waiting for the first
 		}
 		for _, p := range c.processes {
 			p.kill()
@@ -480,8 +429,8 @@ func TestProcessStops(t *testing.T) {
 			t.Errorf("a second server: %v %s", err, &said)
 		}
 		begin := time.Now()
-		p.cmd.Process.Signal(signal)
-		if err := p.cmd.Wait(); err != nil {
+		p.Signal(signal)
+		if err := p.Wait(); err != nil {
 			t.Errorf("%v: %v\n%s", signal, err, p.log)
 		}
 		if took := time.Since(begin); took <= 2*time.Second {

@@ -18,7 +18,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -260,8 +259,7 @@ func (c *repairCluster) stop(i int, state string) {
 	if state == "killed" {
 		p.kill()
 	} else {
-		noError(c.t, p.cmd.Process.Signal(syscall.SIGTERM))
-		noError(c.t, p.cmd.Wait())
+		noError(c.t, p.Stop())
 	}
 	c.earlierLogs[i] = p.log.String()
 }

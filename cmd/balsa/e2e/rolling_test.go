@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -92,8 +91,7 @@ func TestProcessRollingRestart(t *testing.T) {
 		p := c.processes[c.leader(t)]
 		began := time.Now()
 		idle = append(idle, r.gap(began.Add(-window), began))
-		p.cmd.Process.Signal(syscall.SIGTERM)
-		if err := p.cmd.Wait(); err != nil {
+		if err := p.Stop(); err != nil {
 			t.Errorf("%s: %v\n%s", p.name, err, p.log)
 		}
 		if got := p.log.String(); strings.Contains(got, "the lead was not handed over") {

@@ -50,14 +50,13 @@ func (f *filler) compact(revision int64) {
 // though nothing can be written meanwhile.
 func TestPartOfAFullDiskComesBack(t *testing.T) {
 	long.Test(t)
-	program, ok := ownMounts(t)
-	if !ok {
+	if !ownMounts(t) {
 		return
 	}
 	dir := t.TempDir()
 	// On a smaller one, the reserve for merges shrinks with the store, and is enough for the new keys.
 	smallDisk(t, filepath.Join(dir, "m2"), 1536)
-	c := startClusterIn(t, dir, program)
+	c := startClusterIn(t, dir, binary(t))
 	f := newFiller(t, c, 256<<10)
 	n := 0
 	key := func(i int) string { return fmt.Sprintf("%06d", i) }

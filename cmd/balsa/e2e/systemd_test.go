@@ -14,11 +14,12 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // startUnder starts the program as systemd does, with its own data directory and ports. others are further members of
 // the initial cluster.
-func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ ...string) *exec.Cmd {
+func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ ...string) *proctest.Process {
 	t.Helper()
 	port := freePorts(t, 1)
 	client, peer := fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)
@@ -26,19 +27,7 @@ func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ 
 		"--listen-client-urls", client,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "a="+peer+others)
 	c.Env = append(append(os.Environ(), "NOTIFY_SOCKET="+m.Socket), environ...)
-	log := &syncBuffer{}
-	c.Stdout, c.Stderr = log, log
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		c.Process.Kill()
-		c.Wait()
-		if t.Failed() {
-			t.Log(log.String())
-		}
-	})
-	return c
+	return proctest.Start(t, c)
 }
 
 // TestSystemd: a service of Type=notify reports that it is ready once it serves, then that it lives, and at the
@@ -53,7 +42,7 @@ func TestSystemd(t *testing.T) {
 	}
 	m.Await("WATCHDOG=1")
 	m.Await("WATCHDOG=1")
-	c.Process.Signal(syscall.SIGTERM)
+	c.Signal(syscall.SIGTERM)
 	m.Await("STOPPING=1")
 	if err := c.Wait(); err != nil {
 		t.Error(err)
@@ -78,7 +67,7 @@ func TestSystemdStartsAClusterOneByOne(t *testing.T) {
 		!slices.Contains(before, "STATUS=waiting for a leader, which needs a quorum") {
 		t.Errorf("after %v it has said %q", took, before)
 	}
-	c.Process.Signal(syscall.SIGTERM)
+	c.Signal(syscall.SIGTERM)
 	if _, before := m.Await("STOPPING=1"); slices.Contains(before, "WATCHDOG=1") {
 		t.Errorf("it has answered for another process: %q", before)
 	}
