@@ -1,1 +1,1 @@
-package unlisted // want "unlisted has no row"
+package unlisted // want "unlisted is in no layer"

@@ -1,0 +1,3 @@
+package first
+
+import _ "github.com/balsa-raft/balsa/internal/second"
