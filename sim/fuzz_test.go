@@ -78,7 +78,7 @@ func TestSchedule(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, _ := Run(schedule(b))
-	compareRuns(t, first, again)
+	compareRuns(t, o, first, again)
 	o.Add = nil
 	if other, _ := Run(o); other.Trace == first.Trace {
 		t.Error("the faults that are added change nothing")

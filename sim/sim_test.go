@@ -76,6 +76,10 @@ func TestSeeds(t *testing.T) {
 	if t.Failed() {
 		return
 	}
+	golden.check(t)
+	if *firstFlag != 1 {
+		return // other ranges may miss a rare situation by chance
+	}
 	t.Logf("how often each situation came up, and what was going on when each fault struck:\n%v", &total.coverage)
 	for _, name := range total.coverage.Empty(total.runs) {
 		t.Errorf("over %d seeds there was never: %s", total.runs, name)
@@ -84,7 +88,6 @@ func TestSeeds(t *testing.T) {
 		total.checkCoverage(t)
 		total.checkReads(t)
 	}
-	golden.check(t)
 }
 
 // runSeeds runs seeds from -first on, side by side, and shows each report to seen.
@@ -101,7 +104,7 @@ func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *tot
 				all.add(r)
 				seen(r)
 				if *twiceFlag && !t.Failed() {
-					compareRuns(t, r, runSeed(t, o))
+					compareRuns(t, o, r, runSeed(t, o))
 				}
 			}
 		})
@@ -130,6 +133,7 @@ func report(t *testing.T, o Options, err error) {
 	failing.Lock()
 	defer failing.Unlock()
 	t.Errorf("%v; replay: go test ./sim -run Seeds -seed=%d%s -v", err, o.Seed, o.Flags("-"))
+	keep(t, o)
 	if v := (*Violation)(nil); errors.As(err, &v) && v.Stack != "" && *seedFlag != 0 {
 		t.Logf("%s", v.Stack)
 	}
@@ -208,11 +212,13 @@ func (s *total) checkReads(t *testing.T) {
 }
 
 // compareRuns: the same seed is the same run.
-func compareRuns(t *testing.T, first, again *Report) {
+func compareRuns(t *testing.T, o Options, first, again *Report) {
 	t.Helper()
 	if first.Trace != again.Trace || first.Steps != again.Steps || first.Coverage != again.Coverage {
-		t.Errorf("seed %d: two runs differ: trace %x after %d steps, then %x after %d",
-			first.Seed, first.Trace, first.Steps, again.Trace, again.Steps)
+		t.Errorf("seed %d: two runs differ: trace %x after %d steps, then %x after %d; replay: "+
+			"go test ./sim -run Seeds -first=%[1]d -seeds=1 -twice%[6]s",
+			first.Seed, first.Trace, first.Steps, again.Trace, again.Steps, o.Flags("-"))
+		keep(t, o)
 	}
 }
 
@@ -221,7 +227,7 @@ func TestDeterminism(t *testing.T) {
 	for seed := uint64(1); seed <= 5; seed++ {
 		first := runSeed(t, Options{Seed: seed})
 		again := runSeed(t, Options{Seed: seed, Story: io.Discard})
-		compareRuns(t, first, again)
+		compareRuns(t, Options{Seed: seed}, first, again)
 		if other := runSeed(t, Options{Seed: seed + 1000}); other.Trace == first.Trace {
 			t.Fatalf("seeds %d and %d have the same trace", seed, seed+1000)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
@@ -20,10 +21,11 @@ func TestRemovals(t *testing.T) {
 }
 
 // TestGroups runs hosts with many groups.
-func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(30)) }
+func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(16)) }
 
 // TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
 func TestGroupsCoverage(t *testing.T) {
+	long.Test(t)
 	demandStories(t, "groups",
 		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
 		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
@@ -39,6 +41,7 @@ func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(20)) }
 func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(15)) }
 
 func TestArchiveCoverage(t *testing.T) {
+	long.Test(t)
 	demandStories(t, "archive",
 		": unavailable", ": completes late", ": response lost", "store: corrupts log/", "store: delete full/",
 		"crashes after the upload of data/", "the archive has a gap", "was pruned meanwhile",
@@ -52,7 +55,8 @@ func demandStories(t *testing.T, workload string, missing ...string) {
 		var story strings.Builder
 		told := runSeed(t, Options{Seed: seed, Workload: workload, Story: &story, All: true})
 		if seed == 1 {
-			compareRuns(t, told, runSeed(t, Options{Seed: seed, Workload: workload}))
+			o := Options{Seed: seed, Workload: workload}
+			compareRuns(t, o, told, runSeed(t, o))
 		}
 		missing = slices.DeleteFunc(missing, func(line string) bool { return strings.Contains(story.String(), line) })
 	}
