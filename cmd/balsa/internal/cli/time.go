@@ -49,7 +49,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 
 func parseDateTime(s string, zone *time.Location) (time.Time, bool) {
 	m := dateTime.FindStringSubmatch(s)
-	if m == nil {
+	if m == nil || strings.HasSuffix(s, " AGO") { // it would pass for the name of a zone
 		return time.Time{}, false
 	}
 	layout, value := "2006-01-02T15:04:05", m[1]+"T"+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")
