@@ -167,7 +167,7 @@ func (m *member) await(t testing.TB, c *cluster) *pb.StatusResponse {
 			p.check(t)
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s does not answer: %v\n%s", m.name, err, c.processes[0].tail())
+			t.Fatalf("%s does not answer: %v\n%s", m.name, err, c.processes[0].Log.Tail())
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

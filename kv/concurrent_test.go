@@ -11,12 +11,18 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 // TestReadersDuringApply: one goroutine applies transactions that write or delete many keys at once, and
 // compactions that leave no history. Meanwhile every read sees all of one transaction and nothing of the next.
 // There are so many keys that reads and commands release the lock in their middle.
 func TestReadersDuringApply(t *testing.T) { eachStoreFor(t, 60, readersDuringApply) }
+
+func TestReadersDuringApplyOnDisk(t *testing.T) {
+	long.Test(t)
+	readersDuringApply(t, openEmpty(t, pebbleDisk, 1<<20).Store, 60)
+}
 
 func readersDuringApply(t *testing.T, s *Store, rounds int) {
 	const keys = 3 * scanChunk

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/long"
 )
 
 func grant(id, ttl int64) Command { return Command{LeaseGrant: &LeaseGrantRequest{ID: id, TTL: ttl}} }
@@ -165,6 +167,11 @@ func TestLeasesAfter(t *testing.T) {
 // is revoked. Every read sees the lease with all of its keys or with none. There are so many keys that a
 // revocation releases the lock in its middle.
 func TestLeaseKeysDuringApply(t *testing.T) { eachStoreFor(t, 20, leaseKeysDuringApply) }
+
+func TestLeaseKeysDuringApplyOnDisk(t *testing.T) {
+	long.Test(t)
+	leaseKeysDuringApply(t, openEmpty(t, pebbleDisk, 1<<20).Store, 20)
+}
 
 func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 	const keys = 3 * scanChunk

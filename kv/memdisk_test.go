@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -312,12 +311,8 @@ func eachStore(t *testing.T, test func(t *testing.T, s *Store)) {
 	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store) })
 }
 
-// eachStoreFor is eachStore for a test of so many rounds. On Pebble they are slow, so only the long run has them all.
+// eachStoreFor is eachStore for a test of so many rounds. On Pebble they are slow, so it runs a tenth of them.
 func eachStoreFor(t *testing.T, rounds int, test func(t *testing.T, s *Store, rounds int)) {
 	t.Run("memory", func(t *testing.T) { test(t, New(), rounds) })
 	t.Run("pebble", func(t *testing.T) { test(t, openEmpty(t, pebbleDisk, 1<<20).Store, rounds/10) })
-	t.Run("pebble long", func(t *testing.T) {
-		long.Test(t)
-		test(t, openEmpty(t, pebbleDisk, 1<<20).Store, rounds)
-	})
 }

@@ -26,15 +26,16 @@ func TestSimulated(t *testing.T) {
 
 // TestSimulatedOnDisk: the same with the store on disks that lose what was not synced, fill up and rot.
 func TestSimulatedOnDisk(t *testing.T) {
-	t.Run("short", func(t *testing.T) { simulateOnDisk(t, "1") })
+	t.Run("short", func(t *testing.T) { simulateOnDiskTwice(t, "1") })
 	t.Run("long", func(t *testing.T) {
 		long.Test(t)
-		simulateOnDisk(t, "50")
+		simulateOnDiskTwice(t, "5")
+		simulateOnDisk(t, "45", sim.Options{Seed: 6})
 	})
 }
 
 // simulateOnDisk runs so many seeds, unless -sim.seeds says otherwise.
-func simulateOnDisk(t *testing.T, seeds string) {
+func simulateOnDisk(t *testing.T, seeds string, o sim.Options) {
 	if f := stdflag.Lookup("sim.seeds").Value; f.String() == "0" {
 		f.Set(seeds)
 		defer f.Set("0")
@@ -58,10 +59,14 @@ func simulateOnDisk(t *testing.T, seeds string) {
 		DiskErrors: true,
 		State:      seen,
 	}
-	// Pebble has goroutines of its own, and a seed gives the same trace all the same.
+	sim.Test(t, m, o)
+}
+
+// simulateOnDiskTwice: a seed gives the same trace, although Pebble has goroutines of its own.
+func simulateOnDiskTwice(t *testing.T, seeds string) {
 	var traces [2]bytes.Buffer
 	for i := range traces {
-		sim.Test(t, m, sim.Options{Trace: &traces[i]})
+		simulateOnDisk(t, seeds, sim.Options{Trace: &traces[i]})
 	}
 	n := min(traces[0].Len(), traces[1].Len())
 	a, b := traces[0].Bytes()[:n], traces[1].Bytes()[:n]

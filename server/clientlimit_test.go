@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -91,7 +92,7 @@ func testClientConnections(t *testing.T) {
 func TestClientConnectionsWithTLS(t *testing.T) { simulate(t, testClientConnectionsWithTLS) }
 
 func testClientConnectionsWithTLS(t *testing.T) {
-	log := &logBuffer{}
+	log := &proctest.Buffer{}
 	files, client := testCerts(t)
 	s := start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -22,7 +23,7 @@ import (
 func TestAllListenersShareTheBudget(t *testing.T) {
 	t.Parallel()
 	const countMax = 20
-	log := &logBuffer{}
+	log := &proctest.Buffer{}
 	config := testConfig(t)
 	config.Logger = slog.New(slog.NewTextHandler(log, nil))
 	config.ListenClients = append(config.ListenClients, "unix://"+t.TempDir()+"/s")

@@ -59,8 +59,8 @@ func TestDowngradeToOldRelease(t *testing.T) {
 			left.mustKeepWayBack(t)
 		}
 	}
-	if strings.Contains(last.said.String(), "cannot read") {
-		t.Errorf("%s", last.said)
+	if strings.Contains(last.Log.String(), "cannot read") {
+		t.Errorf("%s", last.Log)
 	}
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -229,27 +227,8 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 
 // releasedServer is a member that runs the program of 0.1.0, in a process of its own.
 type releasedServer struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	said *logBuffer
-}
-
-// logBuffer is what a process has written so far.
-type logBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
+	t *testing.T
+	*proctest.Process
 }
 
 // startReleased starts the member of a configuration of foundersOf as another program.
@@ -260,35 +239,24 @@ func startReleased(t *testing.T, program string, c Config) *releasedServer {
 		initial = append(initial, m.Name+"="+m.PeerURLs[0])
 	}
 	self, _ := c.member(c.ID)
-	r := &releasedServer{t: t, said: &logBuffer{}}
-	r.cmd = exec.Command(program, "server", "--name", c.Name, "--data-dir", c.Dir,
+	cmd := exec.Command(program, "server", "--name", c.Name, "--data-dir", c.Dir,
 		"--listen-client-urls", "http://"+loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
 		"--initial-advertise-peer-urls", self.PeerURLs[0],
 		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", foundersToken)
-	r.cmd.Stdout, r.cmd.Stderr = r.said, r.said
-	if err := r.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.cmd.Process.Kill()
-		r.cmd.Wait()
-	})
-	return r
+	return &releasedServer{t, proctest.Start(t, cmd)}
 }
 
 func (r *releasedServer) awaitReady() *releasedServer {
 	r.t.Helper()
-	eventually(r.t, "the released program",
-		func() bool { return strings.Contains(r.said.String(), "ready to serve client requests") })
+	r.AwaitLog(r.t, proctest.Ready)
 	return r
 }
 
 // stop ends the process as systemctl does.
 func (r *releasedServer) stop() {
 	r.t.Helper()
-	r.cmd.Process.Signal(syscall.SIGTERM)
-	if err := r.cmd.Wait(); err != nil {
-		r.t.Fatalf("%v\n%s", err, r.said)
+	if err := r.Stop(); err != nil {
+		r.t.Fatal(err)
 	}
 }
 
@@ -335,10 +303,10 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := startReleased(t, old, configs[1])
-	err := late.cmd.Wait()
-	if err == nil || !strings.Contains(late.said.String(),
+	err := late.Wait()
+	if err == nil || !strings.Contains(late.Log.String(),
 		"is not a command that this program can read") { // docs/operate/upgrade.md quotes it
-		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.said)
+		t.Errorf("on a folder that it cannot read the released program ends with %v\n%s", err, late.Log)
 	}
 	again := open(t, configs[1])
 	<-again.Ready()

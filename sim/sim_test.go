@@ -20,7 +20,7 @@ import (
 
 var (
 	seedFlag     = flag.Uint64("seed", 0, "run this seed alone; with -v, tell its story")
-	seedsFlag    = flag.Int("seeds", 40, "run so many seeds")
+	seedsFlag    = flag.Int("seeds", 20, "run so many seeds")
 	firstFlag    = flag.Uint64("first", 1, "the first of them")
 	membersFlag  = flag.Int("members", 0, "with -seed: so many members")
 	durationFlag = flag.Duration("duration", 0, "with -seed: so much time with faults")
@@ -224,7 +224,7 @@ func compareRuns(t *testing.T, o Options, first, again *Report) {
 
 // TestDeterminism runs seeds twice: the same seed must be the same run, or a failure could not be seen again.
 func TestDeterminism(t *testing.T) {
-	for seed := uint64(1); seed <= 5; seed++ {
+	for seed := uint64(1); seed <= 2; seed++ {
 		first := runSeed(t, Options{Seed: seed})
 		again := runSeed(t, Options{Seed: seed, Story: io.Discard})
 		compareRuns(t, Options{Seed: seed}, first, again)

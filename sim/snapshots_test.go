@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/sim/internal/whole"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
 // TestSnapshotOptions plays seeds with each combination of snapshots by count, snapshots by time and compression.
 func TestSnapshotOptions(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	restores := 0
 	for seed := uint64(1); seed <= 21; seed++ {

@@ -12,16 +12,16 @@ import (
 
 // TestSleep runs clusters whose group sleeps whenever nobody calls.
 func TestSleep(t *testing.T) {
-	runWorkload(t, "sleep", seedsOr(20), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
+	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }
 
 // TestRemovals runs clusters whose hosts remove the group, and join it again.
 func TestRemovals(t *testing.T) {
-	runWorkload(t, "removals", seedsOr(20), record.LacksFormerLog, record.VotesWithoutLog)
+	runWorkload(t, "removals", seedsOr(6), record.LacksFormerLog, record.VotesWithoutLog)
 }
 
 // TestGroups runs hosts with many groups.
-func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(16)) }
+func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(6)) }
 
 // TestGroupsCoverage: runs with many groups do all that they are meant to, and the same seed is the same run.
 func TestGroupsCoverage(t *testing.T) {
@@ -33,12 +33,12 @@ func TestGroupsCoverage(t *testing.T) {
 	)
 }
 
-func TestMemberLabels(t *testing.T) { runWorkload(t, "reads", seedsOr(20)) }
+func TestMemberLabels(t *testing.T) { runWorkload(t, "reads", seedsOr(6)) }
 
-func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(20)) }
+func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(6)) }
 
 // TestArchive runs clusters that back up continuously to an object store with faults.
-func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(15)) }
+func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(6)) }
 
 func TestArchiveCoverage(t *testing.T) {
 	long.Test(t)

@@ -1,5 +1,5 @@
-// Package long keeps the longest tests out of "go test ./...", which is to end within five minutes on two processors.
-// They run with LONG_TESTS=1 in the environment, as in .ci/run.
+// Package long keeps the longest tests out of "go test ./...", which must end within four minutes on two CPUs. They run
+// with LONG_TESTS=1 in the environment.
 package long
 
 import (
@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Test skips a test unless the longest ones are wanted.
+// Test skips a test unless the longest ones are wanted. Call it in the test function itself: .ci/run finds the long
+// tests by this call.
 func Test(t testing.TB) {
 	t.Helper()
 	if !wanted() {
@@ -18,7 +19,7 @@ func Test(t testing.TB) {
 	}
 }
 
-// Overlap is for the TestMain of a package whose tests mostly wait. It lets two of them share a processor, unless
+// Overlap is for the TestMain of a package whose tests mostly wait. It lets two of them share a CPU, unless
 // -parallel says otherwise, or the longest ones run.
 func Overlap() {
 	if !wanted() {

@@ -86,7 +86,6 @@ func TestCompressionWithReleases(t *testing.T) {
 				args := append([]string{fmt.Sprint(i + 1), t.TempDir()}, addresses...)
 				p := &process{t: t, args: args, env: []string{"MEMBER_COMPRESS=1"}}
 				p.start(program)
-				defer func() { p.cmd.Process.Kill(); p.cmd.Wait() }()
 				members = append(members, p)
 			}
 			first, away := members[0], members[2]
@@ -102,8 +101,8 @@ func TestCompressionWithReleases(t *testing.T) {
 			first.stop()
 			first.start(old)
 			first.stdin.Close()
-			if first.cmd.Wait() == nil || !strings.Contains(first.said.String(), "written by a newer version") {
-				t.Errorf("rollback with a compressed snapshot: %s", &first.said)
+			if first.Wait() == nil || !strings.Contains(first.Log.String(), "written by a newer version") {
+				t.Errorf("rollback with a compressed snapshot: %s", first.Log)
 			}
 		})
 	}

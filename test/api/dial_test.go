@@ -96,7 +96,6 @@ func TestConversationWithAReleasedMember(t *testing.T) {
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	old := &process{t: t, args: append([]string{"1", filepath.Join(dir, "1")}, addresses...)}
 	old.start(released.Named(t, "0.1.0").Build(t, released.Member))
-	defer func() { old.cmd.Process.Kill() }()
 	config := balsa.Config{Dir: filepath.Join(dir, "2"), ID: 2, Logger: slog.New(slog.DiscardHandler)}
 	for i, address := range addresses {
 		config.Members = append(config.Members, balsa.Member{ID: balsa.NodeID(i + 1), Address: address})
@@ -116,8 +115,8 @@ func TestConversationWithAReleasedMember(t *testing.T) {
 	}
 	node.Close()
 	old.stdin.Close()
-	old.cmd.Wait()
-	if said := old.said.String(); strings.Contains(said, "rejected peer connection") ||
+	old.Wait()
+	if said := old.Log.String(); strings.Contains(said, "rejected peer connection") ||
 		!strings.Contains(said, "connected to peer") {
 		t.Errorf("the old member has logged\n%s", said)
 	}

@@ -111,7 +111,6 @@ func upgradeWithNames(t *testing.T, program string) {
 	}
 	old := &process{t: t, args: []string{"3", c.configs[2].Dir, c.all[0].Address, c.all[1].Address, c.all[2].Address}}
 	old.start(program)
-	defer old.cmd.Process.Kill()
 	c.start(0)
 	old.ask("add 1")
 	c.start(1)

@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 	"os/exec"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
@@ -20,27 +20,23 @@ type process struct {
 	t     *testing.T
 	args  []string
 	env   []string
-	cmd   *exec.Cmd
 	stdin io.WriteCloser
 	lines *bufio.Scanner
-	said  bytes.Buffer
+	*proctest.Process
 }
 
 func (p *process) start(program string) {
 	p.t.Helper()
-	p.cmd = exec.Command(program, p.args...)
-	p.cmd.Env = append(p.cmd.Environ(), p.env...)
-	p.cmd.Stderr = &p.said
-	out, err := p.cmd.StdoutPipe()
+	cmd := exec.Command(program, p.args...)
+	cmd.Env = append(cmd.Environ(), p.env...)
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+	if p.stdin, err = cmd.StdinPipe(); err != nil {
 		p.t.Fatal(err)
 	}
-	if err := p.cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
+	p.Process = proctest.Start(p.t, cmd)
 	p.lines = bufio.NewScanner(out)
 }
 
@@ -48,8 +44,8 @@ func (p *process) start(program string) {
 func (p *process) stop() {
 	p.t.Helper()
 	p.stdin.Close()
-	if err := p.cmd.Wait(); err != nil {
-		p.t.Fatalf("member %s: %v\n%s", p.args[0], err, &p.said)
+	if err := p.Wait(); err != nil {
+		p.t.Fatal(err)
 	}
 }
 
@@ -59,7 +55,7 @@ func (p *process) ask(format string, args ...any) (numbers [3]int) {
 	fmt.Fprintf(p.stdin, format+"\n", args...)
 	if !p.lines.Scan() || strings.HasPrefix(p.lines.Text(), "error") {
 		p.t.Fatalf("member %s: "+format+": %s\n%s",
-			append(append([]any{p.args[0]}, args...), p.lines.Text(), &p.said)...)
+			append(append([]any{p.args[0]}, args...), p.lines.Text(), p.Log)...)
 	}
 	fmt.Sscan(p.lines.Text(), &numbers[0], &numbers[1], &numbers[2])
 	return numbers
@@ -90,7 +86,6 @@ func upgradeLibrary(t *testing.T, old, today string) {
 		id := fmt.Sprint(i + 1)
 		p := &process{t: t, args: append([]string{id, filepath.Join(dir, id)}, addresses...)}
 		p.start(old)
-		defer func() { p.cmd.Process.Kill() }()
 		members = append(members, p)
 	}
 	const added = 5
@@ -129,6 +124,6 @@ func upgradeLibrary(t *testing.T, old, today string) {
 		p.stdin.Close()
 	}
 	for _, p := range members {
-		p.cmd.Wait()
+		p.Wait()
 	}
 }

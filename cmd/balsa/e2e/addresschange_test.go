@@ -94,7 +94,7 @@ func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*pro
 		}
 	}
 	for i, p := range c.processes {
-		p.kill()
+		p.Kill()
 		// All members need their addresses before flags is called: the flags name all addresses.
 		p.client, p.peer = to[(i+1)%3].client, "http://"+to[(i+1)%3].peer
 	}
@@ -132,7 +132,7 @@ func TestProcessesMove(t *testing.T) {
 		}
 		for _, i := range rand.Perm(3) {
 			p := c.processes[i]
-			p.kill()
+			p.Kill()
 			c.moveTo(t, p, memberAddresses{loopback.Address(t), loopback.Address(t)})
 			p.start(t)
 			settle(p.name + " has moved, and was told nothing")

@@ -44,13 +44,11 @@ func tryWith(t *testing.T, environ []string, stdin string, args ...string) outco
 	return outcome{out.String(), err.String(), code}
 }
 
-type syncBuffer = proctest.Buffer
-
 // devProcess is a "balsa dev" that runs in this process.
 type devProcess struct {
 	t           *testing.T
 	port, nodes int
-	out, log    *syncBuffer
+	out, log    *proctest.Buffer
 	cancel      context.CancelFunc
 	ended       chan int
 }
@@ -58,7 +56,7 @@ type devProcess struct {
 // startDev starts a cluster, and waits until it is ready. change may prepare the program.
 func startDev(t *testing.T, dir string, nodes int, change func(*cli.App), args ...string) *devProcess {
 	t.Helper()
-	d := &devProcess{t: t, port: freePorts(t, nodes), nodes: nodes, out: &syncBuffer{}, log: &syncBuffer{},
+	d := &devProcess{t: t, port: freePorts(t, nodes), nodes: nodes, out: &proctest.Buffer{}, log: &proctest.Buffer{},
 		ended: make(chan int, 1)}
 	a := clitest.NewApp(nil)
 	a.Stdout, a.Stderr = d.out, d.log

@@ -19,7 +19,7 @@ func TestAutoReplace(t *testing.T) {
 	c := startClusterIn(t, dir, binary(t), "--auto-replace", "--heartbeat-interval=50", "--election-timeout=500")
 	wipe := func(all ...*process) {
 		for _, p := range all {
-			p.kill()
+			p.Kill()
 			if err := os.RemoveAll(filepath.Join(dir, p.name)); err != nil {
 				t.Fatal(err)
 			}
@@ -50,14 +50,14 @@ func TestAutoReplace(t *testing.T) {
 	}
 	awaitOutput(survivor, "kept", "get", "key")
 
-	survivor.kill()
+	survivor.Kill()
 	wipe(others...)
 	for _, p := range others {
 		awaitReadyz(p)
 	}
 	survivor.start(t)
 	for _, p := range others {
-		if p.wait() != cli.ExitReplaced || p.end(t) != cli.ExitReplaced ||
+		if p.ExitCode() != cli.ExitReplaced || p.end(t) != cli.ExitReplaced ||
 			!strings.Contains(p.log.String(), "balsa recover plan") {
 			t.Fatalf("%s has bootstrapped a second cluster, and logs:\n%s", p.name, p.log)
 		}

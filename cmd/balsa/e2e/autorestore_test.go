@@ -110,7 +110,7 @@ func (n *backedUpCluster) awaitArchived() {
 
 func (n *backedUpCluster) wipe(all ...*process) {
 	for _, p := range all {
-		p.kill()
+		p.Kill()
 		if err := os.RemoveAll(n.dataDir(p)); err != nil {
 			n.t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func (n *backedUpCluster) wipe(all ...*process) {
 
 func (n *backedUpCluster) restart(all ...*process) {
 	for _, p := range all {
-		p.kill()
+		p.Kill()
 		p.start(n.t)
 	}
 }
@@ -148,7 +148,7 @@ func (n *backedUpCluster) stopAndWipe(value string) {
 	n.awaitLog("took a full backup", p)
 	n.put(value)
 	p.Signal(syscall.SIGTERM)
-	p.wait()
+	p.ExitCode()
 	n.wipe(p)
 }
 
@@ -162,7 +162,7 @@ func TestAutoRestore(t *testing.T) {
 	n.awaitOutput("Backup: the newest restorable moment is", "status", "-wtable")
 
 	t.Log("A majority has lost its disks. The survivor is down, returns, and then loses its disk too.")
-	all[2].kill()
+	all[2].Kill()
 	n.wipe(all[:2]...)
 	n.restart(all[:2]...)
 	n.awaitLog("may still have its data", all[:2]...)
@@ -211,7 +211,7 @@ func TestAutoRestoreSoleMember(t *testing.T) {
 	n.awaitArchived()
 	n.wipe(founder)
 	n.expectFailure(cli.ExitReplaced, "another member has data")
-	joiner.kill()
+	joiner.Kill()
 	n.expectFailure(cli.ExitFailure, "members that --initial-cluster lacks")
 }
 
@@ -268,7 +268,7 @@ func TestAutoRestoreLateMember(t *testing.T) {
 		n.restart(late)
 		n.awaitLog(want, late)
 		n.expect(want)
-		all[0].kill()
+		all[0].Kill()
 		n.put("the late member votes")
 	}
 }

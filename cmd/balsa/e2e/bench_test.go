@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 func TestBench(t *testing.T) {
@@ -80,7 +81,7 @@ func TestBench(t *testing.T) {
 
 // testBenchInterrupted: Ctrl-C ends a load that would last an hour, and what was measured until then is printed.
 func testBenchInterrupted(t *testing.T, env []string) {
-	var out syncBuffer
+	var out proctest.Buffer
 	a := clitest.NewApp(env)
 	a.Stdout = &out
 	ctx, cancel := context.WithCancel(context.Background()) // without a deadline, which gRPC would send to the server

@@ -54,7 +54,6 @@ func newRotation(t *testing.T) *rotation {
 			"--initial-cluster", strings.Join(initial, ","), "--trusted-ca-file", e.pkis[i].Path("ca.crt"),
 			"--cert-file", e.pkis[i].Path("server.crt"), "--key-file", e.pkis[i].Path("server.key")}
 		p.start(t)
-		t.Cleanup(p.kill)
 	}
 	var err error
 	if e.files, err = certs.Load(certs.Config{

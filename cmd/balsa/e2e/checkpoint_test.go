@@ -46,7 +46,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	disk := n.make("--join", first.client)
 	n.start(disk)
 	await(t, "a checkpoint", func() bool { return sendsSnapshot(first) })
-	disk.kill()
+	disk.Kill()
 	disk.start(t)
 	n.awaitVoters(2)
 	n.start(n.make("--join", first.client, "--store", "memory"))
@@ -101,7 +101,7 @@ func TestRecoverFromReceivedCheckpoint(t *testing.T) {
 	if files, _ := filepath.Glob(filepath.Join(n.dataDir(survivor), "snapshots", "ckpt-*")); len(files) == 0 {
 		t.Fatalf("it exited with %d, and has no checkpoint:\n%s", code, survivor.log)
 	}
-	first.kill()
+	first.Kill()
 	noError(t, os.Remove(successor))
 
 	restored := n.make()

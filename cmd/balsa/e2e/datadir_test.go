@@ -59,7 +59,7 @@ func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	}
 	hash := hashKV(t, conn, 0)
 	folder := n.dataDir(p)
-	p.kill()
+	p.Kill()
 
 	// found starts a server on a data directory restored from this one.
 	found := func(store string, more ...string) {

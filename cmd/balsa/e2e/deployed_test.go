@@ -70,7 +70,7 @@ func (h hosts) start(t *testing.T, l clitest.Launch, dir string) *process {
 	}
 	m.start(t)
 	t.Cleanup(func() {
-		m.kill()
+		m.Kill()
 		if t.Failed() {
 			t.Logf("%s:\n%s", m.name, m.log)
 		}
@@ -134,13 +134,13 @@ func TestDeployed(t *testing.T) {
 				if life > 0 {
 					expectGet(t, all[0], "first")
 				}
-				all[life].kill()
+				all[life].Kill()
 				if r := try(t, "", "put", "--endpoints", all[2].client, "key", value); r.code != cli.ExitOK {
 					t.Errorf("without %s: %+v", all[life].name, r)
 				}
 				expectGet(t, all[2], value)
 				for _, m := range all {
-					m.kill()
+					m.Kill()
 				}
 			}
 		})

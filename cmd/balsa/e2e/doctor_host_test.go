@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -120,7 +121,7 @@ func TestDoctorNetwork(t *testing.T) {
 
 // slowDown delays each fsync of a process, until the returned function is called.
 func slowDown(t *testing.T, p *process, delay time.Duration) (stop func()) {
-	out := &syncBuffer{}
+	out := &proctest.Buffer{}
 	strace := exec.Command("strace", "-f", "-o", os.DevNull, "-p", fmt.Sprint(p.Cmd.Process.Pid),
 		"-e", "trace=fdatasync,fsync", "-e", fmt.Sprint("inject=fdatasync,fsync:delay_exit=", delay.Microseconds()))
 	strace.Stderr = out

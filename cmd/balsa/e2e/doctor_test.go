@@ -112,7 +112,7 @@ func TestDoctorMembers(t *testing.T) {
 	doctor, m := c.patient(t), c.processes
 	doctor.well()
 
-	m[2].kill()
+	m[2].Kill()
 	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
 	if !strings.Contains(f.Evidence[0], m[2].client) || !strings.Contains(f.Evidence[0], "last contact at") {
 		t.Errorf("no address, or no time: %q", f.Evidence)
@@ -126,9 +126,9 @@ func TestDoctorMembers(t *testing.T) {
 		return d.Cluster.Name == "production" && len(d.Findings) > 0 && d.Findings[0].Problem == f.Problem &&
 			!d.Members[2].DownSince.IsZero()
 	})
-	m[1].kill()
+	m[1].Kill()
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
-	m[0].kill()
+	m[0].Kill()
 	doctor.first("endpoint", "No endpoint responds")
 	if got := try(t, "", append([]string{"doctor"}, doctor.flags...)...); got.code != cli.ExitConnect {
 		t.Errorf("%+v", got)
@@ -210,7 +210,7 @@ func TestDoctorEmptyMajority(t *testing.T) {
 	m[0].at(t, "put", "k", "precious")
 	c.patient(t).well()
 	for _, p := range m {
-		p.kill()
+		p.Kill()
 	}
 	for _, p := range m[1:] {
 		noError(t, os.RemoveAll(filepath.Join(dir, p.name)))
@@ -292,7 +292,7 @@ func TestDoctorCorruptAlarm(t *testing.T) {
 		return err == nil
 	})
 	f := doctor.first("corruption", "CORRUPT alarm", "m2")
-	m.kill()
+	m.Kill()
 	noError(t, os.RemoveAll(filepath.Join(dir, m.name)))
 	runPrinted(t, f.Commands[0])
 	m.args = append(m.args[:slices.Index(m.args, "--initial-cluster")], "--join", "http://"+c.processes[0].client)
@@ -376,7 +376,7 @@ func TestDoctorWithAuth(t *testing.T) {
 	doctor.flags = append(doctor.flags, "--user", "root:"+secret)
 	doctor.well()
 
-	m[2].kill()
+	m[2].Kill()
 	doctor.first("member-down", "m2")
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
 	got := try(t, "", append([]string{"doctor", "--bundle", file}, doctor.flags...)...)
@@ -394,7 +394,7 @@ func TestDoctorWithAuth(t *testing.T) {
 		t.Errorf("a secret: %.300s", (all + got.out + got.err)[max(0, i-200):])
 	}
 
-	m[1].kill()
+	m[1].Kill()
 	doctor.flags = append(doctor.flags, "--command-timeout", "2s")
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
 }

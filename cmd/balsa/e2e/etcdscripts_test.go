@@ -26,7 +26,7 @@ func TestEntrypointLogLines(t *testing.T) {
 	if !strings.Contains(p.log.String(), member) {
 		t.Errorf("a member's log:\n%s", p.log)
 	}
-	p.kill()
+	p.Kill()
 	await(t, "the removal", func() bool {
 		got := try(t, "", "members", "remove", p.name, "--endpoints", n.c.processes[0].client)
 		return got.code == cli.ExitOK ||
@@ -59,7 +59,7 @@ func TestPeerTLSByMemberUpdate(t *testing.T) {
 		if got := try(t, "", "members", "-w", "simple", "--endpoints", p.client); !strings.Contains(got.out, secure) {
 			t.Errorf("after the update of %s: %+v", p.name, got)
 		}
-		p.kill()
+		p.Kill()
 		p.args = append(p.args, "--listen-peer-urls", secure, "--initial-advertise-peer-urls", secure)
 		p.start(t)
 		p.awaitReady(t)
@@ -91,7 +91,7 @@ func TestAutoTLSIsKept(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(filepath.Join(n.dataDir(p), "fixtures"))); err != nil {
 		t.Fatal(err)
 	}
-	p.kill()
+	p.Kill()
 	p.start(t)
 	p.awaitReady(t)
 	got := try(t, "", "put", "k", "v", "--endpoints", client, "--cacert", filepath.Join(copied, "client", "cert.pem"))

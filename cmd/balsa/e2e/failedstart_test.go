@@ -25,6 +25,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
@@ -142,7 +143,7 @@ func (s *stopped) manifest(t *testing.T) string {
 // tearManifest cuts into the second record: the store has no keys then, and no record says that it had any.
 func (s *stopped) tearManifest(t *testing.T) { noError(t, os.Truncate(s.manifest(t), 50)) }
 
-func (s *stopped) config(log *syncBuffer) server.Config {
+func (s *stopped) config(log *proctest.Buffer) server.Config {
 	c := server.Config{
 		Name: "a", Dir: s.dir, ID: 1, Join: s.cluster, ListenPeer: s.peer, ListenClients: []string{"127.0.0.1:0"},
 		HeartbeatInterval: 5 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond,
@@ -156,7 +157,7 @@ func (s *stopped) config(log *syncBuffer) server.Config {
 // report corruption.
 func (s *stopped) start(t *testing.T, change func(*server.Config)) error {
 	t.Helper()
-	before, config := s.files(t), s.config(&syncBuffer{})
+	before, config := s.files(t), s.config(&proctest.Buffer{})
 	if change != nil {
 		change(&config)
 	}
@@ -299,7 +300,7 @@ func TestSurvivorWithTornManifest(t *testing.T) {
 	s := newStopped(t, true, balsa.Member{ID: 2, Address: loopback.Address(t), Learner: true})
 	s.tearManifest(t)
 	store := &stopped{dir: filepath.Join(s.dir, settings.StoreDir)}
-	before, log := store.files(t), &syncBuffer{}
+	before, log := store.files(t), &proctest.Buffer{}
 	srv, err := server.Open(t.Context(), s.config(log))
 	noError(t, err)
 	await(t, "the member to lead", func() bool { return srv.Status().Leader == 1 })

@@ -42,7 +42,7 @@ func (p *process) at(t *testing.T, args ...string) string {
 
 func (p *process) restart(t *testing.T, more ...string) {
 	t.Helper()
-	p.kill()
+	p.Kill()
 	args := p.args
 	p.args = append(args[:len(args):len(args)], more...)
 	p.start(t)
@@ -64,8 +64,8 @@ func TestProcessForceNewCluster(t *testing.T) {
 	for i := range 20 {
 		survivor.at(t, "put", fmt.Sprint("key", i), "of before")
 	}
-	away.kill()
-	lost.kill()
+	away.Kill()
+	lost.Kill()
 	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 		!strings.Contains(got.err, "is in use: stop its server first") {
 		t.Errorf("the folder of a server that runs: %+v", got)
 	}
-	survivor.kill()
+	survivor.Kill()
 	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitOK ||
 		!strings.Contains(got.out, "The other members are") {
 		t.Errorf("the survivor's folder: %+v", got)
@@ -101,7 +101,6 @@ func TestProcessForceNewCluster(t *testing.T) {
 	n.awaitVoters(3)
 
 	away.start(t) // with its data; it waits for the old cluster
-	defer away.kill()
 	survivor.restart(t, "--force-new-cluster")
 	if log := survivor.log.String(); !strings.Contains(log, "ignored the request to force") {
 		t.Errorf("a restart with the flag does not say that it does nothing:\n%s", log)
@@ -115,7 +114,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 		return strings.Contains(away.log.String(), "was forced into a new cluster")
 	})
 
-	survivor.kill()
+	survivor.Kill()
 	read(&after)
 	if after.Cluster == before.Cluster || len(after.FormerClusters) != 1 || after.FormerClusters[0] != before.Cluster ||
 		len(after.Members) != 3 {

@@ -9,13 +9,14 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/server"
 )
 
 // TestCorruptLastCopy: a single member reports corruption and keeps serving. Its next start changes nothing.
 func TestCorruptLastCopy(t *testing.T) {
 	t.Parallel()
-	s, log := newStopped(t, true), &syncBuffer{}
+	s, log := newStopped(t, true), &proctest.Buffer{}
 	config := s.config(log)
 	config.ScrubInterval = 20 * time.Millisecond
 	srv, err := server.Open(t.Context(), config)

@@ -103,7 +103,7 @@ func TestBackupCommands(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "db") // the spelling of 0.2.0
 	p.at(t, "backup", "save", file)
-	p.kill()
+	p.Kill()
 	backupCommand(t, cli.ExitOK, "It has 1 user", "status", file, "-w", "text")
 	backupCommand(t, cli.ExitInput, "snapshot status", "verify", file)
 	for _, source := range []string{file, c.dataDir(p)} {

@@ -176,7 +176,6 @@ func startPrinted(t *testing.T, line string, environ ...string) {
 	t.Helper()
 	p := &process{name: line, binary: "sh", args: []string{"-c", "exec " + line}, env: shellEnv(t, environ...)}
 	p.start(t)
-	t.Cleanup(p.kill)
 	p.awaitReady(t)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -43,7 +44,7 @@ func (n *testCluster) make(more ...string) *process {
 	i := n.made
 	n.made++
 	p := &process{
-		name: fmt.Sprintf("m%d", i), binary: binary(n.t), log: &syncBuffer{},
+		name: fmt.Sprintf("m%d", i), binary: binary(n.t), log: &proctest.Buffer{},
 		client: fmt.Sprintf("127.0.0.1:%d", n.port+dev.PortStep*i),
 		peer:   fmt.Sprintf("http://127.0.0.1:%d", n.port+dev.PortStep*i+1),
 	}
@@ -125,18 +126,16 @@ func (n *testCluster) drop(p *process) {
 		}
 	}
 	n.c.mu.Unlock()
-	if code := p.wait(); code != cli.ExitRemoved {
+	if code := p.ExitCode(); code != cli.ExitRemoved {
 		n.t.Errorf("%s was removed and ended with %d:\n%s", p.name, code, p.log)
 	}
 }
-
-func (p *process) wait() int { return p.ExitCode() }
 
 // end starts the process, waits for its end, and returns the exit code.
 func (p *process) end(t *testing.T) int {
 	t.Helper()
 	p.start(t)
-	return p.wait()
+	return p.ExitCode()
 }
 
 // TestProcessMembers: under write load, a cluster grows from one member to three and five, and shrinks to three, by the
@@ -156,7 +155,7 @@ func TestProcessMembers(t *testing.T) {
 	killOne := func() {
 		t.Helper()
 		p := n.c.processes[random.IntN(len(n.c.processes))]
-		p.kill()
+		p.Kill()
 		resumed := l.from(t)
 		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
 		p.start(t)
@@ -217,7 +216,7 @@ func TestProcessJoin(t *testing.T) {
 	for delay := 0 * time.Millisecond; delay < 60*time.Millisecond; delay += 6 * time.Millisecond {
 		second.start(t)
 		time.Sleep(delay)
-		second.kill()
+		second.Kill()
 	}
 	n.start(second)
 	second.awaitReady(t)
@@ -240,7 +239,7 @@ func TestProcessJoin(t *testing.T) {
 	n.awaitVoters(3)
 
 	// A change that would leave no reachable quorum is rejected. The error names the unreachable members.
-	third.kill()
+	third.Kill()
 	time.Sleep(2 * time.Second) // four election timeouts: by now the leader has noticed
 	got := try(t, "", "members", "remove", "m1", "--endpoints", n.endpoints())
 	if !strings.Contains(got.err, "without m2 (") || !strings.Contains(got.err, "--force") {
@@ -285,11 +284,11 @@ func (n *testCluster) loseDataDir(p *process) {
 func (n *testCluster) useForeignDataDir(p *process) {
 	t := n.t
 	t.Helper()
-	p.kill()
+	p.Kill()
 	args := p.args
 	other := newTestCluster(t, 1)
 	alone := other.bootstrap()
-	alone.kill()
+	alone.Kill()
 	p.args = append(args[:4:4], other.dataDir(alone))
 	p.args = append(p.args, args[5:]...)
 	if code := p.end(t); code != cli.ExitInput || !strings.Contains(p.log.String(), "belongs to cluster") {
@@ -313,7 +312,7 @@ func TestProcessAlone(t *testing.T) {
 	n.start(second)
 	second.awaitReady(t)
 	n.awaitVoters(2)
-	first.kill()
+	first.Kill()
 	if err := os.RemoveAll(n.dataDir(first)); err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +339,7 @@ func TestProcessLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, last := c.processes[0], c.processes[2]
-	last.kill()
+	last.Kill()
 	folder := last.args[4]
 	if err := os.Rename(folder, folder+".away"); err != nil {
 		t.Fatal(err)
@@ -376,7 +375,7 @@ func TestProcessLost(t *testing.T) {
 		if again {
 			last.start(t)
 		}
-		if code := last.wait(); code != cli.ExitRemoved {
+		if code := last.ExitCode(); code != cli.ExitRemoved {
 			t.Errorf("removed, it ended with %d: %s", code, last.log)
 		}
 	}

@@ -59,8 +59,6 @@ func (p *process) awaitReady(t *testing.T) {
 	p.AwaitLog(t, `"msg":"`+proctest.Ready+`"`)
 }
 
-func (p *process) kill() { p.Kill() }
-
 // realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
 // TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
 var realBinary = os.Getenv("LONG_TESTS") != "" || os.Getenv(proctest.BinaryVariable) != ""
@@ -173,7 +171,7 @@ func startClusterIn(t *testing.T, dir, binary string, more ...string) *processCl
 func (c *processCluster) close() {
 	for i, p := range c.processes {
 		c.conns[i].Close()
-		p.kill()
+		p.Kill()
 	}
 }
 
@@ -335,7 +333,7 @@ func TestProcesses(t *testing.T) {
 
 	l.soon(t, "the leader was killed", func() time.Duration {
 		victim := c.processes[c.leader(t)]
-		victim.kill()
+		victim.Kill()
 		resumed := l.from(t) // only from here on: before, a write that the old leader has taken would count
 		took := resumed()
 		l.awaitMore(t, 500)
@@ -349,7 +347,7 @@ func TestProcesses(t *testing.T) {
 			p.Signal(os.Kill) // kill all of them before waiting for the first
 		}
 		for _, p := range c.processes {
-			p.kill()
+			p.Kill()
 		}
 		for _, p := range c.processes {
 			p.start(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/sim"
@@ -27,7 +28,7 @@ func TestRecordALeadersDeath(t *testing.T) {
 	file := func(i int) string { return filepath.Join(dir, fmt.Sprint(i, ".rec")) }
 	ended := make(chan int, len(c.processes))
 	for i, p := range c.processes {
-		a, out := clitest.NewApp(slow), &syncBuffer{}
+		a, out := clitest.NewApp(slow), &proctest.Buffer{}
 		a.Stdout = out
 		args := []string{"record", file(i), "--endpoints", p.client, fmt.Sprint("--no-values=", i == 0)}
 		go func() { ended <- root.Run(t.Context(), a, args) }()
@@ -48,12 +49,12 @@ func TestRecordALeadersDeath(t *testing.T) {
 	awaitTold(`put "writer/`, 1)
 	awaitTold(`put "writer/`, 2)
 	leader := c.leader(t)
-	c.processes[leader].kill()
+	c.processes[leader].Kill()
 	l.awaitMore(t, 20)
 	l.stop()
 	awaitTold("It has the votes of a quorum", (leader+1)%3, (leader+2)%3)
 	for _, p := range c.processes {
-		p.kill()
+		p.Kill()
 	}
 	for range c.processes {
 		if code := <-ended; code != cli.ExitOK {

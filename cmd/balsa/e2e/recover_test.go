@@ -36,7 +36,7 @@ func TestRecover(t *testing.T) {
 	(&testCluster{t: t, c: c}).awaitVoters(3)
 	eventually(survivor, "OK", "put", "key", "precious")
 	expect(cli.ExitInput, "in use", "data", "check", data)
-	survivor.kill()
+	survivor.Kill()
 	expect(cli.ExitOK, `"problems":[]`, "data", "check", data, "-w", "json")
 	expect(cli.ExitOK, "has 1 key", "data", "salvage", data, filepath.Join(dir, "salvaged.db"))
 	expect(cli.ExitOK, "keys: 1", "recover", "report", data, report)
@@ -44,7 +44,7 @@ func TestRecover(t *testing.T) {
 	expect(cli.ExitOK, "data of m0", "recover", "plan", report, "--dead", "m1,m2", "-o", plan)
 	expect(cli.ExitFailure, "stop it", "recover", "apply", plan, data)
 	for _, p := range old {
-		p.kill()
+		p.Kill()
 	}
 	next := expect(cli.ExitOK, "only member", "recover", "apply", plan, data)
 	survivor.start(t)
@@ -53,11 +53,11 @@ func TestRecover(t *testing.T) {
 		p.start(t)
 	}
 	for _, p := range old {
-		if code := p.wait(); code != cli.ExitRemoved {
+		if code := p.ExitCode(); code != cli.ExitRemoved {
 			t.Fatalf("%s returned, and ended with %d:\n%s", p.name, code, p.log)
 		}
 	}
-	survivor.kill()
+	survivor.Kill()
 	if code := old[0].end(t); code != cli.ExitRemoved {
 		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].log)
 	}

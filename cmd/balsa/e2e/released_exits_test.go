@@ -70,14 +70,14 @@ func TestReleasedExits(t *testing.T) {
 		return p
 	}
 	removed, lost := join(2), join(3)
-	lost.kill()
+	lost.Kill()
 	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
 		t.Fatal(err)
 	}
 	ended(lost.end(t), "server, after its folder was lost")
 	n.do("members", "remove", lost.name)
 	n.do("members", "remove", removed.name)
-	ended(removed.wait(), "server, when it is removed")
+	ended(removed.ExitCode(), "server, when it is removed")
 	ended(removed.end(t), "server, after it was removed")
 	released.Hold(t, "exits.txt", lines)
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
@@ -12,9 +13,7 @@ func TestReleasedFixtures(t *testing.T) {
 	if released.Recording() != "" {
 		t.Skip("internal/released/recorder records the fixtures")
 	}
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	long.Test(t)
 	t.Parallel()
 	for _, r := range released.Since(t, "0.3.0") {
 		for _, f := range r.Fixtures(t) {

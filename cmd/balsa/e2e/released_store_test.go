@@ -34,7 +34,7 @@ type storedServer struct {
 
 func startStored(t *testing.T, dir string, flags ...string) *storedServer {
 	t.Helper()
-	p := &process{name: dir, client: loopback.Address(t), peer: "http://" + loopback.Address(t), log: &syncBuffer{}}
+	p := &process{name: dir, client: loopback.Address(t), peer: "http://" + loopback.Address(t)}
 	a := clitest.NewApp(nil)
 	a.Stderr = p.log
 	ctx, cancel := context.WithCancel(context.Background())

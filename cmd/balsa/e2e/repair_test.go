@@ -257,7 +257,7 @@ func (c *repairCluster) round(victims []int, state string, fault func(member int
 func (c *repairCluster) stop(i int, state string) {
 	p := c.processes[i]
 	if state == "killed" {
-		p.kill()
+		p.Kill()
 	} else {
 		noError(c.t, p.Stop())
 	}

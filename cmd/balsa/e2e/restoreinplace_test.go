@@ -9,15 +9,14 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
 // TestRestoreInPlace restores so much that the disk store is the only copy. That member forms a cluster with one that
 // starts with --store memory, and another joins.
 func TestRestoreInPlace(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	long.Test(t)
 	t.Parallel()
 	s, want := kv.New(), map[string]string{}
 	noError(t, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {

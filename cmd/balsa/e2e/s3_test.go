@@ -14,6 +14,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -57,6 +58,7 @@ func mixedLoad(ctx context.Context, conn *grpc.ClientConn, acked *atomic.Int64) 
 // TestS3 kills leaders and stops the S3 server under load. Then restores to random revisions must have the cluster's
 // hashes, and the cluster must come back from the loss of all disks.
 func TestS3(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGarage(t)
 	url := g.url("backups/prod")
@@ -119,13 +121,13 @@ func disturbUnderLoad(t *testing.T, n *backedUpCluster, g *garage) {
 	killLeader := func() {
 		awaitWrites()
 		leader := n.leader()
-		leader.kill()
+		leader.Kill()
 		awaitWrites()
 		leader.start(t)
 		leader.awaitReady(t)
 	}
 	killLeader()
-	g.kill()
+	g.Kill()
 	n.awaitOutput("The backup archive is failing", "status", "-wtext")
 	killLeader()
 	g.start(t)
@@ -135,6 +137,7 @@ func disturbUnderLoad(t *testing.T, n *backedUpCluster, g *garage) {
 
 // TestS3Unusable: an archive that cannot be read is never taken for an empty one.
 func TestS3Unusable(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	g := startGarage(t)
 	n := newTestCluster(t, 3)
@@ -148,6 +151,6 @@ func TestS3Unusable(t *testing.T) {
 	}
 	expect("missing", "bucket missing does not exist", g.credentials...)
 	expect("backups", "AccessDenied", g.credentials[0], "AWS_SECRET_ACCESS_KEY=hunter2")
-	g.kill()
+	g.Kill()
 	expect("backups", "connection refused", g.credentials...)
 }

@@ -21,7 +21,7 @@ func TestStatusOfOneAlone(t *testing.T) {
 	c := startCluster(t)
 	c.awaitReady(t)
 	for _, p := range c.processes {
-		p.kill()
+		p.Kill()
 	}
 	p := c.processes[0]
 	p.start(t)
@@ -52,9 +52,9 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		})
 	}
 	says(cli.ExitOK, "The cluster is healthy: all 3 members respond")
-	c.processes[2].kill()
+	c.processes[2].Kill()
 	says(cli.ExitFailure, "- m2 is unreachable: connection refused.")
-	c.processes[1].kill()
+	c.processes[1].Kill()
 	says(cli.ExitFailure, "it needs 2 of the 3 voters, and 1 responds. One of m1 and m2 must return.")
 }
 

@@ -65,7 +65,7 @@ func TestKillsWithStoresAlone(t *testing.T) {
 		awaitBytes(rand.Int64N(16 << 20))
 		victims := rand.Perm(3)[:1+round%3]
 		for _, i := range victims {
-			c.processes[i].kill()
+			c.processes[i].Kill()
 		}
 		if round == 3 {
 			for range 12 {

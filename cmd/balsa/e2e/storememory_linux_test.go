@@ -32,7 +32,6 @@ func TestProcessStaysInItsMemory(t *testing.T) {
 		"--listen-client-urls", "http://" + p.client, "--listen-peer-urls", peer,
 		"--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer}
 	p.start(t)
-	defer p.kill()
 	p.awaitReady(t)
 	conn, ctx, anySize := dialProcess(t, p), t.Context(), grpc.MaxCallRecvMsgSize(math.MaxInt32)
 	defer conn.Close()

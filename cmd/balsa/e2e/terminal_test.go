@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // keyboard is a fake terminal. The program reads what the test writes to typed.
@@ -32,12 +33,12 @@ func (keyboard) Write(b []byte) (int, error) { return len(b), nil }
 type session struct {
 	keyboard
 	interrupt context.CancelFunc
-	out, err  *syncBuffer
+	out, err  *proctest.Buffer
 	ended     chan int
 }
 
 func atTerminal(args ...string) *session {
-	s := &session{keyboard: newKeyboard(), out: &syncBuffer{}, err: &syncBuffer{}, ended: make(chan int, 1)}
+	s := &session{keyboard: newKeyboard(), out: &proctest.Buffer{}, err: &proctest.Buffer{}, ended: make(chan int, 1)}
 	a := clitest.NewApp(slow)
 	a.Stdin, a.Stdout, a.Stderr = s.keyboard, s.out, s.err
 	a.IsTerminal = func(w io.Writer) bool { return w == io.Writer(s.keyboard) }

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // TestTop: a cluster reports its usage, an unreachable member is named, and q closes the screen.
@@ -61,7 +62,7 @@ func TestTop(t *testing.T) {
 // testTopScreen looks at the screen, sorts it, and leaves.
 func testTopScreen(t *testing.T, d *devProcess, name string, leave func(*session)) {
 	t.Helper()
-	s := &session{keyboard: newKeyboard(), out: &syncBuffer{}, err: &syncBuffer{}, ended: make(chan int, 1)}
+	s := &session{keyboard: newKeyboard(), out: &proctest.Buffer{}, err: &proctest.Buffer{}, ended: make(chan int, 1)}
 	a := clitest.NewApp(slow)
 	a.Stdin, a.Stdout, a.Stderr = s.keyboard, s.out, s.err
 	a.IsTerminal = func(w io.Writer) bool { return w == io.Writer(s.out) }

@@ -53,7 +53,7 @@ func TestUndo(t *testing.T) {
 
 	var out bytes.Buffer
 	a := clitest.NewApp(slow)
-	a.Stdout, a.Stderr = &out, &onProgress{sync.OnceFunc(leader.kill)}
+	a.Stdout, a.Stderr = &out, &onProgress{sync.OnceFunc(leader.Kill)}
 	a.IsTerminal = func(w io.Writer) bool { return w == a.Stderr }
 	code := root.Run(t.Context(), a, strings.Fields("undo --prefix p/ --revision 202 -y --endpoints "+endpoints+user))
 	if text := out.String(); code != cli.ExitFailure || !strings.Contains(text, `too-large "p/large"`) ||

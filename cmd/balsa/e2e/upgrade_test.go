@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -31,7 +32,7 @@ func (u *upgrade) join(program string) *process {
 	u.t.Helper()
 	port := freePorts(u.t, 1)
 	p := &process{
-		name: "joined", binary: program, log: &syncBuffer{},
+		name: "joined", binary: program, log: &proctest.Buffer{},
 		client: fmt.Sprintf("127.0.0.1:%d", port), peer: fmt.Sprintf("http://127.0.0.1:%d", port+1),
 	}
 	p.args = []string{
@@ -125,7 +126,7 @@ func joinWith(t *testing.T, r released.Release, old string) {
 		return
 	}
 	second.start(t)
-	second.wait()
+	second.Wait()
 	n.do("put", "k", "v")
 	if got := n.do("members"); !strings.Contains(got, "catching up") {
 		t.Errorf("the members are %s", got)

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/proctest"
 )
 
 // TestPasswordsAtTerminal: a terminal is asked for passwords: twice for a new one, once to log in. Who changes their
@@ -66,7 +67,7 @@ func TestJoinWithUsers(t *testing.T) {
 	if got := try(t, "", args...); got.code == cli.ExitOK || !strings.Contains(got.err, "user name is empty") {
 		t.Errorf("without a user: %+v", got)
 	}
-	a, log := clitest.NewApp([]string{"BALSA_USER=root", "BALSA_PASSWORD=r"}), &syncBuffer{}
+	a, log := clitest.NewApp([]string{"BALSA_USER=root", "BALSA_PASSWORD=r"}), &proctest.Buffer{}
 	a.Stdout, a.Stderr = log, log
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan int, 1)

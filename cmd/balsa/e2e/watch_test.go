@@ -69,7 +69,7 @@ func TestProcessWatch(t *testing.T) {
 	l := startLoad(c, 2)
 	l.awaitMore(t, 50)
 	for _, p := range c.processes {
-		p.kill()
+		p.Kill()
 		l.awaitMore(t, 50)
 		p.start(t)
 		p.awaitReady(t)

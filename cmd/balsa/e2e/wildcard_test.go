@@ -16,7 +16,7 @@ func TestSoleMemberAtAWildcardAddress(t *testing.T) {
 	p.args = append(p.args[1:], "--initial-advertise-peer-urls", wildcard, "--initial-cluster", p.name+"="+wildcard)
 	n.start(p)
 	restart := func(more ...string) {
-		p.kill()
+		p.Kill()
 		p.args = slices.Concat(p.args, more)
 		p.start(t)
 		p.awaitReady(t)
