@@ -10,8 +10,8 @@ N ?= 1000
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
 
-check: # everything that must hold before a change is merged
-	bash .ci/run
+check: # the gate that a change must pass; make check STAGES=all runs every suite
+	bash .ci/run $(STAGES)
 
 test:
 	go test $(P)
