@@ -191,7 +191,7 @@ func TestMigrateMembership(t *testing.T) {
 	s.awaitLog(t, follower, "waiting for a majority")
 	s.restart(t, leader, true, balsaServer()...)
 	if code := s.exitCode(t, removed); code != 20 {
-		t.Errorf("the removed member exited with %d, want 20\n%s", code, s.running[removed].tail())
+		t.Errorf("the removed member exited with %d, want 20\n%s", code, s.running[removed].Log.Tail())
 	}
 	leader.await(t, s.cluster)
 	if got := list(); !slices.Equal(got, want) {
@@ -292,7 +292,7 @@ func TestMigrateRollback(t *testing.T) {
 					for _, extra := range [][]string{{alone}, {alone, "--force-new-cluster"}} {
 						s.flags[m] = slices.Concat(flags, extra)
 						if s.restart(t, m, true, program); s.exitCode(t, m) == 0 {
-							t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].tail())
+							t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].Log.Tail())
 						}
 					}
 					s.flags[m] = flags
@@ -351,7 +351,7 @@ func BenchmarkMigratePause(b *testing.B) {
 			b.ReportMetric(time.Since(began).Seconds(), "pause-s")
 			b.ReportMetric(0, "ns/op")
 			if testing.Verbose() {
-				b.Log(s.running[deciding].tail())
+				b.Log(s.running[deciding].Log.Tail())
 			}
 		})
 	}

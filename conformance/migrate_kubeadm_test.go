@@ -140,7 +140,7 @@ func TestMigrateKubeadmWithUsers(t *testing.T) {
 
 	s.restart(t, s.members[2], false, balsaServer()...)
 	s.awaitLog(t, waiting, "converted etcd's data directory")
-	if log, _ := os.ReadFile(s.running[waiting].log); !strings.Contains(string(log), "starting the Balsa cluster") {
+	if log := s.running[waiting].Log.String(); !strings.Contains(log, "starting the Balsa cluster") {
 		t.Fatalf("the member that had converted its db did not become the founder\n%s", log)
 	}
 	s.restart(t, s.members[0], true, balsaServer()...)

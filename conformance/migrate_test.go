@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -140,8 +139,7 @@ func (s *swapping) eventually(t testing.TB, what string, request func(context.Co
 func (s *swapping) awaitLog(t testing.TB, m *member, text string) {
 	t.Helper()
 	s.until(t, fmt.Sprintf("%q in the log of %s", text, s.running[m].name), func() bool {
-		log, _ := os.ReadFile(s.running[m].log)
-		return strings.Contains(string(log), text)
+		return strings.Contains(s.running[m].Log.String(), text)
 	})
 }
 
@@ -333,7 +331,7 @@ func TestMigrateUnderLoad(t *testing.T) {
 			for _, m := range s.members {
 				s.restart(t, m, true, etcdOf(t, c.version))
 				if s.exitCode(t, m) == 0 {
-					t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].tail())
+					t.Fatalf("etcd has run on a converted directory\n%s", s.running[m].Log.Tail())
 				}
 			}
 		})

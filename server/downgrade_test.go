@@ -36,9 +36,6 @@ func (s *testServer) mustKeepWayBack(t *testing.T) {
 // after another. No client can close the way back at any of them, whichever member has been restarted meanwhile.
 func TestDowngradeToOldRelease(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	all := startThree(t, atLevel1(t))

@@ -265,9 +265,6 @@ func (r *releasedServer) stop() {
 // After that 0.1.0 exits with an error, and the data directory is intact.
 func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
 	configs := foundersOf(t, 3)

@@ -89,9 +89,6 @@ func TestConversations(t *testing.T) {
 // started first. It connects, and refuses no connection.
 func TestConversationWithAReleasedMember(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
 	t.Parallel()
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	old := &process{t: t, args: append([]string{"1", filepath.Join(dir, "1")}, addresses...)}

@@ -79,9 +79,6 @@ func heap() int64 {
 // TestAMemberThatIsDownCostsNoMemory: what a member lacks is on the disks of the others, not in their memory.
 func TestAMemberThatIsDownCostsNoMemory(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("writes 200 MB")
-	}
 	// With the default the log would be compacted before it could fill the memory.
 	b := newBlobs(t, 3, func(c *balsa.Config) { c.SnapshotLogBytes = 1 << 40 })
 	leader := b.leader()

@@ -66,9 +66,6 @@ func (p *process) ask(format string, args ...any) (numbers [3]int) {
 // have compacted the log that it has. So members of both versions send it a snapshot.
 func TestUpgradedLibrary(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	today := released.BuildToday(t, released.Member)
 	for _, r := range released.All(t) {

@@ -108,9 +108,6 @@ func (c *processCluster) moveAll(t *testing.T, round bool, flags func(all []*pro
 // clients write. No command is needed for it, and nothing is lost.
 func TestProcessesMove(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
 	l := startLoad(c, 4)

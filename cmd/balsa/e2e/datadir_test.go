@@ -36,9 +36,6 @@ func readFiles(t *testing.T, dir string) map[string]string {
 // not in its snapshots.
 func TestFolderWithoutKeysInSnapshots(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	n := newTestCluster(t, 5)
 	p := n.bootstrap()
 	temporary := t.TempDir()

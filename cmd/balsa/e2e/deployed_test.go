@@ -102,9 +102,6 @@ func awaitProbe(t *testing.T, m *process, path string, code int) {
 // other addresses, as happens to containers.
 func TestDeployed(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	pod := clitest.ReadStatefulSet(t).Spec.Template.Spec.Containers[0]
 	alive, ready := pod.LivenessProbe.HTTPGet.Path, pod.ReadinessProbe.HTTPGet.Path

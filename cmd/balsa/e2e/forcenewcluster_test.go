@@ -54,9 +54,6 @@ func (p *process) restart(t *testing.T, more ...string) {
 // turns out that one of them has not.
 func TestProcessForceNewCluster(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	n := newTestCluster(t, 5)
 	all := n.three()

@@ -142,9 +142,6 @@ func (p *process) end(t *testing.T) int {
 // documented commands. At each step a member is killed and restarted. No acknowledged write is lost.
 func TestProcessMembers(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	random := rand.New(rand.NewPCG(*membersSeed, 0))
 	n := newTestCluster(t, 5)
@@ -206,9 +203,6 @@ func TestProcessMembers(t *testing.T) {
 // is another server's is rejected, and the advice in the error works.
 func TestProcessJoin(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	n := newTestCluster(t, 3)
 	first := n.bootstrap()
@@ -328,9 +322,6 @@ func TestProcessAlone(t *testing.T) {
 // second cluster, and then it is removed. Each time the server exits and reports why.
 func TestProcessLost(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
 	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)

@@ -47,9 +47,6 @@ var exits = []struct{ stdin, command string }{
 // data directory.
 func TestReleasedExits(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	n := newTestCluster(t, 3)
 	endpoints := strings.NewReplacer("LIVE", n.bootstrap().client, "DEAD", deadAddress(t))

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
@@ -35,6 +36,7 @@ type storedServer struct {
 func startStored(t *testing.T, dir string, flags ...string) *storedServer {
 	t.Helper()
 	p := &process{name: dir, client: loopback.Address(t), peer: "http://" + loopback.Address(t)}
+	p.log = &proctest.Buffer{}
 	a := clitest.NewApp(nil)
 	a.Stderr = p.log
 	ctx, cancel := context.WithCancel(context.Background())

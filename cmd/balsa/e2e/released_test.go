@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
@@ -109,6 +110,12 @@ func TestReleasedSettings(t *testing.T) {
 	const wrong = "ftp://nowhere"
 	dir, refused := t.TempDir(), etcdDataDir(t)
 	environ, file := []string{"BALSA_CONFIG_FILE=" + filepath.Join(dir, "balsa.yml")}, ""
+	key, err := age.GenerateX25519Identity()
+	noError(t, err)
+	// The errors of these settings do not quote the value, which may be a secret.
+	valid := map[string]string{"backup-url": t.TempDir(), "backup-recipients": key.Recipient().String(),
+		"backup-identity-file": filepath.Join(dir, "identity.txt")}
+	noError(t, os.WriteFile(valid["backup-identity-file"], []byte(key.String()), 0o600))
 	read := 0
 	for _, flag := range serverFlags(t) {
 		variable := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
@@ -118,9 +125,10 @@ func TestReleasedSettings(t *testing.T) {
 			isText = !strings.Contains(said, wrong) && !strings.Contains(said, "is not supported") // it has no meaning
 		}
 		if isText {
-			environ = append(environ, "BALSA_"+variable+"=text")
+			text := cmp.Or(valid[flag], "text")
+			environ = append(environ, "BALSA_"+variable+"="+text)
 			if flag != "data-dir" { // two data directories are an error
-				file += flag + ": text\n"
+				file += flag + ": " + text + "\n"
 			}
 			continue
 		}

@@ -69,9 +69,6 @@ func (r *roll) gap(from, to time.Time) (longest time.Duration) {
 // reached a member fails. The write stall is logged but not checked: the host may be busy.
 func TestProcessRollingRestart(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	c := startCluster(t)
 	r := &roll{t: t, c: c}
 	var clients sync.WaitGroup

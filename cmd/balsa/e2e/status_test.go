@@ -14,9 +14,6 @@ import (
 // itself.
 func TestStatusOfOneAlone(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	c := startCluster(t)
 	c.awaitReady(t)

@@ -101,9 +101,6 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 // In the end every acknowledged write is on all members.
 func TestUpgrade(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	for _, r := range released.All(t) {
 		t.Run(r.Name, func(t *testing.T) {

@@ -54,9 +54,6 @@ func TestWatchTyped(t *testing.T) {
 // TestProcessWatch: a watch gets each change once, in order, while each server that may serve it is killed.
 func TestProcessWatch(t *testing.T) {
 	long.Test(t)
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
 	c := startCluster(t)
 	var endpoints []string
