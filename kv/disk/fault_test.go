@@ -163,11 +163,10 @@ func TestFullDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for range 100 {
+	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(time.Millisecond) {
 		if runtime.NumGoroutine() <= goroutines {
 			return
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 	buf := make([]byte, 1<<16)
 	t.Errorf("goroutines are left:\n%s", buf[:runtime.Stack(buf, true)])

@@ -92,9 +92,9 @@ func TestOddConfigurations(t *testing.T) {
 }
 
 // TestMembersInAnyOrder: each of four members lists the members in another order, and with its own slice.
-func TestMembersInAnyOrder(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 4)
+func TestMembersInAnyOrder(t *testing.T) { simulated(t, 4, testMembersInAnyOrder) }
+
+func testMembersInAnyOrder(t *testing.T, c *cluster) {
 	for i := range c.nodes {
 		c.stop(i)
 	}
@@ -126,9 +126,9 @@ func TestMembersInAnyOrder(t *testing.T) {
 
 // TestAFolderBelongsToItsMembers: a member of three is started again as the only one. It must be refused: it would
 // be a majority by itself, without what the other two have acknowledged.
-func TestAFolderBelongsToItsMembers(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestAFolderBelongsToItsMembers(t *testing.T) { simulated(t, 3, testAFolderBelongsToItsMembers) }
+
+func testAFolderBelongsToItsMembers(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	c.stop(0)
 	all := c.members

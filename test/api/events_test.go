@@ -13,9 +13,9 @@ import (
 
 // TestEvents: each member of a cluster tells who leads and who the members are, from its first event on, and at last
 // that it has stopped. The status that comes with an event is never behind the event or an earlier status.
-func TestEvents(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestEvents(t *testing.T) { simulated(t, 3, testEvents) }
+
+func testEvents(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var loops sync.WaitGroup

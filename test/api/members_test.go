@@ -182,8 +182,10 @@ func TestM10_WipedMember(t *testing.T) {
 // TestChangeDecidedOnTheFirstMembers: two changes are based on the same members, here the first ones. The second
 // is refused, because it would undo the first.
 func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testChangeDecidedOnTheFirstMembers)
+}
+
+func testChangeDecidedOnTheFirstMembers(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	base := c.nodes[0].Status().MembersVersion
 	four := c.newMember()
@@ -200,8 +202,10 @@ func TestChangeDecidedOnTheFirstMembers(t *testing.T) {
 // TestChangesAtOneMemberAfterAnother: a caller that does not say what its change is based on means the members as
 // they are. So a call sees what earlier calls did at other members.
 func TestChangesAtOneMemberAfterAnother(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testChangesAtOneMemberAfterAnother)
+}
+
+func testChangesAtOneMemberAfterAnother(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	four := c.newMember()
 	four.Learner = true
@@ -268,8 +272,10 @@ func (c *cluster) awaitSilence(of balsa.NodeID) {
 
 // TestUnreachableMajorityIsRefused: the change would leave two voters, and one of them is down.
 func TestUnreachableMajorityIsRefused(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testUnreachableMajorityIsRefused)
+}
+
+func testUnreachableMajorityIsRefused(t *testing.T, c *cluster) {
 	leader := c.leader()
 	down, up := (leader+1)%3, (leader+2)%3
 	c.stop(down)

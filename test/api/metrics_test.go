@@ -21,9 +21,9 @@ func (s sink) Value(m trace.Metric, label string, value float64) {
 }
 
 // TestMetrics: every metric that is announced has a value on a leader, and says what the cluster does.
-func TestMetrics(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestMetrics(t *testing.T) { simulated(t, 3, testMetrics) }
+
+func testMetrics(t *testing.T, c *cluster) {
 	leader := c.leader()
 	before, got := sink{}, sink{}
 	c.nodes[leader].Metrics(before)

@@ -11,9 +11,9 @@ import (
 
 // TestMonotonic: a member that is started alone knows less than it has shown before. Local reads see that, and
 // Monotonic reads wait for another member.
-func TestMonotonic(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestMonotonic(t *testing.T) { simulated(t, 3, testMonotonic) }
+
+func testMonotonic(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
 	if _, err := c.nodes[0].Propose(ctx, 1); err != nil {

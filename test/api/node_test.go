@@ -234,28 +234,26 @@ func TestWritesResumeWithoutTheLeader(t *testing.T) {
 }
 
 func TestALeaderThatIsClosedHandsOver(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
-	for try := 1; ; try++ {
-		leader := c.leader()
-		other := (leader + 1) % 3
-		term := c.nodes[leader].Status().Term
-		c.stop(leader)
-		c.add(other, 1)
-		s := c.nodes[other].Status()
-		if s.Term == term+1 {
-			return
-		}
-		if try == 5 { // once or twice a machine that stands still may cause elections by itself
-			t.Fatalf("the lead went from term %d to %d: it was not handed over", term, s.Term)
-		}
-		c.start(leader)
+	simulated(t, 3, testALeaderThatIsClosedHandsOver)
+}
+
+func testALeaderThatIsClosedHandsOver(t *testing.T, c *cluster) {
+	leader := c.leader()
+	other := (leader + 1) % 3
+	term, start := c.nodes[leader].Status().Term, time.Now()
+	c.stop(leader)
+	c.add(other, 1)
+	now, took := c.nodes[other].Status().Term, time.Since(start)
+	if now != term+1 || took >= c.config(0).ElectionTimeout/2 {
+		t.Fatalf("the term went from %d to %d in %v: leadership was not transferred", term, now, took)
 	}
 }
 
 func TestConcurrentProposalsAreAllAppliedOnce(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testConcurrentProposalsAreAllAppliedOnce)
+}
+
+func testConcurrentProposalsAreAllAppliedOnce(t *testing.T, c *cluster) {
 	const workers, each = 32, 50
 	var wg sync.WaitGroup
 	for w := range workers {
@@ -274,8 +272,10 @@ func TestConcurrentProposalsAreAllAppliedOnce(t *testing.T) {
 }
 
 func TestProposeSaysThatThereIsNoLeader(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+	simulated(t, 3, testProposeSaysThatThereIsNoLeader)
+}
+
+func testProposeSaysThatThereIsNoLeader(t *testing.T, c *cluster) {
 	c.add(0, 1)
 	c.stop(1)
 	c.stop(2)

@@ -73,9 +73,9 @@ func openSpeech(t testing.TB, s *speech, changes ...func(*balsa.Config)) *balsa.
 
 // TestPipeline: one goroutine proposes on each member, and waits afterwards. Each member's commands are executed in its
 // order, and each has its own result.
-func TestPipeline(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestPipeline(t *testing.T) { simulated(t, 3, testPipeline) }
+
+func testPipeline(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	const each = 3000 // more than can be under way
@@ -158,9 +158,9 @@ func TestPipelineEnds(t *testing.T) {
 
 // TestPipelineWithoutLeader: commands that wait for a leader can be given up, and those after them end, too. Propose
 // waits for room no longer than its context.
-func TestPipelineWithoutLeader(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestPipelineWithoutLeader(t *testing.T) { simulated(t, 3, testPipelineWithoutLeader) }
+
+func testPipelineWithoutLeader(t *testing.T, c *cluster) {
 	c.stop(1)
 	c.stop(2)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)

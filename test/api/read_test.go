@@ -12,9 +12,9 @@ import (
 
 // TestLevels: what reads of each level see, on every member of a cluster with leases, and on a member whose peers
 // have stopped.
-func TestLevels(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestLevels(t *testing.T) { simulated(t, 3, testLevels) }
+
+func testLevels(t *testing.T, c *cluster) {
 	for i := range c.nodes {
 		c.stop(i)
 	}

@@ -58,9 +58,9 @@ func (c *cluster) expectResult(ticket *balsa.Ticket[int, int], want int) balsa.R
 
 // TestSessionGoesOnElsewhere: a client did not hear the outcome of a command. It is proposed again at another
 // member, and by another process.
-func TestSessionGoesOnElsewhere(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestSessionGoesOnElsewhere(t *testing.T) { simulated(t, 3, testSessionGoesOnElsewhere) }
+
+func testSessionGoesOnElsewhere(t *testing.T, c *cluster) {
 	s := c.session(0)
 	first, err := s.Ticket(5)
 	r := c.expectResult(ticketOf(t, first, err), 5)
@@ -116,9 +116,9 @@ func (c *cluster) loseMajority(s *balsa.Session[int, int]) (
 
 // TestTicketIsTriedAgain: a context ends while there is no majority. The ticket does not know what has become of
 // the command, and finds out later.
-func TestTicketIsTriedAgain(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestTicketIsTriedAgain(t *testing.T) { simulated(t, 3, testTicketIsTriedAgain) }
+
+func testTicketIsTriedAgain(t *testing.T, c *cluster) {
 	s := c.session(0)
 	leader, ticket, ctx, err := c.loseMajority(s)
 	for tries := 1; errors.Is(err, balsa.ErrNotCommitted) && tries < 20; tries++ {
@@ -146,9 +146,9 @@ func TestTicketIsTriedAgain(t *testing.T) {
 
 // TestSessionsCountOnce: many clients propose at all members, with contexts that are too short, while members
 // restart. Each command is executed once.
-func TestSessionsCountOnce(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
+func TestSessionsCountOnce(t *testing.T) { simulated(t, 3, testSessionsCountOnce) }
+
+func testSessionsCountOnce(t *testing.T, c *cluster) {
 	const clients, commands = 6, 30
 	var mu sync.Mutex // of c.nodes
 	node := func(i int) *balsa.Node[int, int] {

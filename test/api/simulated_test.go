@@ -16,6 +16,26 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
+// simulated runs a test on a cluster in simulated time, where a slow host causes no election and no timeout.
+func simulated(t *testing.T, members int, test func(*testing.T, *cluster)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(t, newSimulatedCluster(t, memnet.New(), members)) })
+}
+
+// newSimulatedCluster puts member i on the host ni, with a disk in memory.
+func newSimulatedCluster(t *testing.T, network *memnet.Network, members int) *cluster {
+	c, disks, port := &cluster{t: t, dir: "data"}, map[balsa.NodeID]vfs.FS{}, 7000
+	c.address = func(i int) string { port++; return fmt.Sprintf("n%d:%d", i+1, port) }
+	c.changes = append(c.changes, func(config *balsa.Config) {
+		if disks[config.ID] == nil {
+			disks[config.ID] = memfs.New()
+		}
+		config.FS, config.Network = disks[config.ID], network.Host(fmt.Sprintf("n%d", config.ID))
+	})
+	c.bootstrap(members)
+	return c
+}
+
 var jitterSeeds = flag.Uint64("jitter.seeds", 5, "how many seeds each test with a jittery network runs")
 
 // withJitter runs a test on clusters in simulated time. Each link's delay changes at random, and sometimes exceeds the
@@ -25,23 +45,12 @@ func withJitter(t *testing.T, members int, test func(*testing.T, *cluster)) {
 	for seed := range *jitterSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				network, port := memnet.New(), 7000
+				network := memnet.New()
 				ctx, stop := context.WithCancel(context.Background())
 				var running sync.WaitGroup
 				running.Go(func() { jitter(ctx, network, members, rand.New(rand.NewPCG(seed, 0))) })
 				t.Cleanup(func() { stop(); running.Wait() })
-
-				disks := map[balsa.NodeID]vfs.FS{}
-				c := &cluster{t: t, dir: "data"}
-				c.address = func(i int) string { port++; return fmt.Sprintf("n%d:%d", i+1, port) }
-				c.changes = append(c.changes, func(config *balsa.Config) {
-					if disks[config.ID] == nil {
-						disks[config.ID] = memfs.New()
-					}
-					config.FS, config.Network = disks[config.ID], network.Host(fmt.Sprintf("n%d", config.ID))
-				})
-				c.bootstrap(members)
-				test(t, c)
+				test(t, newSimulatedCluster(t, network, members))
 			})
 		})
 	}
