@@ -9,14 +9,17 @@ import (
 
 // layer is the rule for one or more trees of packages. A package belongs to the longest tree that contains it.
 //
-// The packages under the top-level internal/ belong to no layer. Each must obey the rules of every layer that imports
-// it, directly or through other such packages.
+// The packages under the top-level internal/ belong to no layer. Each must obey the order and the modules of every
+// layer that links it, directly or through other such packages.
 type layer struct {
 	trees []string
 	// only, if not nil, lists the trees that the layer may import. Otherwise it may import all earlier layers.
 	only []string
 	// modules lists the third-party modules that the layer may import.
 	modules []string
+	// tests lists the later trees that the layer's tests may import. All tests may import the layers up to sim, which
+	// need no third-party module: go mod tidy in an embedder's module also fetches what the tests import.
+	tests []string
 }
 
 const (
@@ -54,14 +57,15 @@ var layers = []layer{
 	{trees: []string{root}},
 	{trees: []string{"balsatest"}},
 	{trees: []string{"sim"}},
-	{trees: []string{"page"}},
+	{trees: []string{"page"}, only: []string{"sim"}},
 	// The store and the examples prove that the root package is enough to build on.
-	{trees: []string{"kv"}, only: []string{"internal", root, "auth"}, modules: []string{"github.com/tidwall/btree"}},
-	{trees: []string{"examples"}, only: []string{root}, modules: []string{bbolt}},
+	{trees: []string{"kv"}, only: []string{"internal", root, "auth"}, modules: []string{"github.com/tidwall/btree"},
+		tests: []string{"kv/disk"}},
+	{trees: []string{"examples", "internal/released/member"}, only: []string{root}, modules: []string{bbolt}},
 	{trees: []string{"lease"}, only: []string{root, "kv"}},
 	{trees: []string{"watch"}, only: []string{"internal", root, "kv"}, modules: etcdModules},
 	{trees: []string{"backup"}, modules: append([]string{bbolt}, etcdModules...)},
-	{trees: []string{"server", "etcdtest"}, modules: serverModules},
+	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"kv/disk"}},
 	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble}},
 	{trees: []string{"server/bootstrap"}, modules: etcdModules},
 	{trees: []string{"cmd"}, modules: binaryModules},
@@ -122,12 +126,14 @@ func checkLayer(src *source, i int) (found []finding) {
 func mayImport(i int, f *file, spec *ast.ImportSpec) bool {
 	l, p := layers[i], importPath(spec)
 	switch dir, own := ownDir(spec); {
-	case own && (f.test || layerOf(dir) == i):
+	case own && f.test:
+		return layerOf(dir) <= max(i, layerOf("sim")) || inAny(dir, l.tests)
+	case own && layerOf(dir) == i:
 		return true
 	case own && (layerOf(dir) > i || layerOf(dir) < 0 && !isShared(dir)):
 		return false
 	case own:
-		return l.only == nil || isShared(f.dir) || inAny(dir, l.only)
+		return l.only == nil || layerOf(f.dir) < 0 || inAny(dir, l.only)
 	case p == "C":
 		// Balsa builds without a C compiler. The binary may tune the malloc that Pebble uses if there is one: ADR 0021.
 		return f.dir == "cmd/balsa" && strings.HasPrefix(f.ast.Comments[0].List[0].Text, "//go:build cgo && ")
