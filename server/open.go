@@ -227,10 +227,11 @@ func once(f func() error) func() error {
 	done := make(chan struct{})
 	return func() error {
 		if !started.Swap(true) {
+			defer close(done) // also if f panics, or a deferred Close would hang
 			err = f()
-			close(done)
+		} else {
+			<-done
 		}
-		<-done
 		return err
 	}
 }
