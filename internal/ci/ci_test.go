@@ -15,14 +15,14 @@ etcd 100 400 server/|kv/|conformance/
 
 var testBudget = cost{warm: 160, cold: 600}
 
-func planned(t *testing.T, seed uint64, changed ...string) map[string]decision {
+func planned(t *testing.T, seed uint64, rotate bool, changed ...string) map[string]decision {
 	t.Helper()
 	suites, err := readSuites(strings.NewReader(testSuites), testBudget)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all, spent := map[string]decision{}, cost{}
-	for _, d := range plan(suites, seed, testBudget, changed) {
+	for _, d := range plan(suites, seed, testBudget, changed, rotate) {
 		all[d.name] = d
 	}
 	for _, s := range suites {
@@ -39,8 +39,8 @@ func planned(t *testing.T, seed uint64, changed ...string) map[string]decision {
 func TestEverySuiteHasItsTurn(t *testing.T) {
 	turns := map[string]int{}
 	for seed := range uint64(100) {
-		all := planned(t, seed)
-		if again := planned(t, seed); !reflect.DeepEqual(all, again) {
+		all := planned(t, seed, true, "deploy/helm/values.yaml", "kv/store.go")
+		if again := planned(t, seed, true, "deploy/helm/values.yaml", "kv/store.go"); !reflect.DeepEqual(all, again) {
 			t.Errorf("seed %d gives %v, and then %v", seed, all, again)
 		}
 		for name, d := range all {
@@ -58,11 +58,11 @@ func TestEverySuiteHasItsTurn(t *testing.T) {
 
 func TestChangesSelectSuites(t *testing.T) {
 	for seed := range uint64(20) {
-		if d := planned(t, seed, "docs/page/a.md", "page/main.js")["browser"]; !d.run ||
+		if d := planned(t, seed, false, "docs/page/a.md", "page/main.js")["browser"]; !d.run ||
 			d.reason != "selected by page/main.js" {
 			t.Errorf("seed %d: %+v", seed, d)
 		}
-		all := planned(t, seed, "kv/store.go", "conformance/kv_test.go")
+		all := planned(t, seed, false, "kv/store.go", "conformance/kv_test.go")
 		if d := all["kubernetes"]; !all["etcd"].run || d.run || !strings.HasSuffix(d.reason, "over the budget") {
 			t.Errorf("seed %d: %+v", seed, all)
 		}
@@ -71,7 +71,7 @@ func TestChangesSelectSuites(t *testing.T) {
 
 func TestChangesStarveNoSuite(t *testing.T) {
 	for seed := range uint64(100) {
-		if planned(t, seed, "page/a.js", "page/b.js", "deploy/helm/values.yaml")["kubernetes"].run {
+		if planned(t, seed, false, "page/a.js", "page/b.js", "deploy/helm/values.yaml")["kubernetes"].run {
 			return
 		}
 	}

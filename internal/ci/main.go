@@ -1,7 +1,7 @@
 // Command ci does the parts of .ci/run that are hard to do in a shell.
 //
-//	ci plan SEED WARM COLD CHANGED <SUITES   # chooses the suites that the gate runs
-//	go test -json ... | ci report TIMES      # prints the results, and appends each test's time to the file TIMES
+//	ci plan SEED WARM COLD CHANGED changes|rotation <SUITES  # chooses the suites that the gate runs
+//	go test -json ... | ci report TIMES                      # prints the results, and appends the times to TIMES
 package main
 
 import (
@@ -19,7 +19,7 @@ func main() {
 
 func run(args []string) error {
 	switch {
-	case len(args) == 5 && args[0] == "plan":
+	case len(args) == 6 && args[0] == "plan":
 		return runPlan(args[1:], os.Stdin, os.Stdout)
 	case len(args) == 2 && args[0] == "report":
 		times, err := os.OpenFile(args[1], os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)

@@ -45,7 +45,7 @@ func runPlan(args []string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, d := range plan(suites, seed, budget, strings.Split(string(changed), "\n")) {
+	for _, d := range plan(suites, seed, budget, strings.Split(string(changed), "\n"), args[4] == "rotation") {
 		verb := "skip"
 		if d.run {
 			verb = "run"
@@ -77,8 +77,9 @@ func readSuites(in io.Reader, budget cost) (suites []suite, err error) {
 func (c cost) fits(budget cost) bool { return c.warm <= budget.warm && c.cold <= budget.cold }
 
 // plan fills the budget: first with the suites that the most changed files select, and then with others. The seed
-// orders suites of the same rank. It also moves one suite to second place, or frequent changes would starve it.
-func plan(suites []suite, seed uint64, budget cost, changed []string) (decisions []decision) {
+// orders suites of the same rank. It also gives one suite the turn, or frequent changes would starve it. That suite
+// comes first with rotate, and otherwise second.
+func plan(suites []suite, seed uint64, budget cost, changed []string, rotate bool) (decisions []decision) {
 	files := map[string][]string{}
 	for _, s := range suites {
 		files[s.name] = slices.DeleteFunc(slices.Clone(changed), func(f string) bool { return !s.paths.MatchString(f) })
@@ -87,9 +88,12 @@ func plan(suites []suite, seed uint64, budget cost, changed []string) (decisions
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(suites), func(i, j int) { suites[i], suites[j] = suites[j], suites[i] })
 	turn := suites[0].name
 	slices.SortStableFunc(suites, func(a, b suite) int { return cmp.Compare(len(files[b.name]), len(files[a.name])) })
-	if i := slices.IndexFunc(suites, func(s suite) bool { return s.name == turn }); i > 1 {
-		s := suites[i]
-		suites = slices.Insert(slices.Delete(suites, i, i+1), 1, s)
+	if i := slices.IndexFunc(suites, func(s suite) bool { return s.name == turn }); i > 0 {
+		s, to := suites[i], 1
+		if rotate {
+			to = 0
+		}
+		suites = slices.Insert(slices.Delete(suites, i, i+1), to, s)
 	}
 
 	for _, s := range suites {
