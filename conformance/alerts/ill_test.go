@@ -17,6 +17,11 @@ import (
 
 var faultsOfEtcd = flag.Bool("etcd", false, "play the faults with the real etcd instead of with Balsa")
 
+var (
+	faultParts = flag.Int("faults.parts", 1, "divide the faults of TestIll into this many parts")
+	faultPart  = flag.Int("faults.part", 0, "run this part, from 0")
+)
+
 // fault is something that an operator must hear of.
 type fault struct {
 	name string
@@ -241,7 +246,10 @@ func TestIll(t *testing.T) {
 	if *faultsOfEtcd {
 		start = startEtcd
 	}
-	for _, f := range faults {
+	for i, f := range faults {
+		if i%*faultParts != *faultPart {
+			continue
+		}
 		t.Run(f.name, func(t *testing.T) {
 			s := &scene{t: t, c: start(t, f.flags...), h: newHistory(), watcher: watch(allRules(t))}
 			s.load = s.c.load(t)
