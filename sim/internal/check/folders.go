@@ -25,6 +25,7 @@ type tidy struct {
 	wrote     raft.Index // the last snapshot that it has written itself: those before it must go
 	received  bool       // it was sent a part of a snapshot, and may hold it
 	erred     bool       // an operation on its snapshots has failed, so that something may be left
+	spareLost bool       // a spare segment was corrupted: the log counts it as it was, until it uses it
 	unremoved int        // how many snapshots could not be removed
 
 	appends uint64 // how often the log was written to, when it was last let settle
@@ -113,7 +114,7 @@ func checkLogFolder(m *cluster.Member) {
 		size := int64(len(cluster.Contents(fs, path.Join(cluster.LogDir, name))))
 		bytes, largest = bytes+size, max(largest, size)
 	}
-	if len(names) != is.Segments || bytes != is.Bytes {
+	if (len(names) != is.Segments || bytes != is.Bytes) && !tidies.Of(m).spareLost {
 		w.Fail("Room", "n%d's log has %d files of %d bytes, and knows of %d of %d: %v",
 			m.ID, len(names), bytes, is.Segments, is.Bytes, names)
 		return

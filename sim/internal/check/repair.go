@@ -34,6 +34,9 @@ func Corrupts(m *cluster.Member, name string) {
 	CheckerOf(m.W).SnapshotOf(m) // while it can be read
 	d := &m.Disk
 	d.Rotten, d.MayReport, d.RottenLog = true, true, d.RottenLog || path.Dir(name) == cluster.LogDir
+	if path.Dir(name) == cluster.LogDir && path.Ext(name) == ".tmp" {
+		tidies.Of(m).spareLost = true
+	}
 	*unscrubbeds.Of(m) = unscrubbed{steps: 5, until: m.W.Now + 10*time.Second}
 }
 
