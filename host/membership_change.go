@@ -215,8 +215,8 @@ const joinPatience = 10
 
 // checkRemoval stops the group if this member was removed. There are two signs of that:
 //
-//   - This member was in a configuration that was applied, and is not in the one that is in force, which is
-//     applied, too.
+//   - This member was in a configuration that was applied, and is neither in the last applied one nor in the one in
+//     force. The two differ if the leader has started another change before it stopped replicating to this member.
 //   - Another member has said that this server is no member.
 //
 // Either counts only when no leader has spoken to this member for two election timeouts. A member that was removed
@@ -231,14 +231,14 @@ func (g *Group) checkRemoval() {
 	id := g.host.config.ID
 	inForce := g.raft.Configuration()
 	_, in := inForce.Member(id)
-	known := inForce.Index == g.committed.Index // it is committed and applied; otherwise it could still be undone
+	_, wasIn := g.committed.Member(id) // a removal that is not committed could still be undone
 	if len(inForce.Members) == 0 && g.silence == joinPatience*g.raft.ElectionTicks() {
 		g.host.logger.Warn("no leader has contacted this member yet: add it to the cluster; if it was a member and "+
 			"has lost its disk, remove it first", "group", uint64(g.id))
 	}
 	switch {
 	case g.silence <= 2*g.raft.ElectionTicks():
-	case g.member && !in && known:
+	case g.member && !in && !wasIn:
 		g.fail(ErrRemoved)
 	case g.stranger != 0:
 		g.fail(errorf("%w, as member %x says", ErrRemoved, uint64(g.stranger)))

@@ -284,6 +284,30 @@ func TestStrangerAddedAgain(t *testing.T) {
 	}
 }
 
+// TestRemovalBeforeAnotherChange: the leader's last message to a removed member commits the removal, and has the next
+// change, which the member never sees committed. It stops without asking anybody.
+func TestRemovalBeforeAnotherChange(t *testing.T) {
+	c := newCluster(t, 3).startAll()
+	c.elect(1)
+	c.settle()
+	m := c.member(3)
+	s, without := m.group.raft.Status(), m.group.Configuration().Configuration
+	without.Members = without.Members[:2]
+	removal := raft.Entry{
+		Term: s.Term, Index: s.LastIndex + 1, Type: raft.EntryConfiguration, Data: raft.AppendConfiguration(nil, without),
+	}
+	next := removal
+	next.Index++
+	m.receive(1, raft.AppendEntries{
+		Term: s.Term, LeaderID: 1, PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: removal.Index,
+		Entries: []raft.Entry{removal, next},
+	})
+	m.work()
+	if m.alone(4 * m.group.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
+		t.Errorf("it says %v", m.group.Err())
+	}
+}
+
 // TestStrangerWhileLed: a member that hears its leader is told late that it was removed. If it is cut off after
 // that, it does not stop.
 func TestStrangerWhileLed(t *testing.T) {

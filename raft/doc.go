@@ -273,9 +273,9 @@
 // knows that it is committed. Then the server no longer campaigns, and its host can stop it.
 //
 // A removed server that never learns of its removal is not disruptive. Servers that hear from a leader do not vote for
-// it (§4.2.3), and for the others its log is too short. When it requests votes, servers that have a committed
-// configuration without it say so (RequestVoteReply.Stranger). Its host then stops it, unless a leader is in contact
-// with it.
+// it (§4.2.3), and for the others its log is too short. Every server that has a log and hears no leader requests
+// pre-votes, and servers that have a committed configuration without it say so (RequestVoteReply.Stranger). Its host
+// then stops it, unless a leader is in contact with it. So the leader's notice needs no acknowledgement.
 //
 // A leader that is not among the new voters leads until their configuration is committed, and does not count itself
 // (§4.2.2). Then it transfers leadership to the best placed of them (§3.10).

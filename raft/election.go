@@ -32,7 +32,7 @@ func (r *Raft) hearsLeader() bool {
 // a leader or granting a vote, start an election (§3.4).
 func (r *Raft) timeOut() {
 	switch {
-	case r.lateToBootstrap(r.log.last), !r.mayStand() && r.mayVote():
+	case r.lateToBootstrap(r.log.last), !r.mayStand() && (r.mayVote() || r.log.last > 0):
 		r.askWhetherMember()
 	case !r.mayStand() && r.wasMember():
 		r.askWhetherMember() // a group that sleeps does not know that this server lacks its log

@@ -34,29 +34,50 @@ func (r *Raft) refusal(from NodeID, m RequestVote) RequestVoteReply {
 // may be a member. The candidate's log ends with entry last, of lastTerm.
 //
 // The candidate is no member if no configuration that may be in force names it, and if its log cannot hold a later
-// one that added it again. Such a configuration would come after the committed one, but the candidate's log ends
-// before that, or in an earlier term. The candidate ignores the answer if it has itself committed that entry by
-// then.
+// one that added it again: it lacks the committed one, ends in an earlier term than the committed entries, or is a
+// prefix of this server's log. The candidate ignores the response if it has itself committed that entry by then.
 //
 // The first configuration, at index zero, proves nothing: a new server starts with an empty one.
 func (r *Raft) strangerSince(id NodeID, lastTerm Term, last Index) Index {
 	of := r.members.mayBeInForce(r.commitIndex)
 	member := slices.ContainsFunc(of, func(c ConfigurationAt) bool { _, ok := c.Member(id); return ok })
-	if member || !r.isOutdated(of[0].Index, lastTerm, last) {
+	committed, _ := r.log.term(r.commitIndex)
+	prefix := r.log.has(lastTerm, last) || last <= r.commitIndex && lastTerm <= committed // the entry may be compacted
+	if member || !prefix && !r.isOutdated(of[0].Index, lastTerm, last) {
 		return 0
 	}
 	return of[0].Index
 }
 
 // askWhetherMember asks the voters for pre-votes, but never stands for election, whatever they answer. It is for a
-// server that hears no leader, and is a learner or too late to bootstrap the cluster. The server may wait in vain,
+// server that hears no leader, and is no voter or too late to bootstrap the cluster. The server may wait in vain,
 // or for a leader that its host refuses (vouch.go). The answers say so.
 func (r *Raft) askWhetherMember() {
 	if r.leader != 0 {
 		r.becomeFollower(0) // what waits here for the leader must not wait for ever
 	}
 	r.resetElectionTimer()
+	if r.role == Follower {
+		r.votesRefused = map[NodeID]bool{}
+	}
 	r.requestVotes(RequestVote{Term: r.currentTerm + 1, PreVote: true})
+}
+
+// believesRemoval reports whether this server accepts that it is no member by the configuration at index since.
+//
+// A server whose own log does not make it a member has been removed, or is still catching up with its addition. One
+// voter that has missed the addition must not stop it, so it takes a quorum.
+func (r *Raft) believesRemoval(from NodeID, since Index) bool {
+	switch {
+	case since == 0:
+		return false
+	case r.log.last == 0 || r.lacksFormer() || r.takesPart(func(Member) bool { return true }):
+		return since > r.commitIndex // otherwise this server knows of a later configuration
+	case r.role != Follower || r.votesRefused == nil: // a leader has contacted it since it asked
+		return false
+	}
+	r.votesRefused[from] = true
+	return r.members.quorum.has(func(id NodeID) bool { return r.votesRefused[id] })
 }
 
 // hearOfCluster takes in what a voter says of the cluster: that it has begun, and that this server is no member.
@@ -67,7 +88,7 @@ func (r *Raft) hearOfCluster(from NodeID, m RequestVoteReply) {
 	if r.wasMember() && m.Stranger <= r.former.LastIndex {
 		m.Stranger = 0 // the former log had a later configuration
 	}
-	if m.Stranger > r.commitIndex { // otherwise this server knows of a later configuration
+	if r.believesRemoval(from, m.Stranger) {
 		r.effects.Stranger = from
 	}
 	if !m.Founded || r.log.last > 0 {

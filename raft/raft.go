@@ -39,7 +39,8 @@ type Raft struct {
 	role        Role
 	leader      NodeID // of currentTerm; zero while unknown
 
-	// Volatile state on candidates: the answers of the others, reset when a candidacy begins.
+	// Volatile state on candidates: the answers of the others, reset when a candidacy begins. On a follower,
+	// votesRefused has the voters that have reported its removal: see believesRemoval.
 	votesGranted map[NodeID]bool
 	votesRefused map[NodeID]bool
 

@@ -309,7 +309,7 @@ func received(t *testing.T, r *Raft, from NodeID, m Message) (sent []Envelope) {
 }
 
 // TestStranger: a removed server is told so if its log cannot have a configuration that made it a member again.
-// That is so if the log is too short, or if it ends in an earlier term than what is committed, however long it is.
+// That is so if it is a prefix of the committed log, or ends in an earlier term than that, however long it is.
 func TestStranger(t *testing.T) {
 	for _, test := range []struct {
 		lastTerm Term
@@ -319,7 +319,8 @@ func TestStranger(t *testing.T) {
 		{2, 1, true},
 		{1, 1, true},
 		{1, 9, true},
-		{2, 2, false},
+		{2, 2, true},
+		{3, 2, false},
 		{2, 9, false},
 	} {
 		r := follower(t, Config{})
@@ -327,7 +328,7 @@ func TestStranger(t *testing.T) {
 			{Term: 2, Index: 1},
 			{Term: 2, Index: 2, Type: EntryConfiguration, Data: AppendConfiguration(nil, NewConfiguration(1, 2))},
 		}})
-		ask := RequestVote{Term: 3, CandidateID: 3, LastLogTerm: test.lastTerm, LastLogIndex: test.last, PreVote: true}
+		ask := RequestVote{Term: 4, CandidateID: 3, LastLogTerm: test.lastTerm, LastLogIndex: test.last, PreVote: true}
 		for _, m := range received(t, r, 3, ask) {
 			if reply, ok := m.Message.(RequestVoteReply); ok && m.To == 3 && reply.Stranger != 0 {
 				if !test.want {
@@ -338,6 +339,41 @@ func TestStranger(t *testing.T) {
 		}
 		if test.want {
 			t.Errorf("a log that ends in %d:t%d is not a stranger's", test.last, test.lastTerm)
+		}
+	}
+}
+
+// TestRemovedWhileCatchingUp: a server whose log does not name it yet asks for pre-votes. It believes in its removal
+// only if a quorum reports it, and no leader has contacted it since.
+func TestRemovedWhileCatchingUp(t *testing.T) {
+	for _, led := range []bool{false, true} {
+		r, err := New(Config{ID: 4, Rand: &fixedRand{}}, LogState{First: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		received(t, r, 1, AppendEntries{Term: 1, LeaderID: 1, LeaderCommit: 1, Entries: []Entry{
+			{Term: 1, Index: 1, Type: EntryConfiguration, Data: AppendConfiguration(nil, NewConfiguration(1, 2, 3))},
+		}})
+		for range 2 * r.ElectionTicks() {
+			r.Tick()
+		}
+		if asked := len(r.Effects().Messages); asked < 3 {
+			t.Fatalf("it sends %d requests to three voters", asked)
+		}
+		believes := func(from NodeID) bool {
+			if err := r.Receive(from, RequestVoteReply{Term: 1, PreVote: true, Stranger: 7}); err != nil {
+				t.Fatal(err)
+			}
+			return r.Effects().Stranger != 0
+		}
+		if believes(2) || believes(2) {
+			t.Error("it believes one of three voters")
+		}
+		if led {
+			received(t, r, 1, AppendEntries{Term: 1, LeaderID: 1, PrevLogIndex: 1, PrevLogTerm: 1})
+		}
+		if got := believes(3); got == led {
+			t.Errorf("contacted by the leader: %v; believes two of three voters: %v", led, got)
 		}
 	}
 }

@@ -125,6 +125,12 @@ func TestAddMemberConcurrently(t *testing.T) {
 		}
 		calls.Wait()
 		c.expect(0, c.all[:3]...)
+		time.Sleep(10 * time.Second)
+		for _, n := range c.nodes[3:23] {
+			if !errors.Is(n.Err(), balsa.ErrRemoved) {
+				t.Errorf("a removed member has not stopped: %+v", n.Status())
+			}
+		}
 	})
 }
 

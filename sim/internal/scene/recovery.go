@@ -185,23 +185,23 @@ func DemandGone(w *cluster.World) {
 	}
 }
 
-// mustHearOfRemoval reports whether m runs, is no member by the committed configuration cfg, and will ask a server
-// that can tell it.
+// mustHearOfRemoval reports whether m runs, is no member by the committed configuration cfg, and can ask servers that
+// know it.
 func mustHearOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configuration) bool {
 	c := check.CheckerOf(w)
+	// Without its log a server waits to become a member, as a new one does.
+	if !m.Up || c.IsMember(cfg, m.ID) || m.Joins && m.Disk.Durable.Last() == 0 || c.LacksFormer(m) {
+		return false
+	}
 	_, own := c.ConfigurationOnDisk(m)
-	// Of the voters that m knows, one must still be a member, with the folder that m knows. Otherwise m has nobody
-	// to ask.
-	canAsk := m.Up && slices.ContainsFunc(own.Members, func(o raft.Member) bool {
-		return own.IsVoter(o.ID) && c.IsMember(cfg, o.ID) &&
-			m.Host.Admit(o.ID, w.Member(o.ID).Identity.Incarnation) == nil
-	})
-	// A server that has come back with a new folder, and has heard only of its old one, asks nobody. It waits to
-	// become a member, as a new server does.
-	is, _ := own.Member(m.ID)
-	asks := is.Incarnation == m.Identity.Incarnation || is.Incarnation == 0 && !m.Joins
-	return m.Up && asks && !c.IsMember(cfg, m.ID) && canAsk && own.IsVoter(m.ID) &&
-		(!m.Joins || m.Disk.Durable.Last() > 0) && !c.LacksFormer(m) // without its log it waits, too
+	// It asks the voters that it knows. They must still be members, with the data directories that it knows.
+	responds := func(id raft.NodeID) bool {
+		return own.IsVoter(id) && c.IsMember(cfg, id) && m.Host.Admit(id, w.Member(id).Identity.Incarnation) == nil
+	}
+	if is, ok := own.Member(m.ID); ok && (is.Incarnation == m.Identity.Incarnation || is.Incarnation == 0 && !m.Joins) {
+		return slices.ContainsFunc(own.Voters(), responds)
+	}
+	return m.Disk.Durable.Last() > 0 && len(own.Members) > 0 && cluster.Enough(own, responds)
 }
 
 // DemandProgress checks that a mended cluster goes on: clients are served on each member, calls that waited have
