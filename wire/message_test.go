@@ -18,8 +18,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/raft"
 	"pgregory.net/rapid"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
@@ -487,11 +488,13 @@ func FuzzDecodePacket(f *testing.F) {
 		f.Add(AppendPacket(nil, c.p))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		before := allocated()
-		p, err := DecodePacket(b)
-		if took := allocated() - before; took > 256<<10+20*uint64(len(b)) { // others allocate too
+		// The counter is the whole process's, and jumps when the collector flushes its caches. Only the decoder's share
+		// recurs.
+		measure := func() uint64 { before := allocated(); DecodePacket(b); return allocated() - before }
+		if took := min(measure(), measure(), measure()); took > 256<<10+20*uint64(len(b)) {
 			t.Fatalf("%d bytes of input took %d of memory", len(b), took)
 		}
+		p, err := DecodePacket(b)
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) {
 				t.Fatalf("error %v is not ErrMalformed", err)
