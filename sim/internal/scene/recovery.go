@@ -189,11 +189,11 @@ func DemandGone(w *cluster.World) {
 // know it.
 func mustHearOfRemoval(w *cluster.World, m *cluster.Member, cfg raft.Configuration) bool {
 	c := check.CheckerOf(w)
-	// Without its log a server waits to become a member, as a new one does.
-	if !m.Up || c.IsMember(cfg, m.ID) || m.Joins && m.Disk.Durable.Last() == 0 || c.LacksFormer(m) {
+	at, own := c.ConfigurationOnDisk(m)
+	// Without a configuration in its log a server waits to become a member, as a new one does.
+	if !m.Up || c.IsMember(cfg, m.ID) || m.Joins && at == 0 || c.LacksFormer(m) {
 		return false
 	}
-	_, own := c.ConfigurationOnDisk(m)
 	// It asks the voters that it knows. They must still be members, with the data directories that it knows.
 	responds := func(id raft.NodeID) bool {
 		return own.IsVoter(id) && c.IsMember(cfg, id) && m.Host.Admit(id, w.Member(id).Identity.Incarnation) == nil
