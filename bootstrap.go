@@ -61,8 +61,12 @@ func (p *process) vet(m transport.Meeting) error {
 	case m.Called && p.alone.still.Load():
 		p.host.BegunTwice(m.Peer)
 	}
-	return errorf("%w: the logs of members %x and %x are from different bootstraps",
-		ErrBegunTwice, uint64(p.config.ID), uint64(m.Peer))
+	return p.errOtherBootstrap(m.Peer)
+}
+
+func (p *process) errOtherBootstrap(peer NodeID) error {
+	return errorf("%w: %w: the logs of members %x and %x are from different bootstraps",
+		ErrRejected, ErrBegunTwice, uint64(p.config.ID), uint64(peer))
 }
 
 // isForeign reports whether the peer has a configuration that this member cannot have written. This member has been the

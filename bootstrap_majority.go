@@ -56,6 +56,5 @@ func (p *process) vetFounder(m transport.Meeting) error {
 	case known.Member == id.Member || s.Leader != 0: // otherwise this member may just have been removed
 		p.host.BegunTwice(m.Peer)
 	}
-	return errorf("%w: the logs of members %x and %x are from different bootstraps",
-		ErrBegunTwice, uint64(id.Member), uint64(m.Peer))
+	return p.errOtherBootstrap(m.Peer)
 }

@@ -87,13 +87,18 @@ type Config struct {
 	// seconds. With an unusable one it calls Replace, which blocks, unless the state machine is Durable. If Node.Err
 	// wraps ErrReplaced, close the node and open it again. See docs/embed/membership.md.
 	AutoReplace bool
+	// UnsafeRejoin trades safety for availability, for members that keep their log in memory. If AutoReplace finds no
+	// leader for three election timeouts, a member that has lost its data votes anyway. Acknowledged writes are then
+	// lost if only unreachable members have them. Set it on all members. OpenHost rejects it.
+	UnsafeRejoin bool
 	// Listen is the address, host:port, on which this member accepts peer connections. The default is its Address in
 	// Members. ListenAlso are additional addresses. Unless Network is set, any member address can be a Unix socket,
 	// unix://PATH.
 	Listen     string
 	ListenAlso []string
 	// Advertise is the address at which peers reach this member. The default is its Address in Members, or else Listen
-	// if that names a host. It may change between starts: the peers learn it, and the member list is updated.
+	// if that names a host. It may change between starts: the peers learn it, and the member list is updated, unless
+	// that would replace a host name by an IP address, or the address of a proxy or load balancer.
 	Advertise string
 	// Addresses override the addresses in the member list: they are tried first. They are rarely needed, even if all
 	// members have moved: if a member is not at its listed address, the one in Members is tried.
@@ -116,6 +121,11 @@ type Config struct {
 	// and two times this value. The default is 1 s, or ten heartbeats if that is longer. The minimum is three
 	// heartbeats, the maximum an hour.
 	ElectionTimeout time.Duration
+	// StepDownTimeout, if set, makes a partitioned leader step down before another one is elected: it does so after
+	// this long without a quorum, and followers always wait for a whole ElectionTimeout, even if the leader's process
+	// was seen to exit. It must be at least three heartbeats, and less than ElectionTimeout. A leader that is paused
+	// can still be late. Set it on all members. OpenHost rejects it.
+	StepDownTimeout time.Duration
 
 	// ClockDrift enables leader leases, for reads at the level Lease. Zero, the default, disables them.
 	//
@@ -158,6 +168,8 @@ type Config struct {
 	// LogTailBytes is how much log is kept before a snapshot, so that a member that was briefly down can catch up
 	// without one. The default is 16 MiB.
 	LogTailBytes int64
+	// LogTailEntries, if set, also keeps that many of the last entries, whatever their size. OpenHost rejects it.
+	LogTailEntries uint64
 	// ScrubInterval is how often the member reads all files in Dir and verifies their checksums, so that it repairs
 	// corruption before the data is needed. The default is 24 hours. A negative value disables the scrubber.
 	ScrubInterval time.Duration
@@ -238,6 +250,11 @@ func (c Config) validate() error {
 	case c.ElectionTimeout/3 < c.HeartbeatInterval: // the product could overflow
 		return fmt.Errorf("balsa: Config.ElectionTimeout %v is less than three heartbeats of %v",
 			c.ElectionTimeout, c.HeartbeatInterval)
+	case c.StepDownTimeout != 0 && c.StepDownTimeout/3 < c.HeartbeatInterval, c.StepDownTimeout >= c.ElectionTimeout:
+		return fmt.Errorf("balsa: Config.StepDownTimeout %v is not between three heartbeats and the election timeout",
+			c.StepDownTimeout)
+	case c.manyGroups && (c.UnsafeRejoin || c.StepDownTimeout != 0 || c.LogTailEntries != 0):
+		return errors.New("balsa: unset Config.UnsafeRejoin, StepDownTimeout and LogTailEntries for a Host")
 	case c.ClockDrift != 0 && !(c.ClockDrift >= clockDriftMin && c.ClockDrift <= 1):
 		return fmt.Errorf("balsa: Config.ClockDrift %v is neither 0 nor within %v..1", c.ClockDrift, clockDriftMin)
 	case c.CommandBytesMax < 0 || c.CommandBytesMax > commandBytesLimit:
@@ -340,8 +357,10 @@ func (c Config) Cluster() uint64 {
 
 func (c Config) host() host.Config {
 	var promise, lease time.Duration
-	if c.ClockDrift > 0 {
+	if c.ClockDrift > 0 || c.StepDownTimeout > 0 {
 		promise = c.ElectionTimeout
+	}
+	if c.ClockDrift > 0 {
 		lease = time.Duration(float64(promise) / (1 + c.ClockDrift))
 	}
 	h := host.Config{
@@ -350,7 +369,7 @@ func (c Config) host() host.Config {
 		Tick: c.tick(), CommandBytesMax: c.CommandBytesMax, PendingBytesMax: c.PendingBytesMax,
 		Logger: c.Logger, Tracer: c.Tracer, Meter: c.Meter, ScrubInterval: c.ScrubInterval,
 		Compaction: host.CompactionOptions{
-			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes,
+			LogBytes: c.SnapshotLogBytes, TailBytes: c.LogTailBytes, TailEntries: c.LogTailEntries,
 			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
 		},
 	}
@@ -371,6 +390,8 @@ func (c Config) raft() raft.Config {
 		Configuration:       c.configuration(),
 		HeartbeatTicks:      int(c.HeartbeatInterval / c.tick()),
 		ElectionTicks:       int(c.ElectionTimeout / c.tick()),
+		StepDownTicks:       int(c.StepDownTimeout / c.tick()),
+		UnsafeRejoin:        c.UnsafeRejoin,
 		UncommittedBytesMax: uint64(c.PendingBytesMax),
 	}
 }
@@ -381,7 +402,7 @@ func (c Config) transport(h *host.Host) transport.Config {
 	t := transport.Config{
 		ID: c.ID, ClusterID: id.ClusterID, Former: h.Former(), Incarnation: id.Incarnation, Logger: c.Logger,
 		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS.transport(), Places: c.places(), Seek: c.Seek, Admit: h.Admit,
+		Network: c.Network, TLS: c.TLS.transport(), Places: c.places(), Seek: c.Seek,
 	}
 	if c.Tracer != nil {
 		t.Track = h.Track

@@ -1,135 +1,39 @@
 // Package balsa replicates an application's state machine across servers with the Raft consensus algorithm. Its API is
 // stable: code that compiles with one release compiles with the later ones.
 //
-// Each server runs the same application, which implements [StateMachine] and opens a [Node]. Each node is a member of
-// the cluster, and serves both calls whether or not it is the leader:
+// Each server implements [StateMachine], which must be deterministic, and calls [Open] with its own Dir and ID and the
+// same Members. [Node.Propose] and [Node.Read] work on every member, not only on the leader:
 //
-//   - [Node.Propose] replicates a command. It returns the command's result once a quorum has the command on disk and
-//     this member has applied it.
-//   - [Node.Read] waits until this member's state machine is as fresh as the caller requires. The application then
-//     reads its own data.
+//	node, err := balsa.Open(ctx, balsa.Config{Dir: dir, ID: 1, Members: members}, state)
+//	defer node.Close()
+//	result, err := node.Propose(ctx, 42)        // durable on a quorum, and applied here
+//	_, err = node.Read(ctx, balsa.Linearizable) // state now has every acknowledged command
 //
-// # Getting started
+// The package's example is the whole program, and docs/start/library.md in the repository is a tutorial.
 //
-// This cluster has a single member, so the program runs as it is. For three servers, Members lists all three, and is
-// the same on each of them. docs/start/library.md in the repository has such a program.
+// # Before production
 //
-//	package main
+//  1. Handle both errors of Propose. After [ErrNotCommitted], retry. After [ErrUnknownOutcome] the command may take
+//     effect: read the state first, or use a [Session], which applies a retry exactly once.
+//  2. Set Config.TLS. Without it, anyone who reaches a peer address can read all data and corrupt the cluster.
+//  3. Exit when [Node.Done] is closed: the member has stopped, and [Node.Err] says why.
+//  4. Change members with [Node.AddMember] and [Node.RemoveMember]. Set Config.AutoReplace to recover from a lost
+//     disk. Never start a member on an older copy of its directory.
+//  5. Back up with Config.Archive, and restore with [RestoreArchive]. For a single file use [Node.Backup] and
+//     [Restore]. After a permanent loss of quorum, [ForceNewCluster] continues from a survivor.
+//  6. Monitor [Node.Metrics] and [Node.Events].
+//  7. Implement [Versioned] before you change a command, so that a rolling upgrade is safe.
 //
-//	import (
-//		"context"
-//		"encoding/json"
-//		"fmt"
-//		"io"
-//		"iter"
-//		"log"
+// # When you need more
 //
-//		"github.com/balsa-raft/balsa"
-//	)
+// [Node.Lead] runs work only on the leader. A [Pipeline] keeps many commands in flight. A [Level] trades freshness for
+// latency. A [Durable] state machine keeps its state on disk. [OpenHost] runs thousands of groups in one process.
+// [RestoreFolder] starts a cluster from another system's data.
 //
-//	// counter is replicated: a command is a number to add, its result the new sum.
-//	type counter struct{ sum int }
+// # Other packages
 //
-//	func (c *counter) Apply(batch iter.Seq[balsa.Entry[int, int]]) error {
-//		for e := range batch {
-//			c.sum += e.Command
-//			e.Reply(c.sum)
-//		}
-//		return nil
-//	}
-//
-//	func (c *counter) Snapshot() (func(io.Writer) error, error) {
-//		sum := c.sum // a copy: Apply continues while it is written
-//		return func(w io.Writer) error { return json.NewEncoder(w).Encode(sum) }, nil
-//	}
-//
-//	func (c *counter) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&c.sum) }
-//
-//	func main() {
-//		ctx := context.Background()
-//		node, err := balsa.Open(ctx, balsa.Config{
-//			Dir:     "counter-data",
-//			ID:      1, // with three servers each has its own, and all have the same Members
-//			Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:7001"}},
-//		}, &counter{})
-//		if err != nil {
-//			log.Fatal(err)
-//		}
-//		defer node.Close()
-//
-//		sum, err := node.Propose(ctx, 42) // on any member
-//		if err != nil {
-//			log.Fatal(err)
-//		}
-//		fmt.Println(sum.Value) // prints 42, the next time 84
-//	}
-//
-// # Errors and retries
-//
-// Propose has three outcomes:
-//
-//   - A [Result]: the command is committed, and durable on a quorum.
-//   - An error that wraps [ErrNotCommitted]: the command has no effect, now or later. It is safe to retry.
-//   - An error that wraps [ErrUnknownOutcome]: the command may have taken effect, or may still do so. Read the state
-//     before you retry. This happens if the context ends or the node stops first, or if this member lags so far that it
-//     installs a snapshot which may contain the command.
-//
-// If a leader change has certainly lost a command, the node retries it by itself.
-//
-// A [Pipeline] keeps many commands in flight, in order, without a goroutine for each.
-//
-// A [Session] makes retries idempotent: its commands can be proposed again on any member, even by another process, and
-// are applied exactly once. Use one if the caller must learn the outcome after a timeout or its own crash.
-//
-// # State machines
-//
-// Every member applies the same commands in the same order, so all members reach the same state. That requires a
-// deterministic state machine: it must not depend on a clock, on randomness or on map iteration order. Package
-// balsatest checks a state machine against this contract, and package sim runs clusters of it under faults.
-//
-// An in-memory state machine is restored from the newest snapshot at each start, and then replays the log after it. One
-// that keeps its state on disk also implements [Durable].
-//
-// When an application's commands change, its state machine implements [Versioned], so that old and new binaries work
-// together during a rolling upgrade.
-//
-// # Read consistency
-//
-// A [Linearizable] read sees every command whose Propose returned, on any member, before the read started. Other
-// levels, such as [Monotonic] and [Local], have lower latency and may return stale data.
-//
-// # Membership changes
-//
-// [Node.AddMember] and [Node.RemoveMember] change one member, and are safe to call concurrently.
-// [Node.ChangeMembers] adds, removes and replaces members while the cluster serves requests. A new server starts with
-// Config.Listen instead of Config.Members, and waits to be added.
-//
-// A member that has lost its data directory has forgotten what it acknowledged. It must not restart with an empty
-// directory or an older copy. An empty directory is detected, and the member stops with [ErrReplaced]. A copy is
-// detected only by a peer that has seen the later state: see [Config].
-//
-// # Backup and disaster recovery
-//
-// [Node.Backup] writes a backup of a running cluster, and [Restore] bootstraps a new cluster from it. After a permanent
-// loss of quorum, [ForceNewCluster] turns a surviving member into a new cluster.
-//
-// # Multi-Raft
-//
-// [OpenHost] starts a process for thousands of Raft groups, which share one WAL and one connection to each peer. [Join]
-// makes the host a member of a group, and returns that group's Node.
-//
-// # Failures
-//
-// A member stops after a failed write to its WAL, or an error from its state machine. [Node.Done] is then closed, and
-// [Node.Err] returns the cause.
-//
-// # Monitoring
-//
-// [Node.Events] reports changes of leader, membership and health. [Node.Metrics] exports counters and gauges to any
-// monitoring system.
-//
-// # Security
-//
-// With Config.TLS the members use mutual TLS: they encrypt their traffic, and accept only peers with a certificate from
-// the cluster's CA. Without it, anyone who can reach the peer addresses can read all data and corrupt the cluster.
+// An application needs only this one. It may use balsatest and sim to test its state machine, certs to load TLS files,
+// and trace to export metrics; transport/memnet and vfs/memfs are an in-memory network and disk. The modules balsaprom
+// and hashicorp have a Prometheus collector and an adapter for hashicorp/raft. All other packages serve the server or
+// this one, as their comments say.
 package balsa

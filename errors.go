@@ -4,6 +4,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.
@@ -88,6 +89,10 @@ var (
 	// ErrSuperseded is wrapped by the error of ChangeMembers if another change replaced this one before it completed.
 	// Read the members again before you retry.
 	ErrSuperseded = host.ErrSuperseded
+	// ErrRejected is wrapped by Connection.Err, and by the error of a membership change that waits for a new voter,
+	// if the server at that address rejects this member, or the reverse. It is of another cluster, has another ID, or
+	// differs in TLS; the text says which. The member stays a learner: correct that server, or call RemoveMember.
+	ErrRejected = transport.ErrRejected
 	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member started with an empty
 	// directory, and the cluster knows its ID with another one. The member has lost what it acknowledged: call
 	// Replace, set Config.AutoReplace, or swap it for a member with a new ID. The same holds for a directory that a

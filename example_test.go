@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"log"
-	"log/slog"
 	"os"
 
 	"github.com/balsa-raft/balsa"
@@ -39,25 +38,22 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 
-	node, err := balsa.Open(context.Background(), balsa.Config{
-		Dir:     dir,
-		ID:      1,
-		Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}},
-		Logger:  slog.New(slog.DiscardHandler),
-	}, &counter{})
+	ctx, state := context.Background(), &counter{}
+	members := []balsa.Member{{ID: 1, Address: "127.0.0.1:0"}}
+	node, err := balsa.Open(ctx, balsa.Config{Dir: dir, ID: 1, Members: members}, state)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer node.Close()
 
-	for _, n := range []int{40, 2} {
-		sum, err := node.Propose(context.Background(), n)
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(sum.Value)
+	result, err := node.Propose(ctx, 42) // durable on a quorum, and applied here
+	if err != nil {
+		log.Fatal(err)
 	}
-	// Output:
-	// 40
-	// 42
+	_, err = node.Read(ctx, balsa.Linearizable) // state now has every acknowledged command
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(result.Value, state.sum) // with concurrent commands, state needs a lock
+	// Output: 42 42
 }

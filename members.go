@@ -77,6 +77,8 @@ type Change struct {
 //   - A ChangeError: the change was rejected, and nothing has changed.
 //   - ErrUnknownOutcome: the change may have been made, or may still be.
 //   - ErrSuperseded: a later change replaced this one while it waited for new members.
+//   - ErrRejected: the server of a new voter has rejected this member for five election timeouts. The change goes on
+//     waiting for it.
 //
 // If ctx ends first, a change that has started continues.
 //
@@ -84,6 +86,13 @@ type Change struct {
 // starts, Status.MembersVersion stays the same, and the call waits for the change in progress, if any. Adding Force or
 // Apart replaces that change, but its caller keeps waiting for the same members.
 func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
+	if c.Begin { // it waits for no new voter
+		return n.changeMembers(ctx, c)
+	}
+	return n.unlessRejected(ctx, 0, func(ctx context.Context) error { return n.changeMembers(ctx, c) })
+}
+
+func (n *Node[C, R]) changeMembers(ctx context.Context, c Change) error {
 	if len(c.Members) == 0 {
 		return errors.New("balsa: Change.Members is empty: list all members that the cluster should have")
 	}
@@ -263,33 +272,4 @@ func membersOf(c raft.Configuration) (members []Member) {
 func FolderOwner(dir string) (cluster uint64, member NodeID, err error) {
 	id, err := host.ReadIdentity(vfs.OS(), dir)
 	return id.ClusterID, id.Member, err
-}
-
-// Place is the result of a member lookup, according to the member that was asked: see FindPlace.
-type Place struct {
-	Cluster uint64 // for Config.Join
-	Member  NodeID // the member at the address; zero if none
-	// Incarnation identifies the member's data directory, or is zero if the member has not connected yet. If it has, it
-	// must not start with an empty directory: see ErrReplaced.
-	Incarnation uint64
-	// Version is the version of the configuration behind this result. If two members disagree, the larger Version is
-	// right.
-	Version Index
-}
-
-// FindPlace looks up a member by address. It asks the member at peer for its cluster, and for the member that is listed
-// at address. An empty address means the member at peer itself. Both are peer addresses, host:port, not client
-// addresses.
-//
-// A server that was added by its address, and knows only the addresses of its peers, finds its Config.Join and
-// Config.ID this way. FindPlace times out after two seconds. It dials plain TCP: if the members use Config.Network or
-// Config.TLS, call Config.FindPlace.
-func FindPlace(ctx context.Context, peer, address string) (Place, error) {
-	return Config{}.FindPlace(ctx, peer, address)
-}
-
-// FindPlace is the function FindPlace over c.Network and c.TLS. It reads no other field.
-func (c Config) FindPlace(ctx context.Context, peer, address string) (Place, error) {
-	a, err := transport.Config{Network: c.Network, TLS: c.TLS.transport()}.Ask(ctx, peer, address)
-	return Place{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
 }

@@ -22,8 +22,9 @@ import (
 // not affect each other, even if a server never starts. A ChangeMembers in progress keeps its targets: if it is forced,
 // or atomically removes or demotes a member, AddMember waits for it; otherwise it continues as with Change.Apart.
 //
-// An error may wrap a ChangeError, or ErrSuperseded if a later call has changed the same member. If ctx ends first, the
-// change may still complete: retry, or call RemoveMember.
+// An error may wrap a ChangeError, ErrRejected if the server has rejected this member for five election timeouts, or
+// ErrSuperseded if a later call has changed the same member. If ctx ends first, the change may still complete: retry,
+// or call RemoveMember.
 func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
 	one := []Member{m}
 	one[0].Learner = m.Learner && !m.Promoting
@@ -39,7 +40,9 @@ func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
 	if err := n.checkLabelSupport(ctx, one, n.group.Configuration().Configuration); err != nil {
 		return err
 	}
-	return n.changeMember(ctx, Change{Members: one}.raft().Members[0])
+	return n.unlessRejected(ctx, m.ID, func(ctx context.Context) error {
+		return n.changeMember(ctx, Change{Members: one}.raft().Members[0])
+	})
 }
 
 // RemoveMember removes a member, which may be this one or the leader, and returns nil once that is committed. The

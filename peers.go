@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -24,7 +25,11 @@ func (p *process) watchPeers() {
 	ticker := time.NewTicker(max(peerCheckInterval, p.config.ElectionTimeout/4))
 	defer ticker.Stop()
 	var peers map[NodeID]peerHealth
-	for {
+	for disconnected := false; ; {
+		if !disconnected && errors.Is(p.members.Err(), ErrFailed) {
+			p.transport.Recheck() // see admit
+			disconnected = true
+		}
 		peers = p.checkPeers(peers)
 		select {
 		case <-ticker.C:
@@ -90,4 +95,13 @@ func (p *process) setDown(peer transport.PeerStats, down bool) {
 			}
 		}
 	}
+}
+
+// admit is transport.Config.Admit. A member that has failed rejects its peers, or its keepalives would tell them that
+// it is up until the application closes it.
+func (p *process) admit(peer NodeID, incarnation uint64) error {
+	if err := p.members.Err(); errors.Is(err, ErrFailed) {
+		return errorf("%w: member %x has stopped: %v", transport.ErrUnknownSender, uint64(p.config.ID), err)
+	}
+	return p.host.Admit(peer, incarnation)
 }

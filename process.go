@@ -33,6 +33,9 @@ type process struct {
 	// wasAt is the address that this member had when it last ran, as far as its folder tells. At its first start
 	// it is the address that it has.
 	wasAt string
+	// bootstrappedAt is this member's address in Config.Members, if this start has stored the initial members.
+	bootstrappedAt string
+
 	alone soloBootstrap
 	unmet unmetFounders
 
@@ -121,7 +124,7 @@ func (p *process) connect(members *host.Group) (err error) {
 	if t.Network != nil {
 		t.Network = p.bound
 	}
-	t.Vet, t.Bind = p.vet, p.bindCluster
+	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.host.MeetCluster
 	listening := make(chan struct{})
 	t.Find = func(about string) (NodeID, uint64, Index) {

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"net"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -21,6 +24,9 @@ import (
 // It does so only if a peer has reached it at the new address, and cannot reach it at the listed one. So stale flags
 // change nothing. If the listed address has changed since the member started, the member leaves it alone: an
 // administrator may be preparing its next move.
+//
+// Two kinds of address are never replaced, because they follow the member after a delay, and are all that its peers
+// have after the next full restart: a host name, by an IP address; and the address of a proxy (proxiedName).
 
 // places returns the configured addresses of the other members. They are fallbacks for the listed ones.
 func (c Config) places() map[NodeID][]string {
@@ -48,10 +54,11 @@ func (p *process) founders(given raft.Configuration) (first raft.Configuration, 
 		return given, err
 	}
 	first, err = p.host.Founders(given)
-	if len(kept.Members) == 0 {
-		kept = first
-	}
 	self, _ := kept.Member(p.config.ID)
+	if len(kept.Members) == 0 {
+		self, _ = first.Member(p.config.ID)
+		p.bootstrappedAt = self.Address
+	}
 	p.wasAt = self.Address
 	return first, err
 }
@@ -65,13 +72,14 @@ const (
 // listSelf updates this member's address in the configuration, if it has moved. It returns when the address is listed,
 // or need not be.
 func (n *Node[C, R]) listSelf(ctx context.Context) {
-	here := cmp.Or(n.config.Advertise, n.transport.Addr())
+	here := cmp.Or(n.config.Advertise, endpoint.Unresolved(n.config.Listen, n.transport.Addr()))
 	if transport.CheckAdvertise(here) != nil {
 		// It listens on all interfaces, and has no advertised address.
 		return
 	}
 	if n.wasAt == here && !n.host.Replacing() {
 		// It has not moved. If it is listed elsewhere by now, it is about to move.
+		n.setProxied(false)
 		return
 	}
 	if _, err := n.Read(ctx, Linearizable); err != nil {
@@ -91,17 +99,62 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 			return
 		case now != listed || now == here || now == "" || transport.AnyPort(now) && len(n.Status().Members) == 1:
 			return
-		case n.isReached(ctx, here, listed):
-			if err := n.listAt(ctx, here, version); err != nil {
-				n.config.Logger.Debug("failed to update this member's address; will retry",
-					"address", here, "cause", err)
-			}
+		case n.relist(ctx, here, listed, version):
+			return
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// relist makes one attempt to replace the listed address by here. It returns true if the listed one must stay.
+func (n *Node[C, R]) relist(ctx context.Context, here, listed string, version uint64) (stays bool) {
+	stated := listed == n.bootstrappedAt && !n.replacer.lost.Load() // in the same Config as here
+	atListed, atHere := n.isReached(ctx, here, listed)
+	own := listed == n.config.Listen || listed == n.transport.Addr() || hostOf(listed) == "localhost"
+	switch {
+	case (atListed || stated) && !own && transport.CheckAdvertise(listed) == nil:
+		n.setProxied(true)
+		return true
+	case atListed || !atHere:
+	case n.isProxied() || endpoint.IsName(listed) && !endpoint.IsName(here):
+		n.config.Logger.Warn("peers do not reach this member at its listed address, which is kept; if that lasts, "+
+			"update the member's address", "listed-address", listed, "address", here)
+		return true
+	default:
+		if err := n.listAt(ctx, here, version); err != nil {
+			n.config.Logger.Debug("failed to update this member's address; will retry", "address", here, "cause", err)
+		}
+	}
+	return false
+}
+
+// proxiedName is an empty file that marks a member whose listed address is not its own, but that of a load balancer,
+// a NAT or a DNS alias. Without it, a start during which that address lags could not be told from a move.
+const proxiedName = "proxied"
+
+// isProxied is also true if the directory is unreadable.
+func (p *process) isProxied() bool {
+	names, err := p.config.FS.List(p.config.Dir)
+	return err != nil || slices.Contains(names, proxiedName)
+}
+
+func (p *process) setProxied(proxied bool) {
+	if p.isWaiting() || p.isProxied() == proxied {
+		return
+	}
+	fsys, name := p.config.FS, path.Join(p.config.Dir, proxiedName)
+	var err error
+	if proxied {
+		err = createMarker(fsys, name)
+	} else if err = fsys.Remove(name); errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	if err != nil {
+		p.config.Logger.Warn("failed to update a marker file", "file", name, "error", err)
 	}
 }
 
@@ -113,21 +166,20 @@ func (n *Node[C, R]) listedAt() (address string, version uint64, committed bool)
 	return self.Address, membersVersion(s.Configuration.Configuration), s.Configuration.Index <= s.CommitIndex
 }
 
-// isReached reports whether others reach this member at the address here, and none of them reaches it where it is
-// listed. The only member of a cluster looks itself.
-func (n *Node[C, R]) isReached(ctx context.Context, here, listed string) bool {
+// isReached reports whether others reach this member where it is listed, or else at the address here. The only member
+// of a cluster looks itself.
+func (n *Node[C, R]) isReached(ctx context.Context, here, listed string) (atListed, atHere bool) {
 	if len(n.Status().Members) == 1 {
 		told := n.config.Advertise != "" || hostOf(here) == hostOf(listed)
-		return told && !n.leadsHere(ctx, listed) && n.leadsHere(ctx, here)
+		return n.leadsHere(ctx, listed), told && n.leadsHere(ctx, here)
 	}
-	reached := false
 	for _, peer := range n.transport.ConnectedAt() {
 		if n.reaches(ctx, peer, listed) {
-			return false
+			return true, false
 		}
-		reached = reached || n.reaches(ctx, peer, here)
+		atHere = atHere || n.reaches(ctx, peer, here)
 	}
-	return reached
+	return false, atHere
 }
 
 // reaches reports whether the member at peer is connected to this member at address.
@@ -243,11 +295,4 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 		return 0, 0, c.Index
 	}
 	return p.host.Find(about)
-}
-
-// FindMember looks up a member by ID. It asks the member at peer, a peer address (host:port). Place.Member is zero if
-// the cluster has no such member, or if the member at peer is too old to know the query. Such an old member also
-// returns zero when FindPlace asks it about an empty address.
-func FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
-	return (*TLS)(nil).FindMember(ctx, peer, id)
 }

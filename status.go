@@ -3,6 +3,8 @@ package balsa
 import (
 	"time"
 
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -86,7 +88,7 @@ func (n *Node[C, R]) Status() Status {
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
 		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
 		Members:        n.located(membersOf(s.Configuration.WithLabels(n.config.labels()))),
-		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: s.ChangeWaits,
+		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.changeWaits(s),
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
 		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: said(s.Divergence),
 		Proposals: Proposals(s.Outcomes), Disk: said(s.Disk), Lag: said(s.Lag), Stopped: said(n.Err()),
@@ -99,6 +101,16 @@ func (n *Node[C, R]) Status() Status {
 		status.Peers = append(status.Peers, PeerStatus(p))
 	}
 	return status
+}
+
+// changeWaits is Status.MembersPending.
+func (n *Node[C, R]) changeWaits(s host.Status) string {
+	if s.ChangeWaits != "" {
+		if err := n.rejectedVoter(s.Configuration.Configuration, 0); err != nil {
+			return s.ChangeWaits + "; " + errprefix.Trim(err)
+		}
+	}
+	return s.ChangeWaits
 }
 
 // Connection has the state of the connection to a peer, and its counters since this member started. The members form a
@@ -122,6 +134,9 @@ type Connection struct {
 	// Down means that the peer has not responded for an ElectionTimeout, or a second longer while it is Connected.
 	// EventPeer reports each change.
 	Down bool
+	// Err is why the last attempt to connect has failed, or the last connection has ended. It is nil while Connected,
+	// and may wrap ErrRejected.
+	Err error
 }
 
 // Connections returns the connections to all peers, by ascending ID. Config.Meter receives their round-trip times.
@@ -134,6 +149,9 @@ func (n *Node[C, R]) Connections() []Connection {
 		}
 		c := Connection{ID: p.ID, Connected: p.Connected, TLS: p.TLS, Lost: p.Lost}
 		c.LastContact, c.Down = p.LastContact, n.isDown(p.ID)
+		if !p.Connected {
+			c.Err = p.LastErr
+		}
 		for _, lane := range []transport.LaneStats{p.LaneStats, p.Bulk} {
 			c.Waiting += lane.OutboxBytes
 			c.SentBytes += lane.SentBytes

@@ -1,7 +1,6 @@
 package balsa
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -47,16 +46,6 @@ type TLS struct {
 	//
 	//	func(id balsa.NodeID, c *x509.Certificate) error { return c.VerifyHostname(fmt.Sprintf("member-%d", id)) }
 	VerifyMember func(id NodeID, certificate *x509.Certificate) error
-}
-
-// FindPlace is the function FindPlace over TLS. A nil t means plaintext.
-func (t *TLS) FindPlace(ctx context.Context, peer, address string) (Place, error) {
-	return Config{TLS: t}.FindPlace(ctx, peer, address)
-}
-
-// FindMember is the function FindMember over TLS. A nil t means plaintext.
-func (t *TLS) FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
-	return t.FindPlace(ctx, peer, fmt.Sprintf("%s%x", byID, uint64(id)))
 }
 
 func (t *TLS) transport() *transport.TLS { return (*transport.TLS)(t) }

@@ -54,6 +54,7 @@ type Group struct {
 
 	schedule         snapshotSchedule
 	sendUncompressed atomic.Bool // set by the sender: see snapshot_compression.go
+	rejoin           unsafeRejoin
 
 	shared
 	guarded

@@ -65,7 +65,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if m, ok := machine.(archived); ok {
 		g.timeline = m.Timeline()
 	}
-	config.Incarnation = h.Identity().Incarnation
+	config.Incarnation, g.rejoin.enabled = h.Identity().Incarnation, config.UnsafeRejoin
 	if err := h.history.checkLostWrite(id); err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 // calls it for every connection, in both directions.
 //
 // A peer is rejected if the local configuration records another incarnation for it: the peer has lost its disk, and
-// with it its votes and acknowledgements. Four cases are still accepted:
+// with it its votes and acknowledgements. Five cases are still accepted:
 //
 //   - The peer is not in the local configuration. That may be older than the one that adds the peer, or newer than the
 //     last one that the peer knows.
@@ -20,6 +20,7 @@ import (
 //     back since.
 //   - A voter has vouched for the peer as leader, under its new incarnation: see vouch.
 //   - The group of all hosts has replaced the peer, or added it again: see replacedHosts.
+//   - The application prefers a quorum to safety: see unsafeRejoin.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 	h.shown.note(peer, incarnation)
 	listed := h.listedHost(peer)
@@ -34,8 +35,9 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		if !ok {
 			continue
 		}
+		readmitted := g.rejoin.open.Load() && m.Incarnation != 0 && m.Incarnation != incarnation
 		//mutant:false wiped-member-admitted
-		if g.rejects(c, peer, incarnation) {
+		if !readmitted && g.rejects(c, peer, incarnation) {
 			if g.id == allHosts || !current && !added {
 				return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member "+
 					"that has lost its directory has forgotten what it acknowledged. Remove it, and add a new member, "+
@@ -43,7 +45,11 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 			}
 			h.replaced.set(peer, incarnation)
 		}
-		if m.Incarnation == 0 && g.introductions.isNew(c, peer, incarnation) {
+		if (m.Incarnation == 0 || readmitted) && g.introductions.isNew(c, peer, incarnation) {
+			if readmitted {
+				h.logger.Warn("admitted a member that has lost its data, because there is no quorum without it; "+
+					"writes that only unreachable members have may be lost", "member-id", peer.Hex())
+			}
 			h.shard.inbox.Put(input{kind: inputIntroduced, group: g, from: peer, incarnation: incarnation}, 0, 0)
 		}
 	}

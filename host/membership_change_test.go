@@ -293,9 +293,8 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 	m := c.member(3)
 	s, without := m.group.raft.Status(), m.group.Configuration().Configuration
 	without.Members = without.Members[:2]
-	removal := raft.Entry{
-		Term: s.Term, Index: s.LastIndex + 1, Type: raft.EntryConfiguration, Data: raft.AppendConfiguration(nil, without),
-	}
+	removal := raft.Entry{Term: s.Term, Index: s.LastIndex + 1, Type: raft.EntryConfiguration}
+	removal.Data = raft.AppendConfiguration(nil, without)
 	next := removal
 	next.Index++
 	m.receive(1, raft.AppendEntries{

@@ -186,6 +186,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.dropForks()
 	g.recordCommit()
 	g.checkRemoval()
+	g.tickRejoin()
 	g.askForState()
 	g.tickFetch()
 	s.mayQuiesce(g)

@@ -16,6 +16,8 @@ type CompactionOptions struct {
 	// TailBytes is how much of the log before a snapshot is kept; 16 MiB by default. A member that was away
 	// briefly then needs no snapshot.
 	TailBytes int64
+	// TailEntries, if set, is how many of the last entries are kept in any case.
+	TailEntries uint64
 	// ChunkBytes is how much of a snapshot one message carries; 256 KiB by default.
 	ChunkBytes int
 	// BytesPerSecond bounds what is sent of snapshots. By default it is 16 MiB, or eight times the growth of the log

@@ -188,7 +188,9 @@ func (g *Group) noteOutgoing(i raft.Index) {
 // beyond that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the
 // entries after it are retained until the log has grown that much again.
 func (g *Group) compact(i raft.Index, s spare) {
-	switch first := g.raft.Status().FirstIndex; {
+	status := g.raft.Status()
+	i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
+	switch first := status.FirstIndex; {
 	case g.host.log.GroupBytes(g.id) < s.upTo:
 		i = g.raft.HeldByAll(i)
 	case s.after[0] >= first:

@@ -39,6 +39,11 @@ type Config struct {
 	ElectionTicks int
 	// HeartbeatTicks is the interval of heartbeats; ElectionTicks/10 by default.
 	HeartbeatTicks int
+	// StepDownTicks, if set, replaces ElectionTicks as the time after which a leader without a majority steps down.
+	StepDownTicks int
+	// UnsafeRejoin lets a server that has lost its disk vote, and a leader record the new incarnation of a voter that
+	// its host has admitted. Committed entries can then be lost.
+	UnsafeRejoin bool
 
 	// FirstLeader is the founder that is to lead first, the same on all of them. At the group's very first start it
 	// stands for election at once. Zero, the default, is nobody: the first leader comes after an election timeout.
@@ -105,6 +110,9 @@ func (c Config) Validate() error {
 	case c.HeartbeatTicks < 1 || c.ElectionTicks < 2*c.HeartbeatTicks:
 		return fmt.Errorf("raft: Config.ElectionTicks %d is less than two heartbeats of %d ticks",
 			c.ElectionTicks, c.HeartbeatTicks)
+	case c.StepDownTicks != 0 && (c.StepDownTicks < 2*c.HeartbeatTicks || c.StepDownTicks > c.ElectionTicks):
+		return fmt.Errorf("raft: Config.StepDownTicks %d is not between two heartbeats and Config.ElectionTicks",
+			c.StepDownTicks)
 	case c.Lease > 0 && c.Lease >= c.Promise:
 		return fmt.Errorf("raft: Config.Lease %d must be less than Config.Promise %d to allow for clock drift",
 			c.Lease, c.Promise)

@@ -1,6 +1,10 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import (
+	"cmp"
+
+	"github.com/balsa-raft/balsa/internal/must"
+)
 
 // Leader election: §3.4, the election restriction §3.6.1, and Pre-Vote §9.6. §4.2.3 and §6.2 belong together: a
 // server that hears a leader does not help to depose it, and a leader that hears no majority steps down.
@@ -233,7 +237,7 @@ func (r *Raft) becomeLeader() {
 func (r *Raft) tickLeader() {
 	heard := func(id NodeID) bool {
 		p := r.peer(id)
-		return id == r.config.ID || p.heardWithin(r.ticks, r.config.ElectionTicks)
+		return id == r.config.ID || p.heardWithin(r.ticks, cmp.Or(r.config.StepDownTicks, r.config.ElectionTicks))
 	}
 	if !r.members.quorum.has(heard) {
 		r.event(EventQuorumLost, 0, 0)

@@ -96,12 +96,15 @@ func (r *Raft) resetConfigurations(c ConfigurationAt) {
 // configurationChanged makes everything follow the configuration that is now in force.
 func (r *Raft) configurationChanged() {
 	c := r.members.inForce()
-	r.members.quorum, r.members.steady = c.quorum(), r.isSteady()
 	known := map[NodeID]uint64{}
 	for _, m := range c.Members {
-		known[m.ID] = r.members.incarnations[m.ID]
+		// With UnsafeRejoin an outdated incarnation would overwrite the recorded one.
+		if !r.config.UnsafeRejoin || m.Incarnation == 0 {
+			known[m.ID] = r.members.incarnations[m.ID]
+		}
 	}
 	r.members.incarnations = known
+	r.members.quorum, r.members.steady = c.quorum(), r.isSteady()
 	r.effects.Configuration = &c
 	r.inflow.learnIncarnations(c.Configuration)
 	r.event(EventConfiguration, 0, c.Index)
@@ -163,7 +166,10 @@ func (r *Raft) mayStand() bool {
 // learner with its present data folder. Before that, it could be a server that has lost its disk and got a part of
 // its log again. It would vote a second time in a term, or help to elect a server without which the present
 // members have gone on.
-func (r *Raft) mayVote() bool {
+func (r *Raft) mayVote() bool { return r.config.UnsafeRejoin || r.isMember() }
+
+// isMember reports whether this server, with its current data directory, may be a member.
+func (r *Raft) isMember() bool {
 	if c := r.former.Members; len(c.Members) > 0 {
 		m, ok := c.Member(r.config.ID)
 		return ok && r.isMe(m) // as the former log says
@@ -195,8 +201,9 @@ func (r *Raft) isMe(m Member) bool {
 // When Effects.Configuration has come, the host calls Introduce again for the servers that are connected: what it
 // says of servers that are no members is not kept.
 func (r *Raft) Introduce(id NodeID, incarnation uint64) {
-	if _, ok := r.members.inForce().Member(id); ok {
+	if m, ok := r.members.inForce().Member(id); ok {
 		r.members.incarnations[id] = incarnation
+		r.members.steady = r.members.steady && !r.isUnrecorded(m)
 	}
 }
 
@@ -229,5 +236,5 @@ func (r *Raft) isSteady() bool {
 	c := r.members.inForce()
 	me, _ := c.Member(r.config.ID)
 	return c.AtRest() && c.IsVoter(r.config.ID) && r.isMe(me) && !r.hasUnrecordedLabels() &&
-		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 })
+		!slices.ContainsFunc(c.Members, func(m Member) bool { return m.Incarnation == 0 || r.isUnrecorded(m) })
 }

@@ -411,7 +411,10 @@ func (r *Raft) recordIncarnations() {
 	r.appendConfiguration(c.Configuration)
 }
 
-func (r *Raft) isUnrecorded(m Member) bool { return m.Incarnation == 0 && r.incarnationOf(m.ID) != 0 }
+func (r *Raft) isUnrecorded(m Member) bool {
+	shown := r.incarnationOf(m.ID)
+	return shown != 0 && (m.Incarnation == 0 || r.config.UnsafeRejoin && m.Incarnation != shown)
+}
 
 // isCaughtUp reports whether p's last round was short, and the one under way is not yet longer. A server that is
 // not heard begins no new round.

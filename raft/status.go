@@ -43,7 +43,7 @@ func (r *Raft) HearsLeader() bool { return r.hearsLeader() }
 
 // TakesPart reports whether this server may vote, and whether the others count for it if it leads or stands for
 // election: it is a member by the configuration in force, or by an earlier one that may still be in force.
-func (r *Raft) TakesPart() bool { return r.mayVote() }
+func (r *Raft) TakesPart() bool { return r.isMember() }
 
 // ElectionTicks is the election timeout, Config.ElectionTicks.
 func (r *Raft) ElectionTicks() int { return r.config.ElectionTicks }

@@ -14,6 +14,25 @@ import (
 // whatever its data folder. Other errors of Admit say that it is the wrong data folder.
 var ErrUnknownSender = errors.New("connections from this member are rejected")
 
+// ErrRejected is wrapped by LaneStats.LastErr if a server responds at the peer's address, but the handshake fails for a
+// reason that needs an operator: it is of another cluster, has another ID, or differs in TLS or in the protocol.
+var ErrRejected = errors.New("balsa: the handshake with the server was rejected")
+
+// rejection makes an error wrap ErrRejected, and keeps its text.
+type rejection struct{ error }
+
+func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
+
+// classify marks the errors of a connection attempt that a retry will not cure.
+func classify(err error) error {
+	_, refused := errors.AsType[*refusal](err)
+	if refused || errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) || errors.Is(err, errWrongCertificate) ||
+		errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion) {
+		return rejection{err}
+	}
+	return err
+}
+
 // refusal is the cause when a peer has refused our connection.
 type refusal struct {
 	verdict wire.Verdict

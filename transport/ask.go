@@ -50,7 +50,7 @@ func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, e
 func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer, error) {
 	a, err := n.ask(ctx, peer, about)
 	if err == nil && a.Verdict != wire.Told {
-		err = fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)
+		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
 	}
 	if err != nil {
 		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, plain(err))

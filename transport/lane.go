@@ -114,6 +114,7 @@ func (l *lane) stop() {
 func (l *lane) breakOff(why error) {
 	if l.connected {
 		l.out.breakOff(why)
+		l.at = "" // or ConnectedAt would report a peer that has restarted elsewhere at its old address
 	}
 	if l.conn != nil {
 		l.conn.Close()
@@ -166,7 +167,9 @@ func (l *lane) session() (lived time.Duration, err error) {
 		if lived > 0 {
 			l.lost++
 		}
-		l.lastErr = err
+		if l.lastErr = err; lived == 0 {
+			l.lastErr = classify(err)
+		}
 	}
 	return lived, err
 }

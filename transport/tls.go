@@ -159,7 +159,7 @@ func (c *TLS) dial(
 		err = conn.awaitCertified()
 	}
 	if !stop() {
-		err = errors.New("TLS handshake timed out")
+		err = errTLSTimeout
 	}
 	if isGone(err) {
 		err = errors.New("it aborted the TLS handshake; it may not have TLS enabled")
@@ -226,6 +226,11 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 // errNoTLS is wrapped by the error of a handshake that has failed.
 var errNoTLS = errors.New("TLS handshake failed")
 
+var (
+	errTLSTimeout       = errors.New("TLS handshake timed out")
+	errWrongCertificate = errors.New("its certificate is not valid")
+)
+
 // What a connection ends for if one side speaks TLS and the other does not.
 var (
 	errClear = errors.New("it does not use TLS, but this member requires it: enable TLS on both or neither")
@@ -281,7 +286,7 @@ func (t *Transport) verify(conn net.Conn, member raft.NodeID) error {
 		return nil
 	}
 	if err := t.config.TLS.VerifyMember(member, c.ConnectionState().PeerCertificates[0]); err != nil {
-		return fmt.Errorf("its certificate is not valid for member %x: %w", uint64(member), err)
+		return fmt.Errorf("%w for member %x: %w", errWrongCertificate, uint64(member), err)
 	}
 	return nil
 }

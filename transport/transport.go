@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/raft"
@@ -231,7 +232,7 @@ func (c Config) withDefaults() (Config, error) {
 
 // advertised returns what Advertise is by default; listening is the listener's address.
 func (c Config) advertised(listening string) string {
-	for _, address := range [...]string{c.Peers[c.ID], listening} {
+	for _, address := range [...]string{c.Peers[c.ID], endpoint.Unresolved(c.Listen, listening)} {
 		if CheckAdvertise(address) == nil {
 			return address
 		}

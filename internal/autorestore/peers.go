@@ -66,10 +66,10 @@ func (r *restorer) queryAll(ctx context.Context) []peer {
 }
 
 func (r *restorer) query(ctx context.Context, address string) peer {
-	p, tls := peer{address: address, state: empty}, r.Start.Server.PeerTLS
-	if p.Place, p.err = tls.FindPlace(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
+	p, dial := peer{address: address, state: empty}, balsa.Config{TLS: r.Start.Server.PeerTLS}
+	if p.Place, p.err = dial.FindPlace(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
 		p.state = running
-		p.Place, p.err = tls.FindPlace(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
+		p.Place, p.err = dial.FindPlace(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
 	}
 	if p.err != nil {
 		p.state = unreachable

@@ -161,3 +161,19 @@ func canonical(address string) (string, error) {
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
 }
+
+// IsName reports whether the host of an address is a DNS name, which can follow its server to another IP address.
+func IsName(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	_, notIP := netip.ParseAddr(host)
+	return err == nil && !IsSocket(address) && notIP != nil && host != "" && !strings.EqualFold(host, "localhost")
+}
+
+// Unresolved returns the address of a listener, with the name from which it was resolved in place of its IP address.
+func Unresolved(listen, bound string) string {
+	host, _, _ := net.SplitHostPort(listen)
+	if _, port, err := net.SplitHostPort(bound); err == nil && IsName(listen) {
+		return net.JoinHostPort(host, port)
+	}
+	return bound
+}

@@ -19,8 +19,8 @@ var entries = []struct {
 	{"wal", data}, {"wal-summary", data}, {"snapshots", data}, {"store", data}, {"discarding", data},
 	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed},
-	{"archive-origin", 0}, {"copies", 0}, {"corrupt", 0}, {"downgrade", 0}, {"offers", 0}, {"removed", 0},
-	{"replacing", 0}, {"single", 0}, {"timeline", 0},
+	{"archive-origin", 0}, {"copies", 0}, {"corrupt", 0}, {"downgrade", 0}, {"offers", 0}, {"proxied", 0},
+	{"removed", 0}, {"replacing", 0}, {"single", 0}, {"timeline", 0},
 }
 
 // All returns every entry. The identity and its mirror are first: once they have moved, no member starts on the rest.

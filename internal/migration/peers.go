@@ -145,7 +145,7 @@ func (m *member) keepPolling(ctx context.Context, id uint64) {
 
 func (m *member) poll(ctx context.Context, p peer) (*status, *balsa.Place, error) {
 	// This comes first, because a running member logs any other request as an error.
-	place, err := (*balsa.TLS)(m.TLS).FindMember(ctx, p.address(), balsa.NodeID(m.log.Member))
+	place, err := balsa.Config{TLS: (*balsa.TLS)(m.TLS)}.FindMember(ctx, p.address(), balsa.NodeID(m.log.Member))
 	if err == nil && place.Cluster == m.log.Cluster {
 		return nil, &place, nil
 	}

@@ -87,15 +87,13 @@ func usesTutorial(t *testing.T, page string) bool {
 // TestPrograms: the Go programs on the pages compile as they are, print what their comments say, and pass their
 // tests.
 func TestPrograms(t *testing.T) {
+	long.Test(t)
 	all := programs(t)
 	if len(all) == 0 {
 		t.Fatal("the pages show no program")
 	}
-	for _, p := range append(all, packageCommentProgram(t)) {
+	for _, p := range all {
 		t.Run(p.file.Page, func(t *testing.T) {
-			if p.file.Page != "doc.go" {
-				long.Test(t)
-			}
 			t.Parallel()
 			dir := t.TempDir()
 			var files []string
@@ -189,9 +187,12 @@ func run(dir, name string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-// packageCommentProgram returns the program in the package comment of balsa.
-func packageCommentProgram(t *testing.T) program {
-	t.Helper()
+// TestPackageComment: the code in the package comment of balsa is from its example, which compiles and runs.
+func TestPackageComment(t *testing.T) {
+	example, err := os.ReadFile(filepath.Join(root, "example_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, "doc.go"), nil,
 		parser.ParseComments|parser.PackageClauseOnly)
 	if err != nil {
@@ -201,7 +202,11 @@ func packageCommentProgram(t *testing.T) program {
 	if len(shown) != 1 {
 		t.Fatalf("doc.go has %d code blocks, want 1", len(shown))
 	}
-	return program{file: Block{Page: "doc.go", Line: 1, Language: "go", Text: shown[0]}}
+	for line := range strings.Lines(shown[0]) {
+		if !strings.Contains(string(example), strings.Join(strings.Fields(line), " ")) {
+			t.Errorf("doc.go shows %q, which example_test.go lacks", line)
+		}
+	}
 }
 
 // codeOf returns the code in the package comment of a file.

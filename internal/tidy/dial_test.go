@@ -32,8 +32,7 @@ var (
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
 		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "process_listen.go:bind",
-		"transport/ask.go:Ask", "members.go:FindPlace", "rediscovery.go:FindMember", "tls.go:FindPlace",
-		"tls.go:FindMember",
+		"transport/ask.go:Ask", "lookup.go:FindPlace", "lookup.go:FindMember",
 	}
 )
 
@@ -93,7 +92,7 @@ func bypass(f *file, n ast.Node) string {
 			}
 		}
 		// Without types, only the receiver's name tells these from the methods of TLS, which dial TCP.
-		if name == "FindMember" || name == "FindPlace" && receiver != "config" ||
+		if (name == "FindMember" || name == "FindPlace") && receiver != "config" ||
 			name == "Ask" && !slices.Contains([]string{"transport", "t", "m"}, receiver) {
 			return name
 		}

@@ -101,7 +101,7 @@ func checkWidth(name string, text []byte) (found []finding) {
 		isText = rawLines(text)
 	case ".md", ".sh", ".yaml", ".yml":
 	default:
-		if !bytes.HasPrefix(text, []byte("#!")) {
+		if !bytes.HasPrefix(text, []byte("#!")) && !bytes.HasPrefix(text, []byte("# shellcheck")) {
 			return nil
 		}
 	}

@@ -116,14 +116,15 @@ func (m *Member) mostSayRemoved(ctx context.Context, st balsa.Status) bool {
 // findSelf asks a member for this one by its id. This server may have moved, and its address may be unknown or
 // another member's. Older members can only be asked by address.
 func (m *Member) findSelf(ctx context.Context, peer string) (balsa.Place, error) {
-	self, err := m.start.Server.PeerTLS.FindPlace(ctx, peer, "")
+	dial := balsa.Config{TLS: m.start.Server.PeerTLS}
+	self, err := dial.FindPlace(ctx, peer, "")
 	switch {
 	case err != nil:
 		return self, err
 	case self.Member != 0:
-		return m.start.Server.PeerTLS.FindMember(ctx, peer, balsa.NodeID(m.start.Server.ID))
+		return dial.FindMember(ctx, peer, balsa.NodeID(m.start.Server.ID))
 	case len(m.start.PeerURLs) == 0:
 		return self, errors.New("the query needs a peer address, and this server has none")
 	}
-	return m.start.Server.PeerTLS.FindPlace(ctx, peer, addressOf(m.start.PeerURLs[0]))
+	return dial.FindPlace(ctx, peer, addressOf(m.start.PeerURLs[0]))
 }

@@ -22,7 +22,7 @@ type answer struct {
 func (s *starter) ask(ctx context.Context, peers []string, timeout time.Duration) []answer {
 	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.Place, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
-			place, failure := s.Server.PeerTLS.FindPlace(ctx, peer, about)
+			place, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, about)
 			if i == 0 || best.Member == 0 {
 				best, err = place, failure
 			}

@@ -3,13 +3,17 @@ package api_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // awaitAddresses waits until every member that runs lists the members at the addresses in want.
@@ -213,5 +217,76 @@ func TestAnyPort(t *testing.T) {
 			t.Errorf("the sum is %d, want %d", got, sum)
 		}
 		c.awaitAddresses(c.members)
+	}
+}
+
+// forwarding is a network on which some addresses lead to others, as through DNS or a load balancer.
+type forwarding struct {
+	balsa.Network
+	targets *sync.Map
+}
+
+func (f forwarding) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if target, ok := f.targets.Load(address); ok {
+		address = target.(string)
+	}
+	return f.Network.DialContext(ctx, network, address)
+}
+
+// TestStableAddressesAreKept: members are listed at addresses that follow them with a delay. They restart at new IP
+// addresses one by one, and then all at once, which they survive only with the listed addresses.
+func TestStableAddressesAreKept(t *testing.T) {
+	for name, test := range map[string]struct {
+		listed    string
+		advertise bool // its own IP address, from the first start on
+	}{
+		"name":                          {"n%d.example:7000", false},
+		"name, own address advertised":  {"n%d.example:7000", true},
+		"proxy, own address advertised": {"10.96.0.%d:7000", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { testStableAddresses(t, test.listed, test.advertise) })
+		})
+	}
+}
+
+func testStableAddresses(t *testing.T, listed string, advertise bool) {
+	network, targets, configs := memnet.New(), new(sync.Map), configsInMemory(3)
+	c := &cluster{t: t, nodes: make([]*balsa.Node[int, int], 3)}
+	var members []balsa.Member
+	for i := range configs {
+		members = append(members, balsa.Member{ID: configs[i].ID, Address: fmt.Sprintf(listed, i+1)})
+	}
+	start := func(i, generation int, lag time.Duration) {
+		ip, config := fmt.Sprintf("127.0.%d.%d", generation, i+1), configs[i]
+		config.Network, config.Listen, config.Members = forwarding{network.Host(ip), targets}, ip+":7000", nil
+		if generation == 0 {
+			config.Members = members
+		}
+		if advertise {
+			config.Advertise = config.Listen
+		}
+		c.nodes[i] = started(balsa.Open(t.Context(), config, &adder{}))(t)
+		time.Sleep(lag)
+		targets.Store(members[i].Address, config.Listen)
+	}
+	for i := range configs {
+		start(i, 0, time.Duration(i/2)*10*time.Second) // the last one is in the cluster before its address works
+	}
+	c.add(0, 1)
+	for i := range configs {
+		c.nodes[i].Close()
+		start(i, 1, 10*time.Second)
+	}
+	c.awaitAddresses(members)
+	for _, n := range c.nodes {
+		n.Close()
+	}
+	for i := range configs {
+		start(i, 2, 0)
+	}
+	if got := c.add(0, 1); got != 2 {
+		t.Errorf("the sum is %d, want 2", got)
 	}
 }

@@ -253,7 +253,7 @@ func TestNewCAWhileMembersRun(t *testing.T) {
 	t.Logf("%d connections", dialled)
 	late := papers.New(t, old)
 	late.Trust(old, next)
-	if place, err := withTLS(late).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
+	if place, err := (balsa.Config{TLS: withTLS(late)}).FindPlace(t.Context(), u.members[0].Address, ""); err == nil {
 		t.Errorf("a certificate of the old CA is still taken: %+v", place)
 	}
 	u.end()

@@ -41,16 +41,17 @@ func TestMembersSpeakTLS(t *testing.T) {
 	}
 	c.start(0)
 	peer := c.members[0].Address
-	place, err := withTLS(papers.New(t, ca)).FindPlace(t.Context(), peer, c.members[1].Address)
+	place, err := (balsa.Config{TLS: withTLS(papers.New(t, ca))}).FindPlace(t.Context(), peer, c.members[1].Address)
 	if err != nil || place.Member != 2 {
 		t.Errorf("a server with a certificate is told %+v, %v", place, err)
 	}
-	if place, err := balsa.FindPlace(t.Context(), peer, ""); err == nil {
+	if place, err := (balsa.Config{}).FindPlace(t.Context(), peer, ""); err == nil {
 		t.Errorf("a server without TLS is told %+v", place)
 	} else {
 		t.Log(err)
 	}
-	if place, err := withTLS(papers.New(t, papers.NewCA(t))).FindPlace(t.Context(), peer, ""); err == nil {
+	otherCA := balsa.Config{TLS: withTLS(papers.New(t, papers.NewCA(t)))}
+	if place, err := otherCA.FindPlace(t.Context(), peer, ""); err == nil {
 		t.Errorf("a server of another cluster is told %+v", place)
 	} else {
 		t.Log(err)

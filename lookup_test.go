@@ -1,0 +1,23 @@
+package balsa
+
+import "testing"
+
+// TestDeprecatedLookups: the released ways to look up a member keep working.
+func TestDeprecatedLookups(t *testing.T) {
+	ctx, dir := t.Context(), t.TempDir()
+	n, err := Open(ctx, Config{Dir: dir, ID: 26, Members: []Member{{ID: 26, Address: "127.0.0.1:0"}}}, nothing{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	for name, find := range map[string]func() (Place, error){
+		"FindPlace":      func() (Place, error) { return FindPlace(ctx, n.Address(), "") },
+		"FindMember":     func() (Place, error) { return FindMember(ctx, n.Address(), 26) },
+		"TLS.FindPlace":  func() (Place, error) { return (*TLS)(nil).FindPlace(ctx, n.Address(), "") },
+		"TLS.FindMember": func() (Place, error) { return (*TLS)(nil).FindMember(ctx, n.Address(), 26) },
+	} {
+		if p, err := find(); err != nil || p.Member != 26 || p.Cluster != n.Status().Cluster {
+			t.Errorf("%s returns %+v, %v", name, p, err)
+		}
+	}
+}
