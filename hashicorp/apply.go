@@ -54,7 +54,7 @@ func (r *Raft) enqueue(l *leadership, log raft.Log, timeout time.Duration) *futu
 	p := &proposal{log: log, submitted: make(chan struct{})}
 	p.wait = func() {
 		result, err := l.outcome(p)
-		p.index, p.response, p.err = uint64(result.Index), result.Value, r.translate(err)
+		p.index, p.response, p.err = r.machine.index(result.Index), result.Value, r.translate(err)
 	}
 	select {
 	case l.queue <- p: // saves the timer

@@ -1,6 +1,7 @@
 package hashicorp_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +37,7 @@ type api interface {
 	LeadershipTransfer() raft.Future
 	LeadershipTransferToServer(raft.ServerID, raft.ServerAddress) raft.Future
 	Snapshot() raft.SnapshotFuture
+	Restore(*raft.SnapshotMeta, io.Reader, time.Duration) error
 	Shutdown() raft.Future
 	State() raft.RaftState
 	Leader() raft.ServerAddress
@@ -53,6 +56,8 @@ type list struct {
 	mu      sync.Mutex
 	items   []string
 	servers int
+	calls   []string // since the last takeCalls
+	index   uint64   // of the last command
 
 	blocked atomic.Pointer[chan struct{}] // if set, Apply waits until it is closed
 }
@@ -64,6 +69,11 @@ func (f *list) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.items = append(f.items, string(l.Data))
+	f.calls = append(f.calls, fmt.Sprintf("Apply %.20s", l.Data))
+	if l.Index <= f.index {
+		f.calls = append(f.calls, "with an index that does not ascend")
+	}
+	f.index = l.Index
 	return *l
 }
 
@@ -71,6 +81,18 @@ func (f *list) StoreConfiguration(_ uint64, c raft.Configuration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.servers = len(c.Servers)
+	f.calls = append(f.calls, fmt.Sprint("StoreConfiguration ", sorted(c.Servers)))
+}
+
+func sorted(servers []raft.Server) []raft.Server {
+	return slices.SortedFunc(slices.Values(servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+func (f *list) takeCalls() (calls []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	calls, f.calls = f.calls, nil
+	return calls
 }
 
 func (f *list) read() ([]string, int) {
@@ -80,13 +102,16 @@ func (f *list) read() ([]string, int) {
 }
 
 func (f *list) Snapshot() (raft.FSMSnapshot, error) {
-	items, _ := f.read()
-	return listSnapshot(items), nil
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.calls = append(f.calls, "Snapshot")
+	return listSnapshot(slices.Clone(f.items)), nil
 }
 
 func (f *list) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.calls, f.items = append(f.calls, "Restore"), nil
 	return json.NewDecoder(r).Decode(&f.items)
 }
 
@@ -112,18 +137,57 @@ func (f batchingList) ApplyBatch(logs []*raft.Log) []any {
 // stream is a raft.StreamLayer on a network in memory.
 type stream struct {
 	net.Listener
-	t    *testing.T
-	host *memnet.Host
+	from *server
 }
 
 func (s *stream) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+	c := s.from.cluster
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
-	conn, err := s.host.DialContext(ctx, "tcp", string(a))
-	if err == nil { // hashicorp/raft leaves connections open, and their readers would outlive the test
-		context.AfterFunc(s.t.Context(), func() { conn.Close() })
+	conn, err := c.network.Host(hostOf(s.from.Address)).DialContext(ctx, "tcp", string(a))
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	for _, end := range []raft.ServerAddress{s.from.Address, a} {
+		firewall := c.firewall(end)
+		if context.AfterFunc(firewall, func() { conn.Close() }); firewall.Err() != nil {
+			return nil, syscall.ECONNREFUSED
+		}
+	}
+	return conn, nil
+}
+
+func hostOf(a raft.ServerAddress) string {
+	host, _, _ := net.SplitHostPort(string(a))
+	return host
+}
+
+// firewall ends when the connections of a server are to be reset and refused. That includes the end of the test,
+// because hashicorp/raft leaves them open.
+type firewall struct {
+	context.Context
+	reject context.CancelFunc
+}
+
+func (c *cluster) firewall(a raft.ServerAddress) firewall {
+	ctx, reject := context.WithCancel(c.t.Context())
+	f, _ := c.firewalls.LoadOrStore(a, firewall{ctx, reject})
+	return f.(firewall)
+}
+
+// isolate partitions a server from the others. Its packets are dropped, or else its connections are refused.
+func (s *server) isolate(drop bool) (heal func()) {
+	link := func(l memnet.Link) {
+		for _, other := range s.servers {
+			if other != s {
+				s.network.BothWays(hostOf(s.Address), hostOf(other.Address), l)
+			}
+		}
+	}
+	if link(memnet.Link{Down: drop}); !drop {
+		s.firewall(s.Address).reject()
+	}
+	return func() { link(memnet.Link{}); s.firewalls.Delete(s.Address) }
 }
 
 type server struct {
@@ -132,6 +196,7 @@ type server struct {
 	*cluster
 	conf         *raft.Config
 	fsm          *list
+	wrap         func(*list) raft.FSM // optional
 	observations chan raft.Observation
 
 	options   hashicorp.Options
@@ -141,9 +206,11 @@ type server struct {
 
 type cluster struct {
 	t                       *testing.T
-	host                    *memnet.Host
+	network                 *memnet.Network
+	firewalls               sync.Map
 	balsa, onDisk, batching bool
 	servers                 []*server
+	seen                    []observed // see differential_test.go
 }
 
 const electionTimeout = 500 * time.Millisecond
@@ -159,41 +226,54 @@ func onBalsa(t *testing.T, test func(*testing.T, *cluster)) { withCluster(t, tru
 func withCluster(t *testing.T, balsa bool, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // hashicorp/raft's goroutines outlive Shutdown
-		test(t, &cluster{t: t, host: memnet.New().Host("127.0.0.1"), balsa: balsa})
+		test(t, &cluster{t: t, network: memnet.New(), balsa: balsa})
 	})
 }
 
 func config(id raft.ServerID) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID, c.Logger = id, hclog.NewNullLogger()
-	c.HeartbeatTimeout, c.ElectionTimeout = electionTimeout, electionTimeout
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = electionTimeout, electionTimeout, electionTimeout/2
 	return c
 }
 
 // server returns a new server that is not running.
 func (c *cluster) server() *server {
 	s, n := &server{cluster: c}, len(c.servers)
-	s.ID, s.Address = raft.ServerID(fmt.Sprint("node", n)), raft.ServerAddress(fmt.Sprint("127.0.0.1:", 7000+n))
+	s.ID, s.Address = raft.ServerID(fmt.Sprint("node", n)), raft.ServerAddress(fmt.Sprintf("127.0.0.%d:7000", n+1))
 	s.conf, s.options = config(s.ID), hashicorp.Options{Dir: c.t.TempDir(), InMemory: !c.onDisk}
 	if c.balsa {
 		s.conf.Logger = hclog.New(&hclog.LoggerOptions{Name: string(s.ID), Output: c.t.Output()})
 	}
+	c.network.Host(hostOf(s.Address)) // or its address would lead to the dialer itself
 	c.servers = append(c.servers, s)
 	return s
 }
 
 func (s *server) start() *server {
+	s.t.Helper()
+	is(s.t, s.open(), nil)
+	return s
+}
+
+func (s *server) open() error {
 	s.fsm, s.observations = &list{}, make(chan raft.Observation, 1000)
 	var fsm raft.FSM = s.fsm
 	if s.batching {
 		fsm = batchingList{s.fsm}
 	}
-	listener, err := s.host.Listen(s.t.Context(), "tcp", string(s.Address))
+	if s.wrap != nil {
+		fsm = s.wrap(s.fsm)
+	}
+	listener, err := s.network.Host(hostOf(s.Address)).Listen(s.t.Context(), "tcp", string(s.Address))
 	is(s.t, err, nil)
-	s.options.Stream = &stream{listener, s.t, s.host}
+	s.options.Stream = &stream{listener, s}
 	if s.balsa {
 		r, err := hashicorp.NewRaft(s.conf, fsm, s.options)
-		is(s.t, err, nil)
+		if err != nil {
+			listener.Close()
+			return err
+		}
 		r.RegisterObserver(hashicorp.NewObserver(s.observations, false, nil))
 		s.api = r
 	} else {
@@ -208,10 +288,16 @@ func (s *server) start() *server {
 		s.api = r
 	}
 	s.t.Cleanup(s.stop)
-	return s
+	return nil
 }
 
 func (s *server) stop() { is(s.t, s.Shutdown().Error(), nil) }
+
+// wipe loses the disk of a stopped server.
+func (s *server) wipe() *server {
+	s.store, s.options.Dir = nil, s.t.TempDir()
+	return s
+}
 
 func (s *server) put(item string) {
 	s.t.Helper()

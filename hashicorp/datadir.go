@@ -1,7 +1,6 @@
 package hashicorp
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,24 +30,19 @@ func HasExistingState(o Options) (bool, error) {
 	return err == nil && (hasIdentity(dir) || o.wasRemoved()), err
 }
 
-// RecoverCluster is disaster recovery after quorum loss: it makes this stopped server the only member of a new cluster.
-// The configuration must list this server alone. Add the others afterwards, with empty directories. The log is kept,
-// so the FSM is not used. See balsa.ForceNewCluster.
-func RecoverCluster(conf *raft.Config, _ raft.FSM, o Options, configuration raft.Configuration) error {
-	c, err := o.config(conf)
-	if err != nil {
-		return err
+// checkOwner fails if the data directory is that of another server. Balsa's own error has only the hashes of the IDs.
+func (o Options) checkOwner(c balsa.Config, id raft.ServerID) error {
+	_, owner, err := balsa.FolderOwner(c.Dir)
+	if o.InMemory || err != nil || owner == c.ID {
+		return nil
 	}
-	if s := configuration.Servers; len(s) != 1 || s[0].ID != conf.LocalID || s[0].Suffrage != raft.Voter {
-		return fmt.Errorf("balsa: RecoverCluster needs a configuration with only the voter %q: recover the most "+
-			"up-to-date server alone, then add the others with empty directories", conf.LocalID)
+	name := owner.Hex()
+	stored, _ := balsa.ReadFolder(c)
+	if m, _ := find(balsa.Status{Members: stored.Members}, owner); m.Name != "" {
+		name = m.Name
 	}
-	c.Network = &network{stream: o.Stream}
-	// Without the first call, a second recovery of this directory would be ignored.
-	if _, err = balsa.ForceNewCluster(context.Background(), c, false); err == nil {
-		_, err = balsa.ForceNewCluster(context.Background(), c, true)
-	}
-	return err
+	return fmt.Errorf("balsa: %s has the data of server %q, but LocalID is %q: set LocalID back, or move that "+
+		"directory away and add this server as a new one", c.Dir, name, id)
 }
 
 // dataDir returns Balsa's data directory. It fails if that is empty although hashicorp/raft has left data.

@@ -29,6 +29,9 @@ func (r *Raft) lead(n *node) {
 		}
 		l := &leadership{node: n, ctx: ctx, queue: make(chan *proposal, queueMax), ended: make(chan struct{})}
 		go l.submit()
+		if r.machine.upload.Load() != nil { // any command of this term cancels an earlier leader's Restore
+			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0)
+		}
 		r.recordConfiguration(l)
 		r.leading.Store(l)
 		r.observeRole()
@@ -100,7 +103,7 @@ func (r *Raft) translate(err error) error {
 		return raft.ErrRaftShutdown
 	case errors.Is(err, balsa.ErrNotCommitted) && errors.Is(err, balsa.ErrNotLeader):
 		return raft.ErrNotLeader
-	case errors.Is(err, balsa.ErrUnknownOutcome), errors.Is(err, context.Canceled):
+	case errors.Is(err, balsa.ErrUnknownOutcome), errors.Is(err, context.Canceled), errors.Is(err, balsa.ErrNoLeader):
 		return raft.ErrLeadershipLost
 	}
 	return err

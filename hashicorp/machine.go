@@ -1,17 +1,19 @@
 package hashicorp
 
 import (
-	"cmp"
+	"bufio"
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/hashicorp/internal/persist"
 )
 
 type entry = balsa.Entry[*raft.Log, any]
@@ -20,18 +22,62 @@ type entry = balsa.Entry[*raft.Log, any]
 type machine struct {
 	fsm      raft.FSM
 	batchMax int
+	scratch  string // the directory for temporary files; empty: memory
+
+	// started is closed when the FSM may get commands. It may use the result of NewRaft, which hashicorp/raft returns
+	// long before the first one.
+	started <-chan struct{}
+
+	// Semaphores. Only Raft.Restore competes with Balsa for them.
+	calling    chan struct{} // held during a call of the FSM; guards the next group of fields
+	persisting chan struct{} // held from FSM.Snapshot to Release
 
 	// The FSM has the entries up to applied. A removed server that is added again receives them a second time, and
 	// seen is then behind.
 	applied, seen balsa.Index
+	offline       bool  // no entry follows a snapshot
+	broken        error // why the FSM has lost its state
 
+	restored      atomic.Bool              // from a snapshot of Balsa's
+	upload        atomic.Pointer[upload]   // of a Raft.Restore in progress
+	shift         atomic.Pointer[shift]    // nil if indexes are Balsa's
 	configuration atomic.Pointer[raft.Log] // the last one that was applied; nil after a restore
-	persisting    sync.Mutex               // an FSM does not expect concurrent calls of Persist
+}
+
+func newMachine(fsm raft.FSM, conf *raft.Config, o Options) *machine {
+	m := &machine{
+		fsm: fsm, batchMax: conf.MaxAppendEntries, calling: make(chan struct{}, 1), persisting: make(chan struct{}, 1),
+	}
+	if !o.InMemory {
+		m.scratch = o.Dir
+	}
+	return m
 }
 
 func (m *machine) Codecs() (balsa.Codec[*raft.Log], balsa.Codec[any]) { return logCodec{}, nil }
 
+// CommandVersion and VersionOf keep the entries of Raft.Restore from servers of 0.3.0, which would skip them.
+func (m *machine) CommandVersion() int { return 2 }
+
+func (m *machine) VersionOf(l *raft.Log) int {
+	if l.Type == logRestoreChunk || l.Type == logRestoreEnd {
+		return 2
+	}
+	return 1
+}
+
+func (m *machine) lock()   { m.calling <- struct{}{} }
+func (m *machine) unlock() { <-m.calling }
+
 func (m *machine) Apply(entries iter.Seq[entry]) error {
+	if m.started != nil {
+		<-m.started
+	}
+	m.lock()
+	defer m.unlock()
+	if m.broken != nil {
+		return m.broken
+	}
 	_, batching := m.fsm.(raft.BatchingFSM)
 	var batch []entry
 	for e := range entries {
@@ -39,15 +85,25 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 			continue
 		}
 		m.applied = e.Index
+		m.dropUploadBefore(e.Term)
 		l := e.Command
-		l.Index, l.Term = uint64(e.Index), uint64(e.Term)
+		l.Index, l.Term = m.index(e.Index), uint64(e.Term)
 		if l.Type == raft.LogConfiguration {
 			m.configuration.Store(l)
 		}
+		var err error
 		switch {
 		case l.Type == raft.LogBarrier:
+		case l.Type == logRestoreChunk:
+			err = m.applyChunk(e)
+		case l.Type == logRestoreEnd:
+			if err = m.applyBatch(&batch); err == nil {
+				err = m.applyRestore(e)
+			}
 		case batching:
-			batch = append(batch, e)
+			if batch = append(batch, e); len(batch) == m.batchMax {
+				err = m.applyBatch(&batch)
+			}
 		case l.Type == raft.LogCommand:
 			e.Reply(m.fsm.Apply(l))
 		case l.Type == raft.LogConfiguration:
@@ -55,18 +111,17 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 				store.StoreConfiguration(l.Index, raft.DecodeConfiguration(l.Data))
 			}
 		}
-		if len(batch) == m.batchMax {
-			if err := m.applyBatch(batch); err != nil {
-				return err
-			}
-			batch = batch[:0]
+		if err != nil {
+			return err
 		}
 	}
-	return m.applyBatch(batch)
+	return m.applyBatch(&batch)
 }
 
-func (m *machine) applyBatch(batch []entry) error {
-	if len(batch) == 0 {
+// applyBatch applies the entries, and empties the slice.
+func (m *machine) applyBatch(entries *[]entry) error {
+	batch := *entries
+	if *entries = batch[:0]; len(batch) == 0 {
 		return nil
 	}
 	logs := make([]*raft.Log, len(batch))
@@ -83,59 +138,90 @@ func (m *machine) applyBatch(batch []entry) error {
 	return nil
 }
 
-func (m *machine) Snapshot() (func(io.Writer) error, error) {
-	if m.seen < m.applied { // the snapshot would contain entries beyond its index
-		return nil, errors.New("the log has not caught up with the FSM since this server was removed")
+// shift raises the indexes that the application sees above that of a restored backup. An FSM that records its last
+// index would otherwise skip new commands.
+type shift struct {
+	after    balsa.Index
+	by       uint64
+	previous *shift // for the entries up to after
+}
+
+// index returns the index that the application sees for an entry.
+func (m *machine) index(i balsa.Index) uint64 {
+	for s := m.shift.Load(); s != nil; s = s.previous {
+		if i > s.after {
+			return uint64(i) + s.by
+		}
 	}
-	snapshot, err := m.fsm.Snapshot()
+	return uint64(i)
+}
+
+// shiftMagic starts a snapshot that has a shift, which follows as a u64. Other snapshots have only the FSM's bytes.
+const shiftMagic = "\x89balsa\x00shift\r\n\x1a\x01"
+
+// readShift reads the header of a snapshot, if there is one.
+func readShift(r *bufio.Reader) (by uint64, err error) {
+	head, err := r.Peek(len(shiftMagic) + 8)
+	if err == io.EOF || err == nil && !bytes.HasPrefix(head, []byte(shiftMagic)) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
+	}
+	by = binary.LittleEndian.Uint64(head[len(shiftMagic):])
+	_, err = r.Discard(len(head))
+	return by, err
+}
+
+func (m *machine) Snapshot() (func(io.Writer) error, error) {
+	m.lock()
+	defer m.unlock()
+	switch {
+	case m.broken != nil:
+		return nil, m.broken
+	case m.seen < m.applied: // the snapshot would contain entries beyond its index
+		return nil, errors.New("the log has not caught up with the FSM since this server was removed")
+	case m.upload.Load() != nil && !m.offline: // the snapshot would lack the chunks so far
+		return nil, errors.New("a Raft.Restore is in progress")
+	}
+	write, err := m.snapshotFSM()
+	s := m.shift.Load()
+	if err != nil || s == nil {
+		return write, err
+	}
+	return func(w io.Writer) error {
+		_, err := w.Write(binary.LittleEndian.AppendUint64([]byte(shiftMagic), s.by))
+		return errors.Join(err, write(w))
+	}, nil
+}
+
+// snapshotFSM waits until the previous snapshot is released, as an FSM expects. The caller holds the lock.
+func (m *machine) snapshotFSM() (func(io.Writer) error, error) {
+	m.persisting <- struct{}{}
+	write, err := persist.Snapshot(m.fsm, fmt.Sprint("balsa-", m.index(m.applied)))
 	if err != nil {
+		<-m.persisting
 		return nil, err
 	}
-	id := fmt.Sprint("balsa-", uint64(m.applied))
 	return func(w io.Writer) error {
-		if snapshot == nil { // an FSM without state
-			return nil
-		}
-		m.persisting.Lock()
-		defer m.persisting.Unlock()
-		defer snapshot.Release()
-		s := &sink{w: w, id: id}
-		err := snapshot.Persist(s)
-		return cmp.Or(err, s.err)
+		defer func() { <-m.persisting }()
+		return write(w)
 	}, nil
 }
 
 func (m *machine) Restore(r io.Reader) error {
+	m.lock()
+	defer m.unlock()
 	m.applied, m.seen = 0, 0
+	m.restored.Store(true)
 	m.configuration.Store(nil)
-	return m.fsm.Restore(io.NopCloser(r))
-}
-
-// sink is a raft.SnapshotSink. It remembers a failure, because Persist may return nil after one.
-type sink struct {
-	w      io.Writer
-	id     string
-	closed bool
-	err    error
-}
-
-func (s *sink) ID() string { return s.id }
-
-func (s *sink) Write(b []byte) (n int, _ error) {
-	if s.err == nil {
-		n, s.err = s.w.Write(b)
+	m.dropUpload()
+	state := bufio.NewReader(r)
+	by, err := readShift(state)
+	if err != nil {
+		return err
 	}
-	return n, s.err
-}
-
-func (s *sink) Close() error {
-	s.closed = true
-	return s.err
-}
-
-func (s *sink) Cancel() error {
-	if !s.closed { // a deferred Cancel follows a successful Close
-		s.err = cmp.Or(s.err, errors.New("the FSM canceled the snapshot"))
+	if m.shift.Store(nil); by > 0 {
+		m.shift.Store(&shift{by: by})
 	}
-	return nil
+	return m.fsm.Restore(io.NopCloser(state))
 }

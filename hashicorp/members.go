@@ -62,59 +62,103 @@ func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 	return configurationFuture{completed(nil), r.configurationOf(r.status().Members)}
 }
 
-// AddVoter adds a server, promotes it or updates its address. The server need not be running: it counts towards the
-// quorum only once it has caught up. The future waits for that for ten election timeouts, or two if the server does
-// not respond, and then succeeds anyway.
+// AddVoter adds a server, promotes it or updates its address. The server counts towards the quorum only once it has
+// caught up, and the future waits for that. It succeeds without it only if hashicorp/raft would, because the other
+// voters are a quorum of the new configuration.
+//
+// If the server rejects this one, for example because it has bootstrapped a cluster of its own, the error wraps
+// balsa.ErrRejected, and the server is not added.
 //
 // A prevIndex other than zero must be the Index of the last change. timeout bounds the wait for earlier changes.
 func (r *Raft) AddVoter(
 	id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration,
 ) raft.IndexFuture {
-	added := r.change(prevIndex, timeout, func(l *leadership) error {
-		return l.add(memberOf(raft.Server{ID: id, Address: address}))
+	return r.addServer(raft.Server{ID: id, Address: address}, prevIndex, timeout)
+}
+
+// AddNonvoter adds a learner, or updates the address of a server. A voter stays a voter. See AddVoter.
+func (r *Raft) AddNonvoter(
+	id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration,
+) raft.IndexFuture {
+	return r.addServer(raft.Server{ID: id, Address: address, Suffrage: raft.Nonvoter}, prevIndex, timeout)
+}
+
+func (r *Raft) addServer(s raft.Server, prevIndex uint64, timeout time.Duration) *future {
+	var l *leadership
+	added := r.change(prevIndex, timeout, func(current *leadership) error {
+		l = current
+		return l.add(memberOf(s))
 	})
 	return async(func() (uint64, error) {
-		if err := added.Error(); err != nil {
-			return 0, err
+		if err := added.Error(); err != nil || s.ID == r.conf.LocalID {
+			return added.Index(), err
 		}
-		r.awaitPromotion(ID(id))
-		return added.Index(), nil
+		err := r.awaitServer(l, s)
+		m, _ := find(l.node.Status(), ID(s.ID))
+		if errors.Is(err, balsa.ErrRejected) && m.Learner && m.Incarnation == 0 {
+			r.RemoveServer(s.ID, 0, 0).Error() // or GetConfiguration would list a copy that does not exist
+		}
+		return added.Index(), err
 	})
 }
 
 // These bound waits, in election timeouts.
 const (
-	connectTimeouts = 2  // for a new voter to connect
+	connectTimeouts = 2  // for a new server to connect
 	changeTimeouts  = 10 // for it to catch up, or for the leader's own removal or demotion
 )
 
-// awaitPromotion lets the caller of AddVoter stop the leader, or transfer leadership, right afterwards.
-func (r *Raft) awaitPromotion(id balsa.NodeID) {
-	n, start := r.node.Load(), time.Now()
+// failureAgeMin is how long a connection must fail before a change does. Dials are up to a second apart.
+const failureAgeMin = 3 * time.Second
+
+// awaitServer waits until a server that was added is connected and, if it is to be a voter, promoted. So the caller can
+// stop the leader, or transfer leadership, right afterwards.
+func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
+	timeout, start := r.conf.ElectionTimeout, time.Now()
 	for {
-		if m, _ := find(n.Status(), id); !m.Promoting {
-			break
+		status, c := l.node.Status(), connection(l.node, ID(s.ID))
+		m, listed := find(status, ID(s.ID))
+		needed := m.Promoting && !hasQuorumWithoutLearners(status.Members)
+		silent := min(time.Since(start), time.Since(c.LastContact))
+		failed := silent > max(connectTimeouts*timeout, failureAgeMin)
+		switch {
+		case errors.Is(c.Err, balsa.ErrRejected) && listed:
+			if failed {
+				return fmt.Errorf("balsa: server %q at %s cannot join: %w", s.ID, s.Address, c.Err)
+			}
+		case !m.Promoting && (c.Connected || c.Err != nil || !listed):
+			// The first barrier commits the joint configuration, the second the final one.
+			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0).Error()
+			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0).Error()
+			return nil
+		case needed && failed:
+			return fmt.Errorf("balsa: server %q at %s does not respond, and the new configuration has no quorum "+
+				"without it; it joins when it does, unless you remove it: %w", s.ID, s.Address,
+				cmp.Or(c.Err, context.DeadlineExceeded))
+		case needed:
+		case !c.Connected && silent > connectTimeouts*timeout, time.Since(start) > changeTimeouts*timeout:
+			return nil
 		}
-		limit := changeTimeouts * r.conf.ElectionTimeout
-		if lastContact(n, id).Before(start) {
-			limit = connectTimeouts * r.conf.ElectionTimeout
-		}
-		if time.Since(start) > limit || !sleep(r.ctx, pollInterval) {
-			return
+		if !sleep(l.ctx, pollInterval) {
+			if needed || errors.Is(c.Err, balsa.ErrRejected) {
+				return r.translate(l.ctx.Err())
+			}
+			return nil
 		}
 	}
-	// The first barrier commits the joint configuration, the second the final one.
-	r.Barrier(0).Error()
-	r.Barrier(0).Error()
 }
 
-// AddNonvoter adds a learner, or updates the address of a server. A voter stays a voter.
-func (r *Raft) AddNonvoter(
-	id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration,
-) raft.IndexFuture {
-	return r.change(prevIndex, timeout, func(l *leadership) error {
-		return l.add(memberOf(raft.Server{ID: id, Address: address, Suffrage: raft.Nonvoter}))
-	})
+// hasQuorumWithoutLearners reports whether the voters are a majority of those that GetConfiguration lists as voters.
+func hasQuorumWithoutLearners(members []balsa.Member) bool {
+	lead := 0
+	for _, m := range members {
+		if m.Promoting {
+			lead--
+		} else if !m.Learner {
+			lead++
+		}
+	}
+	return lead > 0
 }
 
 // add does not use AddMember, which would wait for the server to start.
@@ -139,39 +183,43 @@ func (l *leadership) add(m balsa.Member) error {
 	}
 }
 
-// DemoteVoter turns a voter into a learner. It does nothing if there is no such server.
+// DemoteVoter turns a voter into a learner. It does nothing if there is no such server. A leader that demotes itself
+// shuts down if Config.ShutdownOnRemove is set.
 func (r *Raft) DemoteVoter(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
-	return r.change(prevIndex, timeout, func(l *leadership) error {
-		m, ok := find(l.node.Status(), ID(id))
+	return r.leave(id, prevIndex, timeout, func(ctx context.Context, n *node) error {
+		m, ok := find(n.Status(), ID(id))
 		if !ok {
 			return nil
 		}
-		ctx, cancel := r.leaveContext(l, id)
-		defer cancel()
-		return l.node.AddMember(ctx, balsa.Member{ID: m.ID, Name: m.Name, Address: m.Address, Learner: true})
+		return n.AddMember(ctx, balsa.Member{ID: m.ID, Name: m.Name, Address: m.Address, Learner: true})
 	})
 }
 
 // RemoveServer removes a server, which keeps running and can be added again. A leader that removes itself shuts down
 // if Config.ShutdownOnRemove is set.
 func (r *Raft) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
+	return r.leave(id, prevIndex, timeout, func(ctx context.Context, n *node) error {
+		return n.RemoveMember(ctx, ID(id))
+	})
+}
+
+// leave runs a change that takes a server out of the voters.
+func (r *Raft) leave(
+	id raft.ServerID, prevIndex uint64, timeout time.Duration, do func(context.Context, *node) error,
+) *future {
 	return r.change(prevIndex, timeout, func(l *leadership) error {
-		ctx, cancel := r.leaveContext(l, id)
+		if id != r.conf.LocalID {
+			return do(l.ctx, l.node)
+		}
+		// The change itself ends the leadership.
+		ctx, cancel := context.WithTimeout(r.ctx, max(changeTimeouts*r.conf.ElectionTimeout, failureAgeMin))
 		defer cancel()
-		err := l.node.RemoveMember(ctx, ID(id))
-		if err == nil && id == r.conf.LocalID && r.conf.ShutdownOnRemove {
+		err := do(ctx, l.node)
+		if err == nil && r.conf.ShutdownOnRemove {
 			r.stop()
 		}
 		return err
 	})
-}
-
-// leaveContext outlasts the leadership if the change itself ends it.
-func (r *Raft) leaveContext(l *leadership, id raft.ServerID) (context.Context, context.CancelFunc) {
-	if id == r.conf.LocalID {
-		return context.WithTimeout(r.ctx, changeTimeouts*r.conf.ElectionTimeout)
-	}
-	return context.WithCancel(l.ctx)
 }
 
 // change runs membership changes one at a time, in the order of the calls.

@@ -82,6 +82,9 @@ func (r *Raft) observeRole() {
 func (r *Raft) watch(n *node) {
 	var replicated balsa.Status // the last one while this server leads
 	for event, status := range n.Events(context.Background()) {
+		if status.Leader != 0 {
+			r.startFSM()
+		}
 		r.observeRole()
 		if (event.Kind == balsa.EventSnapshotTaken || event.Kind == balsa.EventSnapshotReceived) && event.Err == nil {
 			r.snapshotIndex.Store(uint64(event.Index))

@@ -34,6 +34,10 @@ type Options struct {
 // commandBytesMax is the most that Balsa allows, because hashicorp/raft has no limit.
 const commandBytesMax = 48 << 20
 
+// never, as balsa.Config.SnapshotLogBytes, leaves it to SnapshotThreshold to trigger snapshots. An FSM that does not
+// implement them relies on that.
+const never = 1 << 60
+
 // config translates everything but the listener.
 func (o Options) config(conf *raft.Config) (balsa.Config, error) {
 	if err := raft.ValidateConfig(conf); err != nil {
@@ -43,10 +47,14 @@ func (o Options) config(conf *raft.Config) (balsa.Config, error) {
 		return balsa.Config{}, errors.New("balsa: NoSnapshotRestoreOnStart is not supported: unset it, or " +
 			"implement balsa.Durable on the native API")
 	}
+	// Followers learn of a commit within a tenth of a heartbeat interval.
+	heartbeat := min(conf.HeartbeatTimeout/10, conf.LeaderLeaseTimeout/5, 10*min(conf.CommitTimeout, time.Hour))
 	c := balsa.Config{
 		ID: ID(conf.LocalID), Logger: slog.New(newLogHandler(conf)), CommandBytesMax: commandBytesMax,
-		ElectionTimeout: conf.HeartbeatTimeout, HeartbeatInterval: max(conf.HeartbeatTimeout/10, time.Millisecond),
-		AutoReplace: true, // applications restart servers without their data, and expect them to catch up
+		ElectionTimeout: conf.HeartbeatTimeout, HeartbeatInterval: max(heartbeat, time.Millisecond),
+		SnapshotLogBytes: never, LogTailEntries: conf.TrailingLogs,
+		// Applications restart servers without their data, and expect them to catch up.
+		AutoReplace: true, UnsafeRejoin: o.InMemory,
 	}
 	var err error
 	if o.InMemory {
@@ -57,5 +65,39 @@ func (o Options) config(conf *raft.Config) (balsa.Config, error) {
 	if o.Tune != nil {
 		o.Tune(&c)
 	}
+	if c.StepDownTimeout == 0 {
+		c.StepDownTimeout = stepDownTimeout(conf.LeaderLeaseTimeout, c)
+	}
 	return c, nil
+}
+
+// stepDownTimeout fits LeaderLeaseTimeout between Balsa's timeouts, which Tune may have changed. A follower's timer
+// starts earlier than the leader's, so it stays a heartbeat below the election timeout. It is zero if nothing fits.
+func stepDownTimeout(lease time.Duration, c balsa.Config) time.Duration {
+	timeout := min(max(lease, 3*c.HeartbeatInterval), c.ElectionTimeout-c.HeartbeatInterval)
+	if c.HeartbeatInterval <= 0 || timeout < 3*c.HeartbeatInterval {
+		return 0
+	}
+	return timeout
+}
+
+// warnOfSettings names the consequence of each setting that the application has changed, and Balsa cannot honor.
+func warnOfSettings(conf *raft.Config, c balsa.Config) {
+	for _, s := range []struct {
+		applies              bool
+		setting, consequence string
+	}{
+		{c.StepDownTimeout == 0 || c.StepDownTimeout > conf.LeaderLeaseTimeout, "LeaderLeaseTimeout",
+			"with the heartbeat interval from Options.Tune, a partitioned leader steps down later"},
+		{conf.ElectionTimeout > conf.HeartbeatTimeout, "ElectionTimeout",
+			"a candidate retries after HeartbeatTimeout; raise that if elections do not finish"},
+		{conf.MaxAppendEntries < raft.DefaultConfig().MaxAppendEntries, "MaxAppendEntries",
+			"it limits the batches of a BatchingFSM, but a message has up to 1 MiB of entries"},
+		{conf.PreVoteDisabled, "PreVoteDisabled", "a partitioned server does not raise its term"},
+		{conf.ProtocolVersion < 3, "ProtocolVersion", "servers behave as with version 3"},
+	} {
+		if s.applies {
+			c.Logger.Warn("a raft.Config setting is not honored", "setting", s.setting, "consequence", s.consequence)
+		}
+	}
 }

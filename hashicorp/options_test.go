@@ -5,9 +5,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/balsa-raft/balsa"
@@ -79,10 +82,12 @@ func TestPortZeroAndLargeCommand(t *testing.T) {
 	}
 }
 
+func withoutLogTail(c *balsa.Config) { c.LogTailBytes = 1 }
+
 func TestCatchUpFromSnapshot(t *testing.T) {
 	onBalsa(t, func(t *testing.T, c *cluster) {
 		a := c.server()
-		a.options.Tune = func(c *balsa.Config) { c.LogTailBytes = 1 }
+		a.conf.TrailingLogs, a.options.Tune = 0, withoutLogTail
 		is(t, a.start().BootstrapCluster(c.configuration()).Error(), nil)
 		c.in(raft.Leader).put("a")
 		is(t, a.Snapshot().Error(), nil)
@@ -91,5 +96,54 @@ func TestCatchUpFromSnapshot(t *testing.T) {
 		a.put("b")
 		b.has("a", "b")
 		eventually(t, func() bool { return b.Stats()["last_snapshot_index"] != "0" })
+	})
+}
+
+// TestSettingsAreDocumented: the guide says what each setting does, also one that a later hashicorp/raft adds.
+func TestSettingsAreDocumented(t *testing.T) {
+	var documented string
+	for _, cells := range guideTable(t, "Settings") {
+		documented += cells[0]
+	}
+	for field := range reflect.TypeFor[raft.Config]().Fields() {
+		if field.IsExported() && !strings.Contains(documented, "`"+field.Name+"`") {
+			t.Errorf("%s lacks the setting %s", guide, field.Name)
+		}
+	}
+}
+
+func TestWarningsOfSettings(t *testing.T) {
+	for setting, edit := range map[string]func(*raft.Config, *hashicorp.Options){
+		"":                 func(*raft.Config, *hashicorp.Options) {},
+		"ElectionTimeout":  func(c *raft.Config, _ *hashicorp.Options) { c.ElectionTimeout *= 2 },
+		"MaxAppendEntries": func(c *raft.Config, _ *hashicorp.Options) { c.MaxAppendEntries = 1 },
+		"PreVoteDisabled":  func(c *raft.Config, _ *hashicorp.Options) { c.PreVoteDisabled = true },
+		"ProtocolVersion":  func(c *raft.Config, _ *hashicorp.Options) { c.ProtocolVersion = 2 },
+		"LeaderLeaseTimeout": func(_ *raft.Config, o *hashicorp.Options) {
+			o.Tune = func(c *balsa.Config) { c.HeartbeatInterval = c.ElectionTimeout / 3 }
+		},
+	} {
+		onBalsa(t, func(t *testing.T, c *cluster) {
+			var log strings.Builder
+			s := c.server()
+			s.conf.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Level: hclog.Warn})
+			edit(s.conf, &s.options)
+			s.start().stop()
+			if setting == "" && log.Len() > 0 || setting != "" && !strings.Contains(log.String(), "setting="+setting) {
+				t.Errorf("with %q the log has: %s", setting, &log)
+			}
+		})
+	}
+}
+
+// TestShortestTimeouts: hashicorp/raft's minimums are accepted.
+func TestShortestTimeouts(t *testing.T) {
+	onBalsa(t, func(t *testing.T, c *cluster) {
+		for _, timeout := range []time.Duration{5 * time.Millisecond, time.Second} {
+			s := c.server()
+			s.conf.HeartbeatTimeout, s.conf.ElectionTimeout = timeout, timeout
+			s.conf.LeaderLeaseTimeout, s.conf.CommitTimeout = 5*time.Millisecond, time.Millisecond
+			s.start().bootstrapAlone().put("a")
+		}
 	})
 }

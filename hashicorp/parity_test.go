@@ -191,17 +191,17 @@ func TestNotifications(t *testing.T) {
 		b.conf.NotifyCh = notify
 		is(t, receive(t, a.LeaderCh()), true)
 		a.add(b.start())
-		observed(a, func(o raft.PeerObservation) bool { return o.Peer == b.Server })
+		awaitObservation(a, func(o raft.PeerObservation) bool { return o.Peer == b.Server })
 		a.put("first")
 		b.has("first") // hashicorp/raft's target must know the configuration
 		is(t, a.LeadershipTransferToServer(b.ID, b.Address).Error(), nil)
 		is(t, receive(t, a.LeaderCh()), false)
 		is(t, receive(t, notify), true)
 		b.put("a")
-		observed(a, func(o raft.LeaderObservation) bool { return o.LeaderID == b.ID })
+		awaitObservation(a, func(o raft.LeaderObservation) bool { return o.LeaderID == b.ID })
 		b.add(c.server().start())
 		a.stop()
-		observed(b, func(o raft.FailedHeartbeatObservation) bool { return o.PeerID == a.ID })
+		awaitObservation(b, func(o raft.FailedHeartbeatObservation) bool { return o.PeerID == a.ID })
 		b.stop()
 		is(t, receive(t, notify), false)
 	})
@@ -213,7 +213,7 @@ func receive(t *testing.T, c <-chan bool) bool {
 	return <-c
 }
 
-func observed[T any](s *server, match func(T) bool) {
+func awaitObservation[T any](s *server, match func(T) bool) {
 	s.t.Helper()
 	eventually(s.t, func() bool {
 		if len(s.observations) == 0 {

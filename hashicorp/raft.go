@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -27,7 +28,9 @@ type Raft struct {
 
 	node          atomic.Pointer[node] // replaced by a bootstrap or a removal
 	leading       atomic.Pointer[leadership]
-	snapshotIndex atomic.Uint64
+	snapshotIndex atomic.Uint64             // Balsa's
+	opened        atomic.Pointer[time.Time] // the node
+	startFSM      context.CancelFunc        // see machine.started
 
 	observing sync.Mutex // held during a delivery
 	observers sync.Map   // the keys are *Observer
@@ -41,6 +44,8 @@ type Raft struct {
 	bootstraps   chan bootstrap
 	emptyCluster chan []balsa.Member // see detectEmptyCluster
 	changing     chan struct{}       // a semaphore that orders membership changes
+	restoring    chan struct{}       // a semaphore for Restore
+	opening      chan struct{}       // a semaphore for SnapshotFuture.Open
 
 	ctx     context.Context // ends when the shutdown starts
 	stop    context.CancelFunc
@@ -53,6 +58,10 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.checkOwner(config, conf.LocalID); err != nil {
+		return nil, err
+	}
+	warnOfSettings(conf, config)
 	network, err := o.listen()
 	if err != nil {
 		return nil, err
@@ -63,17 +72,22 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 	}
 	r := &Raft{
 		conf: *conf, options: o, network: network, config: config, commandBytesMax: config.CommandBytesMax,
-		machine:  &machine{fsm: fsm, batchMax: conf.MaxAppendEntries},
+		machine: newMachine(fsm, conf, o), restoring: make(chan struct{}, 1), opening: make(chan struct{}, 1),
 		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap), changing: make(chan struct{}, 1),
 		emptyCluster: make(chan []balsa.Member),
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
+	started, startFSM := context.WithCancel(r.ctx)
+	r.machine.started, r.startFSM = started.Done(), startFSM
 	if err := r.open(config); err != nil {
 		r.stop()
 		if o.Stream == nil {
 			network.listener.Close()
 		}
 		return nil, err
+	}
+	if r.machine.restored.Load() {
+		r.snapshotIndex.Store(uint64(r.status().AppliedIndex))
 	}
 	go network.accept(r.ctx) // Shutdown does not wait for it: closing a StreamLayer need not interrupt Accept
 	r.stopped = async(func() (uint64, error) { return 0, r.run() })
@@ -90,6 +104,7 @@ func (r *Raft) open(c balsa.Config) error {
 	r.machine.seen = 0
 	n, err := balsa.Open(r.ctx, c, r.machine)
 	if err == nil {
+		r.opened.Store(new(time.Now()))
 		r.node.Store(n)
 	}
 	return err
@@ -99,6 +114,8 @@ func (r *Raft) open(c balsa.Config) error {
 func (r *Raft) run() error {
 	defer r.network.listener.Close()
 	defer r.stop()
+	defer r.machine.dropUpload()
+	defer time.AfterFunc(r.conf.HeartbeatTimeout, r.startFSM).Stop()
 	for {
 		n := r.node.Load()
 		ctx, cancel := context.WithCancel(r.ctx)
@@ -111,6 +128,7 @@ func (r *Raft) run() error {
 		workers.Go(func() { r.detectEmptyCluster(ctx, n, r.config) })
 		next := r.await(n)
 		cancel()
+		r.startFSM() // or Abort could wait for it
 		err := n.Abort()
 		workers.Wait()
 		if next == nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 
 	"github.com/hashicorp/raft"
 
@@ -35,7 +34,7 @@ func (r *Raft) Snapshot() raft.SnapshotFuture {
 		if err == nil {
 			r.snapshotIndex.Store(uint64(index))
 		}
-		return uint64(index), r.translate(err)
+		return r.machine.index(index), r.translate(err)
 	})}
 }
 
@@ -48,6 +47,8 @@ func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err := f.Error(); err != nil {
 		return nil, nil, err
 	}
+	f.raft.opening <- struct{}{} // Balsa rejects more than a few backups at a time
+	defer func() { <-f.raft.opening }()
 	var file bytes.Buffer
 	backup, err := f.raft.node.Load().Backup(f.raft.ctx, &file, balsa.Local)
 	if err != nil {
@@ -55,26 +56,27 @@ func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	// A restore strips Balsa's framing from the FSM's bytes.
 	c := balsa.Config{FS: memfs.New(), Dir: dataName, ID: 1, Members: []balsa.Member{{ID: 1, Address: "unused:1"}}}
-	var state rawState
+	var state bytes.Buffer
 	if _, err = balsa.Restore(c, &file); err == nil {
-		_, err = balsa.LoadFolder(c, &state)
+		_, err = balsa.LoadFolder(c, newMachine(copyingFSM{&state}, &f.raft.conf, Options{InMemory: true}))
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	index := f.raft.machine.index(backup.Index)
 	return &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: fmt.Sprint("balsa-", uint64(backup.Index)), Size: int64(state.Len()),
-		Index: uint64(backup.Index), Term: uint64(backup.Term), Configuration: f.raft.configurationOf(backup.Members),
+		Version: raft.SnapshotVersionMax, ID: fmt.Sprint("balsa-", index), Size: int64(state.Len()),
+		Index: index, Term: uint64(backup.Term), Configuration: f.raft.configurationOf(backup.Members),
 	}, io.NopCloser(&state), nil
 }
 
-// rawState is a state machine that only keeps the bytes of a snapshot.
-type rawState struct{ bytes.Buffer }
+// copyingFSM has no state. It ignores commands, and copies a snapshot to its writer.
+type copyingFSM struct{ io.Writer }
 
-func (*rawState) Apply(iter.Seq[balsa.Entry[[]byte, []byte]]) error { return nil }
-func (*rawState) Snapshot() (func(io.Writer) error, error)          { return nil, errors.ErrUnsupported }
+func (copyingFSM) Apply(*raft.Log) any                 { return nil }
+func (copyingFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
 
-func (s *rawState) Restore(r io.Reader) error {
-	_, err := s.ReadFrom(r)
+func (f copyingFSM) Restore(r io.ReadCloser) error {
+	_, err := io.Copy(f, r)
 	return err
 }

@@ -12,14 +12,15 @@ import (
 
 func (r *Raft) status() balsa.Status { return r.node.Load().Status() }
 
-// State returns the server's role. An elected leader is a Candidate until it has applied all earlier terms.
+// State returns the server's role. An elected leader is a Candidate until it has applied all earlier terms. For its
+// first HeartbeatTimeout a server is no Candidate, although Balsa's first election starts sooner.
 func (r *Raft) State() raft.RaftState {
 	switch {
 	case r.ctx.Err() != nil:
 		return raft.Shutdown
 	case r.current() != nil:
 		return raft.Leader
-	case r.status().Role == "follower":
+	case r.status().Role == "follower" || time.Since(*r.opened.Load()) < r.conf.HeartbeatTimeout:
 		return raft.Follower
 	}
 	return raft.Candidate
@@ -54,28 +55,30 @@ func (r *Raft) LocalAddr() raft.ServerAddress {
 func (r *Raft) CurrentTerm() uint64 { return uint64(r.status().Term) }
 
 // LastIndex returns the index of the last entry in the log.
-func (r *Raft) LastIndex() uint64 { return uint64(r.status().LastIndex) }
+func (r *Raft) LastIndex() uint64 { return r.machine.index(r.status().LastIndex) }
 
 // CommitIndex returns the last index that this server knows to be committed.
-func (r *Raft) CommitIndex() uint64 { return uint64(r.status().CommitIndex) }
+func (r *Raft) CommitIndex() uint64 { return r.machine.index(r.status().CommitIndex) }
 
 // AppliedIndex returns the last index that the FSM has applied.
 func (r *Raft) AppliedIndex() uint64 {
 	n := r.node.Load()
 	index, _ := n.Read(r.ctx, balsa.Local) // Status may lag behind a completed Apply
-	return uint64(max(index, n.Status().AppliedIndex))
+	return r.machine.index(max(index, n.Status().AppliedIndex))
 }
 
 // LastContact returns when the leader last responded to this server. It is zero on the leader, and without one.
-func (r *Raft) LastContact() time.Time { return lastContact(r.node.Load(), r.status().Leader) }
+func (r *Raft) LastContact() time.Time {
+	return connection(r.node.Load(), r.status().Leader).LastContact
+}
 
-func lastContact(n *node, peer balsa.NodeID) time.Time {
+func connection(n *node, peer balsa.NodeID) balsa.Connection {
 	for _, c := range n.Connections() {
 		if c.ID == peer {
-			return c.LastContact
+			return c
 		}
 	}
-	return time.Time{}
+	return balsa.Connection{}
 }
 
 // String returns the server's address and state.
@@ -102,12 +105,12 @@ func (r *Raft) Stats() map[string]string {
 	} else if at := r.LastContact(); !at.IsZero() {
 		contact = time.Since(at).String()
 	}
-	stats := map[string]string{}
+	stats, index := map[string]string{}, r.machine.index
 	for key, value := range map[string]any{
 		"state": state, "term": s.Term, "num_peers": peers, "last_contact": contact,
-		"last_log_index": s.LastIndex, "commit_index": s.CommitIndex, "applied_index": r.AppliedIndex(),
+		"last_log_index": index(s.LastIndex), "commit_index": index(s.CommitIndex), "applied_index": r.AppliedIndex(),
 		"fsm_pending": s.CommitIndex - min(s.AppliedIndex, s.CommitIndex), "members_pending": s.MembersPending,
-		"last_snapshot_index": r.snapshotIndex.Load(), "protocol_version": r.conf.ProtocolVersion,
+		"last_snapshot_index": index(balsa.Index(r.snapshotIndex.Load())), "protocol_version": r.conf.ProtocolVersion,
 		"latest_configuration": servers, "latest_configuration_index": r.configurationIndex(),
 	} {
 		stats[key] = fmt.Sprintf("%+v", value)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -15,8 +14,8 @@ import (
 func elect(ctx context.Context, sources []*source, allowDataLoss bool) (*source, error) {
 	for i, a := range sources {
 		for _, b := range sources[:i] {
-			if os.SameFile(a.log.file, b.log.file) {
-				return nil, fmt.Errorf("%v and %v are the same directory: give each server its own", b, a)
+			if a.log.isSame(b.log) {
+				return nil, fmt.Errorf("%v and %v are the same directory or store: give each server its own", b, a)
 			}
 		}
 	}

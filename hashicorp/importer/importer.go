@@ -2,7 +2,7 @@
 // package hashicorp. It is stable.
 //
 // It reads raft-boltdb (v1 and v2), raft-wal and FileSnapshotStore files. It does not use those stores to do so,
-// because opening them can create files and repair the log.
+// because opening them can create files and repair the log. Any other store is read through its interface: see Stores.
 package importer
 
 import (
@@ -20,6 +20,8 @@ type Config struct {
 	// From has the old data directory of each server, or a copy made after all servers had stopped. It must include a
 	// quorum of the voters. A directory does not record its ServerID, so the keys must be right.
 	From map[raft.ServerID]string
+	// FromStores has the servers that are read through their stores instead. It counts like From.
+	FromStores map[raft.ServerID]Stores
 	// To has a new or empty directory for every server of the new cluster. Only directories that were created by the
 	// same call form a cluster. One inside a directory of From must be named "balsa": see hashicorp.Options.Dir.
 	To map[raft.ServerID]string
@@ -52,8 +54,8 @@ func Import(ctx context.Context, config Config, fsm raft.FSM) (Result, error) {
 }
 
 func (c Config) run(ctx context.Context, fsm raft.FSM) (Result, error) {
-	if len(c.From) == 0 || len(c.To) == 0 || fsm == nil {
-		return Result{}, errors.New("set Config.From and Config.To, and pass an empty FSM")
+	if len(c.From)+len(c.FromStores) == 0 || len(c.To) == 0 || fsm == nil {
+		return Result{}, errors.New("set Config.From or Config.FromStores, set Config.To, and pass an empty FSM")
 	}
 	if err := c.checkDirectories(); err != nil {
 		return Result{}, err
@@ -64,6 +66,16 @@ func (c Config) run(ctx context.Context, fsm raft.FSM) (Result, error) {
 		// The shared locks last until the end, so that no old server can start during the import.
 		defer s.close()
 		if err := s.open(ctx); err != nil {
+			return Result{}, s.wrap(err)
+		}
+		sources = append(sources, s)
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.FromStores)) {
+		s := &source{id: id, dir: "Config.FromStores"}
+		if _, twice := c.From[id]; twice {
+			return Result{}, s.wrap(errors.New("it is in Config.From too: list it once"))
+		}
+		if err := s.openStores(ctx, c.FromStores[id]); err != nil {
 			return Result{}, s.wrap(err)
 		}
 		sources = append(sources, s)
@@ -83,7 +95,7 @@ func (c Config) run(ctx context.Context, fsm raft.FSM) (Result, error) {
 	if err := best.replay(ctx, fsm); err != nil {
 		return Result{}, best.wrap(err)
 	}
-	return result, persist(ctx, fsm, targets, best.last)
+	return result, writeTargets(ctx, fsm, targets, best.last)
 }
 
 // corrupt reports data that cannot be trusted. Such a server is never skipped silently: it may be the most advanced.

@@ -21,11 +21,12 @@ const (
 	metaBytesMax = 16 << 20
 )
 
-// snapshot is a directory of a FileSnapshotStore, named TERM-INDEX-MILLISECONDS.
+// snapshot is a directory of a FileSnapshotStore, named TERM-INDEX-MILLISECONDS, or a snapshot in store.
 type snapshot struct {
 	position
-	dir  string
-	meta struct {
+	dir   string
+	store raft.SnapshotStore
+	meta  struct {
 		raft.SnapshotMeta
 		CRC []byte
 	}
@@ -71,6 +72,9 @@ func (s *snapshot) readMeta() error {
 
 // restore verifies the checksum first, because an FSM may panic on corrupt input, or not read to the end.
 func (s *snapshot) restore(ctx context.Context, fsm raft.FSM) error {
+	if s.store != nil {
+		return s.restoreFromStore(ctx, fsm)
+	}
 	if s.dir == "" {
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"reflect"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
@@ -133,13 +135,21 @@ func decodeServers(e *raft.Log) ([]raft.Server, error) {
 	return c.Servers, nil
 }
 
-// logStore is a read-only log in either format.
+// logStore is a read-only log, in a file or in a store.
 type logStore struct {
 	path   string
 	file   fs.FileInfo
+	store  raft.LogStore
 	empty  bool
 	torn   bool // entries may be missing at the end
 	cursor func() cursor
+}
+
+func (l *logStore) isSame(other *logStore) bool {
+	if l.store != nil {
+		return reflect.ValueOf(l.store).Comparable() && l.store == other.store
+	}
+	return os.SameFile(l.file, other.file)
 }
 
 // cursor returns the next entry in index order, or nil at the end. The caller owns the entry.

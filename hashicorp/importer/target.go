@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/hashicorp"
+	"github.com/balsa-raft/balsa/hashicorp/internal/persist"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -23,7 +24,7 @@ import (
 func (c Config) checkDirectories() error {
 	others := slices.Sorted(maps.Values(c.From))
 	for _, dir := range slices.Sorted(maps.Values(c.To)) {
-		if dir == "" || others[0] == "" {
+		if dir == "" || slices.Contains(others, "") {
 			return errors.New("a path in Config.From or Config.To is empty: set it")
 		}
 		for i, other := range others {
@@ -84,24 +85,13 @@ func (c Config) targets(servers []raft.Server) (targets []balsa.Config, err erro
 	return targets, nil
 }
 
-// persist writes one snapshot of fsm to all targets.
-func persist(ctx context.Context, fsm raft.FSM, targets []balsa.Config, at position) error {
-	snapshot, err := fsm.Snapshot()
+// writeTargets writes one snapshot of fsm to all targets.
+func writeTargets(ctx context.Context, fsm raft.FSM, targets []balsa.Config, at position) error {
+	write, err := persist.Snapshot(fsm, "import")
 	if err != nil {
-		return fmt.Errorf("FSM.Snapshot failed: %w", err)
+		return err
 	}
-	if snapshot == nil { // importing it as empty would discard the log of an FSM that does not implement snapshots
-		return errors.New("FSM.Snapshot returned nil: implement it, or bootstrap a new cluster if there is no state")
-	}
-	defer snapshot.Release()
-	err = restoreAll(targets, at, func(w io.Writer) error {
-		s := &sink{ctx: ctx, to: w}
-		if err := snapshot.Persist(s); err != nil {
-			return fmt.Errorf("FSMSnapshot.Persist failed: %w", err)
-		}
-		return s.err
-	})
-	if err != nil {
+	if err := restoreAll(targets, at, func(w io.Writer) error { return write(contextWriter{ctx, w}) }); err != nil {
 		return fmt.Errorf("%w; delete the directories of Config.To before you retry", err)
 	}
 	return nil
@@ -126,32 +116,15 @@ func restoreAll(targets []balsa.Config, at position, write func(io.Writer) error
 	return cmp.Or(inner, err)
 }
 
-// sink is a raft.SnapshotSink. Its error is sticky, because some implementations of Persist ignore errors.
-type sink struct {
-	ctx    context.Context
-	to     io.Writer
-	closed bool
-	err    error
+// contextWriter fails once its context has ended.
+type contextWriter struct {
+	ctx context.Context
+	to  io.Writer
 }
 
-func (s *sink) ID() string { return "import" }
-
-func (s *sink) Write(b []byte) (n int, err error) {
-	if s.err = cmp.Or(s.err, s.ctx.Err()); s.err == nil {
-		n, s.err = s.to.Write(b)
+func (w contextWriter) Write(b []byte) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
 	}
-	return n, s.err
-}
-
-func (s *sink) Close() error {
-	s.closed = true
-	return s.err
-}
-
-// Cancel does nothing after Close, as in FileSnapshotSink.
-func (s *sink) Cancel() error {
-	if !s.closed {
-		s.err = cmp.Or(s.err, errors.New("FSMSnapshot.Persist canceled the snapshot"))
-	}
-	return nil
+	return w.to.Write(b)
 }

@@ -1,0 +1,267 @@
+package hashicorp
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/balsa-raft/balsa"
+)
+
+// Raft.Restore replicates a backup through the log, so that all servers restore it at the same index, and an archive
+// has it too. The entries have types that hashicorp/raft does not use:
+//
+//	logRestoreChunk   Extensions: the chunk's offset, u64. Data: the chunk.
+//	logRestoreEnd     Extensions: the backup's size, u64. Data: its index, u64. A wrong size cancels the restore.
+const (
+	logRestoreChunk raft.LogType = 128 + iota
+	logRestoreEnd
+)
+
+const (
+	chunkBytesMax = 1 << 20
+	// restoreIndexMax keeps shifted indexes from overflowing. A backup with a higher index is rejected.
+	restoreIndexMax = math.MaxUint64 / 2
+)
+
+// Restore replaces the state of all servers with a backup from SnapshotFuture.Open, of this cluster or of
+// hashicorp/raft. The configuration stays, and later commands get indexes above meta.Index. Call it on the leader.
+// timeout bounds only the wait for another Restore.
+//
+// The leader first restores the backup on trial, and returns to its previous state, so a backup that the FSM rejects
+// changes nothing. The first Restore of a cluster needs all servers to respond, and to run 0.4.0 or later.
+func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.Duration) error {
+	select {
+	case r.restoring <- struct{}{}:
+		defer func() { <-r.restoring }()
+	case <-after(timeout):
+		return raft.ErrEnqueueTimeout
+	}
+	l, err := r.leadership(timeout)
+	switch {
+	case err != nil:
+		return err
+	case meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax:
+		return fmt.Errorf("balsa: unsupported snapshot version %d", meta.Version)
+	case meta.Index > restoreIndexMax:
+		return fmt.Errorf("balsa: the backup's index %d is out of range", meta.Index)
+	}
+	backup, err := r.machine.newSpool()
+	if err != nil {
+		return err
+	}
+	defer backup.close()
+	if _, err := io.Copy(backup, reader); err != nil {
+		return fmt.Errorf("balsa: read the backup: %w", err)
+	}
+	if backup.size != meta.Size {
+		return fmt.Errorf("balsa: the backup has %d bytes, but its metadata says %d", backup.size, meta.Size)
+	}
+	if err := r.machine.try(backup); err != nil {
+		r.Barrier(0).Error() // stops this server if the trial has broken its FSM
+		return err
+	}
+	return r.translate(l.replicate(backup, meta.Index, min(chunkBytesMax, r.commandBytesMax-logHeaderBytes-8)))
+}
+
+// replicate proposes the entries of a restore.
+func (l *leadership) replicate(backup *spool, index uint64, chunkBytes int) error {
+	u64 := func(v uint64) []byte { return binary.LittleEndian.AppendUint64(nil, v) }
+	end := &raft.Log{Type: logRestoreEnd, Extensions: u64(uint64(backup.size)), Data: u64(index)}
+	from, chunk := backup.reader(), make([]byte, max(chunkBytes, 1))
+	for offset := int64(0); ; {
+		n, err := io.ReadFull(from, chunk[:min(int64(len(chunk)), backup.size-offset)])
+		if err == nil {
+			err = l.propose(&raft.Log{Type: logRestoreChunk, Extensions: u64(uint64(offset)), Data: chunk[:n]})
+		}
+		if err != nil {
+			end.Extensions = u64(math.MaxUint64)
+			l.propose(end) // if that fails too, the next term cancels the restore
+			return err
+		}
+		if offset += int64(n); offset == backup.size {
+			return l.propose(end)
+		}
+	}
+}
+
+// propose waits out backpressure, and returns an error that the machine has replied.
+func (l *leadership) propose(log *raft.Log) error {
+	for log.AppendedAt = time.Now(); ; sleep(l.ctx, pollInterval) {
+		result, err := l.node.Propose(l.ctx, log)
+		if err == nil {
+			err, _ = result.Value.(error)
+		}
+		if !errors.Is(err, balsa.ErrOverloaded) {
+			return err
+		}
+	}
+}
+
+// try restores the backup, and then the previous state. A backup that the FSM rejects must not enter the log: it would
+// stop every server, at every start.
+func (m *machine) try(backup *spool) error {
+	previous, err := m.newSpool()
+	if err != nil {
+		return err
+	}
+	defer previous.close()
+	m.lock()
+	defer m.unlock()
+	write, err := m.snapshotFSM()
+	if err == nil {
+		buffered := bufio.NewWriter(previous)
+		err = errors.Join(write(buffered), buffered.Flush())
+	}
+	if err != nil {
+		return fmt.Errorf("balsa: nothing was restored, because the current state cannot be saved: %w", err)
+	}
+	rejected := m.fsm.Restore(backup.reader())
+	if err := m.fsm.Restore(previous.reader()); err != nil {
+		m.broken = fmt.Errorf("balsa: FSM.Restore failed for the FSM's own snapshot; restart this server: %w", err)
+		return m.broken
+	}
+	if rejected != nil {
+		return fmt.Errorf("balsa: nothing was restored, because FSM.Restore rejects the backup: %w", rejected)
+	}
+	return nil
+}
+
+// upload has the chunks of a restore so far.
+type upload struct {
+	*spool
+	term balsa.Term
+}
+
+func (m *machine) dropUpload() {
+	if u := m.upload.Swap(nil); u != nil {
+		u.close()
+	}
+}
+
+// dropUploadBefore cancels the restore of an earlier leader.
+func (m *machine) dropUploadBefore(term balsa.Term) {
+	if u := m.upload.Load(); u != nil && u.term < term {
+		m.dropUpload()
+	}
+}
+
+// continues returns the upload if it ends at the offset in the entry's extensions. Otherwise it cancels the restore.
+func (m *machine) continues(e entry) *upload {
+	u, offset := m.upload.Load(), e.Command.Extensions
+	if u == nil || len(offset) != 8 || binary.LittleEndian.Uint64(offset) != uint64(u.size) {
+		m.dropUpload()
+		e.Reply(raft.ErrAbortedByRestore)
+		return nil
+	}
+	return u
+}
+
+func (m *machine) applyChunk(e entry) error {
+	if bytes.Equal(e.Command.Extensions, make([]byte, 8)) {
+		m.dropUpload()
+		s, err := m.newSpool()
+		if err != nil {
+			return err
+		}
+		m.upload.Store(&upload{s, e.Term})
+	}
+	if u := m.continues(e); u != nil {
+		_, err := u.Write(e.Command.Data)
+		return err
+	}
+	return nil
+}
+
+func (m *machine) applyRestore(e entry) error {
+	u := m.continues(e)
+	if u == nil {
+		return nil
+	}
+	defer m.dropUpload()
+	if len(e.Command.Data) != 8 {
+		return errBadLog
+	}
+	if index := binary.LittleEndian.Uint64(e.Command.Data); index > e.Command.Index {
+		m.shift.Store(&shift{after: e.Index - 1, by: index - uint64(e.Index), previous: m.shift.Load()})
+	}
+	return m.fsm.Restore(u.reader())
+}
+
+// spool holds a snapshot in a temporary file, or in memory.
+type spool struct {
+	file   *os.File
+	memory []byte
+	size   int64
+}
+
+func (m *machine) newSpool() (*spool, error) {
+	if m.scratch == "" {
+		return &spool{}, nil
+	}
+	file, err := os.CreateTemp(m.scratch, "balsa-restore-")
+	if err != nil {
+		return nil, fmt.Errorf("balsa: %w", err)
+	}
+	os.Remove(file.Name()) // so that a crash leaves nothing behind; on Windows only close can do it
+	return &spool{file: file}, nil
+}
+
+func (s *spool) Write(b []byte) (n int, err error) {
+	if n = len(b); s.file == nil {
+		s.memory = append(s.memory, b...)
+	} else {
+		n, err = s.file.Write(b)
+	}
+	s.size += int64(n)
+	return n, err
+}
+
+func (s *spool) reader() io.ReadCloser {
+	if s.file == nil {
+		return io.NopCloser(bytes.NewReader(s.memory))
+	}
+	return io.NopCloser(bufio.NewReader(io.NewSectionReader(s.file, 0, s.size)))
+}
+
+func (s *spool) close() {
+	if s.file != nil {
+		s.file.Close()
+		os.Remove(s.file.Name())
+	}
+}
+
+// RestoreArchive creates the data of the only server of a new cluster, with the state that an archive has at target.
+// The configuration must list this server alone, and Options.Dir must have no data of Balsa's. scratch is an empty FSM
+// for the replay. Then call NewRaft with another empty one, and add the other servers with empty directories.
+//
+// Options.Tune enables the archive: see balsa.Config.Archive.
+func RestoreArchive(
+	ctx context.Context, conf *raft.Config, scratch raft.FSM, o Options, configuration raft.Configuration,
+	from *balsa.Archive, target balsa.ArchiveTarget,
+) (balsa.Replayed, error) {
+	c, err := o.config(conf)
+	if err == nil {
+		err = checkAlone("RestoreArchive", conf, o, configuration)
+	}
+	if err == nil {
+		err = os.MkdirAll(o.Dir, 0o700)
+	}
+	if err != nil {
+		return balsa.Replayed{}, err
+	}
+	c.Members = []balsa.Member{memberOf(configuration.Servers[0])}
+	m := newMachine(scratch, conf, o)
+	m.offline = true
+	defer m.dropUpload()
+	return balsa.RestoreArchive(ctx, c, from, target, m)
+}
