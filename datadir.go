@@ -235,7 +235,7 @@ func (f Folder) committed() string {
 		"snapshot. "+unknown, f.SnapshotIndex, f.SnapshotTerm, after, "after it")
 }
 
-// Deprecated: Use [ReadFolder], and Folder.Former.
+// FormerClusters returns the clusters that the data directory dir belonged to before, oldest first: see Folder.Former.
 func FormerClusters(dir string) ([]uint64, error) { return host.ReadFormer(vfs.OS(), dir) }
 
 // ForceNewCluster is disaster recovery after a permanent loss of quorum. It turns a survivor's data directory into a

@@ -47,14 +47,9 @@ func (p *process) checkKind() error {
 	case len(kinds) > 0:
 		return fmt.Errorf("balsa: %s is the data directory of %s, or use another directory", dir, mismatch)
 	}
-	return createMarker(p.stage, path.Join(dir, kind))
-}
-
-// createMarker durably creates an empty file.
-func createMarker(fsys vfs.FS, name string) error {
-	file, err := fsys.Create(name)
+	file, err := p.stage.Create(path.Join(dir, kind))
 	if err != nil {
 		return err
 	}
-	return errors.Join(file.Close(), fsys.SyncDir(path.Dir(name)))
+	return errors.Join(file.Close(), p.stage.SyncDir(dir))
 }

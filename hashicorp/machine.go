@@ -24,6 +24,11 @@ type machine struct {
 	batchMax int
 	scratch  string // the directory for temporary files; empty: memory
 
+	// onRequest is set if the application has turned snapshots off. They may lack the state then, so Balsa must not
+	// take one to repair its WAL.
+	onRequest bool
+	requests  atomic.Int32 // calls of the application that wait for a snapshot
+
 	// started is closed when the FSM may get commands. It may use the result of NewRaft, which hashicorp/raft returns
 	// long before the first one.
 	started <-chan struct{}
@@ -36,7 +41,7 @@ type machine struct {
 	// seen is then behind.
 	applied, seen balsa.Index
 	offline       bool  // no entry follows a snapshot
-	broken        error // why the FSM has lost its state
+	broken        error // why the FSM must not be called
 
 	restored      atomic.Bool              // from a snapshot of Balsa's
 	upload        atomic.Pointer[upload]   // of a Raft.Restore in progress
@@ -68,6 +73,14 @@ func (m *machine) VersionOf(l *raft.Log) int {
 
 func (m *machine) lock()   { m.calling <- struct{}{} }
 func (m *machine) unlock() { <-m.calling }
+
+// close waits for a trial restore, and prevents another: the application may close its FSM now.
+func (m *machine) close() {
+	m.lock()
+	defer m.unlock()
+	m.broken = raft.ErrRaftShutdown
+	m.dropUpload()
+}
 
 func (m *machine) Apply(entries iter.Seq[entry]) error {
 	if m.started != nil {
@@ -178,6 +191,8 @@ func (m *machine) Snapshot() (func(io.Writer) error, error) {
 	switch {
 	case m.broken != nil:
 		return nil, m.broken
+	case m.onRequest && m.requests.Load() == 0:
+		return nil, errors.New("SnapshotThreshold has turned snapshots off")
 	case m.seen < m.applied: // the snapshot would contain entries beyond its index
 		return nil, errors.New("the log has not caught up with the FSM since this server was removed")
 	case m.upload.Load() != nil && !m.offline: // the snapshot would lack the chunks so far

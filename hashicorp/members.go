@@ -115,16 +115,21 @@ const failureAgeMin = 3 * time.Second
 // stop the leader, or transfer leadership, right afterwards.
 func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 	timeout, start := r.conf.ElectionTimeout, time.Now()
-	for {
+	for rejected := error(nil); ; {
 		status, c := l.node.Status(), connection(l.node, ID(s.ID))
 		m, listed := find(status, ID(s.ID))
+		if errors.Is(c.Err, balsa.ErrRejected) {
+			rejected = fmt.Errorf("balsa: server %q at %s cannot join: %w", s.ID, s.Address, c.Err)
+		} else if listed {
+			rejected = nil
+		}
 		needed := m.Promoting && !hasQuorumWithoutLearners(status.Members)
 		silent := min(time.Since(start), time.Since(c.LastContact))
 		failed := silent > max(connectTimeouts*timeout, failureAgeMin)
 		switch {
-		case errors.Is(c.Err, balsa.ErrRejected) && listed:
-			if failed {
-				return fmt.Errorf("balsa: server %q at %s cannot join: %w", s.ID, s.Address, c.Err)
+		case rejected != nil:
+			if failed || !listed { // a concurrent call may have removed it for that reason
+				return rejected
 			}
 		case !m.Promoting && (c.Connected || c.Err != nil || !listed):
 			// The first barrier commits the joint configuration, the second the final one.
@@ -140,7 +145,7 @@ func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 			return nil
 		}
 		if !sleep(l.ctx, pollInterval) {
-			if needed || errors.Is(c.Err, balsa.ErrRejected) {
+			if needed || rejected != nil {
 				return r.translate(l.ctx.Err())
 			}
 			return nil

@@ -168,11 +168,16 @@ func TestRemoveAndAddAgain(t *testing.T) {
 		c.onDisk = true
 		a, b := c.bootstrap(1), c.server().start()
 		a.add(b)
+		a.add(c.server().start()) // so that a stays the leader while b restarts
 		a.put("a")
 		is(t, a.RemoveServer(b.ID, 0, 0).Error(), nil)
 		a.add(b)
 		a.put("b")
 		b.has("a", "b")
+		is(t, b.Snapshot().Error(), nil)
+		b.stop()
+		b.start() // its FSM gets no command between the snapshot and the removal
+		time.Sleep(settleTime)
 		is(t, a.RemoveServer(b.ID, 0, 0).Error(), nil)
 		eventually(t, func() bool { return !c.balsa || b.LastIndex() == 0 }) // it has set its data aside
 		is(t, b.BootstrapCluster(c.configuration()).Error(), raft.ErrCantBootstrap)

@@ -76,6 +76,8 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap), changing: make(chan struct{}, 1),
 		emptyCluster: make(chan []balsa.Member),
 	}
+	r.machine.onRequest = conf.SnapshotThreshold >= never && config.SnapshotLogBytes == never &&
+		config.SnapshotEntries == 0 && config.SnapshotInterval == 0 && config.Archive == nil
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	started, startFSM := context.WithCancel(r.ctx)
 	r.machine.started, r.startFSM = started.Done(), startFSM
@@ -101,7 +103,9 @@ func (r *Raft) Shutdown() raft.Future {
 }
 
 func (r *Raft) open(c balsa.Config) error {
+	r.machine.lock()
 	r.machine.seen = 0
+	r.machine.unlock()
 	n, err := balsa.Open(r.ctx, c, r.machine)
 	if err == nil {
 		r.opened.Store(new(time.Now()))
@@ -114,7 +118,7 @@ func (r *Raft) open(c balsa.Config) error {
 func (r *Raft) run() error {
 	defer r.network.listener.Close()
 	defer r.stop()
-	defer r.machine.dropUpload()
+	defer r.machine.close()
 	defer time.AfterFunc(r.conf.HeartbeatTimeout, r.startFSM).Stop()
 	for {
 		n := r.node.Load()
@@ -170,6 +174,10 @@ func (r *Raft) await(n *node) (next func() error) {
 // rejoin keeps a removed or replaced server running, so that it can become a member again.
 func (r *Raft) rejoin(old *node) error {
 	status := old.Status()
+	// After a snapshot was restored, only Balsa knows how far the FSM is.
+	r.machine.lock()
+	r.machine.applied = max(r.machine.applied, status.AppliedIndex)
+	r.machine.unlock()
 	if errors.Is(old.Err(), balsa.ErrRemoved) && status.LastIndex > 0 {
 		if err := r.options.setAside(&r.config); err != nil {
 			return err

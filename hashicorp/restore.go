@@ -45,6 +45,8 @@ func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.D
 		defer func() { <-r.restoring }()
 	case <-after(timeout):
 		return raft.ErrEnqueueTimeout
+	case <-r.ctx.Done():
+		return raft.ErrRaftShutdown
 	}
 	l, err := r.leadership(timeout)
 	switch {
@@ -66,6 +68,10 @@ func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.D
 	if backup.size != meta.Size {
 		return fmt.Errorf("balsa: the backup has %d bytes, but its metadata says %d", backup.size, meta.Size)
 	}
+	// This checks the quorum and the versions before the FSM is touched.
+	if err := l.cancelRestore(); err != nil {
+		return r.translate(err)
+	}
 	if err := r.machine.try(backup); err != nil {
 		r.Barrier(0).Error() // stops this server if the trial has broken its FSM
 		return err
@@ -75,8 +81,6 @@ func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.D
 
 // replicate proposes the entries of a restore.
 func (l *leadership) replicate(backup *spool, index uint64, chunkBytes int) error {
-	u64 := func(v uint64) []byte { return binary.LittleEndian.AppendUint64(nil, v) }
-	end := &raft.Log{Type: logRestoreEnd, Extensions: u64(uint64(backup.size)), Data: u64(index)}
 	from, chunk := backup.reader(), make([]byte, max(chunkBytes, 1))
 	for offset := int64(0); ; {
 		n, err := io.ReadFull(from, chunk[:min(int64(len(chunk)), backup.size-offset)])
@@ -84,14 +88,22 @@ func (l *leadership) replicate(backup *spool, index uint64, chunkBytes int) erro
 			err = l.propose(&raft.Log{Type: logRestoreChunk, Extensions: u64(uint64(offset)), Data: chunk[:n]})
 		}
 		if err != nil {
-			end.Extensions = u64(math.MaxUint64)
-			l.propose(end) // if that fails too, the next term cancels the restore
+			l.cancelRestore() // if that fails too, the next term does it
 			return err
 		}
 		if offset += int64(n); offset == backup.size {
-			return l.propose(end)
+			return l.propose(&raft.Log{Type: logRestoreEnd, Extensions: u64(uint64(offset)), Data: u64(index)})
 		}
 	}
+}
+
+func u64(v uint64) []byte { return binary.LittleEndian.AppendUint64(nil, v) }
+
+func (l *leadership) cancelRestore() error {
+	if err := l.propose(&raft.Log{Type: logRestoreEnd}); err != raft.ErrAbortedByRestore {
+		return err
+	}
+	return nil
 }
 
 // propose waits out backpressure, and returns an error that the machine has replied.
@@ -117,6 +129,9 @@ func (m *machine) try(backup *spool) error {
 	defer previous.close()
 	m.lock()
 	defer m.unlock()
+	if m.broken != nil {
+		return m.broken
+	}
 	write, err := m.snapshotFSM()
 	if err == nil {
 		buffered := bufio.NewWriter(previous)
@@ -167,7 +182,7 @@ func (m *machine) continues(e entry) *upload {
 }
 
 func (m *machine) applyChunk(e entry) error {
-	if bytes.Equal(e.Command.Extensions, make([]byte, 8)) {
+	if bytes.Equal(e.Command.Extensions, u64(0)) {
 		m.dropUpload()
 		s, err := m.newSpool()
 		if err != nil {

@@ -30,6 +30,8 @@ func (r *Raft) Snapshot() raft.SnapshotFuture {
 		if r.AppliedIndex() == 0 {
 			return 0, r.translate(raft.ErrNothingNewToSnapshot)
 		}
+		r.machine.requests.Add(1)
+		defer r.machine.requests.Add(-1)
 		index, err := r.node.Load().Compact(r.ctx)
 		if err == nil {
 			r.snapshotIndex.Store(uint64(index))
@@ -49,6 +51,8 @@ func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	f.raft.opening <- struct{}{} // Balsa rejects more than a few backups at a time
 	defer func() { <-f.raft.opening }()
+	f.raft.machine.requests.Add(1)
+	defer f.raft.machine.requests.Add(-1)
 	var file bytes.Buffer
 	backup, err := f.raft.node.Load().Backup(f.raft.ctx, &file, balsa.Local)
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/raft"
@@ -232,7 +231,7 @@ func (c Config) withDefaults() (Config, error) {
 
 // advertised returns what Advertise is by default; listening is the listener's address.
 func (c Config) advertised(listening string) string {
-	for _, address := range [...]string{c.Peers[c.ID], endpoint.Unresolved(c.Listen, listening)} {
+	for _, address := range [...]string{c.Peers[c.ID], listening} {
 		if CheckAdvertise(address) == nil {
 			return address
 		}

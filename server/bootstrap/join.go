@@ -131,7 +131,7 @@ func (s *starter) checkJoined(ctx context.Context, folder, id uint64) error {
 // Config may still name the old cluster, whose members may be running. That must not keep this server from
 // starting.
 func (s *starter) wasOf(cluster uint64) bool {
-	former, err := host.ReadFormer(vfs.OS(), s.Server.Dir)
+	former, err := balsa.FormerClusters(s.Server.Dir)
 	return err == nil && slices.Contains(former, cluster)
 }
 
