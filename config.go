@@ -123,8 +123,9 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// StepDownTimeout, if set, makes a partitioned leader step down before another one is elected: it does so after
 	// this long without a quorum, and followers always wait for a whole ElectionTimeout, even if the leader's process
-	// was seen to exit. It must be at least three heartbeats, and less than ElectionTimeout. A leader that is paused
-	// can still be late. Set it on all members. OpenHost rejects it.
+	// was seen to exit. It must be at least three heartbeats, and a heartbeat less than ElectionTimeout. Leaders can
+	// still overlap after a pause, during a transfer, or if a response takes longer than the difference. Set it on all
+	// members. OpenHost rejects it.
 	StepDownTimeout time.Duration
 
 	// ClockDrift enables leader leases, for reads at the level Lease. Zero, the default, disables them.
@@ -250,9 +251,10 @@ func (c Config) validate() error {
 	case c.ElectionTimeout/3 < c.HeartbeatInterval: // the product could overflow
 		return fmt.Errorf("balsa: Config.ElectionTimeout %v is less than three heartbeats of %v",
 			c.ElectionTimeout, c.HeartbeatInterval)
-	case c.StepDownTimeout != 0 && c.StepDownTimeout/3 < c.HeartbeatInterval, c.StepDownTimeout >= c.ElectionTimeout:
-		return fmt.Errorf("balsa: Config.StepDownTimeout %v is not between three heartbeats and the election timeout",
-			c.StepDownTimeout)
+	case c.StepDownTimeout != 0 && c.StepDownTimeout/3 < c.HeartbeatInterval,
+		c.StepDownTimeout > c.ElectionTimeout-c.HeartbeatInterval:
+		return fmt.Errorf("balsa: Config.StepDownTimeout %v is not within %v..%v",
+			c.StepDownTimeout, 3*c.HeartbeatInterval, c.ElectionTimeout-c.HeartbeatInterval)
 	case c.manyGroups && (c.UnsafeRejoin || c.StepDownTimeout != 0 || c.LogTailEntries != 0):
 		return errors.New("balsa: unset Config.UnsafeRejoin, StepDownTimeout and LogTailEntries for a Host")
 	case c.ClockDrift != 0 && !(c.ClockDrift >= clockDriftMin && c.ClockDrift <= 1):

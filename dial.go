@@ -16,7 +16,7 @@ var ErrNoConversation = transport.ErrNoConversation
 // members need no further address.
 //
 // ctx bounds only the dial. The stream ends when either side closes it or its Node, when the other process has
-// restarted, or when the other member is removed from the cluster. Balsa does not end it if the other host disappears
+// restarted, or when either member has failed or was removed. Balsa does not end it if the other host disappears
 // silently: use deadlines or keepalives for that.
 //
 // On a Host, the connection goes to the Listener of the same group. If the other host has never called Listener for

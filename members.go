@@ -77,8 +77,8 @@ type Change struct {
 //   - A ChangeError: the change was rejected, and nothing has changed.
 //   - ErrUnknownOutcome: the change may have been made, or may still be.
 //   - ErrSuperseded: a later change replaced this one while it waited for new members.
-//   - ErrRejected: the server of a new voter has rejected this member for five election timeouts. The change goes on
-//     waiting for it.
+//   - ErrRejected, with ErrUnknownOutcome: the server of a new voter has rejected this member for five election
+//     timeouts. The change completes if that server is corrected.
 //
 // If ctx ends first, a change that has started continues.
 //
@@ -89,7 +89,7 @@ func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
 	if c.Begin { // it waits for no new voter
 		return n.changeMembers(ctx, c)
 	}
-	return n.unlessRejected(ctx, 0, func(ctx context.Context) error { return n.changeMembers(ctx, c) })
+	return n.unlessRejected(ctx, c.Members, func(ctx context.Context) error { return n.changeMembers(ctx, c) })
 }
 
 func (n *Node[C, R]) changeMembers(ctx context.Context, c Change) error {

@@ -40,7 +40,7 @@ func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
 	if err := n.checkLabelSupport(ctx, one, n.group.Configuration().Configuration); err != nil {
 		return err
 	}
-	return n.unlessRejected(ctx, m.ID, func(ctx context.Context) error {
+	return n.unlessRejected(ctx, one, func(ctx context.Context) error {
 		return n.changeMember(ctx, Change{Members: one}.raft().Members[0])
 	})
 }

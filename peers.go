@@ -26,7 +26,7 @@ func (p *process) watchPeers() {
 	defer ticker.Stop()
 	var peers map[NodeID]peerHealth
 	for disconnected := false; ; {
-		if !disconnected && errors.Is(p.members.Err(), ErrFailed) {
+		if !disconnected && p.failure() != nil {
 			p.transport.Recheck() // see admit
 			disconnected = true
 		}
@@ -100,8 +100,23 @@ func (p *process) setDown(peer transport.PeerStats, down bool) {
 // admit is transport.Config.Admit. A member that has failed rejects its peers, or its keepalives would tell them that
 // it is up until the application closes it.
 func (p *process) admit(peer NodeID, incarnation uint64) error {
-	if err := p.members.Err(); errors.Is(err, ErrFailed) {
+	if err := p.host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
+		return err
+	}
+	if err := p.failure(); err != nil {
 		return errorf("%w: member %x has stopped: %v", transport.ErrUnknownSender, uint64(p.config.ID), err)
 	}
-	return p.host.Admit(peer, incarnation)
+	return nil
+}
+
+// failure returns why all groups of this process have stopped by themselves, or nil.
+func (p *process) failure() error {
+	err := p.members.Err()
+	if p.config.manyGroups { // the groups of a removed host still have to learn of their own removal
+		err = p.host.Err()
+	}
+	if !errors.Is(err, ErrFailed) {
+		return nil
+	}
+	return err
 }

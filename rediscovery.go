@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"net"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,7 +24,7 @@ import (
 // administrator may be preparing its next move.
 //
 // Two kinds of address are never replaced, because they follow the member after a delay, and are all that its peers
-// have after the next full restart: a host name, by an IP address; and the address of a proxy (proxiedName).
+// have after the next full restart: a host name, by an IP address; and the address of a proxy (rediscovery_proxy.go).
 
 // places returns the configured addresses of the other members. They are fallbacks for the listed ones.
 func (c Config) places() map[NodeID][]string {
@@ -72,14 +70,14 @@ const (
 // listSelf updates this member's address in the configuration, if it has moved. It returns when the address is listed,
 // or need not be.
 func (n *Node[C, R]) listSelf(ctx context.Context) {
-	here := cmp.Or(n.config.Advertise, endpoint.Unresolved(n.config.Listen, n.transport.Addr()))
+	here := cmp.Or(n.config.Advertise, n.transport.Addr())
 	if transport.CheckAdvertise(here) != nil {
 		// It listens on all interfaces, and has no advertised address.
 		return
 	}
 	if n.wasAt == here && !n.host.Replacing() {
 		// It has not moved. If it is listed elsewhere by now, it is about to move.
-		n.setProxied(false)
+		n.noteProxy(here, here)
 		return
 	}
 	if _, err := n.Read(ctx, Linearizable); err != nil {
@@ -94,10 +92,13 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 		}
 		switch {
 		case !committed: // it may yet be undone
-		case now == here && now != listed:
-			n.config.Logger.Info("updated this member's address in the member list", "address", here, "before", listed)
+		case now == here:
+			if n.noteProxy(here, here); now != listed {
+				n.config.Logger.Info("updated this member's address in the member list", "address", here,
+					"before", listed)
+			}
 			return
-		case now != listed || now == here || now == "" || transport.AnyPort(now) && len(n.Status().Members) == 1:
+		case now != listed || now == "" || transport.AnyPort(now) && len(n.Status().Members) == 1:
 			return
 		case n.relist(ctx, here, listed, version):
 			return
@@ -114,13 +115,15 @@ func (n *Node[C, R]) listSelf(ctx context.Context) {
 func (n *Node[C, R]) relist(ctx context.Context, here, listed string, version uint64) (stays bool) {
 	stated := listed == n.bootstrappedAt && !n.replacer.lost.Load() // in the same Config as here
 	atListed, atHere := n.isReached(ctx, here, listed)
-	own := listed == n.config.Listen || listed == n.transport.Addr() || hostOf(listed) == "localhost"
+	if n.config.Advertise == "" && endpoint.IsName(listed) && hostOf(listed) == hostOf(n.config.Listen) {
+		_, port, _ := net.SplitHostPort(here)
+		here = net.JoinHostPort(hostOf(listed), port) // the listener has resolved the name
+	}
 	switch {
-	case (atListed || stated) && !own && transport.CheckAdvertise(listed) == nil:
-		n.setProxied(true)
+	case listed == here, (atListed || stated) && n.noteProxy(listed, here):
 		return true
 	case atListed || !atHere:
-	case n.isProxied() || endpoint.IsName(listed) && !endpoint.IsName(here):
+	case n.keepsProxy(listed, here) || endpoint.IsName(listed) && !endpoint.IsName(here) && !transport.AnyPort(listed):
 		n.config.Logger.Warn("peers do not reach this member at its listed address, which is kept; if that lasts, "+
 			"update the member's address", "listed-address", listed, "address", here)
 		return true
@@ -130,32 +133,6 @@ func (n *Node[C, R]) relist(ctx context.Context, here, listed string, version ui
 		}
 	}
 	return false
-}
-
-// proxiedName is an empty file that marks a member whose listed address is not its own, but that of a load balancer,
-// a NAT or a DNS alias. Without it, a start during which that address lags could not be told from a move.
-const proxiedName = "proxied"
-
-// isProxied is also true if the directory is unreadable.
-func (p *process) isProxied() bool {
-	names, err := p.config.FS.List(p.config.Dir)
-	return err != nil || slices.Contains(names, proxiedName)
-}
-
-func (p *process) setProxied(proxied bool) {
-	if p.isWaiting() || p.isProxied() == proxied {
-		return
-	}
-	fsys, name := p.config.FS, path.Join(p.config.Dir, proxiedName)
-	var err error
-	if proxied {
-		err = createMarker(fsys, name)
-	} else if err = fsys.Remove(name); errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	if err != nil {
-		p.config.Logger.Warn("failed to update a marker file", "file", name, "error", err)
-	}
 }
 
 // listedAt returns the address at which the members know this one, or nothing if it is no member. It also returns

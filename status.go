@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"errors"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
@@ -106,7 +107,7 @@ func (n *Node[C, R]) Status() Status {
 // changeWaits is Status.MembersPending.
 func (n *Node[C, R]) changeWaits(s host.Status) string {
 	if s.ChangeWaits != "" {
-		if err := n.rejectedVoter(s.Configuration.Configuration, 0); err != nil {
+		if err := n.unconnectedVoter(s.Configuration.Configuration, nil); errors.Is(err, ErrRejected) {
 			return s.ChangeWaits + "; " + errprefix.Trim(err)
 		}
 	}

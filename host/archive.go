@@ -66,7 +66,11 @@ func (g *Group) holdForArchive(i raft.Index, s spare) raft.Index {
 		return i
 	}
 	c := &g.compaction
-	usual := max(c.options.LogBytes, c.snapshotSize.Load(), s.upTo) + c.options.TailBytes
+	trigger := c.options.LogBytes
+	if trigger > 1<<50 { // the application triggers snapshots itself, and the log would have no bound
+		trigger = 0
+	}
+	usual := max(trigger, c.snapshotSize.Load(), s.upTo) + c.options.TailBytes
 	if g.host.log.GroupBytes(g.id)-usual > g.timeline.LogBytesMax {
 		return i
 	}

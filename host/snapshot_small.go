@@ -189,7 +189,9 @@ func (g *Group) noteOutgoing(i raft.Index) {
 // entries after it are retained until the log has grown that much again.
 func (g *Group) compact(i raft.Index, s spare) {
 	status := g.raft.Status()
-	i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
+	if s.upTo != 1 { // a repair must drop an unreadable entry, however recent
+		i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
+	}
 	switch first := status.FirstIndex; {
 	case g.host.log.GroupBytes(g.id) < s.upTo:
 		i = g.raft.HeldByAll(i)

@@ -37,13 +37,15 @@ func (r *Raft) refusal(from NodeID, m RequestVote) RequestVoteReply {
 // one that added it again: it lacks the committed one, ends in an earlier term than the committed entries, or is a
 // prefix of this server's log. The candidate ignores the response if it has itself committed that entry by then.
 //
+// Without a leader this server may have missed the candidate's addition, so it reports only one with an empty log.
+//
 // The first configuration, at index zero, proves nothing: a new server starts with an empty one.
 func (r *Raft) strangerSince(id NodeID, lastTerm Term, last Index) Index {
 	of := r.members.mayBeInForce(r.commitIndex)
 	member := slices.ContainsFunc(of, func(c ConfigurationAt) bool { _, ok := c.Member(id); return ok })
 	committed, _ := r.log.term(r.commitIndex)
 	prefix := r.log.has(lastTerm, last) || last <= r.commitIndex && lastTerm <= committed // the entry may be compacted
-	if member || !prefix && !r.isOutdated(of[0].Index, lastTerm, last) {
+	if member || !prefix && !r.isOutdated(of[0].Index, lastTerm, last) || last > 0 && !r.hearsLeader() {
 		return 0
 	}
 	return of[0].Index
@@ -65,8 +67,8 @@ func (r *Raft) askWhetherMember() {
 
 // believesRemoval reports whether this server accepts that it is no member by the configuration at index since.
 //
-// A server whose own log does not make it a member has been removed, or is still catching up with its addition. One
-// voter that has missed the addition must not stop it, so it takes a quorum.
+// A server whose own log does not make it a member has been removed, or is still catching up with its addition. A voter
+// may be catching up with that too, so it takes a quorum.
 func (r *Raft) believesRemoval(from NodeID, since Index) bool {
 	switch {
 	case since == 0:

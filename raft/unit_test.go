@@ -343,6 +343,20 @@ func TestStranger(t *testing.T) {
 	}
 }
 
+// TestNoStrangerWithoutALeader: a voter that hears no leader may have missed that the candidate was added.
+func TestNoStrangerWithoutALeader(t *testing.T) {
+	r := follower(t, Config{})
+	received(t, r, 2, AppendEntries{Term: 2, LeaderID: 2, LeaderCommit: 2, Entries: []Entry{
+		{Term: 2, Index: 1},
+		{Term: 2, Index: 2, Type: EntryConfiguration, Data: AppendConfiguration(nil, NewConfiguration(1, 2))},
+	}})
+	r.Unreachable(2)
+	sent := received(t, r, 3, RequestVote{Term: 3, CandidateID: 3, LastLogTerm: 2, LastLogIndex: 1, PreVote: true})
+	if len(sent) != 1 || sent[0].Message.(RequestVoteReply).Stranger != 0 {
+		t.Errorf("it sends %+v", sent)
+	}
+}
+
 // TestRemovedWhileCatchingUp: a server whose log does not name it yet asks for pre-votes. It believes in its removal
 // only if a quorum reports it, and no leader has contacted it since.
 func TestRemovedWhileCatchingUp(t *testing.T) {

@@ -26,7 +26,9 @@ func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
 // classify marks the errors of a connection attempt that a retry will not cure.
 func classify(err error) error {
 	_, refused := errors.AsType[*refusal](err)
-	if refused || errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) || errors.Is(err, errWrongCertificate) ||
+	// A proxy aborts the handshake while its server is down.
+	badTLS := errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)
+	if refused || badTLS || errors.Is(err, errWrongCertificate) ||
 		errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion) {
 		return rejection{err}
 	}

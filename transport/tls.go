@@ -162,7 +162,7 @@ func (c *TLS) dial(
 		err = errTLSTimeout
 	}
 	if isGone(err) {
-		err = errors.New("it aborted the TLS handshake; it may not have TLS enabled")
+		err = errTLSAborted
 	}
 	if err != nil {
 		raw.Close()
@@ -227,6 +227,7 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 var errNoTLS = errors.New("TLS handshake failed")
 
 var (
+	errTLSAborted       = errors.New("it aborted the TLS handshake; it may not have TLS enabled")
 	errTLSTimeout       = errors.New("TLS handshake timed out")
 	errWrongCertificate = errors.New("its certificate is not valid")
 )

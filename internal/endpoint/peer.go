@@ -168,12 +168,3 @@ func IsName(address string) bool {
 	_, notIP := netip.ParseAddr(host)
 	return err == nil && !IsSocket(address) && notIP != nil && host != "" && !strings.EqualFold(host, "localhost")
 }
-
-// Unresolved returns the address of a listener, with the name from which it was resolved in place of its IP address.
-func Unresolved(listen, bound string) string {
-	host, _, _ := net.SplitHostPort(listen)
-	if _, port, err := net.SplitHostPort(bound); err == nil && IsName(listen) {
-		return net.JoinHostPort(host, port)
-	}
-	return bound
-}

@@ -242,6 +242,7 @@ func TestStableAddressesAreKept(t *testing.T) {
 	}{
 		"name":                          {"n%d.example:7000", false},
 		"name, own address advertised":  {"n%d.example:7000", true},
+		"proxy":                         {"10.96.0.%d:7000", false},
 		"proxy, own address advertised": {"10.96.0.%d:7000", true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -289,4 +290,13 @@ func testStableAddresses(t *testing.T, listed string, advertise bool) {
 	if got := c.add(0, 1); got != 2 {
 		t.Errorf("the sum is %d, want 2", got)
 	}
+	// Once a member is listed at its own address, that follows it again.
+	members[0].Address = c.nodes[0].Address()
+	if err := c.nodes[0].AddMember(t.Context(), members[0]); err != nil {
+		t.Fatal(err)
+	}
+	c.nodes[0].Close()
+	members[0].Address = "127.0.3.1:7000"
+	start(0, 3, 0)
+	c.awaitAddresses(members)
 }
