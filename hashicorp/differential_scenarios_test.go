@@ -62,6 +62,25 @@ var scenarios = map[string]func(*testing.T, *cluster){
 		c.see("State without a quorum", a.State())
 		c.see("Apply without a leader", a.Apply(nil, 0).Error())
 	},
+	"simultaneous start": func(t *testing.T, c *cluster) {
+		for range 3 {
+			c.server().start()
+		}
+		bootstrapsAtOnce := func(servers ...*server) bool {
+			var calls sync.WaitGroup
+			start := time.Now()
+			for _, s := range servers {
+				calls.Go(func() { s.BootstrapCluster(c.configuration()).Error() })
+			}
+			calls.Wait()
+			return time.Since(start) < electionTimeout/10
+		}
+		c.see("BootstrapCluster returns at once", bootstrapsAtOnce(c.servers...))
+		c.in(raft.Leader).put("a")
+		late := c.server()
+		defer late.isolate(true)()
+		c.see("`BootstrapCluster` returns at once if a peer does not respond", bootstrapsAtOnce(late.start()))
+	},
 	"one server": func(t *testing.T, c *cluster) {
 		s, start := c.server().start(), time.Now()
 		is(t, s.BootstrapCluster(c.configuration()).Error(), nil)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,7 @@ type network struct {
 	listener net.Listener
 	address  string // for peers
 	accepted chan net.Conn
+	serving  atomic.Pointer[nodeListener] // the last one on which a node has called Accept
 }
 
 const (
@@ -67,9 +69,16 @@ func (n *network) accept(ctx context.Context) {
 			sleep(ctx, acceptPause)
 			continue
 		}
+		// Without a running node the connection is closed, as a port would be. Otherwise servers that bootstrap at the
+		// same time would wait for each other's responses until they time out.
+		l := n.serving.Load()
+		if l == nil {
+			conn.Close()
+			continue
+		}
 		select {
 		case n.accepted <- conn:
-		case <-ctx.Done():
+		case <-l.closed:
 			conn.Close()
 		}
 	}
@@ -117,6 +126,7 @@ type nodeListener struct {
 }
 
 func (l *nodeListener) Accept() (net.Conn, error) {
+	l.network.serving.Store(l)
 	select {
 	case conn := <-l.network.accepted:
 		return conn, nil
