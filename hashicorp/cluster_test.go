@@ -184,10 +184,12 @@ func (s *server) isolate(drop bool) (heal func()) {
 			}
 		}
 	}
-	if link(memnet.Link{Down: drop}); !drop {
-		s.firewall(s.Address).reject()
+	if drop {
+		link(memnet.Link{Down: true})
+		return func() { link(memnet.Link{}) }
 	}
-	return func() { link(memnet.Link{}); s.firewalls.Delete(s.Address) }
+	s.firewall(s.Address).reject()
+	return func() { s.firewalls.Delete(s.Address) }
 }
 
 type server struct {

@@ -84,11 +84,22 @@ func (w *walk) look() {
 		items, _ := s.fsm.read()
 		w.see(fmt.Sprint(s.ID, " has"), fmt.Sprint(s.State(), leader, sorted(s.members()), items))
 		w.see(fmt.Sprint(s.ID, " has applied its log"), s.AppliedIndex() == s.LastIndex())
-		w.see(fmt.Sprint(s.ID, "'s FSM gets"), s.fsm.takeCalls())
+		w.see(fmt.Sprint(s.ID, "'s FSM gets"), w.withoutRepeats(s.fsm.takeCalls()))
 		w.see(fmt.Sprint(s.ID, "'s NotifyCh gets"), drain(w.notify[s]))
 		w.see(fmt.Sprint(s.ID, "'s LeaderCh gets"), drain(s.LeaderCh()))
 		w.see(fmt.Sprint(s.ID, " observes"), summarize(drain(s.observations)))
 	}
+}
+
+// withoutRepeats drops a configuration that equals the one before it, once there are snapshots: see the guide.
+func (w *walk) withoutRepeats(calls []string) []string {
+	last := ""
+	return slices.DeleteFunc(calls, func(call string) (repeat bool) {
+		if strings.HasPrefix(call, "StoreConfiguration") {
+			repeat, last = call == last && len(w.backups) > 0, call
+		}
+		return repeat
+	})
 }
 
 func drain[T any](c <-chan T) (all []T) {
