@@ -1,11 +1,11 @@
 package balsa
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -47,9 +47,5 @@ func (p *process) checkKind() error {
 	case len(kinds) > 0:
 		return fmt.Errorf("balsa: %s is the data directory of %s, or use another directory", dir, mismatch)
 	}
-	file, err := p.stage.Create(path.Join(dir, kind))
-	if err != nil {
-		return err
-	}
-	return errors.Join(file.Close(), p.stage.SyncDir(dir))
+	return datadir.SetMarker(p.stage, path.Join(dir, kind), true)
 }

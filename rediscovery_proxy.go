@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -46,14 +47,8 @@ func (p *process) noteProxy(listed, here string) bool {
 	if stored, _ := p.readProxy(); stored == record {
 		return true
 	}
-	fsys, name := p.config.FS, path.Join(p.config.Dir, proxiedName)
-	fsys.Remove(name) // if that fails and the file exists, so does Create
-	file, err := fsys.Create(name)
-	if err == nil {
-		_, err = file.WriteAt([]byte(record), 0)
-		err = errors.Join(err, file.Sync(), file.Close(), fsys.SyncDir(p.config.Dir))
-	}
-	if err != nil {
+	name := path.Join(p.config.Dir, proxiedName)
+	if err := datadir.WriteFile(p.config.FS, name, strings.NewReader(record)); err != nil {
 		p.config.Logger.Warn("failed to record this member's proxy address", "file", name, "error", err)
 	}
 	return true

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
@@ -46,7 +47,7 @@ func Replace(ctx context.Context, config Config) error {
 			"set Config.Join instead of Config.Members", config.Dir)
 	}
 	r := newReplacer(config, id)
-	err := host.Discard(config.FS, config.Dir, id, func() error { return r.awaitQuorum(ctx) })
+	err := datadir.Replace(ctx, config.FS, config.Dir, datadir.Identity(id), func() error { return r.awaitQuorum(ctx) })
 	if err == nil {
 		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",
 			"data-dir", config.Dir)

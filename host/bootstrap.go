@@ -9,8 +9,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -74,7 +74,7 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 	if err := checkEmpty(fsys, dir); err != nil { // locking would make a file
 		return Identity{}, err
 	}
-	lock, err := lockDir(fsys, dir)
+	lock, err := datadir.Lock(fsys, dir)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -105,7 +105,7 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 
 // fill writes the state into a directory that is marked as restoring, and returns its hash.
 func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byte, err error) {
-	err = errors.Join(removeFiles(fsys, path.Join(dir, "snapshots")), removeWAL(fsys, path.Join(dir, "wal")))
+	err = errors.Join(removeFiles(fsys, path.Join(dir, datadir.SnapshotsDir)), removeWAL(fsys, path.Join(dir, datadir.WALDir)))
 	soleCopy := false
 	if err == nil && b.Install != nil {
 		soleCopy, err = b.Install()
@@ -114,7 +114,7 @@ func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byt
 		return nil, err
 	}
 	if !soleCopy {
-		return b.writeState(fsys, path.Join(dir, "snapshots"))
+		return b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir))
 	}
 	state := sha256.New()
 	if err := b.State(state); err != nil {
@@ -140,7 +140,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return errorf("balsa: list %s: %w", dir, err)
 	}
 	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
-	mayBe := []string{"lock", datadir.IdentityName + ".new", "lost+found"}
+	mayBe := []string{datadir.LockName, datadir.IdentityName + ".new", "lost+found"}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
 		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
 	}

@@ -5,7 +5,7 @@ import (
 	"io"
 	"path"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -49,12 +49,12 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation uint64) error {
 	at := place{b.index(), max(b.Term, 1)}
 	b.ClusterID, b.State, b.Check, b.WithSessions, b.small = cluster, at.write, nil, false, true
-	if _, err := b.writeState(fsys, path.Join(dir, "snapshots")); err != nil {
+	if _, err := b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir)); err != nil {
 		return err
 	}
 	// Recovery rejects a metadata-only snapshot that the log does not continue from.
 	config := Config{Dir: dir, ClusterID: b.ClusterID, ID: b.ID}
-	log, err := wal.Open(fsys, path.Join(dir, "wal"), config.logOptions(incarnation))
+	log, err := wal.Open(fsys, path.Join(dir, datadir.WALDir), config.logOptions(incarnation))
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled 
 		m := f.Groups[0].Snapshot
 		b := Beginning{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
 		if b.Members, err = raft.DecodeConfiguration(m.Configuration); err == nil {
-			_, err = b.writeState(fsys, path.Join(dir, "snapshots"))
+			_, err = b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir))
 		}
 		filled = err == nil
 		return err

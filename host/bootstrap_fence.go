@@ -5,17 +5,13 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/lineage"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // ErrFenced is wrapped by the error of a member whose cluster was replaced by a recovery plan (ADR 29).
 var ErrFenced = errors.New("balsa: this member is fenced")
-
-// fenceFile has the IDs of the old and of the new cluster, u64 each. It applies only while the directory belongs to the
-// old one, so ForceNewCluster lifts it.
-var fenceFile = datadir.File{Name: "fenced", Noun: "a fence", Magic: "BALSAFE1", BodyBytes: 16}
 
 // Fence keeps the data directory of a stopped member from starting in its cluster again.
 func Fence(fsys vfs.FS, dir string, successor uint64) error {
@@ -24,12 +20,12 @@ func Fence(fsys vfs.FS, dir string, successor uint64) error {
 
 func writeFence(fsys vfs.FS, dir string, cluster, successor uint64) error {
 	le := binary.LittleEndian
-	return fenceFile.Write(fsys, dir, le.AppendUint64(le.AppendUint64(nil, cluster), successor))
+	return datadir.FenceFile.Write(fsys, dir, le.AppendUint64(le.AppendUint64(nil, cluster), successor))
 }
 
 // CheckFence returns an error that wraps ErrFenced if dir is fenced in the given cluster.
 func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
-	body, err := fenceFile.Read(fsys, dir)
+	body, err := datadir.FenceFile.Read(fsys, dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

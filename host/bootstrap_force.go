@@ -6,7 +6,7 @@ import (
 	"math"
 	"path"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -38,7 +38,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // locking would make a file
 		return false, err
 	}
-	lock, err := lockDir(fsys, dir)
+	lock, err := datadir.Lock(fsys, dir)
 	if err != nil {
 		return false, err
 	}
@@ -81,7 +81,7 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error {
 	if o, err := datadir.ReadManifest(fsys, dir); err != nil || !o.Forced {
 		return err
 	}
-	lock, err := lockDir(fsys, dir)
+	lock, err := datadir.Lock(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -121,8 +121,8 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 		return err
 	}
 	// The disk may be nearly full, so the WAL gets no more space than the entry needs.
-	log, err := wal.Open(fsys, path.Join(dir, "wal"), wal.Options{
-		ID: o.Incarnation, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, summaryName),
+	log, err := wal.Open(fsys, path.Join(dir, datadir.WALDir), wal.Options{
+		ID: o.Incarnation, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, datadir.SummaryName),
 	})
 	if err != nil {
 		return err

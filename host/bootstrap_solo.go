@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -13,19 +13,13 @@ import (
 // configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
 // that entries with the same index and term are equal. So the two must never communicate (docs/adr/0020).
 
-// aloneFile marks a data directory that has bootstrapped a cluster alone, until there is another voter. It has a member
-// ID, u64: zero, or the member of another cluster with the same ID that has connected.
-var aloneFile = datadir.File{
-	Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8, Mirror: datadir.MirrorDir,
-}
-
 // BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
 // since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
 func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 	if len(h.former) > 0 {
 		return false, nil // it was restored, or has become a new cluster: no other one has its number
 	}
-	body, err := aloneFile.Read(h.config.FS, h.config.Dir)
+	body, err := datadir.AloneFile.Read(h.config.FS, h.config.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		voters := founders.Voters()
@@ -46,7 +40,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 func (h *Host) NotAlone() error {
 	h.repairs.files.RLock()
 	defer h.repairs.files.RUnlock()
-	return aloneFile.Remove(h.config.FS, h.config.Dir)
+	return datadir.AloneFile.Remove(h.config.FS, h.config.Dir)
 }
 
 // BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
@@ -63,7 +57,7 @@ func (h *Host) BegunTwice(witness raft.NodeID) {
 func (h *Host) writeAlone(witness raft.NodeID) error {
 	h.repairs.files.RLock()
 	defer h.repairs.files.RUnlock()
-	return aloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
+	return datadir.AloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
 }
 
 func (h *Host) errBegunTwice(witness raft.NodeID) error {

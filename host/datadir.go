@@ -3,13 +3,12 @@ package host
 import (
 	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"math"
 	"path"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -58,7 +57,7 @@ func withDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before the lock, which would make a file in dir
 		return err
 	}
-	lock, err := lockDir(fsys, dir)
+	lock, err := datadir.Lock(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -68,18 +67,6 @@ func withDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
 		return err
 	}
 	return do(o)
-}
-
-// lockDir locks the data directory against other processes until the result is closed.
-func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
-	lock, err := fsys.Lock(path.Join(dir, "lock"))
-	if errors.Is(err, vfs.ErrLocked) {
-		return nil, errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
-	}
-	if err != nil {
-		return nil, errorf("balsa: lock the data directory %s: %w", dir, err)
-	}
-	return lock, nil
 }
 
 // stored is the WAL and the snapshots of a locked data directory.
@@ -96,14 +83,14 @@ func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	} else if summary != "" {
 		return stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", ErrCorrupt, dir)
 	}
-	log, err := wal.Read(fsys, path.Join(dir, "wal"), wal.Options{
-		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, summaryName),
+	log, err := wal.Read(fsys, path.Join(dir, datadir.WALDir), wal.Options{
+		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, datadir.SummaryName),
 	})
 	if err != nil {
 		return stored{}, markCorrupt(err)
 	}
 	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.Former}
-	snapshots, err := snapshot.Look(fsys, path.Join(dir, "snapshots"), options)
+	snapshots, err := snapshot.Look(fsys, path.Join(dir, datadir.SnapshotsDir), options)
 	if err != nil {
 		return stored{}, errors.Join(err, log.Close())
 	}

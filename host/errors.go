@@ -3,7 +3,7 @@ package host
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -116,7 +117,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		}
 		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
 		//mutant:skip removed-snapshots-return
-		if err := fsys.SyncDir(path.Join(h.config.Dir, "snapshots")); err != nil {
+		if err := fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
 		}
 		if err := h.renameTombstone(removedName(id), rejoinedName(id)); err != nil {

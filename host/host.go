@@ -1,8 +1,10 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"path"
@@ -10,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/internal/batchsend"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"
@@ -179,22 +181,24 @@ func Open(config Config) (_ *Host, err error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, errorf("balsa: create the data directory: %w", err)
 	}
-	lock, err := lockDir(fsys, dir)
+	lock, err := datadir.Lock(fsys, dir)
 	if err != nil {
 		return nil, err
 	}
+	state, err := datadir.Inspect(fsys, dir)
 	defer func() {
+		if errors.Is(err, ErrReplaced) && state.Kind == datadir.Forked { // it must not be replaced
+			err = errorf("%w: %w", ErrFailed, lostWriteError(dir, state.LostWrites[0]))
+		}
 		if err != nil {
-			err = keepLostWrites(config, err)
 			lock.Close()
 		}
 	}()
-	replacing, err := readReplacing(fsys, dir)
-	if err != nil {
+	if err := cmp.Or(err, checkComplete(dir, state.Kind)); err != nil {
 		return nil, err
 	}
 	h := &Host{config: config, logger: config.Logger, lock: lock}
-	h.replacing.Store(replacing)
+	h.replacing.Store(state.Replacing)
 	h.makeParts()
 	drawn := config.Rand.Uint64()
 	if err := h.openMetadata(drawn); err != nil {
@@ -206,6 +210,7 @@ func Open(config Config) (_ *Host, err error) {
 	if h.log, err = h.openLog(); err != nil {
 		return nil, err
 	}
+	h.pin()
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
 	if err := h.history.open(h, drawn^h.config.Epoch); err != nil {
@@ -218,6 +223,18 @@ func Open(config Config) (_ *Host, err error) {
 		h.pruneOldWALs()
 	}
 	return h, nil
+}
+
+// checkComplete rejects a directory that has only a part of a member's files. A start would take it for a new one.
+func checkComplete(dir string, kind datadir.Kind) error {
+	switch kind {
+	case datadir.Discarding:
+		return errorf("%w: the replacement of %s was interrupted; start with --auto-replace, or call balsa.Replace",
+			ErrReplaced, dir)
+	case datadir.Unidentified:
+		return promisesLostError{fmt.Errorf("%s has a WAL or snapshots, but no identity file", dir)}
+	}
+	return nil
 }
 
 // openMetadata repairs, checks and updates the small files of the data directory. A new one gets the incarnation.
@@ -259,7 +276,7 @@ func (h *Host) openSnapshots() (err error) {
 	if err := removeFiles(fsys, path.Join(dir, copiesName)); err != nil {
 		return err
 	}
-	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, "snapshots"), snapshot.Options{
+	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, datadir.SnapshotsDir), snapshot.Options{
 		ClusterID: h.Identity().ClusterID, Former: h.former,
 		Corrupt: h.foundSnapshot, Evidence: h.snapshotEvidence(),
 	})
@@ -272,7 +289,7 @@ func (h *Host) openSnapshots() (err error) {
 // logOptions returns c.Log, with what follows from the rest of the configuration.
 func (c *Config) logOptions(incarnation uint64) wal.Options {
 	o := c.Log
-	o.Summary = path.Join(c.Dir, summaryName)
+	o.Summary = path.Join(c.Dir, datadir.SummaryName)
 	if o.ID == 0 {
 		o.ID = incarnation // so that a log that was copied from another folder is refused
 	}

@@ -2,7 +2,6 @@ package host
 
 import (
 	"errors"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -10,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -21,12 +20,6 @@ import (
 //   - A running member has its state in memory, and rewrites the files from that: repair_online.go.
 //   - A starting member keeps what it can read (repair_wal.go, repair_snapshot.go), and writes a tombstone with what
 //     it had promised. It gets the rest from the leader or, if there is none, from any peer: repair_fetch.go.
-
-const (
-	summaryName = "wal-summary"
-	// evidenceDir keeps corrupt files: the last segment and snapshot, and the last WAL that was rebuilt.
-	evidenceDir = "corrupt"
-)
 
 // repairs is the state of a host's repairs.
 type repairs struct {
@@ -116,21 +109,12 @@ func (h *Host) beginRepair() error {
 	return nil
 }
 
-// list returns the names in a directory, which may not exist.
-func (h *Host) list(dir string) ([]string, error) {
-	names, err := h.config.FS.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	return names, err
-}
-
 // eachMirrored calls do for each file that is kept twice.
 func (h *Host) eachMirrored(tombstones bool, do func(f *datadir.File, dir string) error) error {
 	var names []string
 	for _, dir := range []string{removedDir, path.Join(datadir.MirrorDir, removedDir)} {
 		if tombstones {
-			some, err := h.list(path.Join(h.config.Dir, dir))
+			some, err := datadir.List(h.config.FS, path.Join(h.config.Dir, dir))
 			if err != nil {
 				return err
 			}
@@ -145,7 +129,7 @@ func (h *Host) eachMirrored(tombstones bool, do func(f *datadir.File, dir string
 		}
 	}
 	// The epoch is last, because it tells dropStaleCopies that there is work left.
-	for _, f := range append([]*datadir.File{&aloneFile}, datadir.Files()...) {
+	for _, f := range datadir.Files() {
 		if err := do(f, h.config.Dir); err != nil {
 			return err
 		}
@@ -169,7 +153,7 @@ func (h *Host) dropStaleCopies() error {
 	if stale, err := datadir.RanWithoutMirror(fsys, h.config.Dir); !stale {
 		return err
 	}
-	if err := wal.RemoveSummary(fsys, path.Join(h.config.Dir, summaryName)); err != nil {
+	if err := wal.RemoveSummary(fsys, path.Join(h.config.Dir, datadir.SummaryName)); err != nil {
 		return err
 	}
 	return h.eachMirrored(true, func(f *datadir.File, dir string) error { return f.DropCopy(fsys, dir) })

@@ -5,7 +5,8 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/dirpin"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -32,15 +33,41 @@ func (h *Host) foundOnline(err error) {
 	h.preparer.poke()
 }
 
-// isWiped stops the host if its directory was emptied. A repair would leave files without an identity, on which no
-// member can start.
+// isWiped stops the host if its directory was emptied or exchanged. A repair would leave files without an identity, on
+// which no member can start.
 func (h *Host) isWiped() bool {
+	if h.hasLostDir() {
+		return true
+	}
 	_, err := datadir.ReadManifest(h.config.FS, h.config.Dir)
 	wiped := errors.Is(err, fs.ErrNotExist)
 	if wiped {
 		h.halt("stopped this member: its data directory was deleted", promisesLostError{err})
 	}
 	return wiped
+}
+
+// pin extends the lock's protection to the WAL's directory, which may be a mount point of its own.
+func (h *Host) pin() {
+	if lock, ok := h.lock.(dirpin.Pinned); ok {
+		lock.Pin(h.walDir())
+	}
+}
+
+// hasLostDir stops the host if the path of its directory now leads to another one. The file system rejects new files
+// there, but writes to the open WAL would still be acknowledged, and the next start would not find them.
+func (h *Host) hasLostDir() bool {
+	lock, ok := h.lock.(dirpin.Pinned)
+	if !ok {
+		return false
+	}
+	err := lock.Verify()
+	if errors.Is(err, fs.ErrNotExist) {
+		h.halt("stopped this member: its data directory was deleted", promisesLostError{err})
+	} else if err != nil {
+		h.halt("stopped this member: its data directory was exchanged", err)
+	}
+	return err != nil
 }
 
 // foundSnapshot is foundOnline for a snapshot. Join repairs those of a group that is not running.
@@ -84,7 +111,7 @@ func (p *Preparer) maySnapshot(g *Group) bool {
 		r.snapshotting = map[raft.GroupID]bool{}
 	}
 	r.snapshotting[g.id] = true
-	p.host.config.FS.MkdirAll(path.Join(p.host.config.Dir, "snapshots")) // if that fails, so does the snapshot
+	p.host.config.FS.MkdirAll(path.Join(p.host.config.Dir, datadir.SnapshotsDir)) // if that fails, so does the snapshot
 	return true
 }
 

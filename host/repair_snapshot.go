@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -81,13 +82,13 @@ func (h *Host) removeCorrupt(corrupt []snapshot.Meta) (err error) {
 	for _, m := range corrupt {
 		err = errors.Join(err, h.snapshots.Remove(m))
 	}
-	return errors.Join(err, h.config.FS.SyncDir(path.Join(h.config.Dir, "snapshots")))
+	return errors.Join(err, h.config.FS.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
 }
 
 // asideDir has the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be the
 // only copies.
 func (h *Host) asideDir(id raft.GroupID) string {
-	return path.Join(h.config.Dir, evidenceDir, "group-"+removedName(id))
+	return path.Join(h.config.Dir, datadir.EvidenceDir, "group-"+removedName(id))
 }
 
 // setLogAside moves a group's log and snapshots to asideDir. Its tombstone is durable.
@@ -105,7 +106,7 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 		err = h.setSnapshotsAside(had.Group)
 	}
 	if err == nil {
-		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, "snapshots")))
+		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
 	}
 	if err == nil {
 		err = h.log.Remove(had.Group)
@@ -118,7 +119,7 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 
 // removeAsideLog removes what an interrupted setLogAside has copied, but not the snapshots that it has moved.
 func (h *Host) removeAsideLog(dir string) error {
-	names, err := h.list(dir)
+	names, err := datadir.List(h.config.FS, dir)
 	for _, name := range names {
 		if !strings.HasPrefix(name, "snap-") {
 			err = errors.Join(err, h.config.FS.Remove(path.Join(dir, name)))
@@ -128,11 +129,11 @@ func (h *Host) removeAsideLog(dir string) error {
 }
 
 func (h *Host) setSnapshotsAside(id raft.GroupID) error {
-	dir := path.Join(h.config.Dir, "snapshots")
-	names, err := h.list(dir)
+	dir := path.Join(h.config.Dir, datadir.SnapshotsDir)
+	names, err := datadir.List(h.config.FS, dir)
 	for _, name := range names {
 		if err == nil && strings.HasPrefix(name, "snap-"+removedName(id)) && path.Ext(name) == "" {
-			err = moveFile(h.config.FS, path.Join(dir, name), path.Join(h.asideDir(id), name))
+			err = datadir.Move(h.config.FS, path.Join(dir, name), path.Join(h.asideDir(id), name))
 		}
 	}
 	return err
@@ -141,7 +142,7 @@ func (h *Host) setSnapshotsAside(id raft.GroupID) error {
 // dropAside removes asideDir, but keeps its newest snapshot as evidence.
 func (h *Host) dropAside(id raft.GroupID) {
 	dir := h.asideDir(id)
-	names, _ := h.list(dir)
+	names, _ := datadir.List(h.config.FS, dir)
 	for _, name := range names {
 		if strings.HasPrefix(name, "snap-") {
 			h.config.FS.Rename(path.Join(dir, name), h.snapshotEvidence()) // if that fails, it is removed
@@ -150,7 +151,9 @@ func (h *Host) dropAside(id raft.GroupID) {
 	h.removeEvidence(dir)
 }
 
-func (h *Host) snapshotEvidence() string { return path.Join(h.config.Dir, evidenceDir, "snapshot") }
+func (h *Host) snapshotEvidence() string {
+	return path.Join(h.config.Dir, datadir.EvidenceDir, "snapshot")
+}
 
 func (h *Host) oldWALOptions(dir string) wal.Options {
 	id := cmp.Or(h.config.Log.ID, h.Identity().Incarnation)

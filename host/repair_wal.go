@@ -3,13 +3,12 @@ package host
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -31,7 +30,7 @@ const (
 
 // oldWALs returns the directories of former WALs, the newest last.
 func oldWALs(fsys vfs.FS, dir string) (dirs []string, next string, _ error) {
-	names, err := fsys.List(path.Join(dir, evidenceDir))
+	names, err := fsys.List(path.Join(dir, datadir.EvidenceDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, "", err
 	}
@@ -39,10 +38,10 @@ func oldWALs(fsys vfs.FS, dir string) (dirs []string, next string, _ error) {
 	for _, name := range names {
 		var n int
 		if _, err := fmt.Sscanf(name, oldWALFormat, &n); err == nil && name == fmt.Sprintf(oldWALFormat, n) {
-			dirs, last = append(dirs, path.Join(dir, evidenceDir, name)), n
+			dirs, last = append(dirs, path.Join(dir, datadir.EvidenceDir, name)), n
 		}
 	}
-	return dirs, path.Join(dir, evidenceDir, fmt.Sprintf(oldWALFormat, last+1)), nil
+	return dirs, path.Join(dir, datadir.EvidenceDir, fmt.Sprintf(oldWALFormat, last+1)), nil
 }
 
 // unfinishedRebuild returns the summary of a rebuild that was interrupted, or "".
@@ -65,12 +64,12 @@ func unfinishedRebuild(fsys vfs.FS, dir string) (string, error) {
 	return "", err
 }
 
-func (h *Host) walDir() string { return path.Join(h.config.Dir, "wal") }
+func (h *Host) walDir() string { return path.Join(h.config.Dir, datadir.WALDir) }
 
 // openLog opens the WAL, after a rebuild if it is corrupt.
 func (h *Host) openLog() (*wal.Log, error) {
 	fsys, options := h.config.FS, h.config.logOptions(h.Identity().Incarnation)
-	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, evidenceDir, "segment")
+	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, datadir.EvidenceDir, "segment")
 	summary, err := unfinishedRebuild(fsys, h.config.Dir)
 	if err == nil && summary == "" {
 		log, cause := wal.Open(fsys, h.walDir(), options)
@@ -225,31 +224,10 @@ func (h *Host) clearWAL(to string) error {
 		case to == "" || strings.HasSuffix(name, ".tmp"):
 			err = fsys.Remove(from)
 		default:
-			err = moveFile(fsys, from, path.Join(to, name))
+			err = datadir.Move(fsys, from, path.Join(to, name))
 		}
 	}
 	return errors.Join(err, fsys.SyncDir(h.walDir()))
-}
-
-// moveFile renames a file, or copies it if the WAL is on a disk of its own.
-func moveFile(fsys vfs.FS, from, to string) error {
-	if fsys.Rename(from, to) == nil {
-		return fsys.SyncDir(path.Dir(to))
-	}
-	source, err := fsys.Open(from)
-	if err != nil {
-		return err
-	}
-	fsys.Remove(to) // an interrupted copy; if that fails, so does Create
-	target, err := fsys.Create(to)
-	if err == nil {
-		_, err = io.Copy(io.NewOffsetWriter(target, 0), io.NewSectionReader(source, 0, 1<<62))
-		err = errors.Join(err, target.Sync(), target.Close(), fsys.SyncDir(path.Dir(to)))
-	}
-	if err := errors.Join(err, source.Close()); err != nil {
-		return err
-	}
-	return fsys.Remove(from)
 }
 
 // buildWAL writes the tombstones and the new WAL.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -142,16 +142,4 @@ func (y *history) forget(id raft.GroupID) {
 		y.stopped.LostWrites = slices.Delete(y.stopped.LostWrites, i, i+1)
 		y.mark()
 	}
-}
-
-// keepLostWrites returns the error of a failed Open, unless that would have a directory with lost writes replaced.
-func keepLostWrites(c Config, err error) error {
-	if !errors.Is(err, ErrReplaced) {
-		return err
-	}
-	manifest, _ := datadir.ReadManifest(c.FS, c.Dir)
-	if stopped, _ := datadir.ReadStopped(c.FS, c.Dir, manifest.Identity); len(stopped.LostWrites) > 0 {
-		return errorf("%w: %w", ErrFailed, lostWriteError(c.Dir, stopped.LostWrites[0]))
-	}
-	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -25,7 +26,7 @@ type checkpointer interface {
 
 // checkpoints returns where a data directory has its received checkpoints.
 func (c stored) checkpoints() checkpoint.Dir {
-	return checkpoint.Dir{FS: c.fsys, Path: path.Join(c.dir, "snapshots")}
+	return checkpoint.Dir{FS: c.fsys, Path: path.Join(c.dir, datadir.SnapshotsDir)}
 }
 
 func (h *Host) checkpoints() checkpoint.Dir {

@@ -5,7 +5,7 @@ import (
 	"io"
 	"path"
 
-	"github.com/balsa-raft/balsa/host/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -66,7 +66,7 @@ func (g *Group) restoreFromMirror(log raft.LogState) (bool, error) {
 
 // removeMirrored removes the copy of a group's snapshot, if there is one.
 func (h *Host) removeMirrored(id raft.GroupID) error {
-	if names, err := h.list(h.snapshotMirrorDir()); len(names) == 0 {
+	if names, err := datadir.List(h.config.FS, h.snapshotMirrorDir()); len(names) == 0 {
 		return err
 	}
 	mirror, err := h.snapshotMirror()

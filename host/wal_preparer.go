@@ -53,6 +53,9 @@ func (p *Preparer) Step() {
 // Rest is called periodically. If nothing was appended since the last call, the WAL records that its last batch is
 // durable. Until then corruption in that batch is indistinguishable from a torn write.
 func (p *Preparer) Rest() {
+	if p.host.hasLostDir() {
+		return
+	}
 	appends := p.host.log.Stats().Appends
 	idle := appends == p.appends
 	p.appends = appends

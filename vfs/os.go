@@ -7,9 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/balsa-raft/balsa/internal/dirpin"
 )
 
 // OS is the operating system's file system. Its errors are *fs.PathError or *os.LinkError, which name the path.
+//
+// While a lock is held, operations in the lock file's directory fail if its path has come to lead to another one, as
+// after a mount.
 func OS() FS { return osFS{} }
 
 type osFS struct{}
@@ -26,7 +31,20 @@ func (osFS) Create(name string) (File, error) {
 
 func (osFS) Open(name string) (File, error) { return openFile(name, os.O_RDWR) }
 
+// checkPins fails if one of the names is in a locked directory that was exchanged.
+func checkPins(op string, names ...string) error {
+	for _, name := range names {
+		if err := dirpin.Check(filepath.FromSlash(name)); err != nil {
+			return &fs.PathError{Op: op, Path: name, Err: err}
+		}
+	}
+	return nil
+}
+
 func openFile(name string, flag int) (File, error) {
+	if err := checkPins("open", name); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(filepath.FromSlash(name), flag, filePerm)
 	if err != nil {
 		return nil, err
@@ -34,13 +52,24 @@ func openFile(name string, flag int) (File, error) {
 	return newOSFile(f)
 }
 
-func (osFS) Remove(name string) error { return os.Remove(filepath.FromSlash(name)) }
+func (osFS) Remove(name string) error {
+	if err := checkPins("remove", name); err != nil {
+		return err
+	}
+	return os.Remove(filepath.FromSlash(name))
+}
 
 func (osFS) Rename(from, to string) error {
+	if err := checkPins("rename", from, to); err != nil {
+		return err
+	}
 	return os.Rename(filepath.FromSlash(from), filepath.FromSlash(to))
 }
 
 func (osFS) List(dir string) ([]string, error) {
+	if err := checkPins("open", dir); err != nil {
+		return nil, err
+	}
 	es, err := os.ReadDir(filepath.FromSlash(dir)) // sorted by name
 	if err != nil {
 		return nil, err
@@ -53,6 +82,9 @@ func (osFS) List(dir string) ([]string, error) {
 }
 
 func (f osFS) MkdirAll(dir string) error {
+	if err := checkPins("mkdir", dir); err != nil {
+		return err
+	}
 	dir = filepath.Clean(filepath.FromSlash(dir))
 	parent := filepath.Dir(dir)
 	if _, err := os.Stat(dir); err != nil && parent != dir {
@@ -63,7 +95,9 @@ func (f osFS) MkdirAll(dir string) error {
 			return err
 		}
 	}
-	if err := os.Mkdir(dir, dirPerm); err != nil {
+	if err := os.Mkdir(dir, dirPerm); err == nil {
+		dirpin.Created(dir)
+	} else {
 		if !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -89,7 +123,13 @@ func (osFS) SyncDir(dir string) error {
 	return err
 }
 
-func (osFS) Lock(name string) (io.Closer, error) { return lockFile(filepath.FromSlash(name)) }
+func (osFS) Lock(name string) (io.Closer, error) {
+	held, err := lockFile(filepath.FromSlash(name))
+	if err != nil {
+		return nil, err
+	}
+	return dirpin.Lock(filepath.FromSlash(name), held), nil
+}
 
 func lockedError(name string) error { return &fs.PathError{Op: "lock", Path: name, Err: ErrLocked} }
 

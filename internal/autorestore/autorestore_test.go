@@ -68,16 +68,17 @@ func TestInterruptedCommit(t *testing.T) {
 		s := staging(dir)
 		check(t, s.prepare("outdated", restoreEmpty))
 		check(t, s.prepare("plan", restoreEmpty))
-		if check(t, s.finishCommit()); !lacksIdentity(dir) || !s.has("plan") {
+		if check(t, s.install().Finish()); !lacksIdentity(dir) || !s.has("plan") {
 			t.Fatal("a restart has not kept the prepared directory staged")
 		}
 		want := s.cluster()
-		check(t, s.rename(s.prepared(), committedName))
-		names, _ = vfs.OS().List(s.path(committedName))
+		check(t, s.rename(s.prepared(), "committed"))
+		names, _ = vfs.OS().List(s.path("committed"))
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "lock" })
 		for _, name := range names[:moved] {
-			check(t, os.Rename(filepath.Join(s.path(committedName), name), filepath.Join(dir, name)))
+			check(t, os.Rename(filepath.Join(s.path("committed"), name), filepath.Join(dir, name)))
 		}
-		check(t, s.finishCommit())
+		check(t, s.install().Finish())
 		got, _ := vfs.OS().List(dir)
 		if cluster, _, err := balsa.FolderOwner(dir); cluster != want || !slices.Equal(got, names) {
 			t.Errorf("after %d renames: %q, %v", moved, got, err)

@@ -26,7 +26,7 @@ type Config struct {
 // Open is bootstrap.Open, but first restores the data directory if the cluster has lost all of them.
 func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
 	dir := c.Start.Server.Dir
-	if err := staging(dir).finishCommit(); err != nil {
+	if err := staging(dir).install().Finish(); err != nil {
 		return nil, err
 	}
 	onlyJoins := len(c.Start.InitialCluster) == 0 && (len(c.Start.Join) > 0 || c.Start.Existing)

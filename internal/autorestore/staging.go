@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -18,17 +19,17 @@ import (
 //
 //	auto-restore/partial         being written or deleted; a restart deletes it
 //	auto-restore/prepared-PLAN   complete and durable; a restart uses or deletes it
-//	auto-restore/committed       its entries are being moved up; a restart moves the rest
+//	auto-restore/committed       see datadir.Install
 type staging string
 
 const (
-	stagingName    = "auto-restore"
 	partialName    = "partial"
 	preparedPrefix = "prepared-"
-	committedName  = "committed"
 )
 
-func (s staging) path(name string) string { return filepath.Join(string(s), stagingName, name) }
+func (s staging) path(name string) string {
+	return filepath.Join(string(s), datadir.AutoRestore.Work, name)
+}
 
 // prepared returns the name of the prepared directory, or "".
 func (s staging) prepared() string {
@@ -71,7 +72,8 @@ func (s staging) checkEmpty() error {
 		return nil
 	}
 	for _, e := range entries {
-		if !slices.Contains([]string{stagingName, "lock", "lost+found", "fixtures"}, e.Name()) { // see --auto-tls
+		// --auto-tls has written the last one.
+		if !slices.Contains([]string{datadir.AutoRestore.Work, datadir.LockName, "lost+found", "fixtures"}, e.Name()) {
 			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, e.Name())
 		}
 	}
@@ -87,39 +89,17 @@ func (s staging) discard() error {
 	return os.RemoveAll(s.path(""))
 }
 
+func (s staging) install() datadir.Install {
+	return datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.AutoRestore}
+}
+
 func (s staging) commit() error {
-	if err := s.rename(s.prepared(), committedName); err != nil {
+	if err := s.install().Commit(s.path(s.prepared())); err != nil {
 		return err
 	}
-	return s.finishCommit()
+	return s.install().Finish()
 }
 
-func (s staging) rename(from, to string) error { return renameDurably(s.path(from), s.path(to)) }
-
-// finishCommit does nothing unless a commit has started. The identity and its mirror move last, so that a start without
-// --backup-auto-restore cannot take half of the files for a member.
-func (s staging) finishCommit() error {
-	from := s.path(committedName)
-	if _, err := os.Stat(from); err != nil {
-		return nil
-	}
-	names, err := vfs.OS().List(from)
-	if err != nil {
-		return err
-	}
-	last := []string{"identity", "mirror"}
-	slices.SortFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
-	for _, name := range names {
-		if err := renameDurably(filepath.Join(from, name), filepath.Join(string(s), name)); err != nil {
-			return fmt.Errorf("move the restored files into place: %w", err)
-		}
-	}
-	return s.discard()
-}
-
-func renameDurably(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
-		return err
-	}
-	return errors.Join(vfs.OS().SyncDir(filepath.Dir(to)), vfs.OS().SyncDir(filepath.Dir(from)))
+func (s staging) rename(from, to string) error {
+	return datadir.Rename(vfs.OS(), s.path(from), s.path(to))
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/etcddata"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // preparation loads this member's db into a store, in the background.
@@ -150,5 +152,5 @@ func seal(store *kv.Store, start etcddata.Log) error {
 
 // moveStore moves the closed store into the future data directory.
 func (m *member) moveStore() error {
-	return rename(m.files.work("prepared"), filepath.Join(m.files.work("new"), m.StoreName))
+	return datadir.Rename(vfs.OS(), m.files.work("prepared"), filepath.Join(m.files.work("new"), m.StoreName))
 }

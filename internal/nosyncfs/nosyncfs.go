@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/balsa-raft/balsa/internal/dirpin"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -19,7 +20,14 @@ func (f filesystem) Open(name string) (vfs.File, error)   { return wrap(f.FS.Ope
 func (filesystem) SyncDir(string) error                   { return nil }
 
 // MkdirAll bypasses that of vfs.OS, which fsyncs the parents.
-func (filesystem) MkdirAll(dir string) error { return os.MkdirAll(filepath.FromSlash(dir), 0o700) }
+func (filesystem) MkdirAll(dir string) error {
+	dir = filepath.FromSlash(dir)
+	if err := dirpin.Check(dir); err != nil {
+		return err
+	}
+	defer dirpin.Created(dir)
+	return os.MkdirAll(dir, 0o700)
+}
 
 type file struct{ vfs.File }
 

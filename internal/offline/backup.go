@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/datadir"
 )
 
 // WriteBackup writes the state as "balsa snapshot save" does. The file gets its name only when it is complete.
@@ -30,5 +31,5 @@ func (s *Salvaged) WriteBackup(path string) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return rename(f.Name(), path)
+	return datadir.Rename(writable, f.Name(), path)
 }

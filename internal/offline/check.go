@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/memberfiles"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -23,6 +23,8 @@ type Checked struct {
 	Bytes    int64     `json:"bytes"`
 	Server   bool      `json:"server"`
 	Problems []Problem `json:"problems"`
+	// Stopped is the problem that keeps the member from ever starting, if a marker records one.
+	Stopped string `json:"stopped,omitempty"`
 }
 
 // Problem is a file that is corrupt, missing or unreadable, or a directory whose files do not match.
@@ -38,8 +40,21 @@ type checker struct {
 	fatal error // says nothing about the data
 }
 
-// Check verifies all files that the member uses, and that they belong together.
+// Check verifies all files that the member uses, that they belong together, and that the member has not stopped
+// permanently.
 func (d *Dir) Check() (Checked, error) {
+	checked, err := d.checkFiles()
+	if err != nil {
+		return checked, err
+	}
+	state, err := datadir.Inspect(readOnly, d.path)
+	if checked.Stopped = permanentStops[state.Kind]; checked.Stopped != "" {
+		checked.Problems = append(checked.Problems, Problem{d.path, checked.Stopped})
+	}
+	return checked, err
+}
+
+func (d *Dir) checkFiles() (Checked, error) {
 	if err := d.checkNotApplying(); err != nil {
 		return Checked{}, err
 	}
@@ -57,6 +72,16 @@ func (d *Dir) Check() (Checked, error) {
 		c.consistency()
 	}
 	return c.Checked, c.fatal
+}
+
+// permanentStops says why a directory with intact files does not start.
+var permanentStops = map[datadir.Kind]string{
+	datadir.Forked:            "it has committed writes that the cluster has lost, and may be their only copy",
+	datadir.Discarding:        "its replacement was interrupted",
+	datadir.Fenced:            "a recovery has replaced its cluster",
+	datadir.BootstrappedTwice: "it has bootstrapped a second cluster with the ID of an existing one",
+	datadir.Reverted:          "it is an older copy of this member's directory",
+	datadir.Diverged:          "this member's state has diverged from the cluster's",
 }
 
 func sizeOf(path string) int64 {
@@ -101,7 +126,7 @@ func checkSmall(path string) error {
 
 func (c *checker) smallFiles() {
 	paths := []string{c.join("identity")}
-	for _, pattern := range append([]string{"removed/*"}, memberfiles.Checksummed()...) {
+	for _, pattern := range append([]string{"removed/*"}, datadir.Checksummed()...) {
 		paths = append(paths, c.glob(pattern)...)
 		for _, copied := range c.glob("mirror/" + pattern) { // so that a missing original is noticed
 			name, _ := filepath.Rel(c.join("mirror"), copied)
@@ -177,9 +202,6 @@ func (c *checker) consistency() {
 		if own = g; !g.Log.IsOutgrown() {
 			c.problem(c.join("wal"), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
 		}
-	}
-	if _, diverged := host.ReadStopped(readOnly, c.path, f.Identity); diverged {
-		c.problem(c.path, errors.New("this member's state has diverged from the cluster's"))
 	}
 	if c.Server && len(c.Problems) == 0 {
 		c.problem(c.join("store"), c.store(own))

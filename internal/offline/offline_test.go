@@ -21,12 +21,14 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -313,29 +315,46 @@ func TestApplyToHost(t *testing.T) {
 	}
 }
 
+var errCrash = errors.New("crash")
+
+// crashingFS fails from the first rename beyond its budget on. Those of temporary files do not count.
+type crashingFS struct {
+	vfs.FS
+	budget *int
+}
+
+func (c crashingFS) Rename(from, to string) error {
+	if !strings.HasSuffix(from, ".new") {
+		*c.budget--
+	}
+	if *c.budget < 0 {
+		return errCrash
+	}
+	return c.FS.Rename(from, to)
+}
+
 // TestApplyInterrupted stops Apply before each rename. No member may start until the last one.
 func TestApplyInterrupted(t *testing.T) {
 	dir, want := fixture(t, true)
 	d := openCopy(t, dir)
 	p := planFor(d, "2")
 	config := balsa.Config{Dir: d.path, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
-	original, crash, budget := rename, errors.New("crash"), 0
-	defer func() { rename = original }()
-	rename = func(from, to string) error {
-		if budget--; budget < 0 {
-			return crash
-		}
-		return original(from, to)
-	}
+	original, budget := writable, 0
+	defer func() { writable = original }()
+	writable = crashingFS{original, &budget}
 	apply := func() error {
 		_, err := d.Apply(p, func(recovery.ID) error { return nil })
 		return err
 	}
-	for config.FS = writable; errors.Is(apply(), crash); budget = 1 {
+	for config.FS = original; errors.Is(apply(), errCrash); budget = 1 {
+		if state := must(datadir.Inspect(original, d.path)); state.ClusterID == uint64(p.NewCluster) {
+			break
+		}
 		if _, err := balsa.Open(t.Context(), config, kv.New()); !errors.Is(err, balsa.ErrFenced) {
 			t.Fatalf("start after a crash: %v", err)
 		}
 	}
+	writable = original
 	check(apply())
 	store := kv.New()
 	node := must(balsa.Open(t.Context(), config, store))
@@ -347,7 +366,6 @@ func TestApplyInterrupted(t *testing.T) {
 	if node.Status().Cluster != uint64(p.NewCluster) || fmt.Sprint(keysOf(store)) != fmt.Sprint(want) {
 		t.Error("the new cluster has another ID or other keys")
 	}
-	rename = original
 	if right, _ := salvage(t, openCopy(t, d.join(OldFiles(p))), want); right != 100 {
 		t.Error("the old files are incomplete")
 	}

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/memberfiles"
+	"github.com/balsa-raft/balsa/internal/datadir"
 )
 
 // restoreOwner gives the files that root has created to the user of the server, which could not read them otherwise.
@@ -20,7 +20,7 @@ func (d *Dir) restoreOwner() (err error) {
 			continue
 		}
 		owner := info.Sys().(*syscall.Stat_t)
-		for _, top := range d.glob(append(memberfiles.All(), "lock", "before-*")...) {
+		for _, top := range d.glob(append(datadir.Entries(), datadir.LockName, "before-*")...) {
 			err = errors.Join(err, filepath.WalkDir(top, func(path string, _ fs.DirEntry, err error) error {
 				return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
 			}))

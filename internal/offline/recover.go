@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/datadir"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
@@ -92,7 +93,7 @@ func (d *Dir) snapshotMembers() (c raft.Configuration) {
 // crash it is called again.
 func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member recovery.ID, err error) {
 	if d.lock == nil {
-		if d.lock, err = vfs.OS().Lock(d.join("lock")); err != nil {
+		if d.lock, err = vfs.OS().Lock(d.join(datadir.LockName)); err != nil {
 			return 0, err
 		}
 	}
@@ -103,13 +104,17 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	defer func() { err = errors.Join(err, d.restoreOwner()) }()
 	member = recovery.ID(id.Member)
 	swap := swap{d, p}
+	committed, err := swap.install().IsCommitted()
+	if err != nil {
+		return member, err
+	}
 	switch cluster := recovery.ID(id.ClusterID); {
 	case cluster == p.NewCluster && member != p.Survivor:
 		return member, fmt.Errorf("%s has already joined the new cluster: there is nothing to apply", d.path)
 	case cluster == p.NewCluster:
-		return member, errors.Join(swap.cleanUp(), host.ForgetNewCluster(writable, d.path))
-	case cluster == p.Chosen().Cluster && swap.hasBegun():
-		return member, swap.run()
+		return member, errors.Join(swap.finish(), host.ForgetNewCluster(writable, d.path))
+	case cluster == p.Chosen().Cluster && committed:
+		return member, swap.finish()
 	}
 	now, s, err := d.inspect()
 	if s != nil {
@@ -158,9 +163,9 @@ func (d *Dir) build(p *recovery.Plan, s *Salvaged) error {
 
 // checkNotApplying rejects a directory that has some old and some new files.
 func (d *Dir) checkNotApplying() error {
-	if left := d.glob("recovery-*.*/identity"); len(left) > 0 {
+	if state, _ := datadir.Inspect(readOnly, d.path); state.Plan != "" {
 		return fmt.Errorf("a recovery was interrupted; complete it with\n  balsa recover apply %s %s",
-			filepath.Join(filepath.Dir(left[0]), planName), d.path)
+			state.Plan, d.path)
 	}
 	return nil
 }

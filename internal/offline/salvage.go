@@ -51,7 +51,7 @@ func (s *Salvaged) Keys() (int64, error) {
 // readable parts of corrupt files. It returns the first result without losses, or the one with the fewest. With
 // stopAtGap it applies no entry after an unreadable one.
 func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, _ error) {
-	checked, err := d.Check()
+	checked, err := d.checkFiles()
 	if err != nil {
 		return nil, err
 	}

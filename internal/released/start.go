@@ -2,6 +2,7 @@ package released
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -36,9 +37,24 @@ type Outcome struct {
 	Error string `json:",omitempty"`
 }
 
-// Check fails the test unless the program binary has the recorded outcome of a start.
+// corrected has the outcomes in which today's binary differs from the recorded ones on purpose, by a pattern for
+// FIXTURE/START.
+var corrected = map[string]Outcome{
+	// The release started without the restored data.
+	"auto-restore-[12]-*/without-flag": {Exit: 3},
+	"auto-restore-[34]-*/without-flag": {},
+	// It exited with 1, so systemd restarted it forever.
+	"replace-[1-7]-*/restart": {Exit: 21},
+}
+
+// Check fails the test unless the program binary has the recorded outcome of a start, or the corrected one.
 func (f Fixture) Check(t testing.TB, binary string, s Start) {
 	t.Helper()
+	for pattern, outcome := range corrected {
+		if matches, _ := path.Match(pattern, f.Name+"/"+s.Name); matches {
+			s.Outcome = outcome
+		}
+	}
 	got := f.Try(t, Program{binary, f.Unpack(t)}, s)
 	if got.Exit != s.Outcome.Exit || !slices.Equal(got.Lost, s.Outcome.Lost) {
 		t.Errorf("%s\ngot  %+v\nwant %+v", f.About, got, s.Outcome)

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/dirpin"
 	"github.com/balsa-raft/balsa/kv/disk/diskfs"
 )
 
@@ -46,10 +47,16 @@ func (n nativeTables) of(name string) pebblevfs.FS {
 }
 
 func (n nativeTables) Create(name string, category pebblevfs.DiskWriteCategory) (pebblevfs.File, error) {
+	if err := dirpin.Check(name); err != nil {
+		return nil, err
+	}
 	return n.of(name).Create(name, category)
 }
 
 func (n nativeTables) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.File, error) {
+	if err := dirpin.Check(name); err != nil {
+		return nil, err
+	}
 	return n.of(name).Open(name, opts...)
 }
 

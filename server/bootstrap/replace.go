@@ -3,9 +3,12 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/stamp"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -29,11 +32,17 @@ func (s *starter) open(ctx context.Context) (running *server.Server, err error) 
 	}
 	s.again = false
 	s.belongTo(s.Server.Cluster(), s.Server.ID)
-	attempt, cancel := context.WithTimeout(ctx, replacePatience)
+	attempt, reject := context.WithCancelCause(datadir.ForServer(ctx))
+	defer reject(nil)
+	attempt, cancel := context.WithTimeout(attempt, replacePatience)
 	defer cancel()
-	switch failed := balsa.Replace(attempt, s.peerConfig()); {
+	config := s.peerConfig()
+	config.Seek = func(ctx context.Context) []string { return s.confirmingPeers(ctx, reject) }
+	switch failed := balsa.Replace(attempt, config); {
 	case failed == nil:
 		return server.Open(ctx, s.Server)
+	case errors.As(context.Cause(attempt), new(*Error)):
+		return nil, context.Cause(attempt)
 	case errors.Is(failed, balsa.ErrNoLeader): // it has no peers
 		return nil, s.explain(err)
 	case errors.Is(failed, context.DeadlineExceeded) && ctx.Err() == nil:
@@ -43,11 +52,35 @@ func (s *starter) open(ctx context.Context) (running *server.Server, err error) 
 	}
 }
 
+// confirmingPeers is seek, but returns no peer until one lists the member to replace at this server's URL. The ID may
+// be from a copy of another member's directory: a clone would evict that member at its next reboot.
+func (s *starter) confirmingPeers(ctx context.Context, reject func(error)) []string {
+	all := s.seek(ctx)
+	if len(s.PeerURLs) == 0 {
+		return all
+	}
+	answers := slices.DeleteFunc(s.ask(ctx, all, askTimeout), func(a answer) bool {
+		return a.err != nil || a.place.Cluster != s.Server.Join || a.place.Version == 0
+	})
+	known, ok := newest(answers)
+	if !ok {
+		return nil
+	}
+	if uint64(known.place.Member) != s.Server.ID {
+		reject(failure(FolderLost, "%s is an outdated copy of the data directory of member %x, but the cluster does "+
+			"not list that member at the peer URL of this server, %s at %s. It was not replaced. If this is that "+
+			"member, advertise its URL, or run \"balsa members update\". Otherwise move the directory aside, and "+
+			"start this server again", s.Server.Dir, s.Server.ID, s.Server.Name, s.firstURL()))
+		return nil
+	}
+	return all
+}
+
 // peerConfig is what balsa.Replace needs of the server's configuration.
 func (s *starter) peerConfig() balsa.Config {
 	c := s.Server
 	config := balsa.Config{
-		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, Seek: s.seek, TLS: c.PeerTLS, Logger: s.log,
+		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
 		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso,
 		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
 	}
@@ -65,7 +98,9 @@ func (s *starter) lostIn(cluster, id uint64) error {
 
 // explain gives an error about the data directory the Reason that prevents a restart.
 func (s *starter) explain(err error) error {
-	if !errors.Is(err, balsa.ErrBegunTwice) {
+	interrupted := errors.Is(err, balsa.ErrReplaced) && !errors.Is(err, balsa.ErrCorrupt) &&
+		!errors.As(err, new(*Error)) && !errors.As(err, new(*stamp.RevertedError))
+	if !interrupted && !errors.Is(err, balsa.ErrBegunTwice) {
 		return err
 	}
 	return &Error{Reason: FolderLost, cause: err, text: err.Error()}

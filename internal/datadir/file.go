@@ -1,11 +1,11 @@
-// Package datadir reads and writes the small metadata files of a data directory: identity, epoch, promise and founders.
-// The WAL and the snapshots have packages of their own.
 package datadir
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"path"
 
@@ -103,15 +103,16 @@ func (f *File) Write(fsys vfs.FS, dir string, body []byte) error {
 	if err := f.Unmirror(fsys, dir); err != nil {
 		return err
 	}
-	if err := writeFile(fsys, dir, f.Name, f.Encode(body)); err != nil || f.Mirror == "" {
+	content := bytes.NewReader(f.Encode(body))
+	if err := WriteFile(fsys, path.Join(dir, f.Name), content); err != nil || f.Mirror == "" {
 		return err
 	}
 	return f.writeCopy(fsys, dir, f.Encode(body))
 }
 
-// writeFile creates or replaces a file atomically: write to a temporary file, fsync, rename, fsync the directory.
-func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
-	name, temp := path.Join(dir, file), path.Join(dir, file+".new")
+// WriteFile creates or replaces a file atomically: write to a temporary file, fsync, rename, fsync the directory.
+func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
+	temp := name + ".new"
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -119,7 +120,7 @@ func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(content, 0)
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), content)
 	if err == nil {
 		//mutant:skip marker-file-not-synced
 		err = f.Sync()
@@ -131,7 +132,7 @@ func writeFile(fsys vfs.FS, dir, file string, content []byte) error {
 		return err
 	}
 	//mutant:nil marker-name-not-synced
-	return fsys.SyncDir(dir)
+	return fsys.SyncDir(path.Dir(name))
 }
 
 // ErrCorrupt is host.ErrCorrupt.

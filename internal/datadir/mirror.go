@@ -88,7 +88,7 @@ func (f *File) writeIn(fsys vfs.FS, dir string, content []byte) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err
 	}
-	return writeFile(fsys, dir, f.Name, content)
+	return WriteFile(fsys, path.Join(dir, f.Name), bytes.NewReader(content))
 }
 
 // writeCopy does not fail on a full disk, where the member must still start. Heal retries it.
@@ -127,9 +127,9 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 	return nil
 }
 
-// Files returns the mirrored files of this package.
+// Files returns the mirrored files, with the epoch last.
 func Files() []*File {
-	return []*File{&manifestFile, &FoundersFile, &promiseFile, &stoppedFile, &epochFile}
+	return []*File{&AloneFile, &manifestFile, &FoundersFile, &promiseFile, &stoppedFile, &epochFile}
 }
 
 // RanWithoutMirror reports whether 0.1.0 or 0.2.0 has started in dir after a later release. They update only originals.
@@ -141,3 +141,6 @@ func RanWithoutMirror(fsys vfs.FS, dir string) (bool, error) {
 	}
 	return isValid(content) && isValid(copied) && !bytes.Equal(content, copied), ioError(err)
 }
+
+// HealIdentity restores a corrupt identity file from its copy.
+func HealIdentity(fsys vfs.FS, dir string) error { return manifestFile.Heal(fsys, dir, func(error) {}) }

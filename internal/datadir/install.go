@@ -1,0 +1,210 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Layout names the entries that record how far an Install is. Each source of data has its own.
+type Layout struct {
+	// Clearing exists while the old member's files move to Old. It is empty if the source expects no old member.
+	Clearing, Old string
+	// Filling has the new files while they move into place.
+	Filling string
+	// Work is deleted at the end. It is Filling, or contains it.
+	Work string
+	// Stay are old files that are copied to Old instead, because they keep a member from starting meanwhile.
+	Stay []string
+}
+
+// The layouts, by source.
+var (
+	// Replacement has no new files: the member gets its state from its peers.
+	Replacement = Layout{Clearing: "discarding", Old: EvidenceDir + "/replaced"}
+	// AutoRestore installs a directory that was restored from the backup archive.
+	AutoRestore = Layout{Filling: "auto-restore/committed", Work: "auto-restore"}
+	// Migration installs a directory that was converted from etcd's.
+	Migration = Layout{Filling: "migration/committed", Work: "migration"}
+	// EtcdRestore makes way for the migration of files that etcdutl has restored beside a member's.
+	EtcdRestore = Layout{Clearing: "migration/replaced", Old: "migration/replaced"}
+)
+
+// Recovery returns the layout of "balsa recover apply" for a new cluster.
+func Recovery(cluster fmt.Stringer) Layout {
+	id := cluster.String()
+	filling := "recovery-" + id + ".install"
+	return Layout{
+		Clearing: "recovery-" + id + ".ready", Old: "before-" + id, Filling: filling, Work: filling,
+		Stay: []string{IdentityName, FenceFile.Name},
+	}
+}
+
+// PlanName is the recovery plan among the new files. It is not installed.
+const PlanName = "plan.json"
+
+// Install replaces the member in a data directory. The directory itself may be a mount point, so it cannot be renamed.
+//
+//  1. The caller builds the new directory in a subdirectory.
+//  2. Commit renames that. Up to here a crash leaves the old member; from here Finish completes the installation.
+//  3. The old member's files move aside, its identity first. Nothing is deleted, and other files stay.
+//  4. The new files move into place, the identity last.
+//
+// The caller holds the directory's lock, or otherwise excludes other processes.
+type Install struct {
+	FS  vfs.FS
+	Dir string
+	Layout
+}
+
+func (in Install) path(name string) string { return path.Join(in.Dir, name) }
+
+func (in Install) has(name string) (bool, error) {
+	if name == "" {
+		return false, nil
+	}
+	return exists(in.FS, in.path(name))
+}
+
+// IsCommitted reports whether Commit has returned, and Finish has not moved all files.
+func (in Install) IsCommitted() (bool, error) {
+	clearing, err := in.has(in.Clearing)
+	filling, errFilling := in.has(in.Filling)
+	return clearing || filling, errors.Join(err, errFilling)
+}
+
+// Commit makes the complete and durable directory built the future contents of Dir.
+func (in Install) Commit(built string) error {
+	if in.Clearing != "" {
+		return Rename(in.FS, built, in.path(in.Clearing))
+	}
+	return Rename(in.FS, built, in.path(in.Filling))
+}
+
+// Finish completes an installation that is committed. Otherwise it does nothing.
+func (in Install) Finish() error {
+	clearing, err := in.has(in.Clearing)
+	if clearing {
+		if err = in.Clear(); err == nil {
+			err = Rename(in.FS, in.path(in.Clearing), in.path(in.Filling))
+		}
+	}
+	filling, errFilling := in.has(in.Filling)
+	if err := errors.Join(err, errFilling); err != nil || !filling {
+		return err
+	}
+	if err := in.fill(); err != nil {
+		return fmt.Errorf("move the new files into %s: %w", in.Dir, err)
+	}
+	return RemoveAll(in.FS, in.path(in.Work))
+}
+
+// Clear moves the old member's files, and the entries also, to Old.
+func (in Install) Clear(also ...string) error {
+	present, err := in.FS.List(in.Dir)
+	if err == nil {
+		err = in.FS.MkdirAll(in.path(in.Old))
+	}
+	moved, errMoved := List(in.FS, in.path(in.Old))
+	err = errors.Join(err, errMoved)
+	for _, name := range append(Entries(), also...) {
+		from, to := in.path(name), path.Join(in.Dir, in.Old, name)
+		switch {
+		case err != nil, !slices.Contains(present, name), name == in.Clearing, strings.HasPrefix(in.Old, name+"/"):
+		case slices.Contains(in.Stay, name):
+			err = Copy(in.FS, from, to)
+		case name == WALDir: // it may be a mount point, or have etcd's WAL too
+			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
+		case slices.Contains(moved, name) && !in.isDir(from): // a start after a crash has created it again
+			err = RemoveAll(in.FS, from)
+		default:
+			err = Move(in.FS, from, to)
+		}
+	}
+	return err
+}
+
+func (in Install) isDir(name string) bool {
+	_, err := in.FS.List(name)
+	return err == nil
+}
+
+// fill moves the identity and its mirror last, because either makes the directory a member's.
+func (in Install) fill() error {
+	names, err := in.FS.List(in.path(in.Filling))
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == LockName || name == PlanName })
+	last := []string{IdentityName, MirrorDir}
+	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
+	return moveAll(in.FS, in.path(in.Filling), in.Dir, names)
+}
+
+type serverKey struct{}
+
+// ForServer tells Replace that entries which Balsa does not know are the operator's. In an application's directory they
+// are its state machine's.
+func ForServer(ctx context.Context) context.Context { return context.WithValue(ctx, serverKey{}, true) }
+
+// Replace makes dir an empty data directory with the identity id, and marks it with ReplacingName. It locks dir, calls
+// await, and changes nothing if that fails. The old files take the place of those that the last replacement has kept.
+// After a crash the directory is unchanged, complete, or Discarding.
+func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await func() error) error {
+	if err := fsys.MkdirAll(dir); err != nil {
+		return errorf("balsa: create the data directory: %w", err)
+	}
+	lock, err := Lock(fsys, dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if m, err := ReadManifest(fsys, dir); err == nil && (m.Member != id.Member || m.ClusterID != id.ClusterID) {
+		return fmt.Errorf("balsa: %s belongs to member %x of cluster %x, and was not replaced: use this member's own "+
+			"data directory", dir, uint64(m.Member), m.ClusterID)
+	}
+	if err := await(); err != nil {
+		return err
+	}
+	in := Install{fsys, dir, Replacement}
+	if err = in.discard(ctx.Value(serverKey{}) == nil); err == nil {
+		err = SetMarker(fsys, in.path(ReplacingName), true)
+	}
+	if err == nil {
+		_, err = Open(fsys, dir, id)
+	}
+	if err == nil {
+		err = SetMarker(fsys, in.path(in.Clearing), false)
+	}
+	if err != nil {
+		return errorf("balsa: replace the data directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+// discard clears a directory that has a member's data. With all, unknown entries move too.
+func (in Install) discard(all bool) error {
+	names, err := in.FS.List(in.Dir)
+	isData := func(name string) bool { return slices.Contains(entriesOf(data), name) }
+	if err != nil || !slices.ContainsFunc(names, isData) {
+		return err
+	}
+	if !slices.Contains(names, in.Clearing) { // otherwise Old has the first part of these files
+		if err := RemoveAll(in.FS, in.path(in.Old)); err != nil {
+			return err
+		}
+	}
+	if err := SetMarker(in.FS, in.path(in.Clearing), true); err != nil {
+		return err
+	}
+	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
+		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
+		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
+		return !all || kept || name == LockName || name == "lost+found" || slices.Contains(Entries(), name)
+	})...)
+}

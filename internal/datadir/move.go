@@ -1,0 +1,124 @@
+package datadir
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"path"
+	"slices"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// These operations are durable when they return, and can be repeated after a crash.
+
+// List returns the names in a directory, which need not exist.
+func List(fsys vfs.FS, dir string) ([]string, error) {
+	names, err := fsys.List(dir)
+	return names, ioError(err)
+}
+
+func exists(fsys vfs.FS, name string) (bool, error) {
+	names, err := List(fsys, path.Dir(name))
+	return slices.Contains(names, path.Base(name)), err
+}
+
+// Rename renames a file or a directory atomically.
+func Rename(fsys vfs.FS, from, to string) error {
+	if err := fsys.Rename(from, to); err != nil {
+		return err
+	}
+	return syncParents(fsys, from, to)
+}
+
+func syncParents(fsys vfs.FS, from, to string) error {
+	if err := fsys.SyncDir(path.Dir(to)); err != nil || path.Dir(from) == path.Dir(to) {
+		return err
+	}
+	return fsys.SyncDir(path.Dir(from))
+}
+
+// Move is Rename, but not atomic: it merges a directory into one that exists, and copies a file to another disk. Any
+// directory may be a mount point or a link, and a vfs.FS need not rename directories.
+func Move(fsys vfs.FS, from, to string) error {
+	if fsys.Rename(from, to) == nil {
+		return syncParents(fsys, from, to)
+	}
+	names, notDir := fsys.List(from)
+	if notDir != nil {
+		if err := Copy(fsys, from, to); err != nil {
+			return err
+		}
+		return errors.Join(fsys.Remove(from), fsys.SyncDir(path.Dir(from)))
+	}
+	if err := moveAll(fsys, from, to, names); err != nil {
+		return err
+	}
+	fsys.Remove(from) // a mount point stays
+	return fsys.SyncDir(path.Dir(from))
+}
+
+func moveAll(fsys vfs.FS, from, to string, names []string) error {
+	err := fsys.MkdirAll(to)
+	for _, name := range names {
+		if err == nil && name != "lost+found" {
+			err = Move(fsys, path.Join(from, name), path.Join(to, name))
+		}
+	}
+	return err
+}
+
+// MoveFiles moves the entries of a directory that match a pattern.
+func MoveFiles(fsys vfs.FS, from, to, pattern string) error {
+	names, err := List(fsys, from)
+	if err != nil {
+		return err
+	}
+	return moveAll(fsys, from, to, slices.DeleteFunc(names, func(name string) bool {
+		matches, _ := path.Match(pattern, name)
+		return !matches
+	}))
+}
+
+// Copy creates or replaces a file atomically.
+func Copy(fsys vfs.FS, from, to string) error {
+	source, err := fsys.Open(from)
+	if err != nil {
+		return err
+	}
+	return errors.Join(WriteFile(fsys, to, io.NewSectionReader(source, 0, math.MaxInt64)), source.Close())
+}
+
+// SetMarker creates or removes an empty file.
+func SetMarker(fsys vfs.FS, name string, present bool) (err error) {
+	var file vfs.File
+	if !present {
+		err = fsys.Remove(name)
+	} else if file, err = fsys.Create(name); err == nil {
+		err = file.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fsys.SyncDir(path.Dir(name))
+}
+
+// RemoveAll deletes the files at and below name, if there are any.
+func RemoveAll(fsys vfs.FS, name string) error {
+	err := fsys.Remove(name) // first, because List would follow a symbolic link
+	if err == nil {
+		return fsys.SyncDir(path.Dir(name))
+	}
+	inside, notDir := fsys.List(name)
+	if notDir != nil {
+		return ioError(err)
+	}
+	for _, entry := range inside {
+		if err := RemoveAll(fsys, path.Join(name, entry)); err != nil {
+			return err
+		}
+	}
+	fsys.Remove(name) // a vfs.FS need not remove directories
+	return fsys.SyncDir(path.Dir(name))
+}

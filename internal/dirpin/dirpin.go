@@ -1,0 +1,130 @@
+// Package dirpin keeps a process from using a directory other than the one that it has locked.
+//
+// Files are opened by path, and a path leads elsewhere once a volume is mounted over the directory, or the directory is
+// renamed. A member that went on would overwrite the volume's files with its own, which have the same names. So the
+// operating system's vfs.FS pins the directory of each lock file, and checks the pins before each operation.
+package dirpin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Pinned is a lock that Lock has returned.
+type Pinned interface {
+	io.Closer
+	// Pin also pins a subdirectory. That may be deleted, and created again.
+	Pin(dir string)
+	// Verify fails if a path no longer leads to its pinned directory. The error wraps fs.ErrNotExist if the locked
+	// directory was deleted, or its replacement has never been locked.
+	Verify() error
+}
+
+// pin is immutable.
+type pin struct {
+	dir  string // absolute
+	info fs.FileInfo
+	lock *lock
+}
+
+type lock struct {
+	io.Closer
+	name string // absolute
+}
+
+var (
+	mu   sync.Mutex
+	pins = map[string]pin{} // by directory
+)
+
+func absolute(name string) string {
+	if abs, err := filepath.Abs(name); err == nil {
+		return abs
+	}
+	return name
+}
+
+// Lock pins the directory of a lock file until held is closed.
+func Lock(name string, held io.Closer) Pinned {
+	l := &lock{held, absolute(name)}
+	l.Pin(filepath.Dir(l.name))
+	return l
+}
+
+func (l *lock) Pin(dir string) {
+	dir = absolute(dir)
+	if info, err := os.Stat(dir); err == nil {
+		mu.Lock()
+		defer mu.Unlock()
+		pins[dir] = pin{dir, info, l}
+	}
+}
+
+func (l *lock) Close() error {
+	mu.Lock()
+	maps.DeleteFunc(pins, func(_ string, p pin) bool { return p.lock == l })
+	mu.Unlock()
+	return l.Closer.Close()
+}
+
+func (l *lock) Verify() error { return verify(func(p pin) bool { return p.lock == l }) }
+
+// Check fails if name is in a pinned directory to which its path no longer leads.
+func Check(name string) error {
+	name = absolute(name) + string(filepath.Separator)
+	return verify(func(p pin) bool { return strings.HasPrefix(name, p.dir+string(filepath.Separator)) })
+}
+
+func verify(selects func(pin) bool) error {
+	var selected []pin
+	mu.Lock()
+	for _, p := range pins {
+		if selects(p) {
+			selected = append(selected, p)
+		}
+	}
+	mu.Unlock()
+	slices.SortFunc(selected, func(a, b pin) int { return strings.Compare(a.dir, b.dir) }) // the outermost first
+	for _, p := range selected {
+		if err := p.verify(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// verify passes if the directory cannot be examined: then the operation itself reports the cause.
+func (p pin) verify() error {
+	now, err := os.Stat(p.dir)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if err == nil && os.SameFile(now, p.info) || err != nil && !missing {
+		return nil
+	}
+	if p.dir == filepath.Dir(p.lock.name) {
+		if _, err := os.Stat(p.lock.name); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s was deleted or unmounted while it was in use: %w", p.dir, fs.ErrNotExist)
+		}
+	} else if missing {
+		return nil
+	}
+	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, or it "+
+		"was renamed. Nothing was written to the new one. Start again, and let the service wait for its mounts", p.dir)
+}
+
+// Created moves a pin to a subdirectory that this process has created again.
+func Created(dir string) {
+	mu.Lock()
+	p, pinned := pins[absolute(dir)]
+	mu.Unlock()
+	if pinned {
+		p.lock.Pin(dir)
+	}
+}
