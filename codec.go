@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/codec"
+	"github.com/balsa-raft/balsa/internal/base/codec"
 )
 
 // Codec encodes and decodes commands and results. The defaults are:

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/cancelfs"
+	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )

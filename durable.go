@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 // Durable is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At startup

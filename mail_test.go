@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/stagefs"
+	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs/memfs"

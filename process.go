@@ -13,8 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/cancelfs"
-	"github.com/balsa-raft/balsa/internal/stagefs"
+	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
+	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 )
 

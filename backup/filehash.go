@@ -1,6 +1,6 @@
 package backup
 
-import "github.com/balsa-raft/balsa/internal/etcddata"
+import "github.com/balsa-raft/balsa/internal/etcd/etcddata"
 
 // FileHash returns what `etcdutl snapshot status` shows as the hash and the size of an etcd file. The hash covers
 // everything in the file, also the list of members, so it differs between members. To compare data, use Info.Hash.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 )
 

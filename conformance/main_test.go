@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // These are the programs under test, which TestMain sets. programs is the folder with those of the real etcd.

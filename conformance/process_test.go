@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	ports "github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
+	ports "github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // workDir has the data directories until the tests end.

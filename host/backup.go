@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/uvarint"
+	"github.com/balsa-raft/balsa/internal/base/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"

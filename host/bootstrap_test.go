@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )

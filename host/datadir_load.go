@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )

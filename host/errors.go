@@ -3,8 +3,8 @@ package host
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/datadir"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 var errLeaderOverloaded = errorf("%w: %w: the leader has too many uncommitted entries",

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/snapshot"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"

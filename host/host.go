@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
-	"github.com/balsa-raft/balsa/internal/batchsend"
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/trace"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
-	"github.com/balsa-raft/balsa/internal/batchsend"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 )

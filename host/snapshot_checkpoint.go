@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )

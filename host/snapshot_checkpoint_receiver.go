@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wire"

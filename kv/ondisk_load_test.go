@@ -5,7 +5,7 @@ import (
 	"math/rand"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestHistoryLoadedOnDisk: a store that is made on a disk from a history is equal to one that is made in memory and

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 // restoreOnDisk is Restore for a store on a disk. The new state is written beside the old one, which stays until the

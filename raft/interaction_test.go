@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
 // TestTranscripts runs the stories of testdata. Commands, each with what it does:

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
 // Membership in the cluster of the tests: servers that join and leave, and the host's part in it, which is to know

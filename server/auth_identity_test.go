@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/papers"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"google.golang.org/grpc"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // crew is a companion of the ledgers. On each member it sets a value again and again, reads it, and asks another

@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/batchsend"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )

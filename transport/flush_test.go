@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/batchsend"
-	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/internal/network/batchsend"
+	"github.com/balsa-raft/balsa/internal/testkit/papers"
 	"github.com/balsa-raft/balsa/raft"
 )
 

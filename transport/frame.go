@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/wire"
 )
 

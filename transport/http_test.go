@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/papers"
 )
 
 // eachHTTPClient runs f for a member without and with TLS. do sends a request to its peer port.

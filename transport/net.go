@@ -6,8 +6,8 @@ import (
 	"io"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
-	"github.com/balsa-raft/balsa/internal/rawsock"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/rawsock"
 )
 
 // Network is how members reach each other. A net.ListenConfig and a net.Dialer together are one:

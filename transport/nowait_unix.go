@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/rawsock"
+	"github.com/balsa-raft/balsa/internal/network/rawsock"
 )
 
 // noWaitConn is a socket whose Write can be set not to block. It lies below TLS, which cannot resume a partial write:

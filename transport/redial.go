@@ -7,7 +7,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/papers"
 	"github.com/balsa-raft/balsa/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/rawsock"
+	"github.com/balsa-raft/balsa/internal/network/rawsock"
 )
 
 // The goroutines. Each is counted in Transport.running, or its starter waits for it.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
 // IsSocket reports whether address is a Unix socket address, unix://PATH. It is valid wherever host:port is.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/wire"
 )
 

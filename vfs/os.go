@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/dirpin"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 )
 
 // OS is the operating system's file system. Its errors are *fs.PathError or *os.LinkError, which name the path.

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/pagecache"
+	"github.com/balsa-raft/balsa/internal/storage/pagecache"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // runUntil starts the program, and returns when it has printed something that matches.

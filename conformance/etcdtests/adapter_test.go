@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestMain is the program "etcd" for etcd's tests, if that is the name by which it was started.

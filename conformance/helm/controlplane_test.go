@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // controlPlane is a kube-apiserver that stores its data in Balsa.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 func TestMain(m *testing.M) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/uvarint"
+	"github.com/balsa-raft/balsa/internal/base/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/klauspost/compress/zstd"
 )
 

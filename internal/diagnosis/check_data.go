@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 // The checks of the data: corruption, space, compaction and backups.

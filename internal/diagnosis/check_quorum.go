@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 // The checks of who is in the cluster, and who reaches whom.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 // cluster is what the checks see: a survey, arranged by member.

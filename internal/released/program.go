@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // Program is a binary that runs in the working directory of a fixture.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // Start is one way to start Subject on a Fixture, and what the release did then.

@@ -13,7 +13,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )

@@ -17,7 +17,7 @@ func TestErrorPrefixPlanted(t *testing.T) {
 }
 
 func checkErrorPrefix(src *source) (found []finding) {
-	for _, f := range slices.Concat(filesOf(src, "."), filesOf(src, "host"), filesOf(src, "internal/datadir")) {
+	for _, f := range slices.Concat(filesOf(src, "."), filesOf(src, "host"), filesOf(src, "internal/lifecycle/datadir")) {
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok {
 				fun, ok := call.Fun.(*ast.SelectorExpr)

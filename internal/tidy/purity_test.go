@@ -22,7 +22,7 @@ import (
 
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run.
 var pure = []string{
-	"raft", "host", "internal/datadir", "host/internal/queue", "host/internal/session", "internal/uvarint",
+	"raft", "host", "internal/lifecycle/datadir", "host/internal/queue", "host/internal/session", "internal/base/uvarint",
 }
 
 // bannedImports are trees of the standard library that a pure package may not know. raft is a function with a memory;

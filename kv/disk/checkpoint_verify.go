@@ -20,7 +20,7 @@ import (
 	sstblock "github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 var checkpointName = sync.OnceValue(func() *regexp.Regexp {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 // directAlignment is what O_DIRECT requires of offsets and lengths.

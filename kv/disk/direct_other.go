@@ -5,7 +5,7 @@ package disk
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 func openDirect(string) (checkpoint.Content, error) { return nil, errors.ErrUnsupported }

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/balsa-raft/balsa/internal/dirpin"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/kv/disk/diskfs"
 )
 

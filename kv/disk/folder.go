@@ -15,8 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/balsa-raft/balsa/internal/nosyncfs"
-	"github.com/balsa-raft/balsa/internal/stagefs"
+	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
+	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 // CheckFiles verifies the checksums of all files in use in the directory of a closed disk, and calls visit with each

@@ -17,7 +17,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
 const (

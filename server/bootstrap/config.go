@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
 	"google.golang.org/grpc"

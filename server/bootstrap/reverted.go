@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 )
 
 // explainRevert gives the error about a reverted data directory its Reason and the commands to run. It returns any

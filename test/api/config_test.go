@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestOddConfigurations: a configuration that looks odd either works, or is refused with the name of the field.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // fleet is hosts in this process, with loopback addresses and with folders of the test.

@@ -3,7 +3,7 @@ package api_test
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 func TestMain(m *testing.M) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/long"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // newMember is a server that is not in the cluster yet.

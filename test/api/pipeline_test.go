@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // speech is what was said, one command after the other.

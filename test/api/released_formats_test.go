@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // This file tests what 0.3.0 has added. internal/released/add leaves it out for earlier releases.

@@ -18,8 +18,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/recording"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // recordBank makes this release store what TestReleasedEmbedder reads: a snapshot and the log after it, as a

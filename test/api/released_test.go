@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // patience is how long a test waits for something that takes milliseconds on a machine that is not busy.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/papers"
+	"github.com/balsa-raft/balsa/internal/testkit/papers"
 )
 
 // withTLS returns what a member needs to speak TLS with those that have papers of the same CA.

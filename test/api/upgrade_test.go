@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
-	"github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // process is a member in a process of its own: internal/released/member.

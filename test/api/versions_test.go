@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // tab is the machine of a program of which there are two versions. It counts what guests owe.

@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/loopback"
-	"github.com/balsa-raft/balsa/internal/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // outcome is what a command has written and how it ended.

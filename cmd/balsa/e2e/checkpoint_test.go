@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
 // TestTranscripts runs commands against a cluster of one member, and shows all that they write.

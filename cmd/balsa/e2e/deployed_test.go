@@ -13,8 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/long"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // hosts maps the host:port addresses in the files to local addresses.

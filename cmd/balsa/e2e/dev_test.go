@@ -21,7 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestDev does what a newcomer does: it starts a cluster, uses each member, stops the cluster, and finds the data

@@ -7,7 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/pages"
+	"github.com/balsa-raft/balsa/internal/testkit/pages"
 )
 
 // call matches how the pages call this program.

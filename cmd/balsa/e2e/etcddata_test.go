@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // TestNoEmptyStartBesideEtcd: where etcd would find its data with the same settings, Balsa does not start empty.

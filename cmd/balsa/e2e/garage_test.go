@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // garage is a real S3 server on loopback, with the bucket "backups".

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )

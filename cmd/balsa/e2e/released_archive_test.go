@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/loopback"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -3,8 +3,8 @@ package e2e
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/long"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that a release has left.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/script"
+	"github.com/balsa-raft/balsa/internal/testkit/script"
 )
 
 // TestSamples: charts, roles and installers write settings for etcd. With such settings the server either starts,

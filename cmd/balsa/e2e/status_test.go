@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/long"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestStatusOfOneAlone: a member that was started alone cannot say which others there are, but can say how it is

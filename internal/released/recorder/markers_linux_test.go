@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // Markers for the contents of files. docs/internals/formats.md has the offsets.

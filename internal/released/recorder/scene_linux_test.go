@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/proctest"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"golang.org/x/crypto/bcrypt"
 )
 

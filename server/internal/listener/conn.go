@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/rawsock"
+	"github.com/balsa-raft/balsa/internal/network/rawsock"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"google.golang.org/grpc/peer"

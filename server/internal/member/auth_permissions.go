@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/requests"
+	"github.com/balsa-raft/balsa/internal/etcd/requests"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/base/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/lease"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"

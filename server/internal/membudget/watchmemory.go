@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/base/memory"
 	"github.com/balsa-raft/balsa/watch"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

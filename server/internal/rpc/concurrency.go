@@ -3,8 +3,8 @@ package rpc
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/concurrency"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"

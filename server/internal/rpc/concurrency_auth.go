@@ -3,7 +3,7 @@ package rpc
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/base/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -3,8 +3,8 @@ package rpc
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/grpcmem"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/member"

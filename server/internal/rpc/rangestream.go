@@ -1,8 +1,8 @@
 package rpc
 
 import (
-	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/requests"
+	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/etcd/requests"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/internal/etcddata"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/history"

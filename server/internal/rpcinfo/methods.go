@@ -3,7 +3,7 @@
 package rpcinfo
 
 import (
-	"github.com/balsa-raft/balsa/internal/grpcmem"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

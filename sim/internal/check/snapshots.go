@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/record"

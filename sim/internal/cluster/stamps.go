@@ -1,6 +1,6 @@
 package cluster
 
-import "github.com/balsa-raft/balsa/internal/stamp"
+import "github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 
 // Stamps travel as in transport/stamp.go: with each packet, and back in each handshake. So every run checks that no
 // fault makes a member take its own data directory for a reverted one.

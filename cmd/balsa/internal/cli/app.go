@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/spf13/cobra"
 )
 

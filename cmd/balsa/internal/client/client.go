@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/dial"
-	"github.com/balsa-raft/balsa/internal/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"

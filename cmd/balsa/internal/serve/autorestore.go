@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
-	"github.com/balsa-raft/balsa/internal/autorestore"
-	"github.com/balsa-raft/balsa/internal/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/autorestore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/balsa-raft/balsa/vfs"
 )

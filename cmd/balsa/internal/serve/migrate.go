@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
-	"github.com/balsa-raft/balsa/internal/migration"
+	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
 )
 
 // migrate converts the data directory if it is etcd's.

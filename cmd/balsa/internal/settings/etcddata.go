@@ -11,8 +11,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/etcddata"
-	"github.com/balsa-raft/balsa/internal/migration"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
 	"github.com/balsa-raft/balsa/transport"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/etcddata"
-	"github.com/balsa-raft/balsa/internal/restore"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/spf13/cobra"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/offline"
+	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 )

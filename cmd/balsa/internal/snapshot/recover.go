@@ -16,9 +16,9 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/lineage"
-	"github.com/balsa-raft/balsa/internal/offline"
-	"github.com/balsa-raft/balsa/internal/recovery"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
+	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/spf13/cobra"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
-	"github.com/balsa-raft/balsa/internal/restore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )

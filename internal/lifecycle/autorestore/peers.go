@@ -1,0 +1,78 @@
+package autorestore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+)
+
+// restoreQuery is the address in the peer query that asks whether a member's directory is empty. Such a member responds
+// with its ID, and with the cluster ID that it has prepared, or 0. Any other responds with member 0.
+const restoreQuery = "+restore"
+
+type peerState int
+
+const (
+	unreachable peerState = iota
+	empty                 // it runs this protocol
+	running               // it has a data directory
+)
+
+// peer is the result of a query. The Place of a running peer is its view of this member.
+type peer struct {
+	address string
+	state   peerState
+	balsa.Place
+	err error
+}
+
+func (p peer) mayHaveData() bool { return p.state != empty }
+func (p peer) hasLog() bool      { return p.state == running && p.Version > 0 }
+
+// obstacle says why a peer that is not empty prevents a restore.
+func (p peer) obstacle() string {
+	if p.state == running {
+		return p.address + " runs without a log: start it with an empty data directory and --backup-auto-restore"
+	}
+	return p.address + ` is unreachable, and may still have its data: start it, or run "balsa backup restore"`
+}
+
+// queryAll queries the other listed members, and those that have dialed this one.
+func (r *restorer) queryAll(ctx context.Context) []peer {
+	others := slices.DeleteFunc(slices.Clone(r.founder.Members), func(m balsa.Member) bool {
+		return m.ID == r.founder.ID
+	})
+	for _, address := range r.listener.recentCallers() {
+		others = append(others, balsa.Member{Address: address})
+	}
+	peers := make([]peer, len(others))
+	var queries sync.WaitGroup
+	for i, m := range others {
+		queries.Go(func() {
+			p := r.query(ctx, m.Address)
+			if p.state == empty && m.ID != 0 && p.Member != m.ID { // a stale DNS record must not count a member twice
+				p.state, p.err = unreachable, fmt.Errorf("member %s responded instead of member %s: check "+
+					"--initial-cluster and --initial-cluster-token", p.Member.Hex(), m.ID.Hex())
+			}
+			peers[i] = p
+		})
+	}
+	queries.Wait()
+	return peers
+}
+
+func (r *restorer) query(ctx context.Context, address string) peer {
+	p, dial := peer{address: address, state: empty}, balsa.Config{TLS: r.Start.Server.PeerTLS}
+	if p.Place, p.err = dial.FindPlace(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
+		p.state = running
+		p.Place, p.err = dial.FindPlace(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
+	}
+	if p.err != nil {
+		p.state = unreachable
+	}
+	return p
+}

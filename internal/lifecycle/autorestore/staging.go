@@ -1,0 +1,105 @@
+package autorestore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// staging is the path of a data directory into which another one is restored. The data directory may be a mount point,
+// so the restored one is a subdirectory. Each change of state is one rename:
+//
+//	auto-restore/partial         being written or deleted; a restart deletes it
+//	auto-restore/prepared-PLAN   complete and durable; a restart uses or deletes it
+//	auto-restore/committed       see datadir.Install
+type staging string
+
+const (
+	partialName    = "partial"
+	preparedPrefix = "prepared-"
+)
+
+func (s staging) path(name string) string {
+	return filepath.Join(string(s), datadir.AutoRestore.Work, name)
+}
+
+// prepared returns the name of the prepared directory, or "".
+func (s staging) prepared() string {
+	entries, _ := os.ReadDir(s.path(""))
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), preparedPrefix) {
+			return e.Name()
+		}
+	}
+	return ""
+}
+
+// cluster returns the ID of the prepared cluster, or 0.
+func (s staging) cluster() uint64 {
+	if cluster, _, err := balsa.FolderOwner(s.path(s.prepared())); err == nil {
+		return cluster
+	}
+	return 0
+}
+
+func (s staging) has(plan string) bool {
+	return s.prepared() == preparedPrefix+plan && s.cluster() != 0
+}
+
+// prepare replaces what is staged with the data directory that restore creates.
+func (s staging) prepare(plan string, restore func(dir string) error) error {
+	if err := errors.Join(s.checkEmpty(), s.discard()); err != nil {
+		return err
+	}
+	if err := restore(s.path(partialName)); err != nil {
+		return errors.Join(err, s.discard())
+	}
+	return s.rename(partialName, preparedPrefix+plan)
+}
+
+// checkEmpty protects a directory that has lost only its identity: its WAL may be newer than the archive.
+func (s staging) checkEmpty() error {
+	entries, err := os.ReadDir(string(s))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		// --auto-tls has written the last one.
+		if !slices.Contains([]string{datadir.AutoRestore.Work, datadir.LockName, "lost+found", "fixtures"}, e.Name()) {
+			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, e.Name())
+		}
+	}
+	return err
+}
+
+func (s staging) discard() error {
+	if name := s.prepared(); name != "" {
+		if err := s.rename(name, partialName); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(s.path(""))
+}
+
+func (s staging) install() datadir.Install {
+	return datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.AutoRestore}
+}
+
+func (s staging) commit() error {
+	if err := s.install().Commit(s.path(s.prepared())); err != nil {
+		return err
+	}
+	return s.install().Finish()
+}
+
+func (s staging) rename(from, to string) error {
+	return datadir.Rename(vfs.OS(), s.path(from), s.path(to))
+}

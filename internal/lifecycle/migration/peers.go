@@ -1,0 +1,187 @@
+package migration
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+)
+
+const (
+	// pollSlow is the interval at which a peer is polled while etcd serves. etcd logs each of these connections.
+	pollSlow = 3 * time.Second
+	// pollFast is the interval for swapped peers while writes are paused.
+	pollFast = 50 * time.Millisecond
+	// peersMax is the number of polled members at which further unknown callers are answered, but not polled.
+	peersMax = 64
+)
+
+// peer is the result of the latest poll of another member.
+type peer struct {
+	etcddata.Member
+	swapped *status      // it waits as this member does
+	running *balsa.Place // it is a Balsa member already, and knows this about this member
+	err     error        // neither
+	polled  bool
+	wake    chan struct{}
+}
+
+func (p peer) address() string { return addressOf(p.Member) }
+
+func addressOf(m etcddata.Member) string {
+	if len(m.PeerURLs) == 0 {
+		return ""
+	}
+	if normal, err := endpoint.PeerURL(m.PeerURLs[0]); err == nil {
+		return endpoint.PeerAddress(normal)
+	}
+	return endpoint.PeerAddress(m.PeerURLs[0])
+}
+
+// peers polls each member on its own, so that one that hangs delays no other.
+type peers struct {
+	changed chan struct{}
+
+	mu     sync.Mutex
+	all    map[uint64]peer
+	urgent bool // etcd has lost its quorum
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (ps *peers) view() map[uint64]peer {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return maps.Clone(ps.all)
+}
+
+// awaitFirstPolls gives the swapped peers a moment to answer, so that this member converts nothing in vain. etcd lets a
+// poll time out.
+func (ps *peers) awaitFirstPolls(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 4*pollFast)
+	defer cancel()
+	unpolled := func(p peer) bool { return !p.polled }
+	for ctx.Err() == nil && slices.ContainsFunc(slices.Collect(maps.Values(ps.view())), unpolled) {
+		select {
+		case <-ps.changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// calledBy polls a member at once if it has just been swapped.
+func (m *member) calledBy(ctx context.Context, r request) {
+	view := m.peers.view()
+	switch p, known := view[r.From]; {
+	case known && p.swapped == nil:
+		signal(p.wake)
+	case !known && r.PeerURL != "" && len(view) < peersMax:
+		// Otherwise the caller would wait for this member to become the founder, and this member for a quorum.
+		m.watch(ctx, []etcddata.Member{{ID: r.From, PeerURLs: []string{r.PeerURL}}})
+	}
+}
+
+func (ps *peers) hurry() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if !ps.urgent {
+		ps.urgent = true
+		for _, p := range ps.all {
+			signal(p.wake)
+		}
+	}
+}
+
+// watch polls these members from now on, at these addresses.
+func (m *member) watch(ctx context.Context, members []etcddata.Member) {
+	m.peers.mu.Lock()
+	defer m.peers.mu.Unlock()
+	for _, other := range members {
+		if other.ID == m.log.Member {
+			continue
+		}
+		p, known := m.peers.all[other.ID]
+		if p.Member = other; !known {
+			p.wake = make(chan struct{}, 1)
+			m.tasks.Go(func() { m.keepPolling(ctx, other.ID) })
+		}
+		m.peers.all[other.ID] = p
+	}
+}
+
+func (m *member) keepPolling(ctx context.Context, id uint64) {
+	var seen time.Time // as a swapped member; its port is closed for a moment when it becomes the founder
+	for ctx.Err() == nil {
+		swapped, running, err := m.poll(ctx, m.peers.view()[id])
+		if swapped != nil {
+			seen = time.Now()
+		}
+		m.peers.mu.Lock()
+		p, interval := m.peers.all[id], pollSlow
+		p.swapped, p.running, p.err, p.polled = swapped, running, err, true
+		m.peers.all[id] = p
+		if m.peers.urgent && time.Since(seen) < time.Minute {
+			interval = pollFast
+		}
+		m.peers.mu.Unlock()
+		signal(m.peers.changed)
+		select {
+		case <-time.After(interval):
+		case <-p.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *member) poll(ctx context.Context, p peer) (*status, *balsa.Place, error) {
+	// This comes first, because a running member logs any other request as an error.
+	place, err := balsa.Config{TLS: (*balsa.TLS)(m.TLS)}.FindMember(ctx, p.address(), balsa.NodeID(m.log.Member))
+	if err == nil && place.Cluster == m.log.Cluster {
+		return nil, &place, nil
+	}
+	s, err := m.call(ctx, p.address(), request{Op: opStatus, To: p.ID}, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &s, nil, nil
+}
+
+// askSwapped sends a request to this member and to the swapped peers, and returns the status of those that have
+// carried it out.
+func (m *member) askSwapped(ctx context.Context, op operation, b ballot) map[uint64]status {
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	all := map[uint64]status{}
+	record := func(s status, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			all[s.Log.Member] = s
+		}
+	}
+	for id, p := range m.peers.view() {
+		if p.swapped != nil {
+			calls.Go(func() { record(m.call(ctx, p.address(), request{Op: op, To: id, Ballot: b}, nil)) })
+		}
+	}
+	record(m.handle(request{Op: op, Ballot: b}))
+	calls.Wait()
+	return all
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

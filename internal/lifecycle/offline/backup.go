@@ -1,0 +1,35 @@
+package offline
+
+import (
+	"crypto/sha256"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// WriteBackup writes the state as "balsa snapshot save" does. The file gets its name only when it is complete.
+func (s *Salvaged) WriteBackup(path string) error {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-*")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	history := s.Store.Revisions()
+	defer history.Close()
+	if _, err := backup.WriteEtcd(f.Name(), history, nil); err != nil {
+		return err
+	}
+	sum := sha256.New()
+	if _, err = io.Copy(sum, f); err == nil {
+		_, err = f.Write(sum.Sum(nil))
+	}
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return datadir.Rename(writable, f.Name(), path)
+}

@@ -1,0 +1,241 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// Checked is the result of Check.
+type Checked struct {
+	Files    int       `json:"files"`
+	Bytes    int64     `json:"bytes"`
+	Server   bool      `json:"server"`
+	Problems []Problem `json:"problems"`
+	// Stopped is the problem that keeps the member from ever starting, if a marker records one.
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// Problem is a file that is corrupt, missing or unreadable, or a directory whose files do not match.
+type Problem struct {
+	Path  string `json:"path"`
+	Error string `json:"error"`
+}
+
+type checker struct {
+	*Dir
+	Checked
+	total int64
+	fatal error // says nothing about the data
+}
+
+// Check verifies all files that the member uses, that they belong together, and that the member has not stopped
+// permanently.
+func (d *Dir) Check() (Checked, error) {
+	checked, err := d.checkFiles()
+	if err != nil {
+		return checked, err
+	}
+	state, err := datadir.Inspect(readOnly, d.path)
+	if checked.Stopped = permanentStops[state.Kind]; checked.Stopped != "" {
+		checked.Problems = append(checked.Problems, Problem{d.path, checked.Stopped})
+	}
+	return checked, err
+}
+
+func (d *Dir) checkFiles() (Checked, error) {
+	if err := d.checkNotApplying(); err != nil {
+		return Checked{}, err
+	}
+	c := checker{Dir: d, Checked: Checked{Server: d.isServer(), Problems: []Problem{}}}
+	for _, path := range d.glob("wal/wal-*", "snapshots/snap-*", "store/store-*/*") {
+		c.total += sizeOf(path)
+	}
+	c.smallFiles()
+	c.wal()
+	c.snapshotFiles()
+	if c.Server {
+		disk.CheckFiles(d.join("store"), c.file)
+	}
+	if len(c.Problems) == 0 {
+		c.consistency()
+	}
+	return c.Checked, c.fatal
+}
+
+// permanentStops says why a directory with intact files does not start.
+var permanentStops = map[datadir.Kind]string{
+	datadir.Forked:            "it has committed writes that the cluster has lost, and may be their only copy",
+	datadir.Discarding:        "its replacement was interrupted",
+	datadir.Fenced:            "a recovery has replaced its cluster",
+	datadir.BootstrappedTwice: "it has bootstrapped a second cluster with the ID of an existing one",
+	datadir.Reverted:          "it is an older copy of this member's directory",
+	datadir.Diverged:          "this member's state has diverged from the cluster's",
+}
+
+func sizeOf(path string) int64 {
+	if info, err := os.Stat(path); err == nil {
+		return info.Size()
+	}
+	return 0
+}
+
+func (c *checker) file(path string, err error) {
+	c.Files++
+	c.Bytes += sizeOf(path)
+	c.Progress("checking files", min(c.Bytes, c.total), c.total)
+	c.problem(path, err)
+}
+
+func (c *checker) problem(path string, err error) {
+	var inWAL *wal.CorruptError
+	var inSnapshot *snapshot.CorruptError
+	switch {
+	case err == nil:
+		return
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, wal.ErrUnsupported), errors.Is(err, snapshot.ErrUnsupported):
+		c.fatal = err
+	case errors.As(err, &inWAL):
+		path, err = inWAL.File, fmt.Errorf("at offset %d: %s", inWAL.Offset, inWAL.Reason)
+	case errors.As(err, &inSnapshot):
+		err = fmt.Errorf("at offset %d: %s", inSnapshot.Offset, inSnapshot.Reason)
+	}
+	if !slices.ContainsFunc(c.Problems, func(p Problem) bool { return p.Path == path }) {
+		c.Problems = append(c.Problems, Problem{path, err.Error()})
+	}
+}
+
+func checkSmall(path string) error {
+	b, err := os.ReadFile(path)
+	if err == nil && !endsWithChecksum(b) {
+		return errors.New("checksum mismatch")
+	}
+	return errors.Unwrap(err)
+}
+
+func (c *checker) smallFiles() {
+	paths := []string{c.join("identity")}
+	for _, pattern := range append([]string{"removed/*"}, datadir.Checksummed()...) {
+		paths = append(paths, c.glob(pattern)...)
+		for _, copied := range c.glob("mirror/" + pattern) { // so that a missing original is noticed
+			name, _ := filepath.Rel(c.join("mirror"), copied)
+			paths = append(paths, copied, c.join(name))
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		if !strings.HasSuffix(path, ".new") {
+			c.file(path, checkSmall(path))
+		}
+	}
+}
+
+func (c *checker) wal() {
+	dir, o := c.join("wal"), c.walOptions()
+	o.Recovering = func(done, _ int64) { c.Progress("checking files", min(done, c.total), c.total) }
+	log, err := wal.Read(readOnly, dir, o)
+	if c.problem(dir, err); err == nil {
+		log.Close()
+	}
+	for _, segment := range c.glob("wal/wal-*") {
+		c.file(segment, nil)
+	}
+	all, errAll := wal.Salvage(readOnly, dir, o)
+	if c.problem(dir, errAll); errAll != nil {
+		return
+	}
+	if exists(o.Summary) && !all.Summarized {
+		c.problem(o.Summary, errors.New("checksum mismatch"))
+	}
+	var lost []string
+	for _, g := range all.Groups() { // wal.Read stops at the first corrupt frame
+		for _, r := range all.Lost(g.Group) {
+			lost = append(lost, r.String())
+		}
+	}
+	if err != nil && len(lost) > 0 {
+		c.problem(dir, errors.New("unreadable: "+strings.Join(lost, ", ")))
+	}
+}
+
+func (c *checker) snapshotFiles() {
+	snapshots, err := c.snapshots()
+	if c.problem(c.join("snapshots"), err); err != nil {
+		return
+	}
+	for _, m := range c.snapshotNames() {
+		c.file(c.join(c.snapshotName(m)), snapshots.Verify(m))
+	}
+}
+
+// snapshotNames returns what the names of the snapshots say, ascending. It includes those with a corrupt header.
+func (d *Dir) snapshotNames() (all []snapshot.Meta) {
+	for _, path := range d.glob(d.snapshotDir() + "/snap-*") {
+		var m snapshot.Meta
+		fmt.Sscanf(filepath.Base(path), "snap-%x-%x-%x", &m.Group, &m.Index, &m.Term)
+		if path == d.join(d.snapshotName(m)) {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// consistency finds what checksums cannot: missing and truncated files, and an incomplete repair.
+func (c *checker) consistency() {
+	f, err := host.ReadFolder(readOnly, c.path)
+	if c.problem(c.path, err); err != nil {
+		return
+	}
+	var own host.GroupData
+	for _, g := range f.Groups {
+		if own = g; !g.Log.IsOutgrown() {
+			c.problem(c.join("wal"), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
+		}
+	}
+	if c.Server && len(c.Problems) == 0 {
+		c.problem(c.join("store"), c.store(own))
+	}
+}
+
+// store checks that the store continues the log.
+func (c *checker) store(g host.GroupData) error {
+	s, err := c.openStore()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	applied, _, _ := s.Applied()
+	switch {
+	case applied > g.Log.Last:
+		return fmt.Errorf("it has applied entry %d, but the WAL ends with entry %d", applied, g.Log.Last)
+	case g.Snapshot.Small && c.positionOf(applied, 0).Index < g.Snapshot.Index && len(c.glob("snapshots/ckpt-*")) == 0:
+		return fmt.Errorf("it is at entry %d, but was synced at entry %d: it is missing, or its MANIFEST is truncated",
+			applied, g.Snapshot.Index)
+	}
+	return nil
+}
+
+// openStore opens a copy of the store, which is empty if there is none.
+func (d *Dir) openStore() (kv.DurableStore, error) {
+	return storeOn(disk.OpenCopy(d.diskOptions(), d.join("store")))
+}
+
+func storeOn(on kv.Disk, err error) (s kv.DurableStore, _ error) {
+	if err == nil {
+		if s, err = kv.Open(on, cacheBytes); err != nil {
+			on.Close()
+		}
+	}
+	return s, err
+}

@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf16"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+)
+
+const fileVersion = 1
+
+// File is a report or a plan as operators copy it between hosts.
+type File struct {
+	Version int     `json:"balsa_recovery"`
+	Report  *Report `json:"report,omitempty"`
+	Plan    *Plan   `json:"plan,omitempty"`
+	// Checksum covers the values, not their layout. A wrong digit could make the wrong survivor win.
+	Checksum string `json:"checksum"`
+}
+
+func (f File) checksum() string {
+	f.Checksum = ""
+	b, _ := json.Marshal(f) // no field can fail
+	return fmt.Sprintf("%.8x", sha256.Sum256(b))
+}
+
+// Encode returns the file's content.
+func (f File) Encode() []byte {
+	var read File // as Decode will see it: JSON replaces invalid UTF-8
+	b, _ := json.Marshal(f)
+	_ = json.Unmarshal(b, &read)
+	read.Version = fileVersion
+	read.Checksum = read.checksum()
+	b, _ = json.MarshalIndent(read, "", "  ")
+	return append(b, '\n')
+}
+
+// Decode parses and verifies a file.
+func Decode(b []byte) (f File, err error) {
+	switch err := json.Unmarshal(toUTF8(b), &f); {
+	case f.Version > fileVersion:
+		return f, errors.New("a newer version of Balsa wrote it: use the same version on all hosts")
+	case err != nil:
+		return f, fmt.Errorf(`it is not a complete file of "balsa recover" (%w): copy it again`, err)
+	case f.Version != fileVersion || (f.Report == nil) == (f.Plan == nil):
+		return f, errors.New(`it is not a file of "balsa recover report" or "balsa recover plan"`)
+	case f.Checksum != f.checksum():
+		return f, errors.New("checksum mismatch: it was edited or corrupted; copy or create it again")
+	case f.Plan != nil && !lineage.Replaces(uint64(f.Plan.NewCluster), uint64(f.Plan.Chosen().Cluster)):
+		return f, errors.New("the plan is inconsistent: create it again")
+	}
+	return f, nil
+}
+
+// toUTF8 undoes what Windows editors and PowerShell's redirection do to a text.
+func toUTF8(b []byte) []byte {
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if len(b) >= 2 && order.Uint16(b) == 0xfeff {
+			var units []uint16
+			for b = b[2:]; len(b) >= 2; b = b[2:] {
+				units = append(units, order.Uint16(b))
+			}
+			return []byte(string(utf16.Decode(units)))
+		}
+	}
+	return bytes.TrimPrefix(b, []byte("\ufeff"))
+}

@@ -1,0 +1,279 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+)
+
+// Options are the operator's decisions. Members are given by name or ID.
+type Options struct {
+	Dead     []string
+	Survivor string // empty: the one with the newest log
+	Force    bool   // plan even though the survivors are a quorum
+	Bump     int64  // what is added to a server's revision
+	Nonce    uint64 // random
+}
+
+// Plan says which survivor becomes the new cluster. It is valid while the directories match its reports.
+type Plan struct {
+	NewCluster ID       `json:"new_cluster"`
+	Survivor   ID       `json:"survivor"`
+	Revision   int64    `json:"revision,omitempty"` // at which a server's new cluster starts
+	Reports    []Report `json:"reports"`
+	Dead       []ID     `json:"dead,omitempty"`
+	// Foreign are the survivors whose directory is not from the history of the chosen one.
+	Foreign []ID `json:"foreign,omitempty"`
+}
+
+// NewPlan chooses the survivor. Its errors say which option or report is missing.
+func NewPlan(reports []Report, o Options) (*Plan, error) {
+	p := &Plan{Reports: slices.Clone(reports)}
+	slices.SortFunc(p.Reports, func(a, b Report) int { return cmp.Compare(a.Member, b.Member) })
+	if err := p.checkReports(); err != nil {
+		return nil, err
+	}
+	if err := p.choose(o.Survivor); err != nil {
+		return nil, err
+	}
+	if err := p.declareDead(o.Dead); err != nil {
+		return nil, err
+	}
+	if !o.Force && p.hasQuorum() {
+		return nil, errors.New("the survivors are a quorum: start them normally, which loses nothing, and then " +
+			"replace the dead members. If they cannot start, add --force")
+	}
+	p.NewCluster = ID(lineage.Successor(uint64(p.Chosen().Cluster), o.Nonce))
+	for _, r := range p.Reports {
+		if r.Store != nil { // clients may have seen the revisions of any survivor
+			p.Revision = max(p.Revision, r.Store.Revision+o.Bump)
+		}
+	}
+	return p, nil
+}
+
+func (p *Plan) checkReports() error {
+	for i := 1; i < len(p.Reports); i++ {
+		switch a, b := p.Reports[i-1], p.Reports[i]; {
+		case a.Cluster != b.Cluster:
+			return fmt.Errorf("%s belongs to cluster %v, but %s to cluster %v: pass only the reports of the cluster "+
+				"to recover", p.label(a.Member), a.Cluster, p.label(b.Member), b.Cluster)
+		case a.Member == b.Member:
+			return fmt.Errorf("there are two reports of %s, (%v) and (%v): pass only one", p.label(a.Member), a, b)
+		}
+	}
+	return nil
+}
+
+// Chosen returns the report of the survivor that becomes the new cluster.
+func (p *Plan) Chosen() Report {
+	r, _ := p.report(p.Survivor)
+	return r
+}
+
+func (p *Plan) report(id ID) (Report, bool) {
+	if i := slices.IndexFunc(p.Reports, func(r Report) bool { return r.Member == id }); i >= 0 {
+		return p.Reports[i], true
+	}
+	return Report{}, false
+}
+
+// Member returns what the reports know of a member, preferably the chosen one.
+func (p *Plan) Member(id ID) Member {
+	best := Member{}
+	for _, r := range append([]Report{p.Chosen()}, p.Reports...) {
+		if m := r.member(id); best.ID == 0 || best.Name == "" && m.Name != "" {
+			best = m
+		}
+	}
+	best.ID = id
+	return best
+}
+
+// Others returns the members of the old cluster, except for the chosen one.
+func (p *Plan) Others() (others []Member) {
+	for _, m := range p.Chosen().main().Members {
+		if m.ID != p.Survivor {
+			others = append(others, p.Member(m.ID))
+		}
+	}
+	return others
+}
+
+func (p *Plan) label(id ID) string { return p.Member(id).Label() }
+
+// find resolves a name or an ID. The chosen log comes first: in an older one, a replaced member has the same name.
+func (p *Plan) find(name string) (ID, error) {
+	var known []string
+	for _, r := range append([]Report{p.Chosen()}, p.Reports...) {
+		for _, m := range r.main().Members {
+			if p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID) {
+				return m.ID, nil
+			}
+			known = append(known, p.label(m.ID))
+		}
+	}
+	slices.Sort(known)
+	return 0, fmt.Errorf("%q is given twice or is not a member: the members are %s",
+		name, strings.Join(slices.Compact(known), ", "))
+}
+
+func (p *Plan) isNamed(id ID, name string) bool {
+	name = strings.TrimSpace(name)
+	return name == p.label(id) || strings.EqualFold(strings.TrimLeft(name, "0"), id.String())
+}
+
+// isRebootstrap reports whether r was created empty, and has bootstrapped the cluster a second time. Another survivor
+// then records a different directory for its member. A member that was replaced alone does not count.
+func (p *Plan) isRebootstrap(r Report) bool {
+	return !r.main().Reconfigured && slices.ContainsFunc(p.Reports, func(o Report) bool {
+		return o.contradicts(r, r.Member) && !o.contradicts(r, o.Member) && areForeign(r, o)
+	})
+}
+
+// mayDiffer reports whether two directories may be from different bootstraps, whose terms cannot be compared.
+func mayDiffer(chosen, o Report) bool {
+	return o.main().Reconfigured && !chosen.main().Reconfigured ||
+		slices.ContainsFunc(o.main().Members, func(m Member) bool { return o.contradicts(chosen, m.ID) })
+}
+
+// areForeign reports whether two survivors record different directories for a whole quorum, as two bootstraps do.
+func areForeign(a, b Report) bool {
+	differs := func(id ID) bool { return a.contradicts(b, id) }
+	return a.main().isQuorum(differs) || b.main().isQuorum(differs)
+}
+
+func (p *Plan) choose(wanted string) error {
+	candidates := slices.DeleteFunc(slices.Clone(p.Reports), func(r Report) bool {
+		if wanted != "" {
+			return r.isEmpty() || !p.isNamed(r.Member, wanted)
+		}
+		return r.isEmpty() || p.isRebootstrap(r)
+	})
+	switch {
+	case len(candidates) == 0 && wanted != "":
+		return p.undecided(fmt.Sprintf("there is no report of %q, or its log is empty", wanted))
+	case len(candidates) == 0:
+		return errors.New(`no survivor has data of this cluster: restore a backup with "balsa snapshot restore"`)
+	}
+	best := slices.MaxFunc(candidates, func(a, b Report) int {
+		return slices.Compare(rank(a, candidates), rank(b, candidates))
+	})
+	for _, r := range candidates {
+		switch a, b := p.label(best.Member), p.label(r.Member); {
+		case mayDiffer(best, r):
+			return p.undecided(fmt.Sprintf("%s and %s disagree about the membership, so one of them may have "+
+				"bootstrapped a second cluster from an empty directory", a, b))
+		case best.Diverged && !r.Diverged:
+			return p.undecided(fmt.Sprintf("%s has the newest log, but its state has diverged from the cluster's", a))
+		case r.Stopped && r.Member != best.Member:
+			return p.undecided(fmt.Sprintf("%s has the newest log, but %s has stopped because a disk was reverted, "+
+				"and may have acknowledged writes that the others lack", a, b))
+		case len(r.unreadable()) < len(best.unreadable()):
+			return p.undecided(fmt.Sprintf("%s has the newest log, but more of its data is unreadable than of %s's; "+
+				`"balsa data salvage" lists it`, a, b))
+		}
+	}
+	p.Survivor = best.Member
+	for _, r := range p.Reports {
+		if areForeign(best, r) {
+			p.Foreign = append(p.Foreign, r.Member)
+		}
+	}
+	return nil
+}
+
+// rank orders survivors: by the number of groups with state, by those in which nobody is ahead, then by what is
+// readable. Voters win a tie.
+func rank(r Report, all []Report) []int {
+	var groups, newest, voter int
+	for _, g := range r.Groups {
+		if g.Last.Index > 0 {
+			groups++
+		}
+		if !slices.ContainsFunc(all, func(o Report) bool { return o.group(g.ID).Last.Compare(g.Last) > 0 }) {
+			newest++
+		}
+	}
+	if r.member(r.Member).Voter {
+		voter = 1
+	}
+	return []int{groups, newest, -len(r.unreadable()), voter}
+}
+
+func (p *Plan) undecided(why string) error {
+	var list strings.Builder
+	for _, r := range p.Reports {
+		fmt.Fprintf(&list, "\n  %s: %v", p.label(r.Member), r)
+	}
+	return fmt.Errorf("%s. Choose the one with your data by --survivor:%s", why, &list)
+}
+
+// declareDead checks that each member is either reported or dead. A forgotten one may have the newest log.
+func (p *Plan) declareDead(names []string) error {
+	for _, name := range names {
+		id, err := p.find(name)
+		if err != nil {
+			return fmt.Errorf("--dead: %w", err)
+		}
+		if _, ok := p.report(id); ok {
+			return fmt.Errorf("%s has a report, and is also declared dead: remove it from --dead", p.label(id))
+		}
+		p.Dead = append(p.Dead, id)
+	}
+	var missing, described []string
+	for _, m := range p.Others() {
+		if _, ok := p.report(m.ID); !ok && !slices.Contains(p.Dead, m.ID) {
+			missing, described = append(missing, m.Label()), append(described, m.Label()+" ("+m.Address+")")
+		}
+	}
+	if len(missing) > 0 {
+		return fmt.Errorf(`there is no report of %s: run "balsa recover report" there or, if the data is permanently `+
+			"lost, add --dead %s", strings.Join(described, ", "), strings.Join(missing, ","))
+	}
+	return nil
+}
+
+// history returns the reports that share the chosen one's history.
+func (p *Plan) history() []Report {
+	return slices.DeleteFunc(slices.Clone(p.Reports), func(r Report) bool {
+		return slices.Contains(p.Foreign, r.Member)
+	})
+}
+
+// hasQuorum reports whether the intact survivors can elect a leader in every group.
+func (p *Plan) hasQuorum() bool {
+	intact := func(id ID) bool {
+		r, ok := p.report(id)
+		return ok && !r.Corrupt && !r.Fenced && !r.Diverged && !r.Stopped && !r.contradicts(p.Chosen(), id)
+	}
+	for _, r := range p.history() {
+		for _, g := range r.Groups {
+			if (r.Member == p.Survivor || p.Chosen().group(g.ID).ID == 0) && !g.isQuorum(intact) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (g Group) isQuorum(has func(ID) bool) bool {
+	lead, oldLead, joint := 0, 0, false
+	for _, m := range g.Members {
+		vote := -1
+		if has(m.ID) {
+			vote = 1
+		}
+		if m.Voter {
+			lead += vote
+		}
+		if m.OldVoter {
+			oldLead, joint = oldLead+vote, true
+		}
+	}
+	return lead > 0 && (!joint || oldLead > 0)
+}

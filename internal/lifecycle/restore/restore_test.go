@@ -1,0 +1,154 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+func check(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// member is one of two, so that the cluster ID is not random.
+func member(t *testing.T, id balsa.NodeID) balsa.Config {
+	return balsa.Config{
+		Dir: filepath.Join(t.TempDir(), "new", "data"), ID: id,
+		Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}, {ID: 2, Address: "127.0.0.1:2"}},
+	}
+}
+
+// applying is a source that applies commands to an empty store.
+func applying(commands ...kv.Command) source {
+	return func(w *workspace) (kv.DurableStore, error) {
+		s, err := w.open()
+		if err != nil {
+			return s, err
+		}
+		return s, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+			for i, c := range commands {
+				yield(balsa.NewEntry[kv.Command, kv.Response](balsa.Index(i+7), 3, c, nil))
+			}
+		})
+	}
+}
+
+func put(value string) kv.Command {
+	return kv.Command{Put: &kv.PutRequest{Key: []byte("key"), Value: bytes.Repeat([]byte(value), 200)}}
+}
+
+// The cluster ID is a hash of the whole state, so this compares the state with that of a restore through memory.
+func TestSameStateAsInMemory(t *testing.T) {
+	t.Parallel()
+	packed, err := os.ReadFile("../../../backup/testdata/3.7.3-folder.tar.gz")
+	check(t, err)
+	etcd := released.Unpack(t, packed)
+	inStore := member(t, 1)
+	_, err = FromSnapshot(t.Context(), inStore, Snapshot{Path: etcd}, Options{KeepRevisions: true, soleCopy: true})
+	check(t, err)
+	seen := map[uint64]bool{}
+	for _, o := range []Options{{soleCopy: true}, {KeepRevisions: true}, {Raise: 5, Memory: true, soleCopy: true}} {
+		store, _, err := backup.Read(etcd, backup.Options{})
+		check(t, err)
+		first := member(t, 1)
+		_, err = backup.Restore(first, store, backup.RestoreOptions{Raise: o.Raise, KeepRevisions: o.KeepRevisions})
+		check(t, err)
+		want, _, _ := balsa.FolderOwner(first.Dir)
+		for _, path := range []string{etcd, inStore.Dir} {
+			second := member(t, 2)
+			got, err := FromSnapshot(t.Context(), second, Snapshot{Path: path}, o)
+			check(t, err)
+			f, err := balsa.ReadFolder(second)
+			if err != nil || got.Cluster != want || seen[want] || f.StateElsewhere != (o.soleCopy && !o.Memory) {
+				t.Errorf("%+v: got %+v, %v, %v; want cluster %x", o, got, f, err, want)
+			}
+		}
+		seen[want] = true
+	}
+}
+
+func TestOnlyDataDeterminesTheClusterID(t *testing.T) {
+	t.Parallel()
+	cluster := func(commands ...kv.Command) uint64 {
+		r, err := run(t.Context(), member(t, 1), Options{soleCopy: true}, applying(commands...))
+		check(t, err)
+		return r.Cluster
+	}
+	want := cluster(put("a"))
+	if cluster(put("b")) == want {
+		t.Error("another value gives the same cluster ID")
+	}
+	if cluster(put("a"), kv.Command{KeepLeases: &kv.KeepLeasesRequest{Member: 9, Token: 9}},
+		kv.Command{Publish: &kv.MemberAttributes{ID: 9, Name: "old"}}) != want {
+		t.Error("the store still names a member of the old cluster")
+	}
+}
+
+func TestInterruptedRestore(t *testing.T) {
+	t.Parallel()
+	config := member(t, 1)
+	rejected := func() {
+		if _, err := FromSnapshot(t.Context(), config, Snapshot{Path: "missing"}, Options{}); err == nil {
+			t.Fatal("restored a missing file")
+		}
+	}
+	rejected()
+	if _, err := os.Stat(filepath.Dir(config.Dir)); err == nil {
+		t.Error("a rejected source left a directory")
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o := Options{soleCopy: true, Verifying: func(_, _ int64) { cancel() }}
+	if _, err := run(ctx, config, o, applying(put("a"))); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	rejected()
+	if _, _, err := balsa.FolderOwner(config.Dir); !strings.Contains(fmt.Sprint(err), "partially restored") {
+		t.Errorf("the directory is not marked: %v", err)
+	}
+	// A kill before the last step leaves everything but the final identity.
+	killed := member(t, 1)
+	_, err := run(t.Context(), killed, o, applying(put("a"), put("a")))
+	for _, name := range []string{storeDir, "wal", "snapshots"} {
+		check(t, err, os.Rename(filepath.Join(killed.Dir, name), filepath.Join(config.Dir, name)))
+	}
+	r, err := run(t.Context(), config, o, applying(put("b")))
+	if err != nil || r.Revision != 2+backup.RaiseDefault {
+		t.Fatalf("the rerun: %+v, %v", r, err)
+	}
+	if _, err := run(t.Context(), config, o, applying()); !errors.Is(err, balsa.ErrFolderInUse) {
+		t.Errorf("a restore into a complete directory: %v", err)
+	}
+	_, err = FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: config.Dir}, o)
+	check(t, err)
+}
+
+func TestCorruptStoreFailsVerification(t *testing.T) {
+	t.Parallel()
+	config := member(t, 1)
+	_, err := run(t.Context(), config, Options{soleCopy: true}, func(w *workspace) (kv.DurableStore, error) {
+		s, err := applying(put("a"))(w)
+		check(t, err, s.Sync())
+		blobs, _ := filepath.Glob(w.path("store/*/*.blob"))
+		b, err := os.ReadFile(blobs[0])
+		b[3]++
+		check(t, err, os.WriteFile(blobs[0], b, 0o600))
+		return s, nil
+	})
+	if _, _, unusable := balsa.FolderOwner(config.Dir); !errors.Is(err, balsa.ErrCorrupt) || unusable == nil {
+		t.Errorf("the restore: %v; the directory: %v", err, unusable)
+	}
+}

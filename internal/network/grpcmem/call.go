@@ -1,0 +1,212 @@
+package grpcmem
+
+import (
+	"context"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
+
+	"github.com/balsa-raft/balsa/internal/base/memory"
+)
+
+// Class says what pays for the fixed cost of a call: its goroutines and what grpc-go keeps of a stream.
+type Class uint8
+
+const (
+	// Short calls end within the request timeout. They are paid from Meter.Budget.
+	Short Class = iota
+	// Long calls are paid from three quarters of Meter.Streams.
+	Long
+	// Vital calls may use all of Meter.Streams, so that a flood of other calls expires no lease and fails no probe.
+	Vital
+)
+
+const (
+	shortCallBytes = 16 << 10
+	longCallBytes  = 28 << 10
+	// allowanceBytes of headers and messages are part of the fixed cost. So most calls touch the budget only twice.
+	allowanceBytes = 6 << 10
+	// headerFieldBytes is what a header takes in grpc-go's metadata besides its text.
+	headerFieldBytes = 64
+	// quotedCopies is what a byte can take in an error, after quoting and percent-encoding, with its original.
+	quotedCopies = 8
+)
+
+// Call is the memory of one call, and its context.
+type Call struct {
+	context.Context
+	conn  *Conn
+	class Class
+	// compresses is whether grpc-go compresses the responses, as it does if the client compresses its requests.
+	compresses bool
+	account    memory.Account
+
+	// Guarded by conn.mu.
+	total   int64 // of headers, requests and responses
+	open    bool  // the stream has not ended on the wire
+	serving bool  // the handler runs
+	waited  bool  // the call has been waiting for its client since before the last waiting
+	moved   int   // bytes of messages in both directions since the last waiting
+	inbox
+	outbox
+}
+
+type callKey struct{}
+
+// Begin admits the call whose headers grpc-go has just read. It is called from the tap handle, which returns the call
+// as the context. The error is a *memory.Error.
+func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class) (*Call, error) {
+	call := &Call{Context: ctx, conn: c, class: class, open: true}
+	call.requests, call.responses = call.firstRequest[:0], call.firstResponse[:0]
+	call.ended = c.opening.flags&flagEndStream != 0
+	call.single = !c.meter.ClientStreams[info.FullMethodName]
+	call.account.Open(c.meter.Budget)
+	if err := call.takeFixed(); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	err := call.charge(headerBytes(info, c.opening.length))
+	if err == nil && c.closed {
+		err = memory.ErrClosed
+	}
+	if err != nil {
+		call.close()
+		return nil, err
+	}
+	c.register()
+	c.last.decide()
+	c.calls[c.opening.stream] = call
+	return call, nil
+}
+
+// headerBytes counts each text twice: handlers copy metadata, and errors quote the method.
+//
+// The rest of the header block is reserved headers, which info lacks. grpc-go's errors quote them too.
+func headerBytes(info *tap.Info, block int) int64 {
+	n, rest := 2*len(info.FullMethodName), block
+	for name, values := range info.Header {
+		for _, v := range values {
+			n += 2*(len(name)+len(v)) + headerFieldBytes
+			rest -= len(name) + len(v)
+		}
+	}
+	return int64(n + quotedCopies*max(0, rest))
+}
+
+func (c *Call) takeFixed() error {
+	if c.class == Short {
+		return c.account.Take(shortCallBytes)
+	}
+	return c.conn.meter.TakeStream(c.class, longCallBytes)
+}
+
+// Of returns the call of a context that derives from it.
+func Of(ctx context.Context) *Call {
+	c, _ := ctx.Value(callKey{}).(*Call)
+	return c
+}
+
+// Value implements context.Context. It has the call's account for memory.Of.
+func (c *Call) Value(key any) any {
+	switch key.(type) {
+	case memory.Key:
+		return &c.account
+	case callKey:
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// Enter is called when the handler starts. If it reports false, the stream has ended already. Otherwise the handler
+// must call Leave.
+func (c *Call) Enter(stream grpc.ServerStream) bool {
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	c.serving, c.compresses = c.open, compresses(stream)
+	return c.serving
+}
+
+// Leave releases all that the handler has charged to the account. Responses stay charged until they are written.
+func (c *Call) Leave() {
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	if c.serving = false; !c.open {
+		c.close()
+		return
+	}
+	c.total -= c.current
+	c.current = 0
+	kept := beyondAllowance(c.total)
+	if c.class == Short {
+		kept += shortCallBytes
+	}
+	c.account.Keep(kept)
+}
+
+// CountUnsent has the call keep the bytes of its large responses in counter until they are written. It is called
+// before the first response.
+func (c *Call) CountUnsent(counter *atomic.Int64) {
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	c.unsent = counter
+}
+
+// The caller of each method below holds conn.mu.
+
+// charge changes total by bytes, or fails and changes nothing. A release never fails.
+func (c *Call) charge(bytes int64) error {
+	switch more := beyondAllowance(c.total+bytes) - beyondAllowance(c.total); {
+	case more > 0:
+		if err := c.account.Take(more); err != nil {
+			return err
+		}
+	case more < 0:
+		c.account.Give(-more)
+	}
+	c.total += bytes
+	return nil
+}
+
+// force is charge for bytes that may exceed the budget.
+func (c *Call) force(bytes int64) {
+	if more := beyondAllowance(c.total+bytes) - beyondAllowance(c.total); more > 0 {
+		c.account.Force(more)
+	}
+	c.total += bytes
+}
+
+func beyondAllowance(total int64) int64 { return max(0, total-allowanceBytes) }
+
+func (c *Call) endStream() {
+	c.open = false
+	c.dropRequests()
+	c.dropResponses()
+	if !c.serving {
+		c.close()
+	}
+}
+
+func (c *Call) close() {
+	c.account.Close()
+	if c.class != Short {
+		c.conn.meter.Streams.Give(longCallBytes)
+	}
+}
+
+// waiting returns what the call holds and how many bytes it has moved, if it has waited for its client since the
+// previous waiting.
+func (c *Call) waiting() (held, moved int64) {
+	waits := c.receiving || len(c.responses) > 0 || c.class == Short && !c.ended
+	if waits && c.waited {
+		held, moved = c.account.Used(), int64(c.moved)
+	}
+	c.waited, c.moved = waits, 0
+	return held, moved
+}
+
+func compresses(stream grpc.ServerStream) bool {
+	s, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(interface{ SendCompress() string })
+	return ok && s.SendCompress() != ""
+}

@@ -1,0 +1,267 @@
+package grpcmem
+
+import (
+	"bufio"
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/balsa-raft/balsa/internal/base/memory"
+)
+
+// Conn is a connection whose frames are charged to their calls.
+type Conn struct {
+	net.Conn
+	meter  *Meter
+	shared bool // see WrapProxy
+
+	// Owned by the goroutine that reads.
+	in        *bufio.Reader
+	left      int            // bytes of the current frame that grpc-go has not read
+	opening   frame          // the last HEADERS; its length includes the CONTINUATION frames
+	headers   memory.Account // pays for a header block of several frames
+	continued bool           // it does so now
+	fed       *Call          // has got the current frame
+
+	writing atomic.Bool    // a write to the socket is in progress
+	control memory.Account // pays for the control frames that arrive meanwhile
+
+	// Owned by the goroutine that writes.
+	outHeader [frameHeaderBytes]byte
+	outHave   int   // bytes of outHeader
+	outFrame  frame // the frame being written; its length is what is left of the payload
+
+	mu     sync.Mutex       // also guards the calls
+	calls  map[uint32]*Call // those whose streams are open; nil before the first
+	closed bool
+	last   undecided
+	// continuing is whether headers or control held memory at the previous EvictIfStalled.
+	continuing bool
+}
+
+// localAddr leads from the context of a call to its connection.
+type localAddr struct {
+	net.Addr
+	conn *Conn
+}
+
+// LocalAddr implements net.Conn.
+func (c *Conn) LocalAddr() net.Addr { return localAddr{c.Conn.LocalAddr(), c} }
+
+// ConnOf returns the connection of the context that a tap handle is given.
+func ConnOf(ctx context.Context) *Conn {
+	p, _ := peer.FromContext(ctx)
+	return p.LocalAddr.(localAddr).conn
+}
+
+// Read never returns bytes of two frames, so each frame is charged after grpc-go has handled the one before it.
+func (c *Conn) Read(b []byte) (int, error) {
+	if c.left == 0 {
+		if err := c.nextFrame(); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.in.Read(b[:min(len(b), c.left)])
+	c.left -= n
+	return n, err
+}
+
+// headerBlockBytes is what grpc-go can hold of an unfinished header block: its bytes, and the decoded fields.
+const headerBlockBytes = 4 * HeaderBytesMax
+
+func (c *Conn) nextFrame() error {
+	if c.fed != nil { // only now has grpc-go the frame: a handler that was woken earlier would block a second time
+		c.mu.Lock()
+		c.fed.signal()
+		c.fed = nil
+		c.mu.Unlock()
+	}
+	header, err := c.in.Peek(frameHeaderBytes)
+	if err != nil {
+		return err
+	}
+	f := parseFrame(header)
+	if f.kind == frameContinuation {
+		c.opening.length += f.length
+	} else if c.continued {
+		c.releaseHeaders()
+	}
+	if f.kind != frameData && f.kind != frameHeaders && f.kind != frameContinuation && !c.shared {
+		if err := c.chargeControl(f); err != nil {
+			return err
+		}
+	}
+	switch {
+	case f.length > frameBytesMax: // grpc-go closes the connection
+	case f.kind == frameData:
+		whole, err := c.in.Peek(frameHeaderBytes + f.length)
+		if err != nil {
+			return err
+		}
+		if !c.arrived(f, f.unpadded(whole[frameHeaderBytes:])) {
+			discard(whole)
+		}
+	case f.kind == frameHeaders:
+		if err := c.awaitDecision(f.stream); err != nil {
+			return err
+		}
+		c.opening = f
+		if c.continued = f.flags&flagEndHeaders == 0 && !c.shared; c.continued {
+			c.mu.Lock()
+			c.register()
+			c.mu.Unlock()
+			if err := c.headers.Await(context.Background(), headerBlockBytes); err != nil {
+				return err
+			}
+		}
+	case f.kind == frameContinuation && f.flags&flagEndHeaders != 0:
+		// Once the frame is here, grpc-go decodes the block without waiting for the client.
+		if _, err := c.in.Peek(frameHeaderBytes + f.length); err != nil {
+			return err
+		}
+		c.releaseHeaders()
+	case f.kind == frameReset:
+		c.mu.Lock()
+		c.endStream(f.stream)
+		c.mu.Unlock()
+	}
+	c.left = frameHeaderBytes + f.length
+	return nil
+}
+
+// controlFrameBytes is what a control frame takes in the queue of grpc-go's writer, besides its payload.
+const controlFrameBytes = 128
+
+// chargeControl charges the control frames of a client that does not read. grpc-go queues ten thousand of them, which
+// is megabytes on each connection. To stop reading instead would deadlock with net/http's client, which stops reading
+// while its write blocks.
+func (c *Conn) chargeControl(f frame) error {
+	if !c.writing.Load() {
+		return nil
+	}
+	bytes := int64(controlFrameBytes + 2*f.length)
+	if c.control.Used() < allowanceBytes {
+		c.control.Force(bytes) // an ordinary connection must not end for a window update
+	} else if err := c.control.Take(bytes); err != nil {
+		return err
+	}
+	if !c.writing.Load() { // Write may have released the account before this charge
+		c.control.Keep(0)
+	}
+	return nil
+}
+
+func (c *Conn) releaseHeaders() {
+	c.headers.Keep(0)
+	c.continued = false
+}
+
+// arrived charges a DATA frame, and reports whether grpc-go may keep it.
+func (c *Conn) arrived(f frame, data []byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	call := c.calls[f.stream]
+	return call == nil || call.arrived(f, data) // without a call grpc-go drops it by itself
+}
+
+// Write releases what the frames in b held. grpc-go has copied them into its write buffer.
+func (c *Conn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	for rest := b; len(rest) > 0; {
+		rest = c.written(rest)
+	}
+	c.mu.Unlock()
+	c.writing.Store(true)
+	n, err := c.Conn.Write(b)
+	c.writing.Store(false)
+	c.control.Keep(0)
+	return n, err
+}
+
+// written consumes b up to the end of a frame. grpc-go cuts its writes anywhere, and never pads.
+func (c *Conn) written(b []byte) []byte {
+	f := &c.outFrame
+	if c.outHave < frameHeaderBytes {
+		n := copy(c.outHeader[c.outHave:], b)
+		if c.outHave, b = c.outHave+n, b[n:]; c.outHave < frameHeaderBytes {
+			return b
+		}
+		*f = parseFrame(c.outHeader[:])
+		if f.kind == frameReset || f.kind == frameHeaders && f.flags&flagEndStream != 0 {
+			c.endStream(f.stream)
+			c.endWritten(*f)
+		} else if f.kind == frameGoAway {
+			c.last.noWait = true
+			c.last.decide()
+		}
+	}
+	n := min(f.length, len(b))
+	if f.kind == frameData {
+		if call := c.calls[f.stream]; call != nil {
+			call.written(b[:n])
+		}
+	}
+	if f.length -= n; f.length == 0 {
+		c.outHave = 0
+	}
+	return b[n:]
+}
+
+// endStream notes that grpc-go holds nothing for a stream any more. The caller holds the mutex.
+func (c *Conn) endStream(id uint32) {
+	if call := c.calls[id]; call != nil {
+		delete(c.calls, id)
+		call.endStream()
+	}
+}
+
+// register makes the connection subject to eviction. That is not done in Wrap: if the handshake of HTTP/2 fails,
+// grpc-go closes only the connection below. The caller holds the mutex.
+func (c *Conn) register() {
+	if c.calls == nil && !c.closed {
+		c.calls = map[uint32]*Call{}
+		if !c.shared {
+			c.meter.Budget.Register(c)
+		}
+	}
+}
+
+// Close ends the streams of all calls.
+func (c *Conn) Close() error {
+	c.mu.Lock()
+	c.closed = true
+	c.last.decide()
+	for id := range c.calls {
+		c.endStream(id)
+	}
+	c.mu.Unlock()
+	c.headers.Close()
+	c.control.Close()
+	c.meter.Budget.Unregister(c)
+	return c.Conn.Close()
+}
+
+// EvictIfStalled implements memory.Holder.
+func (c *Conn) EvictIfStalled() string {
+	c.mu.Lock()
+	var held, moved int64 // of all calls together: on a slow link they take turns
+	for _, call := range c.calls {
+		h, m := call.waiting()
+		held, moved = held+h, moved+m
+	}
+	if c.continuing {
+		held += c.headers.Used() + c.control.Used()
+	}
+	c.continuing = c.headers.Used()+c.control.Used() > 0
+	c.mu.Unlock()
+	if held < memory.StalledBytesMin || !memory.Stalled(held, moved) {
+		return ""
+	}
+	// Close could block: TLS writes an alert first. The next read fails, and grpc-go closes the connection.
+	c.SetDeadline(time.Unix(1, 0))
+	return c.RemoteAddr().String()
+}

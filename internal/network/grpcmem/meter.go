@@ -1,0 +1,81 @@
+package grpcmem
+
+import (
+	"bufio"
+	"net"
+
+	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/base/memory"
+)
+
+const (
+	// HeaderBytesMax bounds the headers of a call, as HTTP/2 counts them.
+	HeaderBytesMax = 128 << 10
+	// StreamWindowBytes is how much a client may send of a message before it is admitted. It is the least that grpc-go
+	// allows. grpc-go widens the window to the whole message when it starts to read one.
+	StreamWindowBytes = 64 << 10
+	// ConnWindowBytes is how much may be in flight on a connection.
+	ConnWindowBytes = 1 << 20
+	// readBufferBytes holds a whole frame, and many small ones from one system call.
+	readBufferBytes = 32 << 10
+)
+
+// Meter is what the connections of a server share. Its fields are set before the first connection.
+type Meter struct {
+	Budget *memory.Budget
+	// Streams pays for the fixed cost of calls that may last for hours. In Budget they would keep other calls out.
+	Streams memory.Budget
+	// MessageBytesMax is the largest request.
+	MessageBytesMax int
+	// ClientStreams has the full names of the methods that take more than one request.
+	ClientStreams map[string]bool
+	// Received and Sent are told the size of each message.
+	Received, Sent func(bytes int)
+
+	// queued is the frames of large requests that are not admitted yet. They may take half of the budget: with all of
+	// it, none of them could ever be admitted.
+	queued memory.Budget
+}
+
+// Options returns the options of a server whose connections are wrapped.
+func (m *Meter) Options() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(m.MessageBytesMax), grpc.MaxHeaderListSize(HeaderBytesMax),
+		grpc.ForceServerCodecV2(codec{}),
+		// Conn has the buffer. If grpc-go read ahead, Begin would not know which stream it is called for.
+		grpc.ReadBufferSize(0),
+		// Without fixed windows, gRPC measures the bandwidth of each connection and widens them. Where few requests are
+		// in flight, that is also a ping after each of them.
+		grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes),
+	}
+}
+
+// TakeStream takes bytes from Streams for a call of the class, or fails with a *memory.Error.
+func (m *Meter) TakeStream(class Class, bytes int64) error {
+	room := m.Streams.Room()
+	if class != Vital {
+		room -= room / 4
+	}
+	if !m.Streams.TakeWithin(bytes, room) {
+		return &memory.Error{Need: bytes, Free: max(0, room-m.Streams.Held()), Room: room}
+	}
+	return nil
+}
+
+// Wrap returns the connection for grpc-go. Its first bytes are the preface of HTTP/2.
+func (m *Meter) Wrap(conn net.Conn) net.Conn {
+	c := &Conn{Conn: conn, meter: m, in: bufio.NewReaderSize(conn, readBufferBytes), left: prefaceBytes}
+	c.headers.Open(m.Budget)
+	c.control.Open(m.Budget)
+	return c
+}
+
+// WrapProxy is Wrap for the connection of a proxy in this process, which bounds its calls and reads their rejections.
+// A shared connection carries the calls of many clients, so it is never closed for one of them: the proxy has to evict
+// its own stalled clients.
+func (m *Meter) WrapProxy(conn net.Conn, shared bool) net.Conn {
+	c := m.Wrap(conn).(*Conn)
+	c.shared, c.last.noWait = shared, true
+	return c
+}

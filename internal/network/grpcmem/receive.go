@@ -1,0 +1,259 @@
+package grpcmem
+
+import (
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/base/memory"
+)
+
+const (
+	// RequestCopies is how much memory a write takes for each of its bytes: as frames, as a request, as a command, in
+	// the WAL's buffer, on its way to the other members, and in the store's batch.
+	RequestCopies = 8
+	// queuedFrom is from which size on a request counts in Meter.queued.
+	queuedFrom = 4 << 10
+	// frameOverheadBytes and requestOverheadBytes are what queues take for each element.
+	frameOverheadBytes, requestOverheadBytes = 96, 64
+	// DEFLATE expands by a factor of inflation at most, and its reader takes inflaterBytes.
+	inflation, inflaterBytes = 1032, 96 << 10
+)
+
+// inbox is the requests of a call. It is guarded by conn.mu.
+type inbox struct {
+	in           splitter
+	requests     []request // whose prefix has arrived, and that Receive has not returned; the oldest first
+	firstRequest [1]request
+	current      int64         // what the request holds that Receive has returned last
+	kept         int64         // the part of current that stays when the handler asks for the next request
+	single       bool          // the method takes one request
+	begun        bool          // a request has begun
+	ended        bool          // the client has sent everything
+	receiving    bool          // grpc-go reads the oldest request
+	rejected     error         // a frame was discarded, so no later request can be read
+	wake         chan struct{} // Receive waits here
+
+	// Owned by the goroutine in Receive.
+	into       proto.Message
+	notDecoded error
+}
+
+// request is a message that is charged with the larger of frames and claim.
+type request struct {
+	frames     int64 // what grpc-go holds of it
+	claim      int64 // what Receive has reserved for it; zero until it is admitted
+	queued     int64 // its part of Meter.queued
+	length     uint32
+	compressed bool
+}
+
+func (r *request) held() int64 { return max(r.frames, r.claim) }
+
+// arrived charges a DATA frame to the last request in it, which is the last to need its buffer. It reports whether the
+// frame fits. The caller holds conn.mu.
+func (c *Call) arrived(f frame, data []byte) bool {
+	if c.rejected != nil {
+		return false
+	}
+	c.conn.fed = c
+	c.ended = c.ended || f.flags&flagEndStream != 0
+	if len(data) == 0 {
+		return true
+	}
+	c.moved += len(data)
+	bytes := bufferBytes(f.length) + frameOverheadBytes
+	for prefix := false; len(data) > 0; {
+		if c.in.have == 0 {
+			if c.single && c.begun {
+				data[0] = invalidFormat // or RecvMsg, which looks for the end of the stream, would inflate it uncharged
+			}
+			c.begun = true
+		}
+		if data, prefix, _ = c.in.next(data); prefix {
+			c.requests = append(c.requests, request{length: c.in.length(), compressed: c.in.compressed()})
+			bytes += requestOverheadBytes
+		}
+	}
+	if c.rejected = c.buffer(bytes); c.rejected != nil {
+		c.ended = false
+		return c.receiving // the frame may have the end of a request that was admitted, and RecvMsg waits for that
+	}
+	return true
+}
+
+func (c *Call) buffer(bytes int64) error {
+	if len(c.requests) == 0 {
+		return nil // at most four bytes of a prefix, which the fixed cost covers
+	}
+	r, meter := &c.requests[len(c.requests)-1], c.conn.meter
+	if r.claim == 0 && r.length >= queuedFrom {
+		room := max(meter.Budget.Room()/2, 4*StreamWindowBytes)
+		if !meter.queued.TakeWithin(bytes, room) {
+			return &memory.Error{Need: r.frames + bytes, Free: max(0, room-meter.queued.Held()), Room: room}
+		}
+		r.queued += bytes
+	}
+	if err := c.charge(max(r.frames+bytes, r.claim) - r.held()); err != nil {
+		return err
+	}
+	r.frames += bytes
+	return nil
+}
+
+// bufferBytes is the capacity of the buffer that grpc-go's pool has for so many bytes.
+func bufferBytes(n int) int64 {
+	switch {
+	case n <= 1<<10 || n > pooledBytesMax:
+		return int64(n)
+	case n <= 4<<10:
+		return 4 << 10
+	case n <= 16<<10:
+		return 16 << 10
+	}
+	return pooledBytesMax
+}
+
+// pooledBytesMax is the largest request that gets a buffer of grpc-go's pool. The next size there is 1 MiB.
+const pooledBytesMax = 32 << 10
+
+func (c *Call) signal() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// dropRequests is called when the stream has ended. What the requests hold is released with the account.
+func (c *Call) dropRequests() {
+	for i := range c.requests {
+		c.unqueue(&c.requests[i])
+	}
+}
+
+func (c *Call) unqueue(r *request) {
+	if r.queued > 0 {
+		c.conn.meter.queued.Give(r.queued)
+		r.queued = 0
+	}
+}
+
+// Receive is stream.RecvMsg once the request fits. If it does not, the error is a *memory.Error, and no status has been
+// sent. The request stays charged until the next Receive returns, or until Leave.
+func (c *Call) Receive(stream grpc.ServerStream, into proto.Message) error {
+	if err := c.admit(); err != nil {
+		return err
+	}
+	c.into, c.notDecoded = into, nil
+	err := stream.RecvMsg(c)
+	c.into = nil
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	c.charge(-c.current)
+	c.current = 0
+	if c.receiving {
+		c.current, c.receiving = c.requests[0].held(), false
+		if c.requests = c.requests[1:]; len(c.requests) == 0 {
+			c.requests = c.firstRequest[:0]
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.notDecoded
+}
+
+// admit waits until the next request has begun and fits, or until RecvMsg has an error to report.
+func (c *Call) admit() error {
+	c.conn.mu.Lock()
+	if c.current > c.kept {
+		c.charge(c.kept - c.current)
+		c.current = c.kept
+	}
+	for len(c.requests) == 0 && !c.ended && c.rejected == nil {
+		if c.wake == nil {
+			c.wake = make(chan struct{}, 1)
+		}
+		c.conn.mu.Unlock()
+		select {
+		case <-c.wake:
+		case <-c.Done():
+			return status.FromContextError(c.Err()).Err()
+		}
+		c.conn.mu.Lock()
+	}
+	err := c.claimOldest()
+	waits := err != c.rejected && memory.Temporary(err)
+	c.conn.mu.Unlock()
+	if !waits {
+		return err
+	}
+	return c.await(c.claimOldest)
+}
+
+// await repeats a charge that needs conn.mu.
+func (c *Call) await(charge func() error) error {
+	return memory.Await(c, func() error {
+		c.conn.mu.Lock()
+		defer c.conn.mu.Unlock()
+		return charge()
+	})
+}
+
+// claimOldest reserves all copies of a request at once. If calls took them one by one, each could wait for memory
+// that the others hold while they wait.
+func (c *Call) claimOldest() error {
+	if c.rejected != nil || len(c.requests) == 0 {
+		return c.rejected
+	}
+	r, limit := &c.requests[0], int64(c.conn.meter.MessageBytesMax)
+	claim := RequestCopies * int64(r.length)
+	switch {
+	case int64(r.length) > limit:
+		claim = 0 // grpc-go rejects it unread
+	case r.compressed:
+		claim = max(claim, 2*min(limit, inflation*int64(r.length))+inflaterBytes)
+	}
+	if err := c.claim(claim); err != nil {
+		return err
+	}
+	c.unqueue(r)
+	c.receiving, c.waited = true, false
+	return nil
+}
+
+func (c *Call) claim(bytes int64) error {
+	r := &c.requests[0]
+	if err := c.charge(max(r.frames, bytes) - r.held()); err != nil {
+		return err
+	}
+	r.claim = bytes
+	return nil
+}
+
+// decode is the codec's part of Receive. A request that does not fit is no error here: grpc-go would send its own.
+func (c *Call) decode(data mem.BufferSlice) error {
+	size := data.Len()
+	c.conn.meter.Received(size)
+	var b []byte
+	if size > pooledBytesMax {
+		b = data.Materialize()
+	} else {
+		whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+		defer whole.Free()
+		b = whole.ReadOnlyData()
+	}
+	structs := DecodedBytes(c.into, b)
+	c.notDecoded = c.await(func() error {
+		if !c.receiving {
+			return memory.ErrClosed
+		}
+		c.kept = int64(size) + structs
+		return c.claim(RequestCopies*int64(size) + structs)
+	})
+	if c.notDecoded != nil {
+		return nil
+	}
+	return proto.Unmarshal(b, c.into)
+}

@@ -1,0 +1,176 @@
+package grpcmem
+
+import (
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/base/memory"
+)
+
+const (
+	// responseOverheadBytes is what grpc-go queues with each response.
+	responseOverheadBytes = 256
+	// deflaterBytes is what it takes to compress a response.
+	deflaterBytes = 1 << 20
+	// countedFrom is from which size on a response counts as allocated, and in the counter of CountUnsent.
+	countedFrom = 4 << 10
+)
+
+// outbox is the responses of a call that are not written yet. It is guarded by conn.mu.
+type outbox struct {
+	out           splitter
+	responses     []response // the oldest first
+	firstResponse [1]response
+	unsent        *atomic.Int64 // see CountUnsent; may be nil
+}
+
+type response struct {
+	bytes   int64 // still charged
+	counted bool
+}
+
+// Encoded is a response for Send.
+type Encoded struct {
+	data  mem.BufferSlice
+	first [1]mem.Buffer
+}
+
+// Len returns the size of the response. e may be nil.
+func (e *Encoded) Len() int {
+	if e == nil {
+		return 0
+	}
+	return e.data.Len()
+}
+
+// Fields are more fields of a response, which its handler encodes itself.
+type Fields interface {
+	Size() int
+	Append(b []byte) []byte
+}
+
+// Encode charges a response and encodes it, followed by more unless that is nil. It waits up to memory.Wait, and fails
+// with a *memory.Error.
+func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
+	size := proto.Size(m)
+	if more != nil {
+		size += more.Size()
+	}
+	if err := c.await(func() error { return c.queue(responseBytes(size)) }); err != nil {
+		return nil, err
+	}
+	var pooled *[]byte
+	var b []byte
+	if isPooled(size) {
+		pooled = responseBuffers.Get(size)
+		b = (*pooled)[:0]
+	} else {
+		b = make([]byte, 0, size)
+	}
+	b, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, m)
+	if err != nil {
+		return nil, err
+	}
+	if more != nil {
+		b = more.Append(b)
+	}
+	e := &Encoded{}
+	if e.data = e.first[:]; pooled == nil {
+		e.data[0] = mem.SliceBuffer(b)
+	} else {
+		*pooled = b // with a wrong size, the client would get bytes of another response
+		e.data[0] = mem.NewBuffer(pooled, &responseBuffers)
+	}
+	return e, nil
+}
+
+// Adopt is Encode for a response that the handler has encoded itself, in buffers for which it has charged bytes to
+// the account. From now on the call releases them.
+func (c *Call) Adopt(data mem.BufferSlice, bytes int64) (*Encoded, error) {
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	if !c.open {
+		data.Free()
+		return nil, memory.ErrClosed
+	}
+	c.force(bytes)
+	c.account.Give(bytes)
+	c.push(bytes)
+	return &Encoded{data: data}, nil
+}
+
+// Send sends a response. If it has to be compressed, Send waits for the memory of the compressor.
+func (c *Call) Send(stream grpc.ServerStream, e *Encoded) error {
+	size := e.data.Len()
+	if c.compresses {
+		bytes := deflaterBytes + int64(size)
+		if c.account.Await(c, bytes) == nil {
+			defer c.account.Give(bytes)
+		} else {
+			// This fails once a response has been sent. Then all responses have to be compressed, memory or not.
+			grpc.SetSendCompressor(stream.Context(), "identity")
+		}
+	}
+	c.conn.meter.Sent(size)
+	return stream.SendMsg(e)
+}
+
+// The caller of each method below holds conn.mu.
+
+func (c *Call) queue(bytes int64) error {
+	if !c.open {
+		return memory.ErrClosed
+	}
+	bytes += responseOverheadBytes
+	if bytes <= allowanceBytes && len(c.responses) == 0 {
+		c.force(bytes) // or a large write could succeed and then lack the memory to say so
+	} else if err := c.charge(bytes); err != nil {
+		return err
+	}
+	c.push(bytes)
+	return nil
+}
+
+func (c *Call) push(bytes int64) {
+	if len(c.responses) == 0 {
+		c.responses, c.waited = c.firstResponse[:0], false
+	}
+	c.responses = append(c.responses, response{bytes, bytes >= countedFrom})
+	c.count(&c.responses[len(c.responses)-1], bytes)
+}
+
+func (c *Call) count(r *response, bytes int64) {
+	if !r.counted {
+		return
+	}
+	c.conn.meter.Budget.MarkAllocated(bytes)
+	if c.unsent != nil {
+		c.unsent.Add(bytes)
+	}
+}
+
+// written releases each response when its last byte is written: until then its buffer stays whole.
+func (c *Call) written(data []byte) {
+	c.moved += len(data)
+	for end := false; len(data) > 0; {
+		if data, _, end = c.out.next(data); end && len(c.responses) > 0 {
+			c.releaseOldest()
+		}
+	}
+}
+
+func (c *Call) releaseOldest() {
+	r := &c.responses[0]
+	c.count(r, -r.bytes)
+	c.charge(-r.bytes)
+	c.responses = c.responses[1:]
+}
+
+func (c *Call) dropResponses() {
+	for len(c.responses) > 0 {
+		c.releaseOldest()
+	}
+}
