@@ -4,15 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
 
 // soloBootstrap detects a duplicate bootstrap: a single founder that lost its disk and started a new cluster with the
-// same ID. Until there is another voter, it asks each peer for its view of this member first (docs/adr/0020).
+// same ID. Until there is another voter, it asks each peer for its view of this member first (docs/adr/0032).
 type soloBootstrap struct {
 	still   atomic.Bool
 	changed chan struct{} // capacity 1: the members of some group have changed
@@ -49,7 +53,10 @@ func (p *process) awaitVoter() {
 func (p *process) vet(m transport.Meeting) error {
 	p.replacer.noteCaller(m)
 	if !p.alone.still.Load() {
-		return p.vetFounder(m)
+		if err := p.vetFounder(m); err != nil {
+			return err
+		}
+		return p.checkStanding(m)
 	}
 	if err := p.host.Err(); err != nil {
 		return err
@@ -65,8 +72,10 @@ func (p *process) vet(m transport.Meeting) error {
 }
 
 func (p *process) errOtherBootstrap(peer NodeID) error {
-	return errorf("%w: %w: the logs of members %x and %x are from different bootstraps",
-		ErrRejected, ErrBegunTwice, uint64(p.config.ID), uint64(peer))
+	return condition.New(condition.SecondCluster,
+		errorf("%w: %w: there are two clusters: the logs of members %x and %x are from different bootstraps",
+			ErrRejected, ErrBegunTwice, uint64(p.config.ID), uint64(peer)),
+		"Keep all data directories, and check that every member has its volume mounted")
 }
 
 // isForeign reports whether the peer has a configuration that this member cannot have written. This member has been the
@@ -103,3 +112,108 @@ func (p *process) isForeign(m transport.Meeting) (bool, error) {
 	_, member := own.Member(m.Peer)
 	return !member || known.At > own.Index, nil
 }
+
+// If a majority of the initial members starts with empty directories while the others are down, it bootstraps a second
+// cluster with the same ID. So an initial member queries each other one before their first connection. If that peer has
+// a log that does not list this data directory, the log is from the first cluster (docs/adr/0032).
+
+// unmetFounders is the set of the initial voters that had no recorded incarnation at this start, and have not passed
+// the check since. The current configuration cannot serve: the leader records a survivor as soon as it dials.
+type unmetFounders struct {
+	sync.Map
+	origin datadir.EtcdOrigin
+}
+
+func (p *process) listUnmet(members raft.Configuration) {
+	if len(p.host.Former()) > 0 || p.host.Replacing() { // neither is an empty directory that bootstraps
+		return
+	}
+	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has done so too
+	p.unmet.origin = dir.Origin
+	for _, m := range members.Members {
+		if m.Suffrage == raft.Voter && m.Incarnation == 0 {
+			p.unmet.Store(m.ID, true)
+		}
+	}
+}
+
+// vetFounder stops this member permanently if the peer has survived from an earlier bootstrap.
+func (p *process) vetFounder(m transport.Meeting) error {
+	if _, unmet := p.unmet.Load(m.Peer); !unmet || p.host.Replacing() {
+		return nil
+	}
+	if err := p.vetOrigin(m); err != nil {
+		return err
+	}
+	id := p.host.Identity()
+	who, err := m.Ask("")
+	known := who
+	if err == nil && who.At > 0 {
+		known, err = m.Ask(byID + id.Member.Hex())
+	}
+	s := p.members.Status()
+	self, _ := s.Configuration.Member(id.Member)
+	peer, _ := s.Configuration.Member(m.Peer)
+	// After a membership change this directory may be a replacement that an outdated peer has not heard of.
+	bootstrapped := self.Incarnation == id.Incarnation && peer.Suffrage == raft.Voter &&
+		(peer.Incarnation == 0 || peer.Incarnation == who.Incarnation && s.Configuration.Change == 0)
+	switch {
+	case err != nil && bootstrapped && !m.Called:
+		return err // the survivor may start between the query and the dial
+	case err != nil || who.ClusterID != id.ClusterID || who.Member != m.Peer:
+		return nil // the handshake reports what is wrong
+	case known.At == 0 || known.Member == id.Member && !p.replacer.isOther(known.Incarnation):
+		p.unmet.Delete(m.Peer)
+		return nil
+	case !bootstrapped || p.replacer.lost.Load():
+		return nil
+	case p.unmet.origin.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
+	case known.Member == id.Member || s.Leader != 0: // otherwise this member may just have been removed
+		p.host.BegunTwice(m.Peer)
+	}
+	return p.errOtherBootstrap(m.Peer)
+}
+
+// vetOrigin rejects a peer from another migration of the same etcd cluster, such as one that has missed a rollback. A
+// member that has no state yet would otherwise take that peer's.
+func (p *process) vetOrigin(m transport.Meeting) error {
+	own := p.unmet.origin
+	if own.Index == 0 {
+		return nil
+	}
+	switch a, err := m.Ask(datadir.OriginQuery); {
+	case err != nil && p.members.Status().LastIndex == 0:
+		return err
+	case err == nil && a.Member == m.Peer && a.At != 0 && (uint64(a.At) != own.Index || a.Incarnation != own.Term):
+		return p.errOtherBootstrap(m.Peer)
+	}
+	return nil
+}
+
+// checkStanding finds out why a peer rejects this member, which has a log but no leader. The data directory may have
+// been replaced while its volume was not mounted, or the peer may have bootstrapped a second cluster.
+func (p *process) checkStanding(m transport.Meeting) error {
+	s, id := p.members.Status(), p.host.Identity()
+	rejects := func(peer transport.PeerStats) bool { return peer.ID == m.Peer && errors.Is(peer.LastErr, ErrRejected) }
+	if m.Called || s.Leader != 0 || s.LastIndex == 0 || !slices.ContainsFunc(p.transport.Stats().Peers, rejects) {
+		return nil
+	}
+	listed, _ := s.Configuration.Member(m.Peer)
+	who, _ := m.Ask("") // after an error nothing matches
+	known, _ := m.Ask(byID + id.Member.Hex())
+	switch {
+	case who.ClusterID != id.ClusterID || who.Member != m.Peer || listed.Incarnation == 0:
+	case known.At == 0 || known.Member != id.Member || known.Incarnation == id.Incarnation:
+	case listed.Incarnation != who.Incarnation:
+		return p.errOtherBootstrap(m.Peer)
+	case known.Incarnation != 0 && known.At > s.Configuration.Index && !p.host.Replacing():
+		// Without a leader, the peer's configuration may never be committed.
+		a, _ := m.Ask(replaceQuery{member: id.Member, cluster: id.ClusterID}.String())
+		if a.Incarnation == known.Incarnation && a.At > replaceNoLeader {
+			p.directories().Supersede(m.Peer)
+		}
+	}
+	return nil
+}
+
+func (p *process) directories() stamp.Directories { return stamp.TrackerOf(p.host).(stamp.Directories) }

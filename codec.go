@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/base/codec"
+	"github.com/balsa-raft/balsa/internal/encoding/codec"
 )
 
 // Codec encodes and decodes commands and results. The defaults are:

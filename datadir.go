@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -137,7 +139,7 @@ func (f *Folder) addGroups(groups []host.GroupData) {
 
 // lastWritten returns when the newest file of the log was written.
 func lastWritten(dir string) (newest time.Time) {
-	files, _ := fs.Glob(os.DirFS(dir), "wal/wal-*") // dir is not a pattern
+	files, _ := fs.Glob(os.DirFS(dir), datadir.Segments) // dir is not a pattern
 	for _, name := range files {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.ModTime().After(newest) {
 			newest = info.ModTime()
@@ -365,4 +367,40 @@ func (f Folder) checkQuorum(running map[NodeID]bool, of string) error {
 	return fmt.Errorf("balsa: cannot force a new cluster in %s: members %s respond, and with this one they are a "+
 		"quorum%s: start this member normally, or stop them first",
 		f.Dir, strings.Join(heard, ", "), of)
+}
+
+// A data directory belongs either to Open or to OpenHost. Its groups show which. Until it has any, a marker file does.
+const singleKind, hostKind = datadir.SingleName, datadir.HostName
+
+// kindsOf returns the kinds of a data directory that has the stored groups. There is none if nothing says it yet. There
+// are two if 0.2.0 has let both Open and OpenHost write to it: then both go on with their own data.
+func kindsOf(fsys vfs.FS, dir string, stored []raft.GroupID) (kinds []string, err error) {
+	if slices.Contains(stored, soleGroup) {
+		kinds = append(kinds, singleKind)
+	}
+	if slices.ContainsFunc(stored, func(id raft.GroupID) bool { return id != soleGroup }) {
+		kinds = append(kinds, hostKind)
+	}
+	if len(kinds) > 0 {
+		return kinds, nil
+	}
+	names, err := fsys.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return name != singleKind && name != hostKind }), err
+}
+
+// checkKind rejects a data directory of the other kind, which would look empty. It marks one that has no kind yet.
+func (p *process) checkKind() error {
+	dir := p.config.Dir
+	kind, mismatch := singleKind, "a host with many groups: open it with OpenHost"
+	if p.config.manyGroups {
+		kind, mismatch = hostKind, "a single group or of a server: open it with Open or balsa server"
+	}
+	kinds, err := kindsOf(p.stage, dir, p.host.Stored())
+	switch {
+	case err != nil || slices.Contains(kinds, kind):
+		return err
+	case len(kinds) > 0:
+		return fmt.Errorf("balsa: %s is the data directory of %s, or use another directory", dir, mismatch)
+	}
+	return datadir.SetMarker(p.stage, path.Join(dir, kind), true)
 }

@@ -2,7 +2,7 @@ package balsa
 
 import (
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )

@@ -2,8 +2,14 @@ package balsa
 
 import (
 	"context"
+	"fmt"
+	"strconv"
+	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // Place is the result of a member lookup, according to the member that was asked: see Config.FindPlace.
@@ -52,4 +58,138 @@ func (t *TLS) FindPlace(ctx context.Context, peer, address string) (Place, error
 // Deprecated: Use [Config.FindMember].
 func (t *TLS) FindMember(ctx context.Context, peer string, id NodeID) (Place, error) {
 	return Config{TLS: t}.FindMember(ctx, peer, id)
+}
+
+// Queries other than a lookup by address start with one of these prefixes. An older member takes them for an address,
+// and finds no member.
+const (
+	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
+	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
+	versionOf   = "%" // before a group, in hexadecimal: asks for the version of commands that the member itself knows
+	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
+	readsLabels = "&" // alone: asks whether the member supports names and data
+)
+
+// answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.
+func (p *process) answer(about string) (member NodeID, incarnation uint64, version Index) {
+	c := p.members.Configuration()
+	find := func(id NodeID) (NodeID, uint64, Index) {
+		m, _ := c.Member(id)
+		return m.ID, m.Incarnation, c.Index
+	}
+	if about == "" || about == readsLabels {
+		return p.config.ID, p.host.Identity().Incarnation, c.Index
+	}
+	if about == datadir.OriginQuery {
+		if dir, _ := datadir.Inspect(p.config.FS, p.config.Dir); dir.BlocksEtcd {
+			return p.config.ID, dir.Origin.Term, Index(dir.Origin.Index)
+		}
+		return 0, 0, 0
+	}
+	if group, is := strings.CutPrefix(about, versionOf); is {
+		number, _ := strconv.ParseUint(group, 16, 64)
+		known, joined := p.versionsKnown.Load(raft.GroupID(number))
+		if !joined {
+			return 0, 0, c.Index
+		}
+		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
+	}
+	if group, is := strings.CutPrefix(about, anyEntries); is {
+		return p.answerEntries(group)
+	}
+	if q, is := parseReplaceQuery(about); is {
+		return p.answerReplace(q)
+	}
+	if id, after, is := parseNextGroup(about); is {
+		return p.answerNextGroup(id, after)
+	}
+	if id, is := strings.CutPrefix(about, byID); is {
+		wanted, _ := strconv.ParseUint(id, 16, 64)
+		return find(NodeID(wanted))
+	}
+	if address, is := strings.CutPrefix(about, connectedAt); is {
+		for id, at := range p.transport.ConnectedAt() {
+			if at == address {
+				return find(id)
+			}
+		}
+		return 0, 0, c.Index
+	}
+	return p.host.Find(about)
+}
+
+// The queries of a member that has lost its data directory. docs/internals/formats.md lists them.
+
+// replaceQuery asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
+type replaceQuery struct {
+	member               NodeID
+	cluster, incarnation uint64
+}
+
+const (
+	replaceFormat = wire.AsMember + "%x.%x.%x"
+	// nextGroupFormat has a member and a group number. It asks for the next higher group that lists the member.
+	nextGroupFormat = "&%x.%x"
+)
+
+// The versions in a response to a replaceQuery.
+const (
+	replaceNoLeader  Index = 1 + iota
+	replacePending         // there is a leader
+	replaceConnected       // there is a connection to the member's listed incarnation
+	replaceCommitted
+)
+
+func (q replaceQuery) String() string {
+	return fmt.Sprintf(replaceFormat, uint64(q.member), q.cluster, q.incarnation)
+}
+
+// parseReplaceQuery accepts only what String returns, so that the transport has verified the same member.
+func parseReplaceQuery(s string) (q replaceQuery, ok bool) {
+	_, err := fmt.Sscanf(s, replaceFormat, (*uint64)(&q.member), &q.cluster, &q.incarnation)
+	return q, err == nil && q.String() == s
+}
+
+func (p *process) answerReplace(q replaceQuery) (member NodeID, incarnation uint64, state Index) {
+	s, id := p.members.Status(), p.host.Identity()
+	m, listed := s.Configuration.Member(q.member)
+	self, _ := s.Configuration.Member(id.Member)
+	switch {
+	case !listed || q.cluster != id.ClusterID || self.Incarnation != id.Incarnation: // else it admits any incarnation
+		return 0, 0, 0
+	case m.Incarnation != q.incarnation && (m.ID == id.Member || p.transport.ConnectedAt()[m.ID] != ""):
+		return m.ID, m.Incarnation, replaceConnected
+	case s.Leader == 0:
+		return m.ID, m.Incarnation, replaceNoLeader
+	case s.Role == raft.Leader && q.incarnation != 0:
+		r := p.members.Replace(m.ID, q.incarnation)
+		if <-r.Done(); r.Err() == nil {
+			return m.ID, q.incarnation, replaceCommitted
+		}
+	}
+	return m.ID, m.Incarnation, replacePending
+}
+
+func parseNextGroup(s string) (member NodeID, after raft.GroupID, ok bool) {
+	_, err := fmt.Sscanf(s, nextGroupFormat, (*uint64)(&member), (*uint64)(&after))
+	return member, after, err == nil
+}
+
+// answerNextGroup returns the group as the version. It leaves out groups that have not bootstrapped yet, because they
+// may need the member as a founder.
+func (p *process) answerNextGroup(member NodeID, after raft.GroupID) (NodeID, uint64, Index) {
+	next := hostsGroup
+	for _, g := range p.host.Groups() {
+		if g.ID() <= after || g.ID() >= next {
+			continue
+		}
+		c := g.Configuration()
+		if _, listed := c.Member(member); listed && c.Index > 0 {
+			next = g.ID()
+		}
+	}
+	if next == hostsGroup {
+		return 0, 0, 0
+	}
+	return member, 0, Index(next)
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/base/codec"
+	"github.com/balsa-raft/balsa/internal/encoding/codec"
 )
 
 // machine gives the host's entries to the user's StateMachine, as typed commands.

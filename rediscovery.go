@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
+	"io/fs"
 	"net"
+	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -222,54 +225,63 @@ func relisted(members []Member, id NodeID, address string, reached map[NodeID]st
 	return members
 }
 
-// Queries other than a lookup by address start with one of these prefixes. An older member takes them for an address,
-// and finds no member.
-const (
-	byID        = "#" // before a member's ID, in hexadecimal: asks for the member with that ID
-	connectedAt = "@" // before an address: asks for the member to which there is a connection at that address
-	versionOf   = "%" // before a group, in hexadecimal: asks for the version of commands that the member itself knows
-	anyEntries  = "!" // before a group, in hexadecimal: asks whether the member itself has entries of it
-	readsLabels = "&" // alone: asks whether the member supports names and data
-)
+// proxiedName is a file that records a listed address which is not the member's own, but that of a load balancer, a NAT
+// or a DNS alias. Without it, a start during which that address lags could not be told from a move.
+const proxiedName = datadir.ProxiedName
 
-// answer serves the queries of other servers: which member is at an address or, if about is empty, which one this is.
-func (p *process) answer(about string) (member NodeID, incarnation uint64, version Index) {
-	c := p.members.Configuration()
-	find := func(id NodeID) (NodeID, uint64, Index) {
-		m, _ := c.Member(id)
-		return m.ID, m.Incarnation, c.Index
+// listensAt reports whether address leads to one of this member's listeners directly.
+func (p *process) listensAt(address string) bool {
+	host, port, _ := net.SplitHostPort(address)
+	listeners := append([]string{p.config.Listen, p.transport.Addr()}, p.config.ListenAlso...)
+	if host == "localhost" || slices.Contains(listeners, address) {
+		return true
 	}
-	if about == "" || about == readsLabels {
-		return p.config.ID, p.host.Identity().Incarnation, c.Index
+	isWildcard := func(l string) bool { return strings.HasSuffix(l, ":"+port) && transport.CheckAdvertise(l) != nil }
+	if !slices.ContainsFunc(listeners, isWildcard) {
+		return false
 	}
-	if group, is := strings.CutPrefix(about, versionOf); is {
-		number, _ := strconv.ParseUint(group, 16, 64)
-		known, joined := p.versionsKnown.Load(raft.GroupID(number))
-		if !joined {
-			return 0, 0, c.Index
-		}
-		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
+	ip := net.ParseIP(host)
+	interfaces, _ := net.InterfaceAddrs()
+	return ip.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+		own, ok := a.(*net.IPNet)
+		return ok && own.IP.Equal(ip)
+	})
+}
+
+// noteProxy records that listed leads to this member while it advertises here, unless listed is its own address. It
+// reports whether listed is a proxy's.
+func (p *process) noteProxy(listed, here string) bool {
+	if transport.CheckAdvertise(listed) != nil || p.listensAt(listed) {
+		return false
 	}
-	if group, is := strings.CutPrefix(about, anyEntries); is {
-		return p.answerEntries(group)
+	record := listed + "\n" + here + "\n"
+	if stored, _ := p.readProxy(); stored == record {
+		return true
 	}
-	if q, is := parseReplaceQuery(about); is {
-		return p.answerReplace(q)
+	name := path.Join(p.config.Dir, proxiedName)
+	if err := datadir.WriteFile(p.config.FS, name, strings.NewReader(record)); err != nil {
+		p.config.Logger.Warn("failed to record this member's proxy address", "file", name, "error", err)
 	}
-	if id, after, is := parseNextGroup(about); is {
-		return p.answerNextGroup(id, after)
+	return true
+}
+
+// keepsProxy reports whether listed is a proxy's address that here must not replace. If the member used to advertise
+// listed itself, and now advertises another proxy, the user has moved it.
+func (p *process) keepsProxy(listed, here string) bool {
+	stored, err := p.readProxy()
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
 	}
-	if id, is := strings.CutPrefix(about, byID); is {
-		wanted, _ := strconv.ParseUint(id, 16, 64)
-		return find(NodeID(wanted))
+	advertised, found := strings.CutPrefix(stored, listed+"\n")
+	return found && (advertised != listed+"\n" || p.listensAt(here))
+}
+
+func (p *process) readProxy() (string, error) {
+	file, err := p.config.FS.Open(path.Join(p.config.Dir, proxiedName))
+	if err != nil {
+		return "", err
 	}
-	if address, is := strings.CutPrefix(about, connectedAt); is {
-		for id, at := range p.transport.ConnectedAt() {
-			if at == address {
-				return find(id)
-			}
-		}
-		return 0, 0, c.Index
-	}
-	return p.host.Find(about)
+	defer file.Close()
+	stored, err := io.ReadAll(io.NewSectionReader(file, 0, 2*(raft.AddressBytesMax+1)))
+	return string(stored), err
 }

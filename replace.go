@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -64,8 +65,8 @@ func openOrReplace[C, R any](
 		return n, err
 	}
 	if _, durable := user.(Durable); durable { // its files are open, and would be ahead of the empty log
-		return nil, errorf("%w; close the state machine, call balsa.Replace, and open the member with an empty "+
-			"state machine", err)
+		return nil, condition.New(condition.Of(err), err,
+			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
 	}
 	config.withDefaults().Logger.Error("the data directory is unusable; replacing it", "error", err)
 	if failed := Replace(ctx, config); failed != nil {
@@ -160,8 +161,7 @@ func (r *replacer) isLost(ctx context.Context) bool {
 // Why a replacement waits.
 const (
 	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
-		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\", or call " +
-		"balsa.ForceNewCluster"
+		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\""
 	waitsForExit = "another server runs as this member, with its data directory. Stop that server, or give this one " +
 		"its own ID and address"
 	waitsForLeader = "the leader has not committed the replacement yet. It waits three election timeouts for the old " +

@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -152,6 +153,10 @@ func (n *Node[C, R]) Connections() []Connection {
 		c.LastContact, c.Down = p.LastContact, n.isDown(p.ID)
 		if !p.Connected {
 			c.Err = p.LastErr
+			m, _ := n.members.Configuration().Member(p.ID)
+			if c.Err != nil && n.directories().HasDiverged(m.ID, m.Incarnation) {
+				c.Err = condition.New(condition.Diverged, errorf("%w; its state has diverged", c.Err), "")
+			}
 		}
 		for _, lane := range []transport.LaneStats{p.LaneStats, p.Bulk} {
 			c.Waiting += lane.OutboxBytes

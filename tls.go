@@ -74,7 +74,7 @@ func (n *Node[C, R]) speaksClear() string {
 			clear = append(clear, c.ID.Hex())
 		}
 	}
-	const may = "members may connect without TLS, because TLS.OrClear is set"
+	const may = "members may connect without TLS, because TLS.OrClear is set (--listen-peer-urls has http://)"
 	if len(clear) == 0 {
 		return may
 	}

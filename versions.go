@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 )
 
 // Versioned is implemented by a state machine whose commands have changed since its first release, with new kinds or

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -35,7 +36,7 @@ func readBalsaFolder(path string, o Options) (*kv.Store, Info, error) {
 
 // loadFolder reads a data folder into a store that begins with what source has.
 func loadFolder(path, source string, o Options) (*kv.Store, balsa.Folder, error) {
-	store, machine, err := o.OpenDisk.store(source, folderBytes(filepath.Join(path, "snapshots")))
+	store, machine, err := o.OpenDisk.store(source, folderBytes(filepath.Join(path, datadir.SnapshotsDir)))
 	if err != nil {
 		return nil, balsa.Folder{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/latency"
+	"github.com/balsa-raft/balsa/internal/latency"
 )
 
 // callTimeout is how long the last calls of a run may take after its end.

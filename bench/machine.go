@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/latency"
+	"github.com/balsa-raft/balsa/internal/latency"
 )
 
 // machine describes the machine on which the figures were measured.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/latency"
+	"github.com/balsa-raft/balsa/internal/latency"
 )
 
 // soakWindows is into how many windows a soak is divided, if each lasts at least a second.

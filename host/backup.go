@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/base/uvarint"
+	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"
@@ -249,7 +250,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	defer h.registry.giveUp(id)
 	if slices.Contains(h.Stored(), id) {
-		return Backup{}, errorf("%w: group %d", ErrGroupExists, publicID(id))
+		return Backup{}, errorf("%w: group %d", ErrGroupExists, datadir.PublicID(id))
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
@@ -260,7 +261,7 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	if _, err := begins.writeTo(h.snapshots); err != nil {
 		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
-		return r.Backup, errorf("balsa: restore group %d: %w", publicID(id), err)
+		return r.Backup, errorf("balsa: restore group %d: %w", datadir.PublicID(id), err)
 	}
 	return r.Backup, nil
 }

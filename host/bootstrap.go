@@ -140,7 +140,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return errorf("balsa: list %s: %w", dir, err)
 	}
 	// The first two are of a Begin that ended before it wrote anything; the third is on every new disk.
-	mayBe := []string{datadir.LockName, datadir.IdentityName + ".new", "lost+found"}
+	mayBe := []string{datadir.LockName, datadir.IdentityName + ".new", datadir.LostAndFound}
 	if i := slices.IndexFunc(names, func(name string) bool { return !slices.Contains(mayBe, name) }); i >= 0 {
 		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[i], ErrFolderInUse)
 	}

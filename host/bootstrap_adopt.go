@@ -39,7 +39,7 @@ func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
 	if b.Index == 0 {
 		// Without a former log, two such members would elect each other, and start a cluster without the state.
 		former := tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
-		removed := path.Join(dir, removedDir)
+		removed := path.Join(dir, datadir.RemovedDir)
 		return errors.Join(fsys.MkdirAll(removed), former.write(fsys, removed, rejoinedName(b.Group)))
 	}
 	return b.writeMetadata(fsys, dir, b.ClusterID, id.Incarnation)

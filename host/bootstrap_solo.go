@@ -11,7 +11,7 @@ import (
 
 // A server that bootstraps a cluster alone is a quorum by itself. If it loses its disk and restarts with its original
 // configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
-// that entries with the same index and term are equal. So the two must never communicate (docs/adr/0020).
+// that entries with the same index and term are equal. So the two must never communicate (docs/adr/0032).
 
 // BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
 // since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.
@@ -31,7 +31,7 @@ func (h *Host) BeganAlone(founders raft.Configuration) (bool, error) {
 		return false, err
 	}
 	if witness := raft.NodeID(binary.LittleEndian.Uint64(body)); witness != 0 {
-		return false, errorf("%w: %w", ErrFailed, h.errBegunTwice(witness))
+		return false, errorf("%w: %w", ErrFailed, datadir.BootstrappedTwiceError(h.config.Dir, witness))
 	}
 	return true, nil
 }
@@ -46,7 +46,7 @@ func (h *Host) NotAlone() error {
 // BegunTwice stops the host after a duplicate bootstrap, now and at all later starts. witness is a member of the other
 // cluster with the same ID.
 func (h *Host) BegunTwice(witness raft.NodeID) {
-	if !h.halt("stopped this member permanently", h.errBegunTwice(witness)) {
+	if !h.halt("stopped this member permanently", datadir.BootstrappedTwiceError(h.config.Dir, witness)) {
 		return
 	}
 	if err := h.writeAlone(witness); err != nil {
@@ -58,14 +58,6 @@ func (h *Host) writeAlone(witness raft.NodeID) error {
 	h.repairs.files.RLock()
 	defer h.repairs.files.RUnlock()
 	return datadir.AloneFile.Write(h.config.FS, h.config.Dir, binary.LittleEndian.AppendUint64(nil, uint64(witness)))
-}
-
-func (h *Host) errBegunTwice(witness raft.NodeID) error {
-	return errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
-		"the original one: keep that member's data. The writes that were acknowledged here are not in the original "+
-		"cluster: move this directory aside. Then replace this member, and let it join with an empty directory. If "+
-		"the original cluster has lost its quorum, run \"balsa recover plan\" on its survivors first",
-		ErrBegunTwice, h.config.Dir, uint64(witness))
 }
 
 // leadsTwice stops the group if m reveals a duplicate bootstrap, and reports whether it does. A group that has never

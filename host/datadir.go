@@ -39,7 +39,7 @@ func (d GroupData) Incomplete() error {
 		return nil
 	}
 	return errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
-		`its peers, or keep what is readable with "balsa recover plan"`, ErrCorrupt, publicID(d.ID), d.Log.Last)
+		`its peers, or keep what is readable with "balsa recover plan"`, ErrCorrupt, datadir.PublicID(d.ID), d.Log.Last)
 }
 
 // ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
@@ -124,7 +124,7 @@ func (c stored) readGroups(f *Folder) error {
 	}
 	repairing := map[raft.GroupID]tombstone{}
 	for _, id := range rejoined {
-		if r, err := readTombstone(c.fsys, path.Join(c.dir, removedDir), rejoinedName(id)); err != nil {
+		if r, err := readTombstone(c.fsys, path.Join(c.dir, datadir.RemovedDir), rejoinedName(id)); err != nil {
 			return err
 		} else if r.repair {
 			ids, repairing[id] = append(ids, id), r

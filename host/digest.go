@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -283,6 +284,8 @@ func (g *Group) majorityAgrees(h *digestHistory, r entryRange) bool {
 func (g *Group) outvote(p *digestPeer) {
 	if !p.outvoted {
 		p.outvoted = true
+		m, _ := g.configuration.Load().Member(p.id)
+		g.host.history.diverged.Store(p.id, m.Incarnation)
 		g.host.logger.Error("another member has diverged from the majority: replace it",
 			"group", uint64(g.id), "member-id", p.id.Hex())
 	}
@@ -303,8 +306,5 @@ func (g *Group) reportUnresolved(p *digestPeer) {
 }
 
 func (r entryRange) String() string {
-	if r.after+1 == r.last {
-		return fmt.Sprintf("entry %d", r.last)
-	}
-	return fmt.Sprintf("entries %d to %d", r.after+1, r.last)
+	return datadir.Divergence{After: r.after, Last: r.last}.Entries()
 }

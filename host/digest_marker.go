@@ -1,20 +1,11 @@
 package host
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
-
-// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority.
-var ErrDiverged = errors.New("balsa: this member's state has diverged from the majority")
-
-func divergedError(dir string, d datadir.Divergence) error {
-	return errorf("%w, at %v of group %d. Keep the data directory %s as evidence, and replace the member",
-		ErrDiverged, entryRange{d.After, d.Last}, publicID(d.Group), dir)
-}
 
 // stopDiverged stops the group, now and at all later starts. Digests are not stored, so without the marker a restart
 // would serve the wrong state again.
@@ -26,7 +17,7 @@ func (g *Group) stopDiverged(r entryRange) {
 		y.mark() // before fail, after which the process may exit
 	}
 	y.marking.Unlock()
-	g.fail(divergedError(g.host.config.Dir, d))
+	g.fail(d.Err(g.host.config.Dir))
 }
 
 // findDiverged returns the group's position in the marker, or -1. The caller holds y.marking.
@@ -39,7 +30,7 @@ func (y *history) checkDiverged(id raft.GroupID) error {
 	y.marking.Lock()
 	defer y.marking.Unlock()
 	if i := y.findDiverged(id); i >= 0 {
-		return errorf("%w: %w", ErrFailed, divergedError(y.host.config.Dir, y.stopped.Divergences[i]))
+		return errorf("%w: %w", ErrFailed, y.stopped.Divergences[i].Err(y.host.config.Dir))
 	}
 	return nil
 }
@@ -52,4 +43,10 @@ func (y *history) forgetDiverged(id raft.GroupID) {
 		y.stopped.Divergences = slices.Delete(y.stopped.Divergences, i, i+1)
 		y.mark()
 	}
+}
+
+// HasDiverged implements stamp.Directories.
+func (y *history) HasDiverged(peer raft.NodeID, incarnation uint64) bool {
+	diverged, _ := y.diverged.Load(peer)
+	return diverged == incarnation
 }

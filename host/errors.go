@@ -3,7 +3,8 @@ package host
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
@@ -51,14 +52,19 @@ var (
 	// ErrClosed is returned once Close has begun.
 	ErrClosed = errors.New("balsa: closed")
 	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster.
-	ErrRemoved = errors.New("balsa: this member was removed from the cluster; its data directory is obsolete")
+	ErrRemoved = condition.Sentinel(condition.Removed,
+		"balsa: this member was removed from the cluster; its data directory is obsolete")
 	// ErrReplaced is wrapped, with ErrFailed, if this member was started with an empty data folder, and the
 	// cluster knows its id with another folder.
-	ErrReplaced = errors.New("balsa: this member's data directory is empty, and the cluster knows it with another one")
+	ErrReplaced = datadir.ErrReplaced
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file of the data directory.
 	ErrCorrupt = datadir.ErrCorrupt
 	// ErrBegunTwice is wrapped, with ErrFailed, if this member has bootstrapped a cluster that existed already.
-	ErrBegunTwice = errors.New("balsa: the cluster was bootstrapped twice")
+	ErrBegunTwice = datadir.ErrBegunTwice
+	// ErrFenced is wrapped by the error of a member whose cluster was replaced by a recovery plan (ADR 29).
+	ErrFenced = datadir.ErrFenced
+	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority.
+	ErrDiverged = datadir.ErrDiverged
 	// ErrSuperseded is wrapped by the error of a change of the members that was begun, and that another change
 	// replaced before it was complete.
 	ErrSuperseded = errors.New("balsa: the membership change was superseded by another one")

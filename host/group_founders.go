@@ -7,6 +7,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -148,7 +149,7 @@ func keptFounders(log recoveredLog, id raft.GroupID) (c raft.Configuration, foun
 		return c, false, err
 	}
 	if c, err = raft.DecodeConfiguration(founders); err != nil {
-		return c, false, errorf("balsa: read the initial members of group %d: %w", publicID(id), err)
+		return c, false, errorf("balsa: read the initial members of group %d: %w", datadir.PublicID(id), err)
 	}
 	return c, true, nil
 }

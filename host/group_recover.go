@@ -41,8 +41,8 @@ func (g *Group) recover(former tombstone) (raft.LogState, error) {
 	}
 	if ok && !holds(state, newest) {
 		if newest.Small && received == nil { // it was made from this log, so the log was changed or lost since
-			return state, promisesLostError{fmt.Errorf("%s: the log does not have entry %d, term %d, with which the "+
-				"newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term)}
+			return state, datadir.PromisesLost(fmt.Errorf("%s: the log does not have entry %d, term %d, with which the "+
+				"newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term))
 		}
 		reset := resetTo(state, newest)
 		if err := g.askApplied(&reset, newest); err != nil { // now, so that a Join that fails changes nothing

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -42,7 +43,7 @@ func (d *registry) claim(id raft.GroupID) error {
 		return ErrClosed
 	}
 	if _, taken := d.byID[id]; taken {
-		return errorf("%w: group %d", ErrJoined, publicID(id))
+		return errorf("%w: group %d", ErrJoined, datadir.PublicID(id))
 	}
 	d.byID[id] = nil
 	d.joining.Add(1)
@@ -134,7 +135,3 @@ func (h *Host) Group(id raft.GroupID) *Group { return h.registry.find(id) }
 
 // Groups returns the groups that this host has joined, in the order in which it has joined them.
 func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
-
-// publicID returns a group's ID for error messages. balsa.Join puts a hash of the initial members into the upper 16
-// bits, so the whole number is one that users have never seen.
-func publicID(id raft.GroupID) uint64 { return uint64(id) & (1<<48 - 1) }

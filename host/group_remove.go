@@ -23,7 +23,6 @@ import (
 // member's, and no start deletes them. The tombstone stays until they have made it obsolete.
 
 const (
-	removedDir     = "removed"
 	rejoinedSuffix = ".joined"
 )
 
@@ -53,7 +52,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 			err = h.markRemoved(id, &r)
 		}
 		if err != nil {
-			return errorf("balsa: remove group %d: %w", publicID(id), err)
+			return errorf("balsa: remove group %d: %w", datadir.PublicID(id), err)
 		}
 	}
 	h.endRepair(id)
@@ -72,17 +71,17 @@ func (h *Host) markRemoved(id raft.GroupID, r *tombstone) error {
 	return nil
 }
 
-func (h *Host) removedDir() string { return path.Join(h.config.Dir, removedDir) }
+func (h *Host) removedDir() string { return path.Join(h.config.Dir, datadir.RemovedDir) }
 
 // delete deletes the data of a group that is removed.
 func (h *Host) delete(id raft.GroupID) error {
 	if err := errors.Join(h.log.Remove(id), h.forgetFounders(id)); err != nil {
 		h.checkLog(err)
-		return errorf("balsa: remove the log of group %d: %w", publicID(id), err)
+		return errorf("balsa: remove the log of group %d: %w", datadir.PublicID(id), err)
 	}
 	h.history.forget(id)
 	if err := h.deleteSnapshots(id); err != nil {
-		return errorf("balsa: remove the snapshots of group %d: %w", publicID(id), err)
+		return errorf("balsa: remove the snapshots of group %d: %w", datadir.PublicID(id), err)
 	}
 	h.preparer.poke() // some WAL segments may be obsolete now
 	h.history.forgetDiverged(id)
@@ -118,17 +117,17 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		// Otherwise a loss of power could bring snapshots back, and they would be taken for the new member's.
 		//mutant:skip removed-snapshots-return
 		if err := fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)); err != nil {
-			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
+			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 		}
 		if err := h.renameTombstone(removedName(id), rejoinedName(id)); err != nil {
-			return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
+			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 		}
 		h.registry.noteRemoved(id, true)
 	}
 	// Before the new member stores anything: with the old name, the next start would delete that.
 	//mutant:skip rejoin-not-synced
 	if err := fsys.SyncDir(dir); err != nil {
-		return r, errorf("balsa: rejoin group %d: %w", publicID(id), err)
+		return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 	}
 	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
 		h.logger.Info("this member cannot lead until it has caught up with its former log",
@@ -203,7 +202,7 @@ func (h *Host) finishRemovals() error {
 // readRemoved returns the groups that were removed from the data directory dir, and those that were joined again since.
 // A group that is in both lists was removed once more, and counts as removed.
 func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err error) {
-	names, err := fsys.List(path.Join(dir, removedDir))
+	names, err := fsys.List(path.Join(dir, datadir.RemovedDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
@@ -221,7 +220,7 @@ func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err
 		}
 		id, err := strconv.ParseUint(number, 16, 64)
 		if err != nil || removedName(raft.GroupID(id)) != number {
-			return nil, nil, fmt.Errorf("balsa: %s is not the name of a group", path.Join(dir, removedDir, name))
+			return nil, nil, fmt.Errorf("balsa: %s is not the name of a group", path.Join(dir, datadir.RemovedDir, name))
 		}
 		*of = append(*of, raft.GroupID(id))
 	}

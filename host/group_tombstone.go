@@ -25,7 +25,7 @@ type tombstone struct {
 func tombstoneFile(name string) *datadir.File {
 	return &datadir.File{
 		Name: name, Noun: "a tombstone", Magic: "BALSARM1", BodyBytes: tombstoneBytes + 64<<10, Varies: true,
-		Mirror: path.Join("..", datadir.MirrorDir, removedDir),
+		Mirror: path.Join("..", datadir.MirrorDir, datadir.RemovedDir),
 	}
 }
 

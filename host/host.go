@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"path"
@@ -188,13 +187,13 @@ func Open(config Config) (_ *Host, err error) {
 	state, err := datadir.Inspect(fsys, dir)
 	defer func() {
 		if errors.Is(err, ErrReplaced) && state.Kind == datadir.Forked { // it must not be replaced
-			err = errorf("%w: %w", ErrFailed, lostWriteError(dir, state.LostWrites[0]))
+			err = errorf("%w: %w", ErrFailed, state.Condition())
 		}
 		if err != nil {
 			lock.Close()
 		}
 	}()
-	if err := cmp.Or(err, checkComplete(dir, state.Kind)); err != nil {
+	if err := cmp.Or(err, checkComplete(state)); err != nil {
 		return nil, err
 	}
 	h := &Host{config: config, logger: config.Logger, lock: lock}
@@ -225,14 +224,11 @@ func Open(config Config) (_ *Host, err error) {
 	return h, nil
 }
 
-// checkComplete rejects a directory that has only a part of a member's files. A start would take it for a new one.
-func checkComplete(dir string, kind datadir.Kind) error {
-	switch kind {
-	case datadir.Discarding:
-		return errorf("%w: the replacement of %s was interrupted; start with --auto-replace, or call balsa.Replace",
-			ErrReplaced, dir)
-	case datadir.Unidentified:
-		return promisesLostError{fmt.Errorf("%s has a WAL or snapshots, but no identity file", dir)}
+// checkComplete rejects a directory that has only a part of a member's files, or those of several.
+func checkComplete(s datadir.State) error {
+	switch s.Kind {
+	case datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack:
+		return s.Condition()
 	}
 	return nil
 }
@@ -269,11 +265,11 @@ func (h *Host) openMetadata(incarnation uint64) error {
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
 	if h.config.Compaction.Compress { // removes the uncompressed snapshots that a crash has left: see Sender.fallBack
-		if err := removeFiles(fsys, path.Join(dir, outgoingName)); err != nil {
+		if err := removeFiles(fsys, path.Join(dir, datadir.OutgoingDir)); err != nil {
 			return err
 		}
 	}
-	if err := removeFiles(fsys, path.Join(dir, copiesName)); err != nil {
+	if err := removeFiles(fsys, path.Join(dir, datadir.CopiesDir)); err != nil {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, datadir.SnapshotsDir), snapshot.Options{

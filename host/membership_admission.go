@@ -3,6 +3,7 @@ package host
 import (
 	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -39,9 +40,9 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		//mutant:false wiped-member-admitted
 		if !readmitted && g.rejects(c, peer, incarnation) {
 			if g.id == allHosts || !current && !added {
-				return fmt.Errorf("the cluster knows member %x with another data directory than this one. A member "+
-					"that has lost its directory has forgotten what it acknowledged. Remove it, and add a new member, "+
-					"or start it with an empty directory and --auto-replace (Config.AutoReplace)", uint64(peer))
+				// The peer logs this. Its directory may be the only copy of another cluster's data.
+				return condition.New(condition.OtherDirectory, fmt.Errorf("the cluster knows member %x with another "+
+					"data directory than this one, which may have lost what that one acknowledged", uint64(peer)), "")
 			}
 			h.replaced.set(peer, incarnation)
 		}
@@ -79,15 +80,16 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	if verdict != wire.WrongIncarnation {
 		return
 	}
-	err := errorf("%w: member %x says: %s", ErrReplaced, uint64(peer), reason)
+	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrReplaced, uint64(peer)),
+		"Mount its volume. If that is lost, set Config.AutoReplace, or remove this member and add a new one")
 	for _, g := range h.registry.all() {
 		h.shard.inbox.Put(input{kind: inputRefused, group: g, from: peer, err: err}, 0, 0)
 	}
 }
 
 // refusedByPeer is called when a peer knows this member with another incarnation. A group with an empty log stops,
-// because it would wait for its peers forever, unless the member is to be replaced. One with a log keeps running: an
-// operator must decide which data directory is the right one.
+// because it would wait for its peers forever, unless the member is to be replaced. One with a log keeps running:
+// only a query can tell whether it is superseded, or the peer is outdated or of a second cluster.
 func (g *Group) refusedByPeer(err error) {
 	h := g.host
 	switch hosts := h.Group(allHosts); {

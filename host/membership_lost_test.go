@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -23,9 +24,13 @@ func TestDiscardCrashes(t *testing.T) {
 	discard := func(d *memfs.FS, incarnation uint64) error {
 		return Discard(d, "d", Identity{ClusterID: 1, Member: 1, Incarnation: incarnation}, func() error { return nil })
 	}
+	readReplacing := func(d *memfs.FS, dir string) (bool, error) {
+		s, err := datadir.Inspect(d, dir)
+		return s.Replacing, errors.Join(err, checkComplete(s))
+	}
 	check(discard(disk, 1))
 	for _, dir := range []string{"d/wal", "d/store/a", "d/lost+found", "d/corrupt/replaced/older"} {
-		check(errors.Join(disk.MkdirAll(dir), setMarker(disk, dir, "file", true)))
+		check(errors.Join(disk.MkdirAll(dir), datadir.SetMarker(disk, dir+"/file", true)))
 	}
 	var crashed []*memfs.FS
 	disk.SetHook(func(memfs.Op, string) error {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -64,8 +65,9 @@ func outlineOf(s *raft.Status) outline {
 }
 
 var (
-	errDiskStuck = errors.New("balsa: the disk is stalled: one write has taken longer than an election timeout")
-	errLags      = errors.New("balsa: this member lags: it applies commands more than an election timeout after " +
+	errDiskStuck = condition.Sentinel(condition.DiskStalled,
+		"balsa: the disk is stalled: one write has taken longer than an election timeout")
+	errLags = errors.New("balsa: this member lags: it applies commands more than an election timeout after " +
 		"their commit, because its disk, state machine or connection to the leader is slow")
 	errAwaitsState = errorf("balsa: %w, and applies nothing until it has restored a snapshot from another member: "+
 		"start a member that has the state; if none has, restore a backup", ErrStateLost)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -86,18 +87,9 @@ func markCorrupt(err error) error {
 
 // errLastCopy is the error of a member that has lost data, and has no peer.
 func errLastCopy(cause error) error {
-	return errorf("%w: %w; there is no other member to repair it from, and nothing was changed: salvage what is "+
-		"readable, or restore a backup", ErrCorrupt, cause)
-}
-
-// promisesLostError is the error of a member that cannot know how it has voted, which is the same as a lost disk.
-type promisesLostError struct{ cause error }
-
-func (e promisesLostError) Unwrap() []error { return []error{e.cause, ErrCorrupt, ErrReplaced} }
-
-func (e promisesLostError) Error() string {
-	return errorf("%v: %v; this member cannot tell what it has promised, and must not vote: if the other members "+
-		"have a quorum, replace this member, and otherwise restore a backup", ErrCorrupt, e.cause).Error()
+	return condition.New(condition.Corrupt,
+		errorf("%w: %w; there is no other member to repair it from, and nothing was changed", ErrCorrupt, cause),
+		"Salvage what is readable, or restore a backup")
 }
 
 // beginRepair ends the staging of a start's changes (package stagefs), which would hold a whole WAL in memory. It is
@@ -112,7 +104,7 @@ func (h *Host) beginRepair() error {
 // eachMirrored calls do for each file that is kept twice.
 func (h *Host) eachMirrored(tombstones bool, do func(f *datadir.File, dir string) error) error {
 	var names []string
-	for _, dir := range []string{removedDir, path.Join(datadir.MirrorDir, removedDir)} {
+	for _, dir := range []string{datadir.RemovedDir, path.Join(datadir.MirrorDir, datadir.RemovedDir)} {
 		if tombstones {
 			some, err := datadir.List(h.config.FS, path.Join(h.config.Dir, dir))
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
@@ -47,9 +48,9 @@ type fetch struct {
 // beginFetch starts the repair of a group that is being joined.
 func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	lost := fmt.Errorf("the log of group %d ends with entry %d, but had entries up to %d",
-		publicID(g.id), s.Last, s.Former.LastIndex)
+		datadir.PublicID(g.id), s.Last, s.Former.LastIndex)
 	if s.Former.LastIndex == raft.UnknownIndex {
-		lost = fmt.Errorf("the log of group %d may have lost entries after %d", publicID(g.id), s.Last)
+		lost = fmt.Errorf("the log of group %d may have lost entries after %d", datadir.PublicID(g.id), s.Last)
 	}
 	if !s.IsOutgrown() && len(s.Former.Members.Members) > 0 && g.host.isAlone(s.Former.Members) {
 		return errLastCopy(lost)
@@ -240,15 +241,23 @@ func (s *Sender) oldLogs(g *Group) (logs []*wal.Salvaged) {
 		return nil
 	}
 	if s.salvaged == nil {
-		s.salvaged = map[string]*wal.Salvaged{}
+		s.salvaged = map[[2]string]*wal.Salvaged{}
 	}
 	dirs, _, _ := oldWALs(h.config.FS, h.config.Dir)
 	for _, dir := range slices.Backward(append(dirs, h.asideDir(g.id))) {
-		if s.salvaged[dir] == nil {
-			s.salvaged[dir], _ = wal.Salvage(h.config.FS, dir, h.oldWALOptions(dir)) // retried with the next request
+		sources := []string{dir}
+		// If the WAL's disk was mounted late, only the summary is here, and a later repair has found the segments.
+		if names, _ := h.config.FS.List(dir); len(names) == 1 {
+			sources = dirs
 		}
-		if old := s.salvaged[dir]; old != nil && old.Summarized {
-			logs = append(logs, old)
+		for _, from := range sources {
+			key := [2]string{dir, from}
+			if s.salvaged[key] == nil { // after an error it is retried with the next request
+				s.salvaged[key], _ = wal.Salvage(h.config.FS, from, h.oldWALOptions(dir))
+			}
+			if old := s.salvaged[key]; old != nil && old.Summarized {
+				logs = append(logs, old)
+			}
 		}
 	}
 	return logs

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/raft"
@@ -42,9 +43,14 @@ func (h *Host) isWiped() bool {
 	_, err := datadir.ReadManifest(h.config.FS, h.config.Dir)
 	wiped := errors.Is(err, fs.ErrNotExist)
 	if wiped {
-		h.halt("stopped this member: its data directory was deleted", promisesLostError{err})
+		h.haltDeleted(err)
 	}
 	return wiped
+}
+
+func (h *Host) haltDeleted(cause error) {
+	h.halt("stopped this member: its data directory was deleted",
+		condition.New(condition.Lost, cause, "Mount its volume, or replace this member", ErrCorrupt, ErrReplaced))
 }
 
 // pin extends the lock's protection to the WAL's directory, which may be a mount point of its own.
@@ -63,7 +69,7 @@ func (h *Host) hasLostDir() bool {
 	}
 	err := lock.Verify()
 	if errors.Is(err, fs.ErrNotExist) {
-		h.halt("stopped this member: its data directory was deleted", promisesLostError{err})
+		h.haltDeleted(err)
 	} else if err != nil {
 		h.halt("stopped this member: its data directory was exchanged", err)
 	}

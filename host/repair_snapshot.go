@@ -112,7 +112,7 @@ func (h *Host) setLogAside(had wal.Recovered) error {
 		err = h.log.Remove(had.Group)
 	}
 	if err != nil {
-		return errorf("balsa: move the log of group %d to %s: %w", publicID(had.Group), dir, err)
+		return errorf("balsa: move the log of group %d to %s: %w", datadir.PublicID(had.Group), dir, err)
 	}
 	return nil
 }

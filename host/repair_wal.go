@@ -105,7 +105,7 @@ func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error
 	case (lacks || !old.Summarized) && !hasPeer && len(plans) > 0:
 		return "", errLastCopy(cause)
 	case !old.Summarized:
-		return "", promisesLostError{cause}
+		return "", datadir.PromisesLost(cause)
 	}
 	h.reportCorruption(cause)
 	_, dir, err := oldWALs(fsys, h.config.Dir)
@@ -201,7 +201,7 @@ func (h *Host) rebuild(o wal.Options, summary string) error {
 		return err
 	}
 	if !old.Summarized {
-		return promisesLostError{fmt.Errorf("%s is corrupt", summary)}
+		return datadir.PromisesLost(fmt.Errorf("%s is corrupt", summary))
 	}
 	if old.Complete {
 		if err := h.endHistoryAt(old.Position()); err != nil {

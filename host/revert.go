@@ -46,6 +46,8 @@ type history struct {
 	marking sync.Mutex // guards stopped, and its file
 	stopped datadir.Stopped
 
+	diverged sync.Map // the incarnations of the peers that a majority has decided against, by raft.NodeID
+
 	// Owned by the preparer.
 	rests   int
 	failing bool
@@ -66,7 +68,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 	y.host = h
 	fsys, dir, id := h.config.FS, h.config.Dir, datadir.Identity(h.Identity())
 	if y.stopped, err = datadir.ReadStopped(fsys, dir, id); errors.Is(err, ErrCorrupt) {
-		h.logger.Warn("ignored a corrupt file in the data directory", "file", "stopped")
+		h.logger.Warn("ignored a corrupt file in the data directory", "error", err)
 	} else if err != nil {
 		return err
 	}
@@ -75,7 +77,7 @@ func (y *history) open(h *Host, startID uint64) (err error) {
 	}
 	stored, err := datadir.ReadHistory(fsys, dir, id)
 	if errors.Is(err, ErrCorrupt) {
-		h.logger.Warn("ignored a corrupt file in the data directory", "file", "history")
+		h.logger.Warn("ignored a corrupt file in the data directory", "error", err)
 	} else if err != nil {
 		return err
 	}
@@ -166,11 +168,24 @@ func (y *history) Verify(peer raft.NodeID, s stamp.Stamp) error {
 	y.marking.Lock()
 	defer y.marking.Unlock()
 	if len(y.stopped.Reverts) == 0 && lacksBatch(y.starts, position, s) {
-		y.stopped.Reverts = []datadir.Revert{{Peer: peer, Position: s.Position}}
-		y.mark() // first, because the application may exit as soon as the host has stopped
-		y.host.halt("stopped this member permanently", y.revertError())
+		y.stopOutdated(datadir.Revert{Peer: peer, Position: s.Position})
 	}
 	return y.revertError()
+}
+
+// Supersede implements stamp.Directories.
+func (y *history) Supersede(peer raft.NodeID) {
+	y.marking.Lock()
+	defer y.marking.Unlock()
+	if len(y.stopped.Reverts) == 0 {
+		y.stopOutdated(datadir.Revert{Peer: peer})
+	}
+}
+
+func (y *history) stopOutdated(r datadir.Revert) {
+	y.stopped.Reverts = []datadir.Revert{r}
+	y.mark() // first, because the application may exit as soon as the host has stopped
+	y.host.halt("stopped this member permanently", y.revertError())
 }
 
 func (y *history) mark() {
@@ -186,12 +201,9 @@ func (y *history) revertError() error {
 	case len(y.stopped.Reverts) == 0:
 		return nil
 	case len(y.stopped.LostWrites) > 0: // ErrReplaced would have the directory replaced
-		return lostWriteError(y.host.config.Dir, y.stopped.LostWrites[0])
+		return y.stopped.LostWrites[0].Err(y.host.config.Dir)
 	}
-	r := y.stopped.Reverts[0]
-	return &stamp.RevertedError{
-		Dir: y.host.config.Dir, Member: y.host.config.ID, Peer: r.Peer, Position: r.Position, Kind: ErrReplaced,
-	}
+	return y.stopped.Reverts[0].Err(y.host.config.Dir, y.host.config.ID)
 }
 
 // rest is called periodically by the preparer. idle says that the WAL was not written since the last call.

@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -16,7 +15,7 @@ import (
 // at a restart. So the history has a recent one, which the host enforces until the core has caught up with it.
 
 // ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks.
-var ErrLostWrite = errors.New("balsa: the cluster has lost committed writes")
+var ErrLostWrite = datadir.ErrLostWrite
 
 // commitsMax bounds the groups whose commit index is stored. Further ones forget it at a restart.
 const commitsMax = 1 << 16
@@ -99,7 +98,7 @@ func (g *Group) keepLostWrite(leader raft.NodeID) {
 		y.mark()
 	}
 	y.marking.Unlock()
-	g.fail(lostWriteError(y.host.config.Dir, lost))
+	g.fail(lost.Err(y.host.config.Dir))
 }
 
 // checkLostWrite fails for a group that keepLostWrite has stopped.
@@ -108,20 +107,10 @@ func (y *history) checkLostWrite(id raft.GroupID) error {
 	defer y.marking.Unlock()
 	for _, lost := range y.stopped.LostWrites {
 		if lost.Group == id {
-			return errorf("%w: %w", ErrFailed, lostWriteError(y.host.config.Dir, lost))
+			return errorf("%w: %w", ErrFailed, lost.Err(y.host.config.Dir))
 		}
 	}
 	return nil
-}
-
-func lostWriteError(dir string, lost datadir.LostWrite) error {
-	violation := &raft.SafetyError{Property: "Leader Completeness", Detail: fmt.Sprintf(
-		"member %x leads group %d without some of the committed entries up to %d",
-		uint64(lost.Leader), publicID(lost.Group), lost.Committed)}
-	return errorf("%w, probably because another member's disk was reverted (%w). Keep the data directory %s, "+
-		"and do not replace this member: it may have the only copy of these writes. Compare the members' histories "+
-		"with \"balsa recover plan\", or export this one with \"balsa data salvage\" (in an application: LoadFolder)",
-		ErrLostWrite, violation, dir)
 }
 
 // forget drops what is known of a group that is removed.

@@ -89,7 +89,9 @@ func TestLostWriteIsNeverReplaced(t *testing.T) {
 	running := h.history.Verify(2, stamp.Stamp{Position: 100})
 	h.Close()
 	_, reopened := Open(config)
-	for _, err := range []error{running, reopened, keepLostWrites(config, ErrReplaced)} {
+	datadir.SetMarker(config.FS, "data/"+datadir.Replacement.Clearing, true)
+	_, interrupted := Open(config)
+	for _, err := range []error{running, reopened, interrupted} {
 		if !errors.Is(err, ErrLostWrite) || errors.Is(err, ErrReplaced) {
 			t.Errorf("got %v", err)
 		}

@@ -36,7 +36,7 @@ type Sender struct {
 	pace  commitPace
 	paced tokenBucket // for checkpoints
 
-	salvaged map[string]*wal.Salvaged // former WALs by directory, during a repair
+	salvaged map[[2]string]*wal.Salvaged // former WALs by the directories of summary and segments, during a repair
 }
 
 // sendWork is a member that needs a snapshot, or an answer to a chunk, or entries that a member needs, or a

@@ -25,7 +25,7 @@ func (h *Host) snapshotMirror() (_ *snapshot.Store, err error) {
 }
 
 func (h *Host) snapshotMirrorDir() string {
-	return path.Join(h.config.Dir, datadir.MirrorDir, "snapshots")
+	return path.Join(h.config.Dir, datadir.MirrorDir, datadir.SnapshotsDir)
 }
 
 // mirrorSnapshot copies a group's newest snapshot if it has only metadata. An intact copy is kept.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -37,9 +38,6 @@ var (
 	errNoOffer = errors.New("there is no full snapshot to send")
 )
 
-// outgoingName is the directory of the outgoing snapshots, in the data directory.
-const outgoingName = "offers"
-
 // openOutgoing creates the directory for outgoing snapshots, and removes those of an earlier start.
 func (h *Host) openOutgoing() error {
 	h.opening.Lock()
@@ -47,7 +45,7 @@ func (h *Host) openOutgoing() error {
 	if h.offers.Load() != nil {
 		return nil
 	}
-	dir := path.Join(h.config.Dir, outgoingName)
+	dir := path.Join(h.config.Dir, datadir.OutgoingDir)
 	if err := removeFiles(h.config.FS, dir); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -236,7 +237,7 @@ func (c *copies) next(h *Host) (in *snapshot.Store, number raft.Index, err error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.store == nil {
-		dir := path.Join(h.config.Dir, copiesName)
+		dir := path.Join(h.config.Dir, datadir.CopiesDir)
 		if c.store, err = snapshot.Open(h.config.FS, dir, snapshot.Options{}); err != nil {
 			return nil, 0, err
 		}
@@ -244,6 +245,3 @@ func (c *copies) next(h *Host) (in *snapshot.Store, number raft.Index, err error
 	c.last = max(c.last, raft.Index(h.config.Epoch)) + 1
 	return c.store, c.last, nil
 }
-
-// copiesName is the directory of the copies, in the data directory.
-const copiesName = "copies"

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -27,7 +28,7 @@ type SoleKeeper interface {
 
 // ErrStateLost is wrapped by the error of Join if the state machine has lost what it had synced, and no member has a
 // copy.
-var ErrStateLost = errors.New("the state machine has lost its state")
+var ErrStateLost = condition.Sentinel(condition.Corrupt, "the state machine has lost its state")
 
 // ErrStateElsewhere is wrapped by the error of LoadFolder if neither the data directory nor the given state machine has
 // the state.

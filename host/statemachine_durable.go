@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -65,18 +66,12 @@ func (g *Group) askApplied(s *raft.LogState, newest snapshot.Meta) error {
 		return errorf("%w: %s: the state machine is at entry %d, which the log has lost: keep its files, which "+
 			"may be the last copy, and bootstrap a new cluster from that state", ErrCorrupt, g.host.config.Dir, index)
 	default:
-		return mismatchError{errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this "+
-			"log: %w; the two were not copied or restored together: put back the state that belongs to this data "+
-			"directory, or delete the state, or replace this member", g.host.config.Dir, index, term, err)}
+		return datadir.Mismatch(errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this "+
+			"log: %w; the two were not copied or restored together", g.host.config.Dir, index, term, err))
 	}
 	g.place, g.placed = place{index, term}, true
 	return nil
 }
-
-// mismatchError reports a state and a log that do not belong together. No restart cures that, but a replacement does.
-type mismatchError struct{ error }
-
-func (e mismatchError) Unwrap() []error { return []error{e.error, ErrCorrupt, ErrReplaced} }
 
 // keep decides whether the state machine resumes from its own state. from is the snapshot that the log follows, or
 // zero.

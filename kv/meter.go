@@ -3,7 +3,7 @@ package kv
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 )
 
 // meter charges the memory of one response to the account of the call that waits for it. The zero value has no limit.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 )
 
 // accountOf returns an account with so much room, and a context that has it. Small accounts may exceed their room, so

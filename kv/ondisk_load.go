@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/base/extsort"
+	"github.com/balsa-raft/balsa/internal/storage/extsort"
 )
 
 // NewLoaderOnDisk is NewLoader for a history that need not fit into memory. The disk is empty. It belongs to the store

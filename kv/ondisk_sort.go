@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/balsa-raft/balsa/internal/base/extsort"
+	"github.com/balsa-raft/balsa/internal/storage/extsort"
 )
 
 // sortedDisk is a Disk that is filled faster in the order of keys: see kv/disk/bulkload.go.

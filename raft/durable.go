@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/base/must"
+import "github.com/balsa-raft/balsa/internal/must"
 
 // durability knows which part of the persistent state has been handed out to be saved, and which part is on disk.
 // Because of it the host may do everything at once: what depends on the disk is withheld here until Persisted.

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/base/must"
+import "github.com/balsa-raft/balsa/internal/must"
 
 // The invariants of one server: checkState has what holds at every moment, checkStep what holds between two
 // moments. They are checked each time that effects are drained, in production too. So nothing leaves a server that

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/base/must"
+import "github.com/balsa-raft/balsa/internal/must"
 
 // Leases: §6.4.1. A server that hears a leader promises to vote for no other server for a while. A leader with the
 // promises of a majority knows that no other server can be elected, and answers reads without asking. "Leases" in

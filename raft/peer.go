@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/base/must"
+import "github.com/balsa-raft/balsa/internal/must"
 
 // peer is what a leader knows of another server. It lives for one leadership.
 //

@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/must"
 )
 
 // Role is what a server currently is.

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/base/must"
+import "github.com/balsa-raft/balsa/internal/must"
 
 // Log compaction and snapshots: ch. 5. The core decides which peers need a snapshot and what becomes of the log.
 // The host writes, streams and restores snapshots.

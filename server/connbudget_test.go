@@ -11,11 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/server/internal/listener"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // TestAllListenersShareTheBudget: whichever listener a client floods, and with whatever, the number of connections

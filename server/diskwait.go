@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
-	"sync"
 	"syscall"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/serverenv"
-	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
 const (
@@ -47,24 +44,22 @@ func (c Config) checkDisk() error {
 // Enough space is the member's disk reserve. A member that stopped voluntarily (see ErrDiskFull) waits for more, so
 // that it does not raise the NOSPACE alarm as soon as it is back.
 //
-// Meanwhile AwaitRoom serves the HTTP probes: the process is live, and not ready because its disk is full. It closes
-// gRPC connections, so that clients fail over to another member.
+// Meanwhile AwaitRoom serves the probes, as Standby does.
 func AwaitRoom(ctx context.Context, config Config, cause error, atLeast time.Duration) error {
 	setDefault(&config.Logger, slog.Default())
 	config.env = serverenv.From(ctx)
 	w := newDiskWaiter(config, cause)
-	w.open(config)
-	defer w.close()
+	p := w.probes()
+	p.open(config)
+	defer p.close()
 	return w.wait(ctx, atLeast)
 }
 
-// diskWaiter serves the probes of a member that waits for disk space.
+// diskWaiter waits for disk space.
 type diskWaiter struct {
-	disk    *resources.Disk
-	next    int64 // what the member needs beside the reserve
-	log     *slog.Logger
-	serving sync.WaitGroup
-	stops   []func() error
+	disk *resources.Disk
+	next int64 // what the member needs beside the reserve
+	log  *slog.Logger
 }
 
 func newDiskWaiter(c Config, cause error) *diskWaiter {
@@ -100,75 +95,15 @@ func (w *diskWaiter) wait(ctx context.Context, atLeast time.Duration) error {
 	}
 }
 
-// reason is the text of a failed probe.
-func (w *diskWaiter) reason() string {
-	r := w.disk.Tightest(w.next)
-	return fmt.Sprintf("the disk is full: %s has %d MiB free, and this member starts again when there are %d MiB",
-		r.Dir, r.Free>>20, r.Needs>>20)
-}
-
-// open serves on all client addresses that are free.
-func (w *diskWaiter) open(c Config) {
-	strangers, conns := listener.NewRejections(w.log), listener.NewConnBudget(c.memory(), c.Logger)
-	h := listener.NewHTTP(c.access().Guard(w.handler()), strangers)
-	w.stops = append(w.stops, h.Close)
-	start := func(f func()) { w.serving.Go(f) }
-	for _, d := range w.listen(c, c.ListenClients) {
-		sn := listener.NewMux(conns.Guard(d, nil), strangers)
-		w.stops = append(w.stops, sn.Close)
-		start(func() { sn.Serve() })
-		start(func() { h.Serve(sn.HTTP) })
-		start(func() { listener.CloseAccepted(sn.GRPC) })
-	}
-	for _, d := range w.listen(c, append(c.ListenClientHTTP, c.ListenHTTP...)) {
-		start(func() { h.Serve(conns.Guard(d, nil).HTTP(strangers)) })
-	}
-}
-
-// listen listens on all addresses. If that fails it tries each address separately, and then one that is given both with
-// and without TLS gets only the first of the two.
-func (w *diskWaiter) listen(c Config, addresses []string) (all []listener.Listener) {
-	if all, err := listener.Listen(c.env, addresses, c.ClientTLS); err == nil {
-		return all
-	}
-	for _, address := range addresses {
-		ds, err := listener.Listen(c.env, []string{address}, c.ClientTLS)
-		if err != nil {
-			w.log.Warn("failed to listen for probes while waiting for disk space", "address", address, "error", err)
-		}
-		all = append(all, ds...)
-	}
-	return all
-}
-
-func (w *diskWaiter) close() {
-	for _, stop := range w.stops {
-		stop()
-	}
-	w.serving.Wait()
-}
-
-// handler responds in the same formats as a running member.
-func (w *diskWaiter) handler() http.Handler {
-	mux := http.NewServeMux()
-	refuse := func(out http.ResponseWriter, _ *http.Request) {
-		http.Error(out, WaitsForRoom+w.reason(), http.StatusServiceUnavailable)
-	}
-	mux.HandleFunc("/", refuse)
-	mux.HandleFunc("/livez", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "ok\n") })
-	mux.HandleFunc("/health", func(out http.ResponseWriter, r *http.Request) {
-		// An old kubeadm kills members that fail the check with serializable.
-		code, health, reason := http.StatusServiceUnavailable, "false", w.reason()
-		if r.URL.Query().Get("serializable") == "true" {
-			code, health, reason = http.StatusOK, "true", ""
-		}
-		listener.WriteJSON(out, code, map[string]string{"health": health, "reason": reason})
-	})
-	registry := prometheus.NewRegistry()
+func (w *diskWaiter) probes() *probes {
+	p := &probes{why: func() error {
+		r := w.disk.Tightest(w.next)
+		return fmt.Errorf("%w: %s has %d MiB free, and this member starts again when there are %d MiB",
+			ErrDiskFull, r.Dir, r.Free>>20, r.Needs>>20)
+	}}
 	for _, g := range []resources.DiskGauge{resources.DiskFreeGauge, resources.DiskNeededGauge} {
-		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help},
+		p.gauges = append(p.gauges, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help},
 			func() float64 { return float64(g.Value(w.disk.Tightest(w.next))) }))
 	}
-	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	return mux
+	return p
 }

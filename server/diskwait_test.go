@@ -16,11 +16,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/resources"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
 func waitingRoomOf(t *testing.T, f *fakeDisk) *diskWaiter {
@@ -72,7 +73,7 @@ func TestRoomToComeBack(t *testing.T) {
 func TestWaitingRoomAnswers(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(3 << 20)
-	h := waitingRoomOf(t, f).handler()
+	h := waitingRoomOf(t, f).probes().handler()
 	for _, test := range []struct {
 		path string
 		code int
@@ -101,7 +102,7 @@ func testWaitingRoomAddresses(t *testing.T) {
 	config := testConfig(t)
 	config.ListenClients = []string{freeAddress(t)}
 	config.ListenHTTP = []string{freeAddress(t)}
-	w := waitingRoomOf(t, &fakeDisk{})
+	w := waitingRoomOf(t, &fakeDisk{}).probes()
 	w.open(config)
 	for _, address := range append(config.ListenHTTP, config.ListenClients...) {
 		r, err := httpClient(t).Get("http://" + address + "/livez")
@@ -134,7 +135,7 @@ func testWaitingRoomWithTLS(t *testing.T) {
 		env: testConfig(t).env, ClientTLS: files.Accept(),
 		ListenClients: both(freeAddress(t)), ListenHTTP: both(freeAddress(t)),
 	}
-	w := waitingRoomOf(t, &fakeDisk{})
+	w := waitingRoomOf(t, &fakeDisk{}).probes()
 	w.open(config)
 	defer w.close()
 	web := httpsClient(t, client.Dial("127.0.0.1"))

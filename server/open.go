@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/kv"
@@ -81,7 +82,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		}
 	}
 	files, dir := config.files()
-	n, err := balsa.Open[kv.Command, kv.Response](ctx, balsa.Config{
+	n, err := balsa.Open[kv.Command, kv.Response](datadir.ForServer(ctx), balsa.Config{
 		FS: files, Dir: dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
 		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(st),
 		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
@@ -97,6 +98,11 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	}, machine)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(machine))
+	}
+	if config.OpenStore != nil && !config.InMemory {
+		if err := datadir.ClaimStore(config.env.Files(), dir); err != nil {
+			config.Logger.Warn("failed to record the owner of the store", "error", err)
+		}
 	}
 	return storedNode{n, machine, config.repair}, st, nil
 }

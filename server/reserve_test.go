@@ -7,15 +7,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
-	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 )
 
 func rangeRequestOp(r *pb.RangeRequest) *pb.RequestOp {

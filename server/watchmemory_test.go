@@ -6,15 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
-	"github.com/balsa-raft/balsa/server/usagepb"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 // TestWatchWaitsForMemory: while other calls hold the budget, small events flow and a large one waits. In the end

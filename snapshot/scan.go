@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/must"
 )
 
 // scan reads a snapshot's file from its beginning and checks every byte of it. One goroutine at a time uses it.

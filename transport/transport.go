@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -178,7 +178,7 @@ const (
 	backoffMin = 20 * time.Millisecond
 	backoffMax = time.Second
 	// redialInterval is how often a local address without a listener is dialed during the backoff. A server that has
-	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 20).
+	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 32).
 	redialInterval = 40 * time.Millisecond
 
 	// flushTimeout is how long what waits for a peer may take to be written after the peer was removed.

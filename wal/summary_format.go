@@ -10,7 +10,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/base/uvarint"
+	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )

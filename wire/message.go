@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -6,12 +6,13 @@ import (
 	"io"
 	"path"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // OriginName is the file in a restored data directory that names the history from which it was restored. It is only a
 // hint: without it, the next restore may ask which history to take.
-const OriginName = "archive-origin"
+const OriginName = datadir.ArchiveOriginName
 
 // WriteOrigin records that the cluster of a data directory was restored from a history.
 func WriteOrigin(fsys vfs.FS, dir string, cluster uint64, history string) error {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/uvarint"
+	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )

@@ -3,9 +3,10 @@ package archiveurl
 import (
 	"sync"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/must"
 )
 
 // zstdStore implements archive.Zstd, so that objects are compressed with zstd instead of gzip.

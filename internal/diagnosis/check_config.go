@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The checks of how members are set up: clocks, certificates, versions, settings and security.
@@ -59,7 +61,7 @@ func checkCertificates(c *cluster) (found []Finding) {
 func (c *cluster) addCertificates(f *Finding, expired bool) (least time.Duration) {
 	for _, m := range c.members {
 		before := len(f.Evidence)
-		if !m.runs() && expired && isExpiryError(m.reason()) {
+		if !m.runs() && expired && c.condition(m) == condition.CertificateExpired {
 			f.Evidence = append(f.Evidence, c.describeDown(m))
 		}
 		for _, cert := range cmp.Or(m.seen.Report, &Report{}).Certificates {
@@ -76,12 +78,6 @@ func (c *cluster) addCertificates(f *Finding, expired bool) (least time.Duration
 	return least
 }
 
-func isExpiryError(text string) bool {
-	return strings.Contains(text, "certificate") && strings.Contains(text, "expired")
-}
-
-// differences describes the values that members have, if they have more than one. It also returns the members whose
-// value is not the most common one.
 func differences(members []*member, valueOf func(*Report) (string, bool)) (text string, odd []string) {
 	holders := map[string][]string{}
 	for _, m := range members {
@@ -106,7 +102,7 @@ func differences(members []*member, valueOf func(*Report) (string, bool)) (text 
 
 func checkVersions(c *cluster) []Finding {
 	text, odd := differences(c.running(), func(r *Report) (string, bool) { return r.Version, r.Version != "" })
-	if text == "" {
+	if text == "" || len(c.stillEtcd()) > 0 {
 		return nil
 	}
 	return []Finding{{

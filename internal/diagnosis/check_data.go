@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The checks of the data: corruption, space, compaction and backups.
@@ -91,7 +91,7 @@ func (c *cluster) repair(m *member) Finding {
 const quotaPercentMax = 80
 
 // isDiskFull reports whether a member has suspended itself.
-func (m *member) isDiskFull() bool { return !m.runs() && strings.Contains(m.reason(), "disk is full") }
+func (m *member) isDiskFull() bool { return !m.runs() && m.failed.Condition == condition.DiskFull }
 
 func checkSpace(c *cluster) (found []Finding) {
 	alarms := c.alarms("NOSPACE")
@@ -125,17 +125,13 @@ func checkSpace(c *cluster) (found []Finding) {
 
 // mergeQuota keeps one finding for a quota, because all members have the same data.
 func mergeQuota(found []Finding, f Finding) []Finding {
-	i := slices.IndexFunc(found, func(o Finding) bool { return isAboutQuota(o) && isAboutQuota(f) })
+	i := slices.IndexFunc(found, func(o Finding) bool { return o.aboutQuota && f.aboutQuota })
 	if i < 0 {
 		return append(found, f)
 	}
 	found[i].Members = append(found[i].Members, f.Members...)
 	return found
 }
-
-const quotaProblem = "The store "
-
-func isAboutQuota(f Finding) bool { return strings.HasPrefix(f.Problem, quotaProblem) }
 
 // noSpaceAlarm puts the alarm first, with the evidence and the advice of its cause.
 func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
@@ -179,9 +175,10 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	}
 	percent := int(100 * float64(s.Bytes) / float64(s.Quota))
 	f := Finding{
-		Severity: Warning,
-		Problem:  sprintf(quotaProblem+"uses %d%% of its quota. Writes stop when it is full.", percent),
-		Evidence: []string{sprintf("%s has %s, and a quota of %s", title, size(s.Bytes), size(s.Quota))},
+		Severity:   Warning,
+		aboutQuota: true,
+		Problem:    sprintf("The store uses %d%% of its quota. Writes stop when it is full.", percent),
+		Evidence:   []string{sprintf("%s has %s, and a quota of %s", title, size(s.Bytes), size(s.Quota))},
 		Advice: "Compact the history. If that is not enough, find the largest prefixes, delete what you can, and " +
 			"compact again. Or raise --quota-backend-bytes on all members, one at a time.",
 		Commands: c.freeSpaceCommands(),
@@ -189,7 +186,7 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	trend, left, filling := forecast(s.Growth, s.Quota-s.Bytes)
 	switch {
 	case filling && !alarmed:
-		f.Problem = sprintf(quotaProblem+"will reach its quota in about %s, and then writes stop. It is %d%% full.",
+		f.Problem = sprintf("The store will reach its quota in about %s, and then writes stop. It is %d%% full.",
 			duration(left), percent)
 		f.Evidence = append(f.Evidence, "it has grown by "+trend.String())
 	case percent < quotaPercentMax:

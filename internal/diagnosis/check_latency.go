@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 )
 
 // The checks of what makes a cluster slow: disks, the network, pauses, elections and clients.

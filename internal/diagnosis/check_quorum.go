@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The checks of who is in the cluster, and who reaches whom.
@@ -120,6 +121,12 @@ func (c *cluster) noLeader() Finding {
 		f.Evidence = []string{list(titles(c.members)) + " responded"}
 		f.Advice = "Start a quorum of the members, and pass all of them in --endpoints to see each one."
 	}
+	if down := c.filter(func(m *member) bool { return !m.runs() }); c.newest.Pending != "" && len(down) > 0 {
+		f.Problem = "There is no leader. A membership change is in progress, and needs a quorum of the old voters too."
+		f.Members, f.Evidence = titles(down), append(f.Evidence, "the change waits: "+c.newest.Pending)
+		f.Advice = sprintf(`Start %s with the data directories. If those are lost, keep all others, and run "balsa `+
+			`recover plan".`, list(f.Members))
+	}
 	if broken := c.brokenLinks(); len(broken) > 0 {
 		cut := c.partition(broken)
 		f.Problem = "There is no leader, because the members cannot reach each other."
@@ -142,10 +149,13 @@ func (c *cluster) describeDown(m *member) string {
 }
 
 func checkDown(c *cluster) (found []Finding) {
-	if len(c.runningVoters()) < c.quorum() {
+	if len(c.runningVoters()) < c.quorum() || c.leader == nil && c.newest.Pending != "" {
 		return nil // see checkQuorum
 	}
 	for _, m := range c.filter(func(m *member) bool { return !m.runs() && !m.Unstarted && !m.isDiskFull() }) {
+		if c.isExplained(m) {
+			continue
+		}
 		f := Finding{
 			Severity: Warning, Members: []string{m.title},
 			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
@@ -180,7 +190,9 @@ func (c *cluster) links(keep func(link) bool) (all []link) {
 	return all
 }
 
-func (c *cluster) brokenLinks() []link { return c.links(func(l link) bool { return l.peer().Down }) }
+func (c *cluster) brokenLinks() []link {
+	return c.links(func(l link) bool { return l.peer().Down && !c.isExplained(l.from) && !c.isExplained(l.to) })
+}
 
 // blame returns the members that all links have in common, or else every member that has one of them.
 func (c *cluster) blame(links []link) []*member {
@@ -200,7 +212,7 @@ func checkPartition(c *cluster) (found []Finding) {
 		return []Finding{c.partition(broken)}
 	}
 	for _, m := range c.running() {
-		if r := m.seen.Report; r.Leader == 0 && r.Term != 0 {
+		if r := m.seen.Report; r.Leader == 0 && r.Term != 0 && !c.isExplained(m) {
 			f := c.partition([]link{{m, c.leader}})
 			f.Members, f.Problem = []string{m.title}, m.title+" has no contact with the leader."
 			found = append(found, f)
@@ -276,12 +288,15 @@ func checkEndpoints(c *cluster) (found []Finding) {
 			Commands: []string{c.command("members")},
 		})
 	}
-	if len(c.unknown) == 0 && c.newest != nil {
+	unknown := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
+		return problems[o.Condition] != "" || o.Condition == condition.Migrating
+	})
+	if len(unknown) == 0 && (c.newest != nil || len(c.unknown) > 0) {
 		return found
 	}
 	f := Finding{
 		Severity: Warning,
-		Problem:  sprintf("%s not respond.", plural(len(c.unknown), "of the endpoints does", "of the endpoints do")),
+		Problem:  sprintf("%s not respond.", plural(len(unknown), "of the endpoints does", "of the endpoints do")),
 		Advice:   "No member advertises these endpoints. Correct --endpoints, here and in the clients.",
 		Commands: []string{c.command("members")},
 	}
@@ -291,7 +306,7 @@ func checkEndpoints(c *cluster) (found []Finding) {
 			"they have stopped."
 		f.Commands = []string{"systemctl status balsa   # on each member's host"}
 	}
-	for _, o := range c.unknown {
+	for _, o := range unknown {
 		f.Evidence = append(f.Evidence, o.Endpoint+": "+trim(o.Error))
 	}
 	return append(found, f)

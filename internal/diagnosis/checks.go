@@ -28,6 +28,8 @@ type Finding struct {
 	Advice   string   `json:"advice"`
 	Commands []string `json:"commands"` // what to run next
 	Docs     string   `json:"docs"`
+
+	aboutQuota bool
 }
 
 // Diagnosis is the health of a cluster. It is the output of "balsa doctor -w json".
@@ -77,6 +79,8 @@ var Checks = []Check{
 	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
 	{"certificate", "a-certificate-expires", checkCertificates},
 	{"corruption", "corruption-and-repair", checkCorruption},
+	{"migration", "a-migration-from-etcd-is-incomplete", checkMigration},
+	{"data-directory", "a-member-cannot-use-its-data-directory", checkDirectories},
 	{"no-quorum", "no-leader-or-requests-time-out", checkQuorum},
 	{"space", "the-disk-or-the-quota-is-filling-up", checkSpace},
 	{"member-down", "a-member-is-unreachable", checkDown},
@@ -98,6 +102,9 @@ var Checks = []Check{
 	{"insecure", "open-ports-without-tls-or-authentication", checkSecurity},
 }
 
+// withoutReports are the checks that can work with errors alone.
+var withoutReports = []string{"certificate", "migration", "data-directory", "space", "endpoint"}
+
 // Options adapt a diagnosis to its reader.
 type Options struct {
 	Flags  string   // are appended to the balsa commands in findings, such as --endpoints
@@ -113,7 +120,7 @@ func Diagnose(s Survey, o Options) Diagnosis {
 	runs := func(name string) bool { return !slices.Contains(o.Ignore, name) }
 	if c.newest == nil {
 		c.addEndpoints()
-		runs = func(name string) bool { return name == "certificate" || name == "space" || name == "endpoint" }
+		runs = func(name string) bool { return slices.Contains(withoutReports, name) }
 	}
 	for _, check := range Checks {
 		if !runs(check.Name) {

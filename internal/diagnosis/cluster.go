@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // cluster is what the checks see: a survey, arranged by member.
@@ -54,7 +55,7 @@ func newCluster(s Survey, flags string) *cluster {
 // addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
 func (c *cluster) addEndpoints() {
 	for _, o := range c.unknown {
-		c.members = append(c.members, &member{title: o.Endpoint, failed: Observation{Error: o.Error}})
+		c.members = append(c.members, &member{title: o.Endpoint, failed: Observation{Error: o.Error, Condition: o.Condition}})
 	}
 }
 
@@ -140,6 +141,20 @@ func (m *member) runs() bool { return m.seen.Report != nil }
 // reason returns why a member is down. A client's error is preferred, because it can tell of a full disk.
 func (m *member) reason() string { return trim(cmp.Or(m.failed.Error, m.seen.Error, "no response")) }
 
+// condition returns the kind of a member's problem, according to the member or else to its peers, or "".
+func (c *cluster) condition(m *member) condition.Kind {
+	kind := m.failed.Condition
+	if m.runs() {
+		kind = m.seen.Report.Condition
+	}
+	for _, other := range c.running() {
+		if p := other.seen.Report.peer(m.ID); p.Down {
+			kind = cmp.Or(kind, p.Condition)
+		}
+	}
+	return kind
+}
+
 // address returns where the member should be.
 func (m *member) address() string {
 	return cmp.Or(first(m.ClientURLs), first(m.PeerURLs), m.failed.Endpoint)
@@ -221,6 +236,8 @@ func (c *cluster) state(m *member) string {
 	switch {
 	case m.Unstarted && c.leader != nil:
 		return "joining"
+	case !m.runs() && m.isWaiting():
+		return "waiting"
 	case !m.runs():
 		return "unreachable"
 	case m.Promoting:

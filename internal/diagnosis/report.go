@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // ID is a member's, cluster's or data directory's ID. In JSON it is a hexadecimal string: JavaScript would round a
@@ -32,6 +34,10 @@ type Report struct {
 	Platform    string `json:"platform,omitzero"`
 	// Partial marks a report that was derived from an older release's status. Most of its fields are unknown.
 	Partial bool `json:"partial,omitzero"`
+	// Etcd marks the partial report of a member that runs etcd.
+	Etcd bool `json:"etcd,omitzero"`
+	// Condition is why a member that has no data waits, if that is known.
+	Condition condition.Kind `json:"condition,omitzero"`
 	// Time and Started are by the member's own clock, like all times in its report.
 	Time    time.Time `json:"time,omitzero"`
 	Started time.Time `json:"started,omitzero"`
@@ -99,6 +105,8 @@ type Peer struct {
 	LastContact time.Time `json:"lastContact,omitzero"`
 	RTT         Latency   `json:"rtt,omitzero"`
 	Snapshot    bool      `json:"snapshot,omitzero"` // the leader is sending it one
+	// Condition is why there is no connection, if that is known.
+	Condition condition.Kind `json:"condition,omitzero"`
 }
 
 // Latency summarizes the operations of the last Span. That is zero for a test of an idle disk.

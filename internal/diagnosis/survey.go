@@ -2,8 +2,13 @@ package diagnosis
 
 import (
 	"cmp"
+	"crypto/x509"
+	"errors"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // Now is the wall clock of reports and surveys. Tests replace it, because they cannot set the clock of one process.
@@ -29,11 +34,23 @@ type Observation struct {
 	Endpoint string  `json:"endpoint,omitzero"`
 	Report   *Report `json:"report,omitzero"`
 	Error    string  `json:"error,omitzero"`
+	// Condition is the kind of the error, if it has one.
+	Condition condition.Kind `json:"condition,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
 	Lag uint64 `json:"lag,omitzero"`
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
 	Skew      time.Duration `json:"skew,omitzero"`
 	SkewError time.Duration `json:"skewError,omitzero"`
+}
+
+// KindOf returns the kind of the error of a connection, or "".
+func KindOf(err error) condition.Kind {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	// Package tls has no type for the alert of the other side.
+	if ok && invalid.Reason == x509.Expired || err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate") {
+		return condition.CertificateExpired
+	}
+	return condition.Of(err)
 }
 
 // Observe returns the observation of a report that was requested at sent, and has arrived at received.

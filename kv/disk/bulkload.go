@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/balsa-raft/balsa/internal/base/extsort"
+	"github.com/balsa-raft/balsa/internal/storage/extsort"
 	"github.com/balsa-raft/balsa/kv"
 )
 

@@ -12,27 +12,11 @@
 //	...
 //	err = member.Wait(ctx)
 //
-// # Startup rules
+// An existing data directory takes precedence: the server is the member that owns it, and the cluster and addresses in
+// Config are used only to find the other members. docs/operate/startup.md has the rules for every kind of directory.
 //
-// An existing data directory takes precedence: the server is the member that owns it. The cluster and addresses in
-// Config are then used only to find the other members. So every start after the first works in the same way, however
-// the cluster and its addresses have changed.
-//
-// Without a data directory, this is the server's first start:
-//
-//	Join             the server is the member that the cluster has at this server's peer URLs, or a new one is added
-//	Existing         the server is the member that the members of InitialCluster know at this server's peer URLs
-//	otherwise        the server is one of the initial members of a new cluster, InitialCluster
-//
-// With Join, the server first looks for an existing member at its own URLs. So a start that was interrupted after the
-// member was added resumes with that member.
-//
-// Two kinds of server are rejected. One is known to the cluster with a different data directory: it has lost that
-// directory, and with it what it acknowledged. The other tries to bootstrap a cluster that already exists and does not
-// include it.
-//
-// With Server.AutoReplace the first kind is not rejected: Open waits until the cluster has replaced the directory (see
-// balsa.Replace), and does the same for an unusable one. If the error of Wait wraps balsa.ErrReplaced, call Open again.
+// With Server.AutoReplace, Open waits until the cluster has replaced a directory that is lost or unusable (see
+// balsa.Replace). If the error of Wait wraps balsa.ErrReplaced, call Open again.
 //
 // Ports and the data directory are checked first, and the membership is changed last. So a failed start does not leave
 // behind a member that never runs.

@@ -1,6 +1,13 @@
 package bootstrap
 
-import "fmt"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+)
 
 // Reason says what kind of an Error it is.
 type Reason int
@@ -18,20 +25,47 @@ const (
 	Diverged
 )
 
+// reasons are by exit code. Fenced has 20 too, but is reported by balsa.ErrFenced.
+var reasons = map[int]Reason{3: Invalid, 2: Unreachable, 20: Removed, 21: FolderLost}
+
 // Error says why a server did not start, or has stopped, and what people can do about it.
 type Error struct {
 	Reason Reason
-	text   string
 	cause  error
 }
 
-func (e *Error) Error() string { return e.text }
+func (e *Error) Error() string { return e.Unwrap().Error() }
 
-// Unwrap returns the error of package balsa that this one explains, or nil.
-func (e *Error) Unwrap() error { return e.cause }
+// Unwrap returns the error that this one explains.
+func (e *Error) Unwrap() error { return cmp.Or(e.cause, errors.New("")) }
 
-func failure(r Reason, format string, args ...any) *Error {
-	return &Error{Reason: r, text: fmt.Sprintf(format, args...)}
+func invalid(format string, args ...any) error {
+	return &Error{Invalid, condition.New(condition.Invalid, fmt.Errorf(format, args...), "")}
 }
 
-func invalid(format string, args ...any) *Error { return failure(Invalid, format, args...) }
+// explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.
+func (s *starter) explain(err error, others []string) error {
+	kind := condition.Of(err)
+	if kind == "" || kind == condition.DiskFull || errors.As(err, new(*Error)) {
+		return err
+	}
+	m := condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL()}
+	m.Endpoints = cmp.Or(strings.Join(others, ","), strings.Join(s.Join, ","))
+	if m.ID = s.Server.Name; s.Server.ID != 0 {
+		m.ID = hex(s.Server.ID)
+	}
+	switch err, reason := condition.ForServer(err, m), reasons[kind.ExitCode()]; {
+	case kind == condition.Diverged:
+		return &Error{Diverged, err}
+	case reason == 0 || kind == condition.Fenced:
+		return err
+	default:
+		return &Error{reason, err}
+	}
+}
+
+// removed is the error of a server that is no longer a member.
+func (s *starter) removed() error {
+	return condition.New(condition.Removed, fmt.Errorf("this server, %s (%x), was removed from the cluster, and its "+
+		"data directory can no longer be used", s.Server.Name, s.Server.ID), "")
+}

@@ -9,11 +9,19 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
-	"github.com/balsa-raft/balsa/internal/testkit/loopback"
-	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // otherEtcd is a server that is not Balsa.
@@ -48,25 +56,28 @@ func TestJoinEtcd(t *testing.T) {
 	expectError(t, c, Invalid, "is an etcd cluster")
 }
 
-// TestJoinInVain: when it has tried long enough, the server returns the reason itself.
+// TestJoinInVain: when it has waited long enough, the server returns the reason itself. Meanwhile it serves its ports.
 func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
 
 func testJoinInVain(t *testing.T) {
-	s := &starter{log: slog.New(slog.DiscardHandler)}
+	c := testConfig(t, "a")
+	ctx := serverenv.With(t.Context(), serverenv.Env{Network: memnet.New().Host("a")})
+	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), began: time.Now()}
+	defer s.standby.Close()
+	s.state.Kind = datadir.Empty
+	wait := startup.Decision{Action: startup.Wait, Condition: condition.Unreachable, Limit: 2 * waitPause}
+	var err error
 	tries := 0
-	err := s.patiently(t.Context(), func(context.Context) error {
-		tries++
-		return &waitError{invalid("not yet"), 2 * joinPause}
-	})
-	if err == nil || err.Error() != "not yet" || tries != 4 {
+	for ; err == nil; tries++ {
+		_, err = s.act(ctx, wait, negative(startup.Silent, "not yet"))
+	}
+	if e, ok := errors.AsType[*Error](err); !ok || e.Reason != Unreachable || e.Error() != "not yet" || tries != 3 {
 		t.Errorf("%v after %d tries", err, tries)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	err = s.patiently(ctx, func(context.Context) error {
-		cancel()
-		return &waitError{invalid("not yet"), joinPatience}
-	})
-	if err != context.Canceled {
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
+	wait.Limit = 0
+	if _, err := s.act(ctx, wait, negative(startup.Silent, "not yet")); err != context.Canceled {
 		t.Errorf("stopped: %v", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -39,23 +38,15 @@ func newMember(s *starter, running *server.Server) *Member {
 func (m *Member) Wait(ctx context.Context) error {
 	select {
 	case <-m.removed:
-		return m.start.removed(m.start.Server.ID, m.Others())
+		return m.start.explain(m.start.removed(), m.Others())
 	case <-ctx.Done():
 		return nil
 	case <-m.Done():
 	}
-	err := m.Err()
-	switch {
-	case errors.Is(err, balsa.ErrDiverged):
-		return m.start.adviseDiverged(err, m.Others())
-	case errors.Is(err, balsa.ErrRemoved):
-		return m.start.removed(m.start.Server.ID, m.Others())
-	case errors.As(err, new(*stamp.RevertedError)):
-		return m.start.explainRevert(err)
-	case errors.Is(err, balsa.ErrReplaced):
-		return m.start.lostFolder(m.start.Server.ID)
+	if errors.Is(m.Err(), balsa.ErrRemoved) {
+		return m.start.explain(m.start.removed(), m.Others())
 	}
-	return m.start.explain(fmt.Errorf("this member has stopped: %w", err))
+	return m.start.explain(fmt.Errorf("this member has stopped: %w", m.Err()), m.Others())
 }
 
 // Close stops the member: see server.Server.Close.
@@ -105,26 +96,10 @@ func (m *Member) mostSayRemoved(ctx context.Context, st balsa.Status) bool {
 		}
 	}
 	no := 0
-	for _, a := range askAll(ctx, peers, askTimeout, m.findSelf) {
+	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
 		if a.err == nil && a.place.Cluster == st.Cluster && a.place.Version > 0 && a.place.Member != st.ID {
 			no++
 		}
 	}
 	return no > len(peers)/2
-}
-
-// findSelf asks a member for this one by its id. This server may have moved, and its address may be unknown or
-// another member's. Older members can only be asked by address.
-func (m *Member) findSelf(ctx context.Context, peer string) (balsa.Place, error) {
-	dial := balsa.Config{TLS: m.start.Server.PeerTLS}
-	self, err := dial.FindPlace(ctx, peer, "")
-	switch {
-	case err != nil:
-		return self, err
-	case self.Member != 0:
-		return dial.FindMember(ctx, peer, balsa.NodeID(m.start.Server.ID))
-	case len(m.start.PeerURLs) == 0:
-		return self, errors.New("the query needs a peer address, and this server has none")
-	}
-	return dial.FindPlace(ctx, peer, addressOf(m.start.PeerURLs[0]))
 }

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,75 +9,225 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
-// starter finds out which member a server is.
+const (
+	waitPause = 250 * time.Millisecond
+	// replaceTimeout is how long one attempt to replace the data directory lasts. The next one asks the peers again,
+	// because an operator may have changed the members or recovered the cluster meanwhile.
+	replaceTimeout = 30 * time.Second
+)
+
+// starter carries out the decisions of package startup.
 type starter struct {
 	Config
-	log   *slog.Logger
-	again bool // there was a data folder
+	log     *slog.Logger
+	standby *standby.Standby
+	began   time.Time
+
+	state    datadir.State
+	unusable error // why the member has failed to open, if a replacement would cure that
+	checked  bool  // lookFirst has passed
 }
 
 // Open starts the server as the member that it is. It returns as soon as the member runs, which may be before
 // there is a leader: see server.Server.Ready. If people can do something about an error, it is an *Error.
+//
+// While it waits for the other members, it serves the probes: see server.Standby.
 func Open(ctx context.Context, c Config) (*Member, error) {
 	c, err := c.normal()
 	if err != nil {
 		return nil, err
 	}
-	if c.Server.Logger == nil {
-		c.Server.Logger = slog.Default()
+	c.Server.Logger = cmp.Or(c.Server.Logger, slog.Default())
+	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), began: time.Now()}
+	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
+	defer s.standby.Close()
+	for {
+		running, err := s.step(ctx)
+		if err != nil {
+			return nil, s.explain(err, nil)
+		}
+		if running != nil {
+			return newMember(s, running), nil
+		}
 	}
-	var s *starter
-	var running *server.Server
-	for err = errRetry; err == errRetry; {
-		s = &starter{Config: c, log: c.Server.Logger}
-		s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
-		running, err = s.open(ctx)
+}
+
+// settings returns those that package startup decides by.
+func (c Config) settings() startup.Settings {
+	s := startup.Settings{Mode: startup.ModeNew, AutoReplace: c.Server.AutoReplace}
+	if len(c.Join) > 0 {
+		s.Mode = startup.ModeJoin
+	} else if c.Existing {
+		s.Mode = startup.ModeExisting
 	}
-	if err != nil {
-		return nil, s.adviseDiverged(s.explainRevert(err), nil)
+	return s
+}
+
+// step inspects the data directory, decides, and acts. It returns nil, nil if another step has to follow.
+func (s *starter) step(ctx context.Context) (_ *server.Server, err error) {
+	if s.state, err = datadir.Inspect(vfs.OS(), s.Server.Dir); err != nil {
+		return nil, err
 	}
-	if st := running.Status(); s.again && st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
+	if s.unusable != nil && s.state.Condition() == nil {
+		s.state.Kind, s.state.Err = datadir.Unusable, s.unusable
+	}
+	if s.state.Member != 0 {
+		s.belongTo(s.state.ClusterID, uint64(s.state.Member))
+	}
+	for r := (response{}); err == nil; {
+		switch d := startup.Decide(s.state.Kind, s.settings(), r.peers); d.Action {
+		case startup.Ask:
+			r, err = s.ask(ctx)
+		case startup.Add:
+			r, err = s.add(ctx)
+		default:
+			return s.act(ctx, d, r)
+		}
+		err = cmp.Or(ctx.Err(), err)
+	}
+	return nil, err
+}
+
+func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*server.Server, error) {
+	if r.member != 0 {
+		s.belongTo(r.cluster, r.member)
+	}
+	switch d.Action {
+	case startup.Install:
+		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Server.Dir, Layout: datadir.AutoRestore}.Finish()
+	case startup.Fence:
+		return nil, cmp.Or(host.Fence(vfs.OS(), s.Server.Dir, r.cluster),
+			datadir.FencedError(s.Server.Dir, s.state.ClusterID, r.cluster))
+	case startup.Replace:
+		return s.replace(ctx, r)
+	case startup.Bootstrap:
+		s.found()
+		return s.open(ctx)
+	case startup.Join:
+		s.log.Info("this server is a member; starting it for the first time", "member-id", hex(r.member),
+			"cluster-id", hex(r.cluster))
+		return s.enter(ctx, r)
+	case startup.Run:
+		return s.run(ctx)
+	}
+	cause := cmp.Or(r.cause, s.state.Condition())
+	if d.Action == startup.Wait && (d.Limit == 0 || time.Since(s.began) < d.Limit) {
+		return nil, s.wait(ctx, d.Condition, cause)
+	}
+	if condition.Of(cause) != d.Condition {
+		cause = condition.New(d.Condition, cause, "")
+	}
+	return nil, s.explain(cause, r.endpoints)
+}
+
+func (s *starter) wait(ctx context.Context, kind condition.Kind, cause error) error {
+	message := "cannot join yet; retrying"
+	switch {
+	case kind == condition.NoWAL:
+		message = "waiting for the WAL's disk, or for another member"
+	case s.state.Kind != datadir.Empty:
+		kind, message = condition.Replacing, "waiting to replace this member's data directory"
+	default:
+		kind = condition.Joining
+	}
+	if s.standby.Wait(kind, cause.Error()) {
+		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(condition.Member{Dir: s.Server.Dir}))
+	}
+	return cmp.Or(s.standby.ServePeers(s.standby.Reject), standby.Sleep(ctx, waitPause))
+}
+
+// open starts the member. If that finds its directory unusable, the next step decides on that.
+func (s *starter) open(ctx context.Context) (*server.Server, error) {
+	s.standby.Close()
+	running, err := server.Open(ctx, s.Server)
+	if condition.Of(err).Replaceable() && s.unusable == nil {
+		s.unusable, s.began = err, time.Now()
+		return nil, nil
+	}
+	return running, err
+}
+
+// run starts the member of the data directory.
+func (s *starter) run(ctx context.Context) (*server.Server, error) {
+	// If the cluster has not bootstrapped yet, only the settings say who the members are.
+	if s.found(); s.Server.ID != uint64(s.state.Member) || s.Server.Cluster() != s.state.ClusterID {
+		s.belongTo(s.state.ClusterID, uint64(s.state.Member))
+		s.log.Info("the data directory determines this member's identity; the cluster flags are used only to find "+
+			"its peers", "member-id", hex(s.Server.ID), "cluster-id", hex(s.state.ClusterID))
+	}
+	running, err := s.open(ctx)
+	if running == nil {
+		return nil, err
+	}
+	st := running.Status()
+	if st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
 			"bootstrap. If the initial members were given other addresses, that will never happen: stop this server, "+
 			"delete the directory, and start it again", "data-dir", s.Server.Dir)
 	}
-	if s.again && len(s.Join) == 0 && len(running.Status().Members) == 1 && len(s.others()) > 0 {
+	if len(s.Join) == 0 && len(st.Members) == 1 && len(s.others()) > 0 {
 		s.log.Warn("this server is the only member of its cluster, but --initial-cluster lists others",
 			"advice", `if they should be one cluster, run "balsa doctor" with the endpoints of all of them`)
 	}
-	return newMember(s, running), nil
+	return running, nil
 }
 
-// findPlace makes s.Server the configuration of the member that this server is.
-func (s *starter) findPlace(ctx context.Context) error {
-	folder, id, err := balsa.FolderOwner(s.Server.Dir)
-	switch {
+// enter starts a member of an existing cluster in a new directory. If the cluster was migrated, the directory gets the
+// same protections as those that were.
+func (s *starter) enter(ctx context.Context, r response) (*server.Server, error) {
+	origin, migrated := s.askOrigin(ctx, r)
+	running, err := s.open(ctx)
+	if running != nil && migrated {
+		err := errors.Join(datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir))
+		if err != nil {
+			s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
+		}
+	}
+	return running, err
+}
+
+func (s *starter) replace(ctx context.Context, r response) (*server.Server, error) {
+	if cause := s.state.Condition(); cause != nil {
+		s.log.Error("the data directory is unusable; replacing it", "error", s.explain(cause, nil))
+	}
+	s.standby.ClosePeers() // balsa.Replace serves that port
+	s.standby.Wait(condition.Replacing, "waiting for a quorum to replace this member's data directory")
+	c := s.Server
+	config := balsa.Config{
+		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
+		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso,
+		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
+		Seek: func(ctx context.Context) []string { return append(s.seek(ctx), r.responded...) },
+	}
+	if len(s.PeerURLs) > 0 && s.undialable() == "" {
+		config.Advertise = addressOf(s.PeerURLs[0])
+	}
+	attempt, cancel := context.WithTimeout(datadir.ForServer(ctx), replaceTimeout)
+	defer cancel()
+	switch err := balsa.Replace(attempt, config); {
 	case err == nil:
-		return s.goOn(ctx, folder, uint64(id))
-	case s.Server.AutoReplace && errors.Is(err, balsa.ErrCorrupt) && len(s.PeerURLs) > 0:
-		s.log.Error("failed to read this member's identity; asking its peers", "error", err)
-	case !errors.Is(err, fs.ErrNotExist):
-		return err
-	case len(s.PeerURLs) == 0:
-		return invalid("%s is not a data directory yet, and a new member needs an address to advertise to its peers: "+
-			"set Config.PeerURLs", s.Server.Dir)
+		s.unusable = errors.New("replaced") // a second failure ends the start
+		return s.enter(ctx, r)
+	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
+		return nil, cmp.Or(s.state.Condition(), r.cause, err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, ctx.Err()
+	default:
+		return nil, err
 	}
-	if err := s.lookFirst(); err != nil {
-		return err
-	}
-	switch {
-	case len(s.Join) > 0:
-		return s.patiently(ctx, s.joinByClient)
-	case s.Existing:
-		return s.patiently(ctx, s.joinByPeers)
-	}
-	return s.begin(ctx)
 }
 
 // lookFirst finds what would keep the server from starting, before the cluster is told about it.
@@ -103,35 +254,11 @@ func probeFolder(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	probe := filepath.Join(dir, "probe")
+	probe := filepath.Join(dir, datadir.ProbeName)
 	if err := os.WriteFile(probe, []byte("Balsa looks whether it may write here"), 0o600); err != nil {
 		return err
 	}
 	return os.Remove(probe)
-}
-
-// goOn starts with the data folder that is there.
-func (s *starter) goOn(ctx context.Context, folder, id uint64) error {
-	s.again = true
-	if len(s.Join) > 0 {
-		if err := s.checkJoined(ctx, folder, id); err != nil {
-			return err
-		}
-	}
-	if members, self := s.Members(); self == id {
-		first := s.Server
-		first.Members, first.ClusterID = members, server.ClusterID(idsOf(members))
-		if first.Cluster() == folder {
-			// If the cluster has not begun yet, only these settings say who the members are.
-			s.Server.Members, s.Server.ClusterID, s.Server.ID = first.Members, first.ClusterID, id
-			return nil
-		}
-	}
-	s.log.Info("the data directory determines this member's identity; the cluster flags are used only to find "+
-		"its peers",
-		"member-id", hex(id), "cluster-id", hex(folder))
-	s.belongTo(folder, id)
-	return nil
 }
 
 // belongTo makes the configuration that of a member of an existing cluster.
@@ -140,46 +267,11 @@ func (s *starter) belongTo(cluster, id uint64) {
 	s.Server.Join, s.Server.ID = cluster, id
 }
 
-// begin lets a new cluster begin, unless it exists already, or this server has lost the data that it had in it.
-func (s *starter) begin(ctx context.Context) error {
-	if err := s.Check(); err != nil {
-		return invalid("the initial cluster %v", err)
-	}
+// found makes the configuration that of an initial member of the cluster in the settings.
+func (s *starter) found() {
 	members, self := s.Members()
-	s.Server.Members, s.Server.ClusterID, s.Server.ID = members, server.ClusterID(idsOf(members)), self
-	if len(s.others()) == 0 {
-		return s.overhear(ctx)
-	}
-	known, ok := newest(s.ask(ctx, s.others(), askTimeout))
-	switch {
-	case !ok: // most likely they have not started yet
-		return nil
-	case known.place.Cluster == s.Server.ClusterID && known.place.Incarnation != 0: // see isOwnCluster
-		return s.lostIn(known.place.Cluster, uint64(known.place.Member))
-	case s.Server.AutoReplace && uint64(known.place.Member) == self && known.place.Incarnation != 0:
-		return s.lostIn(known.place.Cluster, self) // a restored cluster has another ID, but the same members
-	case known.place.Cluster != s.Server.Cluster() && known.place.Version == 0:
-		return invalid("the member at %s was started with a different member list or token, and its cluster has not "+
-			"bootstrapped: give all initial members exactly the same --initial-cluster and --initial-cluster-token",
-			known.peer)
-	case known.place.Cluster != s.Server.Cluster():
-		return invalid("the member at %s already belongs to cluster %x, but these settings bootstrap a different "+
-			"one: to add this server to that cluster, use --join, or add it with \"balsa members add\" and set "+
-			"--initial-cluster-state existing; to bootstrap a new one, first stop all members of the old one, then "+
-			"start the new ones with the same --initial-cluster and --initial-cluster-token, and empty data "+
-			"directories",
-			known.peer, known.place.Cluster)
-	case known.place.Incarnation != 0:
-		return s.lostIn(known.place.Cluster, uint64(known.place.Member))
-	case known.place.Version > 0 && uint64(known.place.Member) != self:
-		return s.notAMember(uint64(known.place.Member))
-	}
-	return nil
-}
-
-// isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
-func (s *starter) isOwnCluster(id uint64) bool {
-	return id == s.Server.Cluster() || id == s.Server.ClusterID
+	s.Server.Members, s.Server.ClusterID = members, server.ClusterID(idsOf(members))
+	s.Server.Join, s.Server.ID = 0, self
 }
 
 func idsOf(members []server.Member) (ids []uint64) {

@@ -3,18 +3,19 @@ package bootstrap
 import (
 	"context"
 	"net"
-	"sync"
+	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )
 
 // If a cluster was bootstrapped with one member and has grown since, the settings of that member name no peer. With an
 // empty data directory it would bootstrap a second cluster with the same ID, and acknowledge writes that no other
-// member has. But its former peers keep dialing it. So before it bootstraps, it listens for them (ADR 20).
+// member has. But its former peers keep dialing it. So before it bootstraps, it listens for them (ADR 32).
 
 const (
 	// overhearTime is longer than the peers' backoff between two dials, also after a host has been down.
@@ -23,8 +24,7 @@ const (
 	overhearTimeLocal = 100 * time.Millisecond
 	// overhearStep is the unit in which the wait is counted. A stall of the host or the cgroup counts as one step:
 	// otherwise it could use up the wait while no peer runs either.
-	overhearStep     = 10 * time.Millisecond
-	overhearConnsMax = 16
+	overhearStep = 10 * time.Millisecond
 )
 
 // overhearWait returns how long this server listens for former peers. It depends on the peer URLs, because those are
@@ -46,80 +46,34 @@ func (c Config) overhearWait() (wait time.Duration) {
 	return wait
 }
 
-// overhear returns an error if a member of the cluster that this server is about to bootstrap dials it.
-func (s *starter) overhear(ctx context.Context) error {
-	wait := s.overhearWait()
-	if wait == 0 {
-		return nil
+// overhear listens for a member of the cluster that this server is about to bootstrap.
+func (s *starter) overhear(ctx context.Context) response {
+	wait, config := s.overhearWait(), s.Server
+	if config.PeerTLS != nil {
+		config.PeerTLS = new(*config.PeerTLS)
+		config.PeerTLS.OrClear = true // a member that has no TLS yet is a member, too
 	}
-	l, err := serverenv.From(ctx).Listen(transport.SplitAddress(s.Server.ListenPeer))
-	if err != nil {
-		return nil // server.Open will report this
+	port := standby.New(ctx, config)
+	if wait == 0 || port.ServePeers(port.Reject) != nil { // server.Open reports the error
+		return response{peers: startup.None}
 	}
 	s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
 		"for", wait.String())
-	// A handshake may outlast a short wait, or a slow TLS handshake would hide a peer that has dialed in time.
-	ctx, cancel := context.WithTimeout(ctx, overhearTime)
-	hellos := make(chan wire.Hello)
-	var greeting sync.WaitGroup
-	greeting.Go(func() { s.greetAll(ctx, l, hellos) })
-	defer func() { cancel(); l.Close(); greeting.Wait() }()
+	isFormerPeer := func(h wire.Hello) bool {
+		return s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && h.From != h.To
+	}
 	step := time.NewTicker(overhearStep)
 	defer step.Stop()
-	for heard := hellos; heard != nil || wait > 0; {
-		select {
-		case h, open := <-heard:
-			if !open {
-				heard = nil
-				continue
-			}
-			if s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && uint64(h.From) != s.Server.ID {
-				return s.lostIn(h.ClusterID, s.Server.ID)
-			}
-		case <-step.C:
-			if wait -= overhearStep; wait == 0 {
-				l.Close()
-			}
-		case <-ctx.Done():
-			return nil
+	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isFormerPeer); wait -= overhearStep {
+		<-step.C
+	}
+	port.Close() // it waits for the handshakes, or a slow one would hide a peer that has dialed in time
+	for _, h := range port.Callers() {
+		if isFormerPeer(h) {
+			r := s.listed(h.ClusterID, s.Server.ID, true)
+			r.responded = []string{h.Address}
+			return r
 		}
 	}
-	return nil
-}
-
-// greetAll accepts connections until l is closed. It closes heard when their handshakes have ended.
-func (s *starter) greetAll(ctx context.Context, l net.Listener, heard chan<- wire.Hello) {
-	var handshakes sync.WaitGroup
-	for range overhearConnsMax {
-		conn, err := l.Accept()
-		if err != nil {
-			break
-		}
-		handshakes.Go(func() { s.greet(ctx, conn, heard) })
-	}
-	handshakes.Wait()
-	close(heard)
-}
-
-// greet reads the first message of a connection.
-func (s *starter) greet(ctx context.Context, conn net.Conn, heard chan<- wire.Hello) {
-	defer conn.Close()
-	raw := conn
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	if s.Server.PeerTLS != nil {
-		both := transport.TLS(*s.Server.PeerTLS)
-		both.OrClear = true // a member that has no TLS yet is a member, too
-		var err error
-		if conn, err = both.Greet(conn); err != nil {
-			return
-		}
-	}
-	h, err := wire.ReadHello(conn)
-	if err != nil {
-		return
-	}
-	select {
-	case heard <- h:
-	case <-ctx.Done():
-	}
+	return response{peers: startup.None}
 }

@@ -1,12 +1,12 @@
 package bootstrap
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
@@ -53,7 +53,7 @@ func testOverhearSlowHandshake(t *testing.T) {
 	s := &starter{Config: c, log: c.Server.Logger}
 	s.Server.ID = 1
 	hello := wire.AppendHello(nil, wire.Hello{ClusterID: s.Server.Cluster(), From: 2, To: raft.NodeID(s.Server.ID)})
-	result := make(chan error, 1)
+	result := make(chan response, 1)
 	go func() { result <- s.overhear(serverenv.With(t.Context(), serverenv.Env{Network: host})) }()
 	time.Sleep(overhearTimeLocal - overhearStep)
 	conn, err := host.DialContext(t.Context(), "tcp", c.Server.ListenPeer)
@@ -63,8 +63,7 @@ func testOverhearSlowHandshake(t *testing.T) {
 	defer conn.Close()
 	time.Sleep(5 * overhearTimeLocal)
 	conn.Write(hello)
-	var known *Error
-	if err := <-result; !errors.As(err, &known) || known.Reason != FolderLost {
-		t.Errorf("the peer was not heard: %v", err)
+	if r := <-result; r.peers != startup.Known {
+		t.Errorf("the peer was not heard: %+v", r)
 	}
 }

@@ -21,3 +21,11 @@ func addressesOf(peerURLs []string) (all []string) {
 	}
 	return all
 }
+
+// firstURL is where the other members reach this one, as far as the configuration says.
+func (c Config) firstURL() string {
+	if len(c.PeerURLs) == 0 {
+		return transport.URLOf(c.Server.ListenPeer, c.Server.PeerTLS != nil)
+	}
+	return c.PeerURLs[0]
+}

@@ -170,7 +170,7 @@ var Properties = map[string]property{
 	"Assertion": {
 		"The code's own assertions hold, and correct members never send messages that others must ignore or " +
 			"cannot decode.",
-		"raft/invariant.go, internal/base/must", aboutMembers,
+		"raft/invariant.go, internal/must", aboutMembers,
 	},
 
 	// Machines of an embedder: see Test.

@@ -105,6 +105,10 @@ topologySpreadConstraints: []
 priorityClassName: ""
 # An existing ServiceAccount for the members, such as one with an IAM role for backups.
 serviceAccountName: ""
+# Added to the members' pods as they are. The mounts are those of the server's container.
+extraVolumes: []
+extraVolumeMounts: []
+extraInitContainers: []
 podAnnotations: {}
 podLabels: {}
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/must"
 )
 
 // Inbox is a multi-producer, single-consumer queue. The consumer takes all items at once, as a batch.

@@ -9,7 +9,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/base/uvarint"
+	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
 	"github.com/balsa-raft/balsa/raft"
 )
 

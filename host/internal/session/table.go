@@ -14,7 +14,7 @@ package session
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 

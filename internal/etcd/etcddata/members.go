@@ -31,6 +31,7 @@ type Log struct {
 	Cluster, Member     uint64
 	Term                uint64 // the member's current term
 	LastTerm, LastIndex uint64
+	Commit              uint64 // the last entry that is known to be committed
 	// Members is the membership after the last entry, committed or not.
 	Members []Member
 	// Voters has the voters of each configuration, from the last one that is known to be committed to Members.
@@ -56,7 +57,7 @@ func (d *Dir) Log() (Log, error) {
 		return Log{}, err
 	}
 	l.Cluster, l.Member, l.Term, l.V2Keys = wal.cluster, wal.member, wal.term, l.V2Keys || wal.v2Keys
-	l.Restored = l.LastTerm == 1 && l.Term == 1
+	l.Restored, l.Commit = l.LastTerm == 1 && l.Term == 1, max(wal.commit, d.Index)
 	if err := l.follow(wal.entries, d.Index, wal.commit, stored); err != nil {
 		return Log{}, err
 	}

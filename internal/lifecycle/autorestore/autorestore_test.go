@@ -32,8 +32,8 @@ func TestMayCommit(t *testing.T) {
 		"different states":          {7, 7, []peer{at(empty, 7), at(empty, 9)}, false},
 		"another cluster":           {7, 7, []peer{at(running, 9)}, false},
 	} {
-		r := &restorer{listener: &listener{}}
-		r.listener.prepared.Store(c.reported)
+		r := &restorer{}
+		r.prepared.Store(c.reported)
 		if got := r.mayCommit(c.peers, c.staged); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}

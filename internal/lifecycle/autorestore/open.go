@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/balsa-raft/balsa/transport"
@@ -19,32 +21,19 @@ type Config struct {
 	Start bootstrap.Config
 	// History limits the choice to one history and its successors.
 	History string
-	// Status receives a line for the service manager whenever the member starts to wait or to restore.
-	Status func(string)
 }
 
-// Open is bootstrap.Open, but first restores the data directory if the cluster has lost all of them.
+// Open is bootstrap.Open for a directory without a member. It first restores that if the cluster has lost all of them.
 func Open(ctx context.Context, c Config) (*bootstrap.Member, error) {
-	dir := c.Start.Server.Dir
-	if err := staging(dir).install().Finish(); err != nil {
+	r, err := newRestorer(ctx, c)
+	if err != nil {
 		return nil, err
 	}
-	onlyJoins := len(c.Start.InitialCluster) == 0 && (len(c.Start.Join) > 0 || c.Start.Existing)
-	for !onlyJoins && lacksIdentity(dir) {
-		r, err := newRestorer(c)
-		if err != nil {
-			return nil, err
-		}
-		survivor, err := r.run(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if survivor == nil {
-			break
-		}
-		if m, err := r.join(ctx, *survivor); err != errSurvivorGone {
-			return m, err
-		}
+	switch survivor, err := r.run(ctx); {
+	case err != nil:
+		return nil, err
+	case survivor != nil:
+		return r.join(ctx, *survivor)
 	}
 	return bootstrap.Open(ctx, c.Start)
 }
@@ -54,7 +43,7 @@ func lacksIdentity(dir string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-var errSurvivorGone = errors.New("the surviving member is gone")
+var errSurvivorGone = condition.Sentinel(condition.Restarting, "the surviving member is gone")
 
 // join opens the member in the survivor's cluster. That can wait forever, so it gives up if the survivor also loses its
 // data, as when all pods and volumes are deleted within seconds.
@@ -69,7 +58,7 @@ func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, 
 	opening, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for sleep(opening, time.Second) == nil {
+		for standby.Sleep(opening, time.Second) == nil {
 			if r.query(opening, survivor.address).state != running && lacksIdentity(start.Server.Dir) {
 				cancel(errSurvivorGone)
 			}
@@ -80,12 +69,4 @@ func (r *restorer) join(ctx context.Context, survivor peer) (*bootstrap.Member, 
 		return nil, errSurvivorGone
 	}
 	return m, err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

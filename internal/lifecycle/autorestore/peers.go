@@ -3,11 +3,13 @@ package autorestore
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // restoreQuery is the address in the peer query that asks whether a member's directory is empty. Such a member responds
@@ -41,13 +43,21 @@ func (p peer) obstacle() string {
 	return p.address + ` is unreachable, and may still have its data: start it, or run "balsa backup restore"`
 }
 
+// serve responds to restoreQuery.
+func (r *restorer) serve(conn net.Conn) {
+	if r.standby.Greet(conn) == restoreQuery {
+		a := wire.Answer{Verdict: wire.Told, Member: r.founder.ID, ClusterID: r.prepared.Load()}
+		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
+	}
+}
+
 // queryAll queries the other listed members, and those that have dialed this one.
 func (r *restorer) queryAll(ctx context.Context) []peer {
 	others := slices.DeleteFunc(slices.Clone(r.founder.Members), func(m balsa.Member) bool {
 		return m.ID == r.founder.ID
 	})
-	for _, address := range r.listener.recentCallers() {
-		others = append(others, balsa.Member{Address: address})
+	for _, caller := range r.standby.Callers() {
+		others = append(others, balsa.Member{Address: caller.Address})
 	}
 	peers := make([]peer, len(others))
 	var queries sync.WaitGroup

@@ -12,7 +12,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -24,12 +26,12 @@ func (r *restorer) prepare(ctx context.Context) error {
 		return err
 	}
 	// A survivor that is not listed dials meanwhile, or advances the archive.
-	if err := sleep(ctx, listenTime); err != nil || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
+	if err := standby.Sleep(ctx, listenTime); err != nil || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
 		return err
 	}
 	plan := r.plan(newest)
 	if !r.staging.has(plan) {
-		r.listener.prepared.Store(0)
+		r.prepared.Store(0)
 		if err := r.staging.prepare(plan, func(dir string) error { return r.restore(ctx, dir, newest) }); err != nil {
 			return err
 		}
@@ -38,7 +40,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 		return err
 	}
 	if r.plan(newest) == plan {
-		r.listener.prepared.Store(r.staging.cluster())
+		r.prepared.Store(r.staging.cluster())
 	} else if !slices.ContainsFunc(r.queryAll(ctx), peer.hasLog) { // otherwise the next round joins that cluster
 		err := errors.New("a running cluster still writes to the archive: join it, or use another --backup-url")
 		return errors.Join(err, r.staging.discard())
@@ -84,7 +86,7 @@ func (r *restorer) newest(ctx context.Context) (newest balsa.ArchiveRange, err e
 func (r *restorer) restore(ctx context.Context, dir string, from balsa.ArchiveRange) error {
 	r.log.Warn("all members have empty data directories; restoring from the backup archive", "history", from.History,
 		"revision", from.To.Revision, "archived-at", from.To.Time)
-	r.Status("restoring from the backup archive")
+	r.standby.Wait(condition.Restoring, "restoring from the backup archive")
 	config, s := r.founder, r.Start.Server
 	config.Dir = dir
 	target := balsa.ArchiveTarget{History: from.History, Progress: s.Progress}

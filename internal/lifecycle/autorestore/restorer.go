@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -27,29 +30,29 @@ type restorer struct {
 	founder  balsa.Config    // this member of the restored cluster
 	members  []server.Member // including this one
 	staging  staging
-	listener *listener
+	standby  *standby.Standby
+	prepared atomic.Uint64 // the cluster ID to report
 
 	archiveReadAt time.Time
-	waitsFor      string
-	loggedAt      time.Time
 }
 
-func newRestorer(c Config) (*restorer, error) {
+func newRestorer(ctx context.Context, c Config) (*restorer, error) {
 	fresh := c.Start
 	fresh.Join, fresh.Existing = nil, false
 	founder, err := fresh.Founder()
 	members, _ := fresh.Members()
 	return &restorer{
 		Config: c, log: c.Start.Server.Logger, founder: founder, members: members, staging: staging(founder.Dir),
+		standby: standby.New(ctx, c.Start.Server),
 	}, err
 }
 
 // run returns a member of a surviving cluster, or nil if the archive is empty or has been restored.
 func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
-	if r.listener, err = listen(r.Start.Server, r.founder.ID); err != nil {
+	if err := r.standby.ServePeers(r.serve); err != nil {
 		return nil, err
 	}
-	defer r.listener.close()
+	defer r.standby.Close()
 	for {
 		peers := r.queryAll(ctx)
 		staged := r.staging.cluster()
@@ -69,7 +72,7 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
 				"cluster, start without --backup-auto-restore", err)
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
+		if err := standby.Sleep(ctx, pollInterval); err != nil {
 			return nil, err
 		}
 	}
@@ -80,7 +83,7 @@ func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
 	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
 	unprepared := func(p peer) bool { return p.state != empty || p.Cluster != staged }
 	return staged != 0 && (slices.ContainsFunc(peers, committed) ||
-		r.listener.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
+		r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
 }
 
 func (r *restorer) commit(cluster uint64) error {
@@ -94,7 +97,7 @@ func (r *restorer) commit(cluster uint64) error {
 
 // step prepares the restore if all peers are empty, and otherwise reports what it waits for.
 func (r *restorer) step(ctx context.Context, peers []peer) error {
-	prepared := r.listener.prepared.Load()
+	prepared := r.prepared.Load()
 	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
 		if r.archiveReadAt.IsZero() { // an empty or unusable archive must not wait for the peers
 			if _, err := r.newest(ctx); err != nil {
@@ -121,14 +124,12 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 }
 
 func (r *restorer) wait(cause string, err error) {
-	if cause == r.waitsFor && time.Since(r.loggedAt) < time.Minute {
+	if !r.standby.Wait(condition.Restoring, "waiting to restore: "+cause) {
 		return
 	}
-	r.waitsFor, r.loggedAt = cause, time.Now()
 	log := r.log
 	if err != nil {
 		log = log.With("error", err)
 	}
 	log.Warn("waiting to restore from the backup archive", "cause", cause)
-	r.Status("waiting to restore: " + cause)
 }

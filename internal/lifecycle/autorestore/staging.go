@@ -3,7 +3,6 @@ package autorestore
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -67,14 +66,10 @@ func (s staging) prepare(plan string, restore func(dir string) error) error {
 
 // checkEmpty protects a directory that has lost only its identity: its WAL may be newer than the archive.
 func (s staging) checkEmpty() error {
-	entries, err := os.ReadDir(string(s))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	for _, e := range entries {
-		// --auto-tls has written the last one.
-		if !slices.Contains([]string{datadir.AutoRestore.Work, datadir.LockName, "lost+found", "fixtures"}, e.Name()) {
-			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, e.Name())
+	names, err := datadir.List(vfs.OS(), string(s))
+	for _, name := range names {
+		if slices.Contains(datadir.Entries(), name) {
+			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, name)
 		}
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"path"
 
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -29,4 +30,10 @@ func NextEpoch(fsys vfs.FS, dir string, clock uint64) (uint64, error) {
 		return 0, err
 	}
 	return epoch, epochFile.Write(fsys, dir, binary.LittleEndian.AppendUint64(nil, epoch))
+}
+
+// HasRun reports whether a member has started in dir.
+func HasRun(fsys vfs.FS, dir string) bool {
+	has, _ := exists(fsys, path.Join(dir, epochFile.Name))
+	return has
 }

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -134,22 +133,3 @@ func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
 	//mutant:nil marker-name-not-synced
 	return fsys.SyncDir(path.Dir(name))
 }
-
-// ErrCorrupt is host.ErrCorrupt.
-var ErrCorrupt = errors.New("balsa: corrupt data directory")
-
-// Corrupt returns an error with the text of err that also wraps ErrCorrupt.
-func Corrupt(err error) error { return corruptError{err} }
-
-type corruptError struct{ error }
-
-func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
-
-// AdviseOnCorrupt adds the operator's next step to an error about a corrupt file.
-func AdviseOnCorrupt(err error) error {
-	return errorf("%w; if the other members have a quorum, replace this member, and otherwise restore a backup",
-		Corrupt(err))
-}
-
-// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
-func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

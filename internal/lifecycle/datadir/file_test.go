@@ -57,7 +57,7 @@ func TestPromiseFile(t *testing.T) {
 		"", "BALSAPR1", five + "x", strings.Replace(five, "\x05", "\x06", 1), strings.Replace(five, "PR1", "PR2", 1),
 		string(promiseFile.Encode(u64(1<<64 - 1))),
 	} {
-		if err := writeFile(fs, "data", promiseFile.Name, []byte(damaged)); err != nil {
+		if err := WriteFile(fs, "data/"+promiseFile.Name, strings.NewReader(damaged)); err != nil {
 			t.Fatal(err)
 		}
 		d, err := LongestPromise(fs, "data", 5)

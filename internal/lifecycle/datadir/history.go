@@ -59,7 +59,8 @@ type Divergence struct {
 	After, Last raft.Index
 }
 
-// Revert records that Peer has seen the WAL at Position, and that the data directory lacks that batch.
+// Revert records that Peer has seen the WAL at Position, and that the data directory lacks that batch. Position
+// zero records that Peer lists a newer directory for this member.
 type Revert struct {
 	Peer     raft.NodeID
 	Position uint64

@@ -6,63 +6,77 @@ import (
 	"io"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-var (
-	// FenceFile has the IDs of the old and of the new cluster, u64 each. It applies only while the directory belongs to
-	// the old one, so a forced new cluster lifts it.
-	FenceFile = File{Name: "fenced", Noun: "a fence", Magic: "BALSAFE1", BodyBytes: 16}
-	// AloneFile marks a directory that has bootstrapped a cluster alone, until there is another voter. It has a member
-	// ID, u64: zero, or the member of another cluster with the same ID that has connected.
-	AloneFile = File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8, Mirror: MirrorDir}
-)
+// AloneFile marks a directory that has bootstrapped a cluster alone, until there is another voter. It has a member ID,
+// u64: zero, or the member of another cluster with the same ID that has connected.
+var AloneFile = File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8, Mirror: MirrorDir}
 
 // Kind is the state of a data directory. If several apply, it is the first.
-type Kind uint8
+type Kind string
 
+// The values are those of the table in docs/operate/startup.md.
 const (
+	// RollingBack is in the middle of "balsa migrate rollback", which has to be run again.
+	RollingBack Kind = "rolling back"
+	// Etcd has etcd's files, or a migration that is not complete. Mixed has Balsa's files too. Only package migration
+	// can tell them apart, so Inspect returns neither.
+	Etcd, Mixed Kind = "etcd", "mixed"
 	// Forked has committed entries that the leader lacks. It may be the only copy, so nothing may replace it.
-	Forked Kind = iota + 1
+	Forked Kind = "lost write"
 	// Discarding is in the middle of Replace, which has to be called again.
-	Discarding
+	Discarding Kind = "half replaced"
 	// Recovering is in the middle of "balsa recover apply", which has to be run again.
-	Recovering
-	// Unreadable has an identity file that is corrupt, of a later version or of a partial restore: see State.Err.
-	Unreadable
+	Recovering Kind = "recovering"
+	// Unreadable has an identity file that cannot be read, or is of a later version or of a partial restore.
+	Unreadable Kind = "unreadable"
 	// Restored has no identity yet, but a committed AutoRestore, which Install.Finish completes.
-	Restored
+	Restored Kind = "restored"
 	// Restoring has no identity yet, and an AutoRestore that is not committed.
-	Restoring
-	// Unidentified has a WAL or snapshots, but has lost its identity.
-	Unidentified
+	Restoring Kind = "restoring"
+	// Unidentified has a corrupt identity, or a WAL or snapshots without one.
+	Unidentified Kind = "unidentified"
 	// Empty has no member.
-	Empty
+	Empty Kind = "empty"
 	// Fenced belongs to a cluster that a recovery has replaced.
-	Fenced
+	Fenced Kind = "fenced"
 	// BootstrappedTwice has started a second cluster with the ID of an existing one.
-	BootstrappedTwice
+	BootstrappedTwice Kind = "bootstrapped twice"
+	// Superseded was replaced by another directory.
+	Superseded Kind = "superseded"
 	// Reverted is an older copy of the member's directory.
-	Reverted
+	Reverted Kind = "reverted"
 	// Diverged has a group whose state differs from the majority's.
-	Diverged
+	Diverged Kind = "diverged"
+	// ForeignStore has the store of another directory.
+	ForeignStore Kind = "foreign store"
+	// NoWAL had a WAL, and has none of its segments. Their disk may not be mounted.
+	NoWAL Kind = "no WAL"
 	// Usable has no marker that keeps it from starting. Its WAL, snapshots and store may still be corrupt.
-	Usable
+	Usable Kind = "usable"
+	// Unusable has seemed Usable, but a start has failed with condition.Unusable. Inspect does not return it.
+	Unusable Kind = "unusable"
 )
 
 // State is the result of Inspect.
 type State struct {
+	Dir  string
 	Kind Kind
 	Manifest
 	Stopped
-	Err       error       // of ReadManifest
+	Err       error       // of ReadManifest, or of the start that has found it Unusable
 	Replacing bool        // see ReplacingName
 	Plan      string      // if Recovering: the path of the plan
 	Successor uint64      // if Fenced: the new cluster
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
+
+	StoreOwner   Identity // see ClaimStore; zero if unknown
+	Origin       EtcdOrigin
+	BlocksEtcd   bool // see BlockEtcd
+	HasEtcdFiles bool // in EtcdFilesDir
 }
 
 // Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only if the
@@ -72,33 +86,72 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	if err != nil {
 		return s, err
 	}
-	s.Replacing = slices.Contains(names, ReplacingName)
+	has := func(name string) bool { return slices.Contains(names, name) }
+	s = State{Dir: dir, Replacing: has(ReplacingName), HasEtcdFiles: has(EtcdFilesDir)}
 	if s.Manifest, s.Err = ReadManifest(fsys, dir); s.Err == nil {
 		s.readMarkers(fsys, dir, names)
 	}
+	if has(StoreDir) || has(EtcdDir) || has(originFile.Name) {
+		s.readServerFiles(fsys)
+	}
 	switch {
+	case has(Rollback.Clearing):
+		s.Kind = RollingBack
 	case len(s.LostWrites) > 0:
 		s.Kind = Forked
-	case slices.Contains(names, Replacement.Clearing):
+	case has(Replacement.Clearing):
 		s.Kind = Discarding
 	case s.Plan != "":
 		s.Kind = Recovering
+	case errors.Is(s.Err, ErrCorrupt):
+		s.Kind = Unidentified
 	case ioError(s.Err) != nil:
 		s.Kind = Unreadable
 	case s.Err != nil:
 		s.Kind, err = kindWithoutIdentity(fsys, dir, names)
-	case s.Successor != 0:
-		s.Kind = Fenced
-	case s.Witness != 0:
-		s.Kind = BootstrappedTwice
-	case len(s.Reverts) > 0:
-		s.Kind = Reverted
-	case len(s.Divergences) > 0:
-		s.Kind = Diverged
 	default:
-		s.Kind = Usable
+		s.Kind, err = s.kindWithIdentity(fsys, has(SummaryName))
 	}
 	return s, err
+}
+
+func (s *State) kindWithIdentity(fsys vfs.FS, hadWAL bool) (Kind, error) {
+	switch {
+	case s.Successor != 0:
+		return Fenced, nil
+	case s.Witness != 0:
+		return BootstrappedTwice, nil
+	case len(s.Reverts) > 0 && s.Reverts[0].Position == 0:
+		return Superseded, nil
+	case len(s.Reverts) > 0:
+		return Reverted, nil
+	case len(s.Divergences) > 0:
+		return Diverged, nil
+	case s.HasForeignStore():
+		return ForeignStore, nil
+	case !hadWAL:
+		return Usable, nil
+	}
+	hasWAL, err := hasFile(fsys, s.Dir, Segments)
+	if !hasWAL {
+		return NoWAL, err
+	}
+	return Usable, err
+}
+
+// HasForeignStore reports whether the store is of another directory. The incarnation is compared, because a forced new
+// cluster keeps that, and a second bootstrap does not.
+func (s State) HasForeignStore() bool {
+	return s.Err == nil && s.StoreOwner != Identity{} && s.StoreOwner.Incarnation != s.Incarnation
+}
+
+// hasFile reports whether dir has a file that matches a pattern such as Segments.
+func hasFile(fsys vfs.FS, dir, pattern string) (bool, error) {
+	names, err := List(fsys, path.Join(dir, path.Dir(pattern)))
+	return slices.ContainsFunc(names, func(name string) bool {
+		matches, _ := path.Match(path.Base(pattern), name)
+		return matches
+	}), err
 }
 
 func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) {
@@ -128,9 +181,8 @@ func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) 
 			return Restoring, err
 		}
 	}
-	for _, in := range [][2]string{{WALDir, segmentPrefix}, {SnapshotsDir, "snap-"}} {
-		files, err := List(fsys, path.Join(dir, in[0]))
-		if err != nil || slices.ContainsFunc(files, func(name string) bool { return strings.HasPrefix(name, in[1]) }) {
+	for _, pattern := range []string{Segments, Snapshots} {
+		if has, err := hasFile(fsys, dir, pattern); has || err != nil {
 			return Unidentified, err
 		}
 	}

@@ -33,6 +33,8 @@ var (
 	Migration = Layout{Filling: "migration/committed", Work: "migration"}
 	// EtcdRestore makes way for the migration of files that etcdutl has restored beside a member's.
 	EtcdRestore = Layout{Clearing: "migration/replaced", Old: "migration/replaced"}
+	// Rollback makes way for etcd's files. Package migration moves those, because their WAL may be elsewhere.
+	Rollback = Layout{Clearing: "rollback.ready", Old: "rollback.ready/old", Work: "rollback.tmp"}
 )
 
 // Recovery returns the layout of "balsa recover apply" for a new cluster.
@@ -99,7 +101,7 @@ func (in Install) Finish() error {
 		return err
 	}
 	if err := in.fill(); err != nil {
-		return fmt.Errorf("move the new files into %s: %w", in.Dir, err)
+		return errorf("move the new files into %s: %w", in.Dir, err)
 	}
 	return RemoveAll(in.FS, in.path(in.Work))
 }
@@ -120,7 +122,9 @@ func (in Install) Clear(also ...string) error {
 			err = Copy(in.FS, from, to)
 		case name == WALDir: // it may be a mount point, or have etcd's WAL too
 			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
-		case slices.Contains(moved, name) && !in.isDir(from): // a start after a crash has created it again
+		// These were created again after they had moved, and before a crash.
+		case slices.Contains(moved, name) && !in.isDir(from),
+			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
 			err = RemoveAll(in.FS, from)
 		default:
 			err = Move(in.FS, from, to)
@@ -205,6 +209,6 @@ func (in Install) discard(all bool) error {
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
 		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
 		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
-		return !all || kept || name == LockName || name == "lost+found" || slices.Contains(Entries(), name)
+		return !all || kept || name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
 	})...)
 }

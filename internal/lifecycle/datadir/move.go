@@ -62,7 +62,7 @@ func Move(fsys vfs.FS, from, to string) error {
 func moveAll(fsys vfs.FS, from, to string, names []string) error {
 	err := fsys.MkdirAll(to)
 	for _, name := range names {
-		if err == nil && name != "lost+found" {
+		if err == nil && name != LostAndFound {
 			err = Move(fsys, path.Join(from, name), path.Join(to, name))
 		}
 	}

@@ -1,19 +1,48 @@
 package datadir
 
-// Entries of a data directory that other packages name.
+// The entries of a data directory, except for the metadata files, which each have a File. No other package may spell
+// them out: internal/tidy checks that.
 const (
-	LockName      = "lock"
-	WALDir        = "wal"
-	SummaryName   = "wal-summary"
-	SnapshotsDir  = "snapshots"
-	ReplacingName = "replacing" // an empty file: the log does not record this directory's incarnation yet
+	LockName    = "lock"
+	WALDir      = "wal"
+	SummaryName = "wal-summary"
+	// SnapshotsDir has the snapshots that the log continues from, OutgoingDir those made for a peer, and CopiesDir
+	// those made for a caller.
+	SnapshotsDir, OutgoingDir, CopiesDir = "snapshots", "offers", "copies"
+	RemovedDir                           = "removed"   // the tombstones of groups
+	ReplacingName                        = "replacing" // empty; the log does not record this incarnation yet
+	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
+	SingleName, HostName = "single", "host"
+	ProxiedName          = "proxied"
+	ArchiveOriginName    = "archive-origin"
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
-	// EtcdFilesDir is where a migration keeps etcd's files.
-	EtcdFilesDir = "member.pre-balsa"
+
+	// Of a server.
+	StoreDir           = "store"
+	TimelineName       = "timeline"
+	DowngradeName      = "downgrade"
+	ClientSnapshotName = "client-snapshot.tmp"
+	CertsDir           = "fixtures"         // of --auto-tls
+	EtcdDir            = "member"           // etcd's files, or the placeholders that keep etcd from starting
+	EtcdFilesDir       = "member.pre-balsa" // where a migration keeps etcd's files
+
+	// Temporary.
+	ProbeName, RestoreScratchDir, RecoveryScratchDir = "probe", "restore.tmp", "recovery.tmp"
+
+	// LostAndFound is in the top directory of a volume.
+	LostAndFound = "lost+found"
 
 	segmentPrefix = "wal-"
+)
+
+// Patterns of the files that have a member's data.
+const (
+	Segments    = WALDir + "/" + segmentPrefix + "*"
+	Snapshots   = SnapshotsDir + "/snap-*"
+	Checkpoints = SnapshotsDir + "/ckpt-*"
+	Stores      = StoreDir + "/store-*"
 )
 
 type kind uint8
@@ -31,11 +60,12 @@ var entries = []struct {
 	kind kind
 }{
 	{MirrorDir, data}, {IdentityName, data | checksummed}, // first: once they have moved, no member starts on the rest
-	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {"store", data}, {Replacement.Clearing, data},
+	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {StoreDir, data}, {Replacement.Clearing, data},
 	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
-	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed},
-	{"archive-origin", 0}, {"client-snapshot.tmp", 0}, {"copies", 0}, {EvidenceDir, 0}, {"downgrade", 0}, {"host", 0},
-	{"offers", 0}, {"proxied", 0}, {"removed", 0}, {ReplacingName, 0}, {"single", 0}, {"timeline", 0},
+	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {"etcd-origin", checksummed},
+	{ArchiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
+	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
+	{TimelineName, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

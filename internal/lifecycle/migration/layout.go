@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -23,10 +24,6 @@ type layout struct {
 // KeptName is the directory to which etcd's files are moved.
 const KeptName = datadir.EtcdFilesDir
 
-// notice is the content of the file that takes the place of etcd's member/snap.
-const notice = "This data directory belongs to Balsa. This file keeps etcd from starting an empty cluster here.\n" +
-	"etcd's files are in ../" + KeptName + ". To use them, see docs/operate/migrate-from-etcd.md.\n"
-
 func (l layout) work(name string) string { return filepath.Join(l.dir, datadir.Migration.Work, name) }
 func (l layout) wal() string             { return etcddata.WALDir(l.dir, l.walDir) }
 func (l layout) keptSnap() string        { return filepath.Join(l.dir, KeptName, "snap") }
@@ -36,7 +33,7 @@ func (l layout) keptWAL() string {
 	if l.walDir != "" {
 		return filepath.Join(l.walDir, KeptName)
 	}
-	return filepath.Join(l.dir, KeptName, "wal")
+	return filepath.Join(l.dir, KeptName, filepath.Base(l.wal()))
 }
 
 func exists(path string) bool {
@@ -101,17 +98,26 @@ func (l layout) finish() error {
 	if err := os.RemoveAll(snap); err != nil {
 		return err
 	}
-	if err := datadir.WriteFile(vfs.OS(), snap, strings.NewReader(notice)); err != nil {
+	if err := datadir.BlockEtcd(vfs.OS(), l.dir); err != nil {
 		return err
 	}
-	segments, err := os.ReadDir(l.wal())
-	for _, f := range segments {
-		if err == nil && !f.IsDir() && filepath.Ext(f.Name()) == ".wal" {
-			err = datadir.Move(vfs.OS(), filepath.Join(l.wal(), f.Name()), filepath.Join(l.keptWAL(), f.Name()))
-		}
-	}
-	if err != nil {
+	if err := moveWAL(l.wal(), l.keptWAL()); err != nil {
 		return err
 	}
 	return l.install(datadir.Migration).Finish()
+}
+
+// moveWAL moves etcd's segments, but not the fence, whose name starts with a letter.
+func moveWAL(from, to string) error { return datadir.MoveFiles(vfs.OS(), from, to, "[0-9]*.wal") }
+
+// lock excludes another migration or rollback.
+func (l layout) lock() (io.Closer, error) {
+	if err := vfs.OS().MkdirAll(l.work("")); err != nil {
+		return nil, err
+	}
+	lock, err := vfs.OS().Lock(l.work(datadir.LockName))
+	if err != nil {
+		return nil, fmt.Errorf("another process is converting %s; stop it first: %w", l.dir, err)
+	}
+	return lock, nil
 }

@@ -15,6 +15,9 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -27,6 +30,8 @@ type member struct {
 	log   etcddata.Log
 	tasks sync.WaitGroup
 	fail  context.CancelCauseFunc
+
+	standby *standby.Standby
 
 	mu       sync.Mutex
 	vote     vote
@@ -89,7 +94,7 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	self, _ := m.handle(request{Op: opStatus})
 	view, swapped := m.peers.view(), map[uint64]status{m.log.Member: self}
 	for id, p := range view {
-		if p.running != nil && p.running.Version > 0 && p.running.Incarnation == 0 {
+		if p.running != nil && p.running.Version > 0 && p.running.Incarnation == 0 && !m.isAheadOf(p) {
 			if uint64(p.running.Member) == m.log.Member {
 				return true, m.join(p)
 			} else if uint64(p.running.Version) >= m.log.LastIndex {
@@ -125,6 +130,16 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 		}
 	}
 	return false, m.preparationError()
+}
+
+// isAheadOf reports whether etcd has run here after the point from which a Balsa member continues, as after a rollback
+// that this peer has missed. Joining it would discard what etcd has acknowledged since. Without a recorded origin, its
+// last configuration is the best bound.
+func (m *member) isAheadOf(p peer) bool {
+	if p.origin.Index == 0 {
+		return m.log.Commit > uint64(p.running.Version)
+	}
+	return m.log.Commit > p.origin.Index || m.log.LastTerm > p.origin.Term
 }
 
 // isVoterIn reports whether the last configuration of a log lets this member campaign, as the founder must.
@@ -197,7 +212,7 @@ func (m *member) tryToFound(ctx context.Context) (done bool, err error) {
 	}
 	ask := func(op operation, b ballot) map[uint64]vote { return votesOf(m.askSwapped(ctx, op, b)) }
 	if !campaign(b, m.start.Voters, ask) {
-		pause(ctx, rand.N(pollFast)) // or two candidates could outbid each other forever
+		standby.Sleep(ctx, rand.N(pollFast)) // or two candidates could outbid each other forever
 		return false, nil
 	}
 	return true, m.found(*m.start)
@@ -220,7 +235,7 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 		m.start = &start
 		return seal(m.preparation.store, start)
 	}
-	if fatal := (*Error)(nil); errors.As(err, &fatal) || start.Member == m.log.Member || ctx.Err() != nil {
+	if condition.Of(err) == condition.Invalid || start.Member == m.log.Member || ctx.Err() != nil {
 		return err
 	}
 	m.Logger.Warn("failed to catch up with the best log", "member", nameOf(start, start.Member), "cause", err.Error())
@@ -234,7 +249,7 @@ func (m *member) build(ctx context.Context, best status, fenced map[uint64]statu
 }
 
 // configuration returns etcd's members as Raft has them.
-func configuration(members []etcddata.Member) raft.Configuration {
+func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 	byID := map[raft.NodeID]etcddata.Member{}
 	for _, o := range members {
 		byID[raft.NodeID(o.ID)] = o
@@ -242,7 +257,8 @@ func configuration(members []etcddata.Member) raft.Configuration {
 	c := raft.NewConfiguration(slices.Sorted(maps.Keys(byID))...)
 	for i := range c.Members {
 		o := &c.Members[i]
-		if o.Address = addressOf(byID[o.ID]); byID[o.ID].IsLearner {
+		// Of several URLs, the first may be dead.
+		if o.Address = cmp.Or(m.peers.view()[uint64(o.ID)].at, addressesOf(byID[o.ID])[0]); byID[o.ID].IsLearner {
 			o.Suffrage, o.Target = raft.Learner, raft.Learner
 		}
 	}
@@ -256,9 +272,9 @@ func (m *member) found(start etcddata.Log) error {
 		return err
 	}
 	b := host.Beginning{
-		Members: configuration(start.Members), Index: raft.Index(start.LastIndex), Term: raft.Term(start.Term),
+		Members: m.configuration(start.Members), Index: raft.Index(start.LastIndex), Term: raft.Term(start.Term),
 	}
-	if err := m.adopt(b); err != nil {
+	if err := m.adopt(b, datadir.EtcdOrigin{Index: start.LastIndex, Term: start.Term}); err != nil {
 		return err
 	}
 	return m.moveStore()
@@ -269,22 +285,25 @@ func (m *member) join(via peer) error {
 	m.Logger.Info("the cluster runs Balsa; joining it", "via", via.Name)
 	// This member's log may be from before it was added. It votes only if its initial configuration names it.
 	members := slices.Concat([]etcddata.Member{{ID: m.log.Member}}, m.log.Members)
-	return errors.Join(m.files.fence(), m.adopt(host.Beginning{Members: configuration(members)}))
+	return errors.Join(m.files.fence(), m.adopt(host.Beginning{Members: m.configuration(members)}, via.origin))
 }
 
-func (m *member) adopt(b host.Beginning) error {
+func (m *member) adopt(b host.Beginning, origin datadir.EtcdOrigin) error {
 	const group = 1 // of balsa.Open
 	b.Group, b.ID, b.ClusterID = group, raft.NodeID(m.log.Member), m.log.Cluster
 	b.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	if err := os.RemoveAll(m.files.work("new")); err != nil {
 		return err
 	}
-	return host.Adopt(vfs.OS(), m.files.work("new"), b)
+	if err := host.Adopt(vfs.OS(), m.files.work("new"), b); err != nil {
+		return err
+	}
+	return origin.Write(vfs.OS(), m.files.work("new"))
 }
 
 func (m *member) removed() error {
-	return &Error{Removed: true, text: fmt.Sprintf("member %x was removed from its cluster, which now runs Balsa: to "+
-		"add this server again, empty %s and start it with --join", m.log.Member, m.Dir)}
+	return condition.New(condition.Removed, fmt.Errorf("member %x was removed from its cluster, which now runs Balsa: "+
+		"to add this server again, empty %s and start it with --join", m.log.Member, m.Dir), "")
 }
 
 // reportMissing names the voters that are not swapped.
@@ -293,6 +312,9 @@ func (m *member) reportMissing(best etcddata.Log, view map[uint64]peer) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(best.Voters...)))) {
 		switch p := view[id]; {
 		case id == m.log.Member || p.swapped != nil:
+		case p.running != nil && p.running.Version > 0 && m.isAheadOf(p):
+			missing = append(missing, nameOf(best, id)+" (it runs Balsa from an earlier state of etcd, so this member "+
+				"does not join it: if it has missed a rollback, stop it, and move its data directory aside)")
 		case p.running != nil && p.running.Incarnation != 0:
 			missing = append(missing, nameOf(best, id)+" (it runs Balsa, and knows this member with another data "+
 				"directory: restore that member too, or replace this one with \"balsa members replace\")")

@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
@@ -24,23 +26,33 @@ const (
 // peer is the result of the latest poll of another member.
 type peer struct {
 	etcddata.Member
-	swapped *status      // it waits as this member does
-	running *balsa.Place // it is a Balsa member already, and knows this about this member
-	err     error        // neither
-	polled  bool
-	wake    chan struct{}
+	poll
+	polled bool
+	wake   chan struct{}
 }
 
-func (p peer) address() string { return addressOf(p.Member) }
+type poll struct {
+	swapped *status      // it waits as this member does
+	running *balsa.Place // it is a Balsa member already, and knows this about this member
+	origin  datadir.EtcdOrigin
+	at      string // the address at which it is either
+	err     error  // why it is neither
+}
 
-func addressOf(m etcddata.Member) string {
-	if len(m.PeerURLs) == 0 {
-		return ""
+func (p peer) address() string { return cmp.Or(p.at, addressesOf(p.Member)[0]) }
+
+// addressesOf returns at least one address, which may be empty.
+func addressesOf(m etcddata.Member) (addresses []string) {
+	for _, url := range m.PeerURLs {
+		if normal, err := endpoint.PeerURL(url); err == nil {
+			url = normal
+		}
+		addresses = append(addresses, endpoint.PeerAddress(url))
 	}
-	if normal, err := endpoint.PeerURL(m.PeerURLs[0]); err == nil {
-		return endpoint.PeerAddress(normal)
+	if len(addresses) == 0 {
+		return []string{""}
 	}
-	return endpoint.PeerAddress(m.PeerURLs[0])
+	return addresses
 }
 
 // peers polls each member on its own, so that one that hangs delays no other.
@@ -122,13 +134,13 @@ func (m *member) watch(ctx context.Context, members []etcddata.Member) {
 func (m *member) keepPolling(ctx context.Context, id uint64) {
 	var seen time.Time // as a swapped member; its port is closed for a moment when it becomes the founder
 	for ctx.Err() == nil {
-		swapped, running, err := m.poll(ctx, m.peers.view()[id])
-		if swapped != nil {
+		result := m.poll(ctx, m.peers.view()[id])
+		if result.swapped != nil {
 			seen = time.Now()
 		}
 		m.peers.mu.Lock()
 		p, interval := m.peers.all[id], pollSlow
-		p.swapped, p.running, p.err, p.polled = swapped, running, err, true
+		p.poll, p.polled = result, true
 		m.peers.all[id] = p
 		if m.peers.urgent && time.Since(seen) < time.Minute {
 			interval = pollFast
@@ -143,17 +155,35 @@ func (m *member) keepPolling(ctx context.Context, id uint64) {
 	}
 }
 
-func (m *member) poll(ctx context.Context, p peer) (*status, *balsa.Place, error) {
+// poll tries each of a peer's URLs, as etcd does.
+func (m *member) poll(ctx context.Context, p peer) (result poll) {
+	others := slices.DeleteFunc(addressesOf(p.Member), func(at string) bool { return at == p.address() })
+	for _, at := range append([]string{p.address()}, others...) {
+		if result = m.pollAt(ctx, p.ID, at); result.err == nil {
+			break
+		}
+	}
+	return result
+}
+
+func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
-	place, err := balsa.Config{TLS: (*balsa.TLS)(m.TLS)}.FindMember(ctx, p.address(), balsa.NodeID(m.log.Member))
-	if err == nil && place.Cluster == m.log.Cluster {
-		return nil, &place, nil
+	dial := balsa.Config{TLS: m.PeerTLS}
+	if place, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil && place.Cluster == m.log.Cluster {
+		o, err := dial.FindPlace(ctx, at, datadir.OriginQuery)
+		if err != nil {
+			return poll{err: err}
+		}
+		if o.Member == 0 {
+			o = balsa.Place{}
+		}
+		return poll{running: &place, origin: datadir.EtcdOrigin{Index: uint64(o.Version), Term: o.Incarnation}, at: at}
 	}
-	s, err := m.call(ctx, p.address(), request{Op: opStatus, To: p.ID}, nil)
+	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {
-		return nil, nil, err
+		return poll{err: err}
 	}
-	return &s, nil, nil
+	return poll{swapped: &s, at: at}
 }
 
 // askSwapped sends a request to this member and to the swapped peers, and returns the status of those that have
@@ -177,11 +207,4 @@ func (m *member) askSwapped(ctx context.Context, op operation, b ballot) map[uin
 	record(m.handle(request{Op: op, Ballot: b}))
 	calls.Wait()
 	return all
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

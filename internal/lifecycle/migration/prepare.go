@@ -49,7 +49,7 @@ func (m *member) load(ctx context.Context) (*kv.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := kv.NewLoaderOnDisk(disk, m.CacheBytes, m.etcd.Compacted)
+	l := kv.NewLoaderOnDisk(disk, m.StoreCacheBytes, m.etcd.Compacted)
 	store, err := m.etcd.Load(ctx, l, func(done, total int64) {
 		m.Progress(balsa.Progress{Phase: host.RestoringSnapshot, Done: done, Total: total})
 	})
@@ -86,8 +86,8 @@ func (p *preparation) close() error {
 }
 
 // errCorruptAlarm is the error for a cluster whose members may have different data.
-var errCorruptAlarm = &Error{text: "etcd has raised the alarm CORRUPT, so its members may have different data: " +
-	"restore a snapshot of a good member with \"balsa snapshot restore\", or resolve the alarm under etcd"}
+var errCorruptAlarm = fatal("etcd has raised the alarm CORRUPT, so its members may have different data: " +
+	"restore a snapshot of a good member with \"balsa snapshot restore\", or resolve the alarm under etcd")
 
 // catchUp applies the entries of the best log that a prepared store lacks. After an error the store is of no use.
 func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) error {
@@ -108,7 +108,7 @@ func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) erro
 			return fmt.Errorf("%w: got entry %d instead of %d", errCannotCatchUp, e.Index, applied)
 		}
 		if err := replay.Apply([]etcddata.Entry{e}); err != nil {
-			return &Error{text: err.Error()}
+			return fatal("%v", err)
 		}
 		return errors.Join(verify(), ctx.Err())
 	}
@@ -152,5 +152,5 @@ func seal(store *kv.Store, start etcddata.Log) error {
 
 // moveStore moves the closed store into the future data directory.
 func (m *member) moveStore() error {
-	return datadir.Rename(vfs.OS(), m.files.work("prepared"), filepath.Join(m.files.work("new"), m.StoreName))
+	return datadir.Rename(vfs.OS(), m.files.work("prepared"), filepath.Join(m.files.work("new"), datadir.StoreDir))
 }

@@ -20,7 +20,6 @@ import (
 const (
 	magic           = "BALSAMG1"
 	requestBytesMax = 4 << 10 // the connection of a longer request is closed
-	connsMax        = 64      // of a listener; further ones wait to be accepted
 	callTimeout     = 2 * time.Second
 	// batchTimeout bounds the wait for a batch. Before the first, the sender reads its WAL.
 	batchTimeout = time.Minute
@@ -62,36 +61,8 @@ type batch struct {
 // errCannotCatchUp is wrapped by the error of a member that cannot reach the best log from its own db.
 var errCannotCatchUp = errors.New("cannot catch up")
 
-// serve answers the other swapped members until the listener is closed. It closes all other connections, such as
-// etcd's.
-func (m *member) serve(ctx context.Context, l net.Listener) {
-	slots := make(chan struct{}, connsMax)
-	for {
-		slots <- struct{}{}
-		conn, err := l.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		} else if err != nil {
-			<-slots
-			pause(ctx, pollFast)
-			continue
-		}
-		m.tasks.Go(func() {
-			defer func() { <-slots }()
-			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			_ = m.answer(ctx, conn) // the caller reports it, and tries again
-		})
-	}
-}
-
-func (m *member) answer(ctx context.Context, conn net.Conn) (err error) {
-	conn.SetDeadline(time.Now().Add(callTimeout))
-	if m.TLS != nil {
-		if conn, err = m.TLS.Greet(conn); err != nil {
-			return err
-		}
-	}
+// answer serves another swapped member. It closes any other connection, such as etcd's.
+func (m *member) answer(ctx context.Context, conn net.Conn) error {
 	r, err := readRequest(conn)
 	if err != nil || r.Cluster != m.log.Cluster || r.To != m.log.Member {
 		return err
@@ -149,7 +120,7 @@ func (m *member) call(ctx context.Context, at string, r request, visit func(etcd
 	}
 	dialing, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	conn, err := transport.Config{TLS: m.TLS}.Connect(dialing, at)
+	conn, err := transport.Config{TLS: (*transport.TLS)(m.PeerTLS)}.Connect(dialing, at)
 	if err != nil {
 		return status{}, err
 	}

@@ -16,8 +16,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/server"
 )
 
 // killedEtcd returns the configuration for the directory of a sole member whose last writes are only in its WAL.
@@ -29,10 +31,17 @@ func killedEtcd(t *testing.T, version string) Config {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return Config{
-		Dir: dir, StoreName: "store", CacheBytes: 1 << 20, Status: &Status{}, Logger: slog.New(slog.DiscardHandler),
+		Config: server.Config{
+			Dir: dir, StoreCacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Progress: func(balsa.Progress) {},
+			ListenPeer: "127.0.0.1:0",
+		},
 		OpenStore: func(dir string) (kv.Disk, error) { return disk.Open(disk.Options{Dir: dir}) },
-		Check:     func() error { return nil }, Progress: func(balsa.Progress) {},
 	}
+}
+
+func isPending(dir string) bool {
+	s, _ := Inspect(dir, "")
+	return s.Kind == datadir.Etcd
 }
 
 // content describes the data in a directory of etcd or Balsa.
@@ -58,8 +67,8 @@ func expectConverted(t *testing.T, c Config, want string) {
 	if err := Run(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	if got := content(t, c.Dir); got != want || Pending(c.Dir, "") || etcddata.IsDir(c.Dir) {
-		t.Errorf("got %s, want %s; pending: %v", got, want, Pending(c.Dir, ""))
+	if got := content(t, c.Dir); got != want || isPending(c.Dir) || etcddata.IsDir(c.Dir) {
+		t.Errorf("got %s, want %s; pending: %v", got, want, isPending(c.Dir))
 	}
 	back := t.TempDir()
 	if err := os.Rename(filepath.Join(c.Dir, KeptName), filepath.Join(back, "member")); err != nil {
@@ -109,7 +118,7 @@ func TestResume(t *testing.T) {
 			if err := os.WriteFile(path, nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if err := Run(t.Context(), c); err == nil || !Pending(c.Dir, "") || !(layout{dir: c.Dir}).isFenced() {
+			if err := Run(t.Context(), c); err == nil || !isPending(c.Dir) || !(layout{dir: c.Dir}).isFenced() {
 				t.Fatalf("got %v, want a fenced directory whose migration is pending", err)
 			}
 			if os.Remove(path); filepath.Base(path) == "x" {
@@ -127,7 +136,7 @@ func TestStalePollDoesNotFence(t *testing.T) {
 	m := &member{
 		files: layout{dir: dir}, etcd: &etcddata.Dir{DB: &etcddata.DB{}},
 		log:   etcddata.Log{Member: 1, Voters: [][]uint64{{1, 2, 3}}},
-		peers: peers{all: map[uint64]peer{2: {Member: gone, swapped: &status{}}}},
+		peers: peers{all: map[uint64]peer{2: {Member: gone, poll: poll{swapped: &status{}}}}},
 	}
 	if done, err := m.tryToFound(t.Context()); done || err != nil || m.files.isFenced() {
 		t.Errorf("done: %v, error: %v, fenced: %v", done, err, m.files.isFenced())
@@ -137,10 +146,10 @@ func TestStalePollDoesNotFence(t *testing.T) {
 // TestErrorAfterFence: several errors advise to run etcd, which needs a rollback once the member is fenced.
 func TestErrorAfterFence(t *testing.T) {
 	c := killedEtcd(t, "3.7.3")
-	c.Check = func() error { return errCorruptAlarm }
+	c.OpenStore = func(string) (kv.Disk, error) { return nil, errCorruptAlarm }
 	for _, fenced := range []bool{false, true} {
 		err := Run(t.Context(), c)
-		if !errors.Is(err, errCorruptAlarm) || strings.Contains(err.Error(), "Roll back to etcd") != fenced {
+		if !errors.Is(err, errCorruptAlarm) || strings.Contains(err.Error(), "migrate rollback") != fenced {
 			t.Errorf("fenced: %v, error: %v", fenced, err)
 		}
 		if err := (layout{dir: c.Dir}).fence(); err != nil {
@@ -171,5 +180,47 @@ func TestUnknownCallersArePolled(t *testing.T) {
 	}
 	if got := len(m.peers.view()); got != peersMax {
 		t.Errorf("%d members are polled, want %d", got, peersMax)
+	}
+}
+
+// TestRollBackResumes interrupts a rollback by a file in the way of each step. etcd must stay fenced until the last.
+func TestRollBackResumes(t *testing.T) {
+	for _, obstacle := range []string{
+		"rollback.ready/old", "rollback.ready/old/wal", "rollback.ready/old/member", "rollback.ready/old/" + KeptName,
+		"rollback.ready/cleared/x",
+	} {
+		c, other := killedEtcd(t, "3.7.3"), killedEtcd(t, "3.5.36").Dir
+		want, l := content(t, other), layout{dir: c.Dir}
+		path := filepath.Join(c.Dir, obstacle)
+		err := Run(t.Context(), c)
+		_, interrupted := RollBack(c.Dir, "", func(dir string) error {
+			staged := strings.Replace(path, filepath.Join(c.Dir, "rollback.ready"), dir, 1)
+			return errors.Join(os.Rename(other+"/member", dir+"/member"), os.MkdirAll(filepath.Dir(staged), 0o700),
+				os.WriteFile(staged, nil, 0o600))
+		})
+		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack || !l.isFenced() {
+			t.Fatalf("%s: %v, %v, %s", obstacle, err, interrupted, s.Kind)
+		}
+		if os.Remove(path); filepath.Base(path) == "x" {
+			os.Remove(filepath.Dir(path))
+		}
+		old, err := RollBack(c.Dir, "", nil)
+		if err != nil || l.isFenced() || !isPending(c.Dir) || content(t, c.Dir) != want || content(t, old) == want {
+			t.Errorf("%s: %v", obstacle, err)
+		}
+	}
+}
+
+func TestRollBackBeforeBalsaHasRun(t *testing.T) {
+	for _, finished := range []bool{false, true} {
+		c := killedEtcd(t, "3.7.3")
+		want, l := content(t, c.Dir), layout{dir: c.Dir}
+		err := convert(t.Context(), c, l)
+		if finished {
+			err = errors.Join(err, l.finish())
+		}
+		if _, failed := RollBack(c.Dir, "", nil); err != nil || failed != nil || l.isFenced() || content(t, c.Dir) != want {
+			t.Errorf("finished: %v: %v, %v", finished, err, failed)
+		}
 	}
 }

@@ -9,17 +9,18 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/kv"
 )
 
-// WriteBackup writes the state as "balsa snapshot save" does. The file gets its name only when it is complete.
-func (s *Salvaged) WriteBackup(path string) error {
+// WriteBackup writes a store as "balsa snapshot save" does. The file gets its name only when it is complete.
+func WriteBackup(store *kv.Store, path string) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	history := s.Store.Revisions()
+	history := store.Revisions()
 	defer history.Close()
 	if _, err := backup.WriteEtcd(f.Name(), history, nil); err != nil {
 		return err

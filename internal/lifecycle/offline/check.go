@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
@@ -23,7 +24,7 @@ type Checked struct {
 	Bytes    int64     `json:"bytes"`
 	Server   bool      `json:"server"`
 	Problems []Problem `json:"problems"`
-	// Stopped is the problem that keeps the member from ever starting, if a marker records one.
+	// Stopped says what keeps the member from ever starting although its files are intact, and what to do.
 	Stopped string `json:"stopped,omitempty"`
 }
 
@@ -48,8 +49,10 @@ func (d *Dir) Check() (Checked, error) {
 		return checked, err
 	}
 	state, err := datadir.Inspect(readOnly, d.path)
-	if checked.Stopped = permanentStops[state.Kind]; checked.Stopped != "" {
-		checked.Problems = append(checked.Problems, Problem{d.path, checked.Stopped})
+	// Other kinds have a corrupt or missing file, which is listed already.
+	if stop := state.Condition(); stop != nil && (state.Member != 0 || state.Kind == datadir.Discarding) {
+		checked.Stopped = condition.ForServer(stop, condition.Member{ID: state.Member.Hex(), Dir: d.path}).Error()
+		checked.Problems = append(checked.Problems, Problem{d.path, "it does not start: " + string(state.Kind)})
 	}
 	return checked, err
 }
@@ -59,29 +62,19 @@ func (d *Dir) checkFiles() (Checked, error) {
 		return Checked{}, err
 	}
 	c := checker{Dir: d, Checked: Checked{Server: d.isServer(), Problems: []Problem{}}}
-	for _, path := range d.glob("wal/wal-*", "snapshots/snap-*", "store/store-*/*") {
+	for _, path := range d.glob(datadir.Segments, datadir.Snapshots, datadir.Stores+"/*") {
 		c.total += sizeOf(path)
 	}
 	c.smallFiles()
 	c.wal()
 	c.snapshotFiles()
 	if c.Server {
-		disk.CheckFiles(d.join("store"), c.file)
+		disk.CheckFiles(d.join(datadir.StoreDir), c.file)
 	}
 	if len(c.Problems) == 0 {
 		c.consistency()
 	}
 	return c.Checked, c.fatal
-}
-
-// permanentStops says why a directory with intact files does not start.
-var permanentStops = map[datadir.Kind]string{
-	datadir.Forked:            "it has committed writes that the cluster has lost, and may be their only copy",
-	datadir.Discarding:        "its replacement was interrupted",
-	datadir.Fenced:            "a recovery has replaced its cluster",
-	datadir.BootstrappedTwice: "it has bootstrapped a second cluster with the ID of an existing one",
-	datadir.Reverted:          "it is an older copy of this member's directory",
-	datadir.Diverged:          "this member's state has diverged from the cluster's",
 }
 
 func sizeOf(path string) int64 {
@@ -125,11 +118,11 @@ func checkSmall(path string) error {
 }
 
 func (c *checker) smallFiles() {
-	paths := []string{c.join("identity")}
-	for _, pattern := range append([]string{"removed/*"}, datadir.Checksummed()...) {
+	paths := []string{c.join(datadir.IdentityName)}
+	for _, pattern := range append([]string{datadir.RemovedDir + "/*"}, datadir.Checksummed()...) {
 		paths = append(paths, c.glob(pattern)...)
-		for _, copied := range c.glob("mirror/" + pattern) { // so that a missing original is noticed
-			name, _ := filepath.Rel(c.join("mirror"), copied)
+		for _, copied := range c.glob(datadir.MirrorDir + "/" + pattern) { // so that a missing original is noticed
+			name, _ := filepath.Rel(c.join(datadir.MirrorDir), copied)
 			paths = append(paths, copied, c.join(name))
 		}
 	}
@@ -142,13 +135,13 @@ func (c *checker) smallFiles() {
 }
 
 func (c *checker) wal() {
-	dir, o := c.join("wal"), c.walOptions()
+	dir, o := c.join(datadir.WALDir), c.walOptions()
 	o.Recovering = func(done, _ int64) { c.Progress("checking files", min(done, c.total), c.total) }
 	log, err := wal.Read(readOnly, dir, o)
 	if c.problem(dir, err); err == nil {
 		log.Close()
 	}
-	for _, segment := range c.glob("wal/wal-*") {
+	for _, segment := range c.glob(datadir.Segments) {
 		c.file(segment, nil)
 	}
 	all, errAll := wal.Salvage(readOnly, dir, o)
@@ -171,7 +164,7 @@ func (c *checker) wal() {
 
 func (c *checker) snapshotFiles() {
 	snapshots, err := c.snapshots()
-	if c.problem(c.join("snapshots"), err); err != nil {
+	if c.problem(c.join(datadir.SnapshotsDir), err); err != nil {
 		return
 	}
 	for _, m := range c.snapshotNames() {
@@ -200,11 +193,11 @@ func (c *checker) consistency() {
 	var own host.GroupData
 	for _, g := range f.Groups {
 		if own = g; !g.Log.IsOutgrown() {
-			c.problem(c.join("wal"), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
+			c.problem(c.join(datadir.WALDir), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
 		}
 	}
 	if c.Server && len(c.Problems) == 0 {
-		c.problem(c.join("store"), c.store(own))
+		c.problem(c.join(datadir.StoreDir), c.store(own))
 	}
 }
 
@@ -219,7 +212,7 @@ func (c *checker) store(g host.GroupData) error {
 	switch {
 	case applied > g.Log.Last:
 		return fmt.Errorf("it has applied entry %d, but the WAL ends with entry %d", applied, g.Log.Last)
-	case g.Snapshot.Small && c.positionOf(applied, 0).Index < g.Snapshot.Index && len(c.glob("snapshots/ckpt-*")) == 0:
+	case g.Snapshot.Small && c.positionOf(applied, 0).Index < g.Snapshot.Index && len(c.glob(datadir.Checkpoints)) == 0:
 		return fmt.Errorf("it is at entry %d, but was synced at entry %d: it is missing, or its MANIFEST is truncated",
 			applied, g.Snapshot.Index)
 	}
@@ -228,7 +221,7 @@ func (c *checker) store(g host.GroupData) error {
 
 // openStore opens a copy of the store, which is empty if there is none.
 func (d *Dir) openStore() (kv.DurableStore, error) {
-	return storeOn(disk.OpenCopy(d.diskOptions(), d.join("store")))
+	return storeOn(disk.OpenCopy(d.diskOptions(), d.join(datadir.StoreDir)))
 }
 
 func storeOn(on kv.Disk, err error) (s kv.DurableStore, _ error) {

@@ -15,6 +15,7 @@ import (
 	"strconv"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/raft"
@@ -28,7 +29,7 @@ const (
 	pageBytes                = 1 << 20
 
 	// asideDir has the log and the snapshots of a member that has started without a usable snapshot.
-	asideDir = "corrupt/group-0000000000000001"
+	asideDir = datadir.EvidenceDir + "/group-0000000000000001"
 )
 
 // Dir is a locked data directory.
@@ -47,11 +48,11 @@ func Open(path, temp string) (*Dir, error) {
 	if _, err := os.ReadDir(path); err != nil {
 		return nil, err
 	}
-	if len(d.glob("identity", "mirror/identity", "wal/wal-*", "snapshots/snap-*", "store/store-*")) == 0 {
+	if len(d.glob(datadir.IdentityName, datadir.MirrorDir+"/"+datadir.IdentityName, datadir.Segments, datadir.Snapshots, datadir.Stores)) == 0 {
 		return nil, fs.ErrNotExist
 	}
-	if exists(d.join("lock")) { // locking would create it
-		switch lock, err := vfs.OS().Lock(d.join("lock")); {
+	if exists(d.join(datadir.LockName)) { // locking would create it
+		switch lock, err := vfs.OS().Lock(d.join(datadir.LockName)); {
 		case errors.Is(err, vfs.ErrLocked):
 			return nil, err
 		case err == nil: // a failing disk is often mounted read-only
@@ -119,7 +120,7 @@ func (d *Dir) incarnation() (best uint64) {
 		return id.Incarnation
 	}
 	votes := map[uint64]int{}
-	for _, segment := range d.glob("wal/wal-*") {
+	for _, segment := range d.glob(datadir.Segments) {
 		if id := headerID(segment); id != 0 {
 			if votes[id]++; votes[id] > votes[best] {
 				best = id
@@ -142,10 +143,10 @@ func (d *Dir) snapshots() (*snapshot.Store, error) {
 }
 
 func (d *Dir) snapshotDir() string {
-	if exists(d.join(asideDir)) && len(d.glob("snapshots/snap-*-*-????????????????")) == 0 {
+	if exists(d.join(asideDir)) && len(d.glob(datadir.Snapshots+"-*-????????????????")) == 0 {
 		return asideDir
 	}
-	return "snapshots"
+	return datadir.SnapshotsDir
 }
 
 func (d *Dir) snapshotName(m snapshot.Meta) string {

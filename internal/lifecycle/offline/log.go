@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
@@ -30,11 +31,9 @@ type walReader struct {
 }
 
 func (d *Dir) walOptions() wal.Options {
-	o := wal.Options{ID: d.incarnation(), Summary: d.join("wal-summary")}
+	o := wal.Options{ID: d.incarnation(), Summary: d.join(datadir.SummaryName)}
 	// 0.1.0 and 0.2.0 update neither the mirror nor the summary, which would hide the entries that they have written.
-	epoch, _ := os.ReadFile(d.join("epoch"))
-	mirror, _ := os.ReadFile(d.join("mirror/epoch"))
-	if endsWithChecksum(epoch) && endsWithChecksum(mirror) && !slices.Equal(epoch, mirror) {
+	if stale, _ := datadir.RanWithoutMirror(readOnly, d.path); stale {
 		o.Summary = ""
 	}
 	return o
@@ -42,26 +41,35 @@ func (d *Dir) walOptions() wal.Options {
 
 func (d *Dir) readLog() (*serverLog, error) {
 	o := d.walOptions()
-	current, err := wal.Salvage(readOnly, d.join("wal"), o)
+	current, err := wal.Salvage(readOnly, d.join(datadir.WALDir), o)
 	if err != nil {
 		return nil, err
 	}
 	l := &serverLog{openEnd: !current.Complete, close: func() error { return nil }}
 	w := walReader{current.Group(serverGroup), current.Entries}
-	if intact, err := wal.Read(readOnly, d.join("wal"), o); err == nil {
-		l.openEnd = len(d.glob("wal/wal-*")) == 0 && exists(d.join("epoch")) // it has run, so it had a WAL
+	if intact, err := wal.Read(readOnly, d.join(datadir.WALDir), o); err == nil {
+		l.openEnd = len(d.glob(datadir.Segments)) == 0 && datadir.HasRun(readOnly, d.path)
 		w.Recovered, w.entries, l.close = intact.Group(serverGroup), intact.Entries, intact.Close
 	}
 	l.add(w)
-	for _, summary := range slices.Backward(d.glob("corrupt/wal-*/summary*", asideDir+"/summary")) {
-		old, err := wal.Salvage(readOnly, filepath.Dir(summary), wal.Options{ID: o.ID, Summary: summary})
-		if err != nil {
-			return nil, errors.Join(err, l.close())
+	summaries := d.glob(datadir.EvidenceDir+"/wal-*/summary*", asideDir+"/summary")
+	for _, summary := range slices.Backward(summaries) {
+		dirs := []string{filepath.Dir(summary)}
+		// The segments of a disk that was mounted late are where a later summary is.
+		if names, _ := os.ReadDir(dirs[0]); len(names) == 1 {
+			dirs = append(d.glob(datadir.EvidenceDir+"/wal-*"), d.join(datadir.WALDir))
 		}
-		// A WAL that the current one has outgrown may have entries that were superseded since.
-		g, newest := old.Group(serverGroup), l.wals[len(l.wals)-1].Summary
-		if endOf(g).Compare(endOf(newest)) > 0 || strings.HasSuffix(summary, ".moving") {
-			l.add(walReader{g, old.Entries})
+		newest := l.wals[len(l.wals)-1].Summary
+		for _, dir := range dirs {
+			old, err := wal.Salvage(readOnly, dir, wal.Options{ID: o.ID, Summary: summary})
+			if err != nil {
+				return nil, errors.Join(err, l.close())
+			}
+			// A WAL that the current one has outgrown may have entries that were superseded since.
+			g := old.Group(serverGroup)
+			if endOf(g).Compare(endOf(newest)) > 0 || strings.HasSuffix(summary, ".moving") {
+				l.add(walReader{g, old.Entries})
+			}
 		}
 	}
 	f, _ := host.ReadFolder(readOnly, d.path)
@@ -114,7 +122,7 @@ func commandOf(e raft.Entry) (c kv.Command, ok bool, err error) {
 
 // isServer reports whether the directory's state machine is the server's store.
 func (d *Dir) isServer() bool {
-	if len(d.glob("store/store-*/MANIFEST-*", "store/store-*/*.sst")) > 0 {
+	if len(d.glob(datadir.Stores+"/MANIFEST-*", datadir.Stores+"/*.sst")) > 0 {
 		return true
 	}
 	if snapshots, err := d.snapshots(); err == nil {

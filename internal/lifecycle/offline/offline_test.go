@@ -173,7 +173,7 @@ func corrupt(path, how string, at float64) {
 func salvage(t *testing.T, d *Dir, want map[string]kv.KeyValue) (int, Losses) {
 	before, file := checksums(d.path), filepath.Join(t.TempDir(), "backup")
 	s := must(d.Salvage(false))
-	check(s.WriteBackup(file))
+	check(WriteBackup(s.Store, file))
 	s.Close()
 	store, info, err := backup.Read(file, backup.Options{})
 	if err != nil || !info.Verified || !maps.Equal(before, checksums(d.path)) {
@@ -324,13 +324,16 @@ type crashingFS struct {
 }
 
 func (c crashingFS) Rename(from, to string) error {
-	if !strings.HasSuffix(from, ".new") {
-		*c.budget--
-	}
-	if *c.budget < 0 {
+	counts := !strings.HasSuffix(from, ".new")
+	if counts && *c.budget == 0 || *c.budget < 0 {
+		*c.budget = -1
 		return errCrash
 	}
-	return c.FS.Rename(from, to)
+	err := c.FS.Rename(from, to)
+	if counts && err == nil {
+		*c.budget--
+	}
+	return err
 }
 
 // TestApplyInterrupted stops Apply before each rename. No member may start until the last one.
@@ -341,7 +344,7 @@ func TestApplyInterrupted(t *testing.T) {
 	config := balsa.Config{Dir: d.path, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
 	original, budget := writable, 0
 	defer func() { writable = original }()
-	writable = crashingFS{original, &budget}
+	writable.FS = crashingFS{original, &budget}
 	apply := func() error {
 		_, err := d.Apply(p, func(recovery.ID) error { return nil })
 		return err
@@ -384,5 +387,26 @@ func TestSalvageAfterAStart(t *testing.T) {
 	defer s.Close()
 	if !reflect.DeepEqual(keysOf(s.Store), want) || len(d.snapshotNames()) != 1 {
 		t.Errorf("lost: %s; snapshots: %v", s.Losses.Summary(), d.snapshotNames())
+	}
+}
+
+// TestSalvageIsTheUnion: each source lacks a value that the other has.
+func TestSalvageIsTheUnion(t *testing.T) {
+	source := func(l Losses, pairs ...string) *Salvaged {
+		r := replayer{Salvaged: &Salvaged{Store: kv.New(), Losses: l}}
+		for _, pair := range pairs {
+			must(r.apply(kv.Command{Put: &kv.PutRequest{Key: []byte(pair[:1]), Value: []byte(pair)}}))
+		}
+		return r.Salvaged
+	}
+	files := source(Losses{Keys: []string{"b", "c"}, Uncertain: []string{"e"}}, "a", "e-outdated")
+	log := source(Losses{Entries: [][2]raft.Index{{1, 9}}, Revision: 2}, "c-before-the-gap", "b", "d-deleted", "e")
+	check(files.complete(log))
+	var got []string
+	for _, key := range slices.Sorted(maps.Keys(keysOf(files.Store))) {
+		got = append(got, string(keysOf(files.Store)[key].Value))
+	}
+	if l := files.Losses; fmt.Sprint(got, l.Keys, l.Uncertain) != "[a b c-before-the-gap e] [] [c]" {
+		t.Errorf("got %q, with %+v", got, l)
 	}
 }

@@ -2,4 +2,5 @@
 
 package offline
 
-func (*Dir) restoreOwner() error { return nil }
+// RestoreOwner does nothing.
+func RestoreOwner(_, _ string) error { return nil }

@@ -21,15 +21,15 @@ import (
 
 // Report reads all of the directory, and describes it for a recovery plan.
 func (d *Dir) Report() (recovery.Report, error) {
-	r, s, err := d.inspect()
+	r, s, err := d.Read()
 	if s != nil {
 		s.Close()
 	}
 	return r, err
 }
 
-// inspect also returns the state, if the directory is a server's.
-func (d *Dir) inspect() (r recovery.Report, s *Salvaged, _ error) {
+// Read is Report, but also returns the state if the directory is a server's. The caller closes that.
+func (d *Dir) Read() (r recovery.Report, s *Salvaged, _ error) {
 	id, err := host.ReadIdentity(readOnly, d.path)
 	if err != nil {
 		return r, nil, fmt.Errorf(`%s has no readable identity: declare this member dead, or make a backup of it with `+
@@ -101,7 +101,7 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, d.restoreOwner()) }()
+	defer func() { err = errors.Join(err, RestoreOwner(d.path, "")) }()
 	member = recovery.ID(id.Member)
 	swap := swap{d, p}
 	committed, err := swap.install().IsCommitted()
@@ -116,7 +116,7 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	case cluster == p.Chosen().Cluster && committed:
 		return member, swap.finish()
 	}
-	now, s, err := d.inspect()
+	now, s, err := d.Read()
 	if s != nil {
 		defer s.Close()
 	}

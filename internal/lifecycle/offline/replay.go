@@ -175,14 +175,18 @@ func (r *replayer) overwritten(op kv.Op, txn *kv.TxnResponse) {
 	}
 }
 
+func (r *replayer) root() *auth.Caller {
+	if users := r.Store.Auth(); users.Enabled() {
+		return &auth.Caller{User: "root", Revision: users.Revision()}
+	}
+	return nil
+}
+
 // finish deletes the keys whose value is lost, and the history that has their empty values.
 func (r *replayer) finish() error {
 	r.published = r.Store.Members()
 	r.Store.Detach() // an alarm would reject the deletes
-	var root *auth.Caller
-	if users := r.Store.Auth(); users.Enabled() {
-		root = &auth.Caller{User: "root", Revision: users.Revision()}
-	}
+	root := r.root()
 	for _, key := range slices.Sorted(maps.Keys(r.lost)) {
 		response, err := r.apply(kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte(key)}, Caller: root})
 		if err := errors.Join(err, response.Err); err != nil {

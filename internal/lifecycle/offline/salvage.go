@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
@@ -48,9 +49,9 @@ func (s *Salvaged) Keys() (int64, error) {
 }
 
 // Salvage replays the readable log onto each source of state in turn: the store, the snapshots, an empty store, and the
-// readable parts of corrupt files. It returns the first result without losses, or the one with the fewest. With
-// stopAtGap it applies no entry after an unreadable one.
-func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, _ error) {
+// readable parts of corrupt files. It returns the first result without losses, or else the union of all. With stopAtGap
+// it applies no entry after an unreadable one.
+func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 	checked, err := d.checkFiles()
 	if err != nil {
 		return nil, err
@@ -67,30 +68,38 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, _ error) {
 	for _, m := range d.snapshotNames() {
 		log.last = max(log.last, m.Index)
 	}
-	for _, source := range d.sources(checked) {
-		s, err := source()
-		if err == nil {
-			s.corrupt = len(checked.Problems) > 0
-			if err = d.replay(s, log, stopAtGap); err != nil {
+	var all []*Salvaged
+	defer func() {
+		for _, s := range all {
+			if s != best || err != nil {
 				s.Close()
 			}
 		}
-		switch {
-		case errors.Is(err, errUnusable):
+	}()
+	for _, source := range d.sources(checked) {
+		s, err := source()
+		if errors.Is(err, errUnusable) {
 			continue
-		case err != nil && best != nil:
-			best.Close()
-			fallthrough
-		case err != nil: // such as a full disk; a worse source must not hide that
-			return nil, err
-		case best == nil || s.isBetter(best):
-			best, s = s, best
 		}
-		if s != nil {
-			s.Close()
+		if err == nil {
+			all, s.corrupt = append(all, s), len(checked.Problems) > 0
+			err = d.replay(s, log, stopAtGap)
+		}
+		if err != nil { // such as a full disk; a worse source must not hide that
+			return nil, err
+		}
+		if best == nil || s.isBetter(best) {
+			best = s
 		}
 		if len(best.Losses.Summary()) == 0 {
-			break
+			return best, nil
+		}
+	}
+	for _, other := range all {
+		if other != best {
+			if err := best.complete(other); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return best, nil
@@ -105,8 +114,8 @@ func (s *Salvaged) isBetter(o *Salvaged) bool {
 		for _, r := range l.Entries {
 			lost += int64(r[1]-r[0]) + 1
 		}
-		if s.lacksStart() != o.lacksStart() { // after a restore, the first entry stands for any number of keys
-			return []int64{-keys, -int64(of.base)}
+		if s.lacksStart() != o.lacksStart() { // the other has the users and revisions, and can get the keys
+			return []int64{-min(int64(of.base), 1), -keys, -int64(of.base)}
 		}
 		return []int64{lost, -keys, int64(len(l.Ranges)), int64(len(l.Uncertain)), int64(len(l.Summary()))}
 	}
@@ -131,11 +140,14 @@ func unusable(err error) error {
 
 func (d *Dir) sources(checked Checked) (all []func() (*Salvaged, error)) {
 	add := func(source func() (*Salvaged, error)) { all = append(all, source) }
-	if len(checked.Problems) == 0 && len(d.glob("snapshots/ckpt-*")) > 0 {
+	state, _ := datadir.Inspect(readOnly, d.path)
+	if len(checked.Problems) == 0 && !state.HasForeignStore() && len(d.glob(datadir.Checkpoints)) > 0 {
 		add(d.fromCheckpoint)
 	}
-	inStore := func(p Problem) bool { return strings.HasPrefix(p.Path, d.join("store")+string(filepath.Separator)) }
-	if !slices.ContainsFunc(checked.Problems, inStore) {
+	inStore := func(p Problem) bool {
+		return strings.HasPrefix(p.Path, d.join(datadir.StoreDir)+string(filepath.Separator))
+	}
+	if !slices.ContainsFunc(checked.Problems, inStore) && !state.HasForeignStore() {
 		add(d.fromStore)
 	}
 	for _, m := range slices.Backward(d.snapshotNames()) {
@@ -145,7 +157,10 @@ func (d *Dir) sources(checked Checked) (all []func() (*Salvaged, error)) {
 		s, err := storeOn(disk.Open(d.diskOptions()))
 		return &Salvaged{Store: s.Store, Source: "an empty store"}, err
 	})
-	for _, dir := range d.glob("store/store-*") {
+	for _, dir := range d.glob(datadir.Stores) {
+		if state.HasForeignStore() {
+			break
+		}
 		add(func() (*Salvaged, error) { return d.fromFiles(dir, false) })
 		add(func() (*Salvaged, error) { return d.fromFiles(dir, true) })
 	}

@@ -15,7 +15,7 @@ type swap struct {
 	plan *recovery.Plan
 }
 
-const buildName = "recovery.tmp"
+const buildName = datadir.RecoveryScratchDir
 
 // OldFiles returns the subdirectory in which Apply keeps the files of the old cluster.
 func OldFiles(p *recovery.Plan) string { return datadir.Recovery(p.NewCluster).Old }

@@ -157,6 +157,9 @@ func (p *Plan) choose(wanted string) error {
 	switch {
 	case len(candidates) == 0 && wanted != "":
 		return p.undecided(fmt.Sprintf("there is no report of %q, or its log is empty", wanted))
+	case len(candidates) == 0 && slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Migrated }):
+		return errors.New(`the migration from etcd has not completed, and the data is still in etcd's files: run ` +
+			`"balsa migrate rollback" on each host`)
 	case len(candidates) == 0:
 		return errors.New(`no survivor has data of this cluster: restore a backup with "balsa snapshot restore"`)
 	}

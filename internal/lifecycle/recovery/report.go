@@ -5,13 +5,15 @@ package recovery
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -53,6 +55,10 @@ type Report struct {
 	Diverged    bool   `json:"diverged,omitempty"`
 	// Stopped means that the directory was reverted, or has a write that the cluster has lost.
 	Stopped bool `json:"stopped,omitempty"`
+	// LostWrite is the last entry that it knows to be committed, if the cluster has lost some of them.
+	LostWrite raft.Index `json:"lost_write,omitempty"`
+	// Migrated means that the directory has etcd's files too.
+	Migrated bool `json:"migrated,omitempty"`
 	// Corrupt means that the member needs a repair from its peers.
 	Corrupt bool `json:"corrupt,omitempty"`
 	// Groups ascend by ID. The last one lists the cluster's members: the only one, or a host's group of all hosts.
@@ -89,6 +95,14 @@ type Member struct {
 // Label returns the member's name, or its ID if it has none.
 func (m Member) Label() string { return cmp.Or(m.Name, m.ID.String()) }
 
+// URLs returns the member's peer URLs. If it has published none, its address gets the scheme of like.
+func (m Member) URLs(like []string) []string {
+	if len(m.PeerURLs) > 0 {
+		return m.PeerURLs
+	}
+	return []string{transport.URLOf(m.Address, len(like) > 0 && strings.HasPrefix(like[0], "https"))}
+}
+
 // Store describes a server's keys after all of its log.
 type Store struct {
 	Revision int64 `json:"revision"`
@@ -119,12 +133,16 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 
 // NewReport returns a report without groups.
 func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
-	stopped, diverged := host.ReadStopped(fsys, dir, id)
-	return Report{
+	s, _ := datadir.Inspect(fsys, dir) // the caller has read the directory
+	r := Report{
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
-		Fenced:  errors.Is(host.CheckFence(fsys, dir, id.ClusterID), host.ErrFenced),
-		Stopped: stopped, Diverged: diverged,
+		Fenced: s.Successor != 0, Stopped: len(s.Reverts)+len(s.LostWrites) > 0, Diverged: len(s.Divergences) > 0,
+		Migrated: s.HasEtcdFiles,
 	}
+	if len(s.LostWrites) > 0 {
+		r.LostWrite = s.LostWrites[0].Committed
+	}
+	return r
 }
 
 // Configure sets the members, unless c is empty.
@@ -205,7 +223,9 @@ func (r Report) String() string {
 	if r.Diverged {
 		s += "; diverged"
 	}
-	if r.Stopped {
+	if r.LostWrite != 0 {
+		s += fmt.Sprintf("; has committed entries, up to %d, that the last leader lacked", r.LostWrite)
+	} else if r.Stopped {
 		s += "; stopped after a revert"
 	}
 	if r.Fenced {

@@ -18,7 +18,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Options configure a restore. The zero value suits a server with default settings and clients of the old cluster.
@@ -86,7 +88,7 @@ func run(ctx context.Context, config balsa.Config, o Options, load source) (Resu
 		return Result{}, err
 	}
 	cluster, _, err := balsa.FolderOwner(config.Dir)
-	return Result{Cluster: cluster, Content: j.content}, err
+	return Result{Cluster: cluster, Content: j.content}, errors.Join(err, datadir.BlockEtcd(vfs.OS(), config.Dir))
 }
 
 // install builds the store, and reopens it.
@@ -157,7 +159,9 @@ func prepareUndo(dir string) (undo func()) {
 		return errors.Is(err, os.ErrNotExist)
 	}
 	var created []string
-	for _, name := range []string{"mirror/identity", "mirror", "identity", "lock"} {
+	for _, name := range []string{
+		filepath.Join(datadir.MirrorDir, datadir.IdentityName), datadir.MirrorDir, datadir.IdentityName, datadir.LockName,
+	} {
 		if path := filepath.Join(dir, name); missing(path) {
 			created = append(created, path)
 		}

@@ -6,14 +6,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 )
 
 // Subdirectories of the data directory.
 const (
-	storeDir   = "store"
-	scratchDir = "restore.tmp"
+	storeDir   = datadir.StoreDir
+	scratchDir = datadir.RestoreScratchDir
 )
 
 // These bound the memory of a restore.

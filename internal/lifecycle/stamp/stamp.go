@@ -38,5 +38,13 @@ type Tracker interface {
 	Compare(peer raft.NodeID, theirs []Fingerprint)
 }
 
+// Directories is what a host knows and records of data directories that are unusable. Its Tracker implements it.
+type Directories interface {
+	// Supersede stops the host, now and at all later starts, because peer lists a newer directory for this member.
+	Supersede(peer raft.NodeID)
+	// HasDiverged reports whether a majority has decided against the state in a peer's directory.
+	HasDiverged(peer raft.NodeID, incarnation uint64) bool
+}
+
 // TrackerOf returns the Tracker of a *host.Host, and nil for any other value. Package host sets it in its init.
 var TrackerOf = func(host any) Tracker { return nil }

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc/tap"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 )
 
 // wire is a client's side of a connection, and what grpc-go does with the other.

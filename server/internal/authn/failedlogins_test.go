@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // TestManyFailedLogins: the log has some of them, and says how many there were.

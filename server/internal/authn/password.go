@@ -7,9 +7,10 @@ import (
 	"crypto/sha256"
 	"sync"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // cachedPasswordsMax is how many users' passwords a member remembers to have checked.

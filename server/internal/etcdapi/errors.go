@@ -5,12 +5,13 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/kv"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
 )
 
 // ProposeError returns the client's error for a failed Propose. ctx is the client's own context, without the server's

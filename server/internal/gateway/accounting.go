@@ -10,12 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
-	"github.com/balsa-raft/balsa/server/internal/clientlimit"
-	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -23,6 +17,13 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // A call over HTTP has two accounts. The gRPC call that the gateway makes has one, like any other. httpCall has the

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 

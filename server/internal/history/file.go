@@ -6,11 +6,12 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // fileName is the history's file in the data directory.
-const fileName = "timeline"
+const fileName = datadir.TimelineName
 
 const (
 	// flushInterval bounds the points that a crash loses. Events are written at once.

@@ -3,12 +3,12 @@ package history
 import (
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
@@ -134,7 +134,7 @@ func (o *Observer) observeDisk(e balsa.Event) {
 		return
 	}
 	kind := DiskFull
-	if strings.Contains(e.Err.Error(), "stalled") { // the library exports no error for it
+	if condition.Of(e.Err) == condition.DiskStalled {
 		kind = DiskStalled
 	}
 	o.record(Event{At: e.At, Kind: kind})

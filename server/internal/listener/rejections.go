@@ -9,8 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // Rejections counts and logs rejected connections.

@@ -8,7 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -16,8 +20,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/watch"
-	"github.com/prometheus/client_golang/prometheus"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // gaugeSpec is a metric whose value is read at scrape time.
@@ -67,7 +69,7 @@ func (s *state) evidenceTime() float64 {
 	if !s.Config.hasRealDir() {
 		return 0
 	}
-	info, err := os.Stat(filepath.Join(s.Config.Dir, "corrupt"))
+	info, err := os.Stat(filepath.Join(s.Config.Dir, datadir.EvidenceDir))
 	if err != nil {
 		return 0
 	}

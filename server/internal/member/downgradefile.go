@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -17,7 +18,7 @@ import (
 // whatever cluster the directory has: an operator may create it empty, and a crash may leave it incomplete.
 //
 // A member in memory has an empty dir, and no such file. It must not use one in the working directory.
-const DowngradeFile = "downgrade"
+const DowngradeFile = datadir.DowngradeName
 
 var downgradeFileText = regexp.MustCompile(`^[0-9a-f]{16}\n$`)
 

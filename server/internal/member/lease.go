@@ -3,12 +3,13 @@ package member
 import (
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/lease"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // TimeToLive queries the active lessor, and retries until it responds. The response has no keys.

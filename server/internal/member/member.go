@@ -9,7 +9,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/revtime"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
@@ -23,8 +26,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/usage"
 	"github.com/balsa-raft/balsa/watch"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/protobuf/proto"
 )
 
 // Member is what all services share. It is immutable, and what it points to is safe for concurrent use.

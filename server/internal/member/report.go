@@ -7,9 +7,12 @@ import (
 	"runtime"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // Report describes this member for the diagnosis. It needs no leader.
@@ -31,6 +34,14 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	}
 	if err := s.Node.Behind(); err != nil {
 		r.Behind = err.Error()
+	}
+	if n.Leader == 0 && n.LastIndex == 0 && s.Config.Dir != "" {
+		switch dir, _ := datadir.Inspect(s.Config.Env.Files(), s.Config.Dir); {
+		case dir.Replacing:
+			r.Condition = condition.Replacing
+		case dir.HasEtcdFiles:
+			r.Condition = condition.Migrating
+		}
 	}
 	for _, a := range AlarmsOf(s.Store, pb.AlarmType_NONE) {
 		r.Alarms = append(r.Alarms, diagnosis.Alarm{Member: diagnosis.ID(a.MemberID), Type: a.Alarm.String()})
@@ -83,7 +94,7 @@ func (s *state) peers() (all []diagnosis.Peer) {
 	for _, c := range s.connections {
 		getsSnapshot := func(p balsa.PeerStatus) bool { return p.ID == c.ID && p.Snapshot }
 		all = append(all, diagnosis.Peer{
-			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact,
+			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact, Condition: diagnosis.KindOf(c.Err),
 			Snapshot: slices.ContainsFunc(s.node.Peers, getsSnapshot),
 		})
 	}

@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // The store charges a response to the call's account while it builds it. That alone keeps the member within its limit.

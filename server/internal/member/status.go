@@ -2,13 +2,13 @@ package member
 
 import (
 	"context"
-	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/usagepb"
-	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // StateService reports this member's state to other members.
@@ -44,12 +44,12 @@ func (s *Member) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// Unsafe returns Status.Unsafe in terms of the server's flags instead of the library's fields.
+// Unsafe returns Status.Unsafe, unless the peer URLs show that anyway.
 func (s *Member) Unsafe(n balsa.Status) string {
 	if s.Config.PlainPeerURLs {
 		return ""
 	}
-	return strings.Replace(n.Unsafe, "TLS.OrClear is set", "--listen-peer-urls has http://", 1)
+	return n.Unsafe
 }
 
 // problems lists what is wrong with this member.

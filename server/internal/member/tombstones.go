@@ -3,12 +3,13 @@ package member
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // A store in memory grows by a tombstone for each deleted key, on every member and again after a restart. So a delete

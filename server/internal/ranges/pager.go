@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )

@@ -7,6 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:
@@ -40,10 +43,10 @@ func (s DiskSpace) Reserve() int64 { return min(ReserveBytesMax, s.Total/reserve
 // FullBytes is the free space below which the disk counts as full. The next WAL segment may no longer fit.
 func (s DiskSpace) FullBytes() int64 { return s.Reserve() / 4 }
 
-const snapshotsDir = "snapshots"
+const snapshotsDir = datadir.SnapshotsDir
 
 // diskDirs are the data directory and those of its subdirectories that may be separate mounts.
-var diskDirs = []string{"", snapshotsDir, "wal", "store"}
+var diskDirs = []string{"", snapshotsDir, datadir.WALDir, datadir.StoreDir}
 
 // DiskStatus is what a member has left of the disk that is the shortest.
 type DiskStatus struct {
@@ -124,7 +127,7 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 		case space.Total == own.Total:
 			r.Dir = d.Dir // probably the same disk, which operators know by this name
 		}
-		if name == "store" && d.MergeBytes != nil {
+		if name == datadir.StoreDir && d.MergeBytes != nil {
 			r.Needs += d.MergeBytes()
 		}
 		if name == snapshotsDir {
@@ -253,7 +256,7 @@ func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
 }
 
 // ErrDiskFull is server.ErrDiskFull.
-var ErrDiskFull = errors.New("the disk is full")
+var ErrDiskFull = condition.Sentinel(condition.DiskFull, "the disk is full")
 
 // DiskFullError is why a member stopped voluntarily.
 type DiskFullError struct{ Status DiskStatus }

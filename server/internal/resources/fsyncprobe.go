@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 const (
@@ -69,7 +70,7 @@ func (p *FsyncProbe) start() (done <-chan struct{}, wait time.Duration) {
 }
 
 func (p *FsyncProbe) run() {
-	timeFsyncs(filepath.Join(p.Dir, "wal"), diagnosis.SamplesMin+1, func(took time.Duration) {
+	timeFsyncs(filepath.Join(p.Dir, datadir.WALDir), diagnosis.SamplesMin+1, func(took time.Duration) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.took = append(p.took, took)

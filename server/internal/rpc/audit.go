@@ -3,11 +3,12 @@ package rpc
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so

@@ -3,8 +3,9 @@ package rpc
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 )
 
 // A lock or an election reads and writes keys in the name of its user. It does not go through the gRPC server for that,

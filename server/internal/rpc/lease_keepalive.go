@@ -5,9 +5,10 @@ import (
 	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
 // keepAlive serves a stream of renewals from a client or another member.

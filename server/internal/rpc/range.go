@@ -5,13 +5,14 @@ import (
 	"errors"
 	"math"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/mem"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/mem"
 )
 
 // rangeInOrder serves a range of several keys. If the result is large, the keys are in c.Encoded instead of the

@@ -1,16 +1,17 @@
 package rpc
 
 import (
-	"github.com/balsa-raft/balsa/internal/base/memory"
-	"github.com/balsa-raft/balsa/internal/etcd/requests"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
-	"github.com/balsa-raft/balsa/server/internal/ranges"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/etcd/requests"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/ranges"
 )
 
 // RangeStream serves a range in parts, and holds one part in memory however large the range is. All parts are at one

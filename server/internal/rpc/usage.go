@@ -8,15 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/memory"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/usage"
 	"github.com/balsa-raft/balsa/server/usagepb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // usageService is Balsa's own service for usage statistics: see usagepb.

@@ -10,12 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/usagepb"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // SlowLog logs slow requests at a bounded rate, and keeps the most recent ones.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
@@ -102,7 +102,7 @@ func StopsReverted(m *cluster.Member, err error) bool {
 		m.W.Fail("Leader Completeness", "n%d stops: %v", m.ID, err)
 		return true
 	}
-	if !errors.As(err, new(*stamp.RevertedError)) {
+	if condition.Of(err) != condition.Reverted {
 		return false
 	}
 	r := revertedOf.Of(m.W)

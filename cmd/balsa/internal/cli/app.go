@@ -3,14 +3,17 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/spf13/cobra"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The exit codes. Those below 20 are etcdctl's.
@@ -36,6 +39,14 @@ type ExitError struct {
 
 func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
+
+// WithExitCode gives an error the exit code of its condition, if it has one.
+func WithExitCode(err error) error {
+	if code := condition.Of(err).ExitCode(); code != ExitFailure && !errors.As(err, new(*ExitError)) {
+		return &ExitError{code, err}
+	}
+	return err
+}
 
 // InputError returns the error of a flag, an argument or an input that is wrong.
 func InputError(format string, args ...any) error {

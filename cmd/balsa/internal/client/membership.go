@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
 // ChangeError is a membership change that was rejected, or whose outcome is unknown.
@@ -38,11 +39,8 @@ func (e *ChangeError) text(message string, unknown bool) string {
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
 			`applies the change anyway, and writes then fail until there is a quorum`
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
-		if e.Reason != "" && !strings.Contains(e.Reason, "not started") {
-			return "membership change rejected: " + e.Reason
-		}
 		return "membership change rejected: " + why("too few voters would have started") +
-			`. Start them first, or remove them with "balsa members remove"; --force applies the change anyway`
+			`. Start any such members first, or remove them with "balsa members remove"; --force applies the change anyway`
 	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +
 			`: try again later; "balsa status" shows its progress`

@@ -10,14 +10,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
 	"github.com/spf13/pflag"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/grpcjson"
 )
 
 // examination is everything that "balsa doctor" and "balsa status" learn of a cluster.
@@ -117,7 +118,7 @@ func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 		case m.Status != nil:
 			o.Report, o.Lag = partialReport(m, members), m.lag
 		default:
-			o.Error = m.Error
+			o.Error, o.Condition = m.Error, m.Condition
 		}
 		o.Endpoint = m.Endpoint
 		merged.Observations = append(merged.Observations, o)
@@ -131,7 +132,8 @@ func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
 	s := m.Status
 	r := &diagnosis.Report{
 		ID: diagnosis.ID(s.GetHeader().GetMemberId()), Cluster: diagnosis.ID(s.GetHeader().GetClusterId()),
-		Partial: true, Version: cmp.Or(m.version, "etcd "+s.Version), Leader: diagnosis.ID(s.Leader), Term: s.RaftTerm,
+		Partial: true, Etcd: m.version == "",
+		Version: cmp.Or(m.version, "etcd "+s.Version), Leader: diagnosis.ID(s.Leader), Term: s.RaftTerm,
 		Commit: s.RaftIndex, Applied: s.RaftAppliedIndex, Pending: m.Pending,
 		Store: diagnosis.Store{Revision: s.GetHeader().GetRevision(), Bytes: s.DbSize},
 	}

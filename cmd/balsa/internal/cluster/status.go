@@ -15,11 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/dial"
-	"github.com/balsa-raft/balsa/server"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -27,6 +22,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/server"
 )
 
 // memberStatus is one member's status, or the error from fetching it.
@@ -46,7 +48,8 @@ type memberStatus struct {
 	BackupAge   string `json:"BackupAge,omitempty"`
 	BackupError string `json:"BackupError,omitempty"`
 
-	Error string `json:"Error,omitempty"`
+	Error     string         `json:"Error,omitempty"`
+	Condition condition.Kind `json:"Condition,omitempty"` // the kind of Error, if it has one
 
 	at        target            // where it is queried
 	member    *pb.Member        // its entry in the member list; nil if there is none
@@ -213,10 +216,10 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		return err
 	})
 	if err != nil {
-		m.Status, m.Error = nil, reason(err)
 		if errors.Is(err, dial.ErrNoGRPC) {
-			m.Error = cmp.Or(diskFullReason(ctx, c, m.Endpoint), m.Error)
+			err = cmp.Or(standbyReason(ctx, c, m.Endpoint), err)
 		}
+		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
 	}
 }
 
@@ -306,9 +309,8 @@ func pending(all []*memberStatus) (waits string) {
 	return waits
 }
 
-// diskFullReason returns the message of a server that serves no gRPC because its disk is full, or "" for any other
-// server.
-func diskFullReason(ctx context.Context, c *client.Client, endpoint string) string {
+// standbyReason returns the condition of a server that serves no gRPC because it waits, or nil for any other server.
+func standbyReason(ctx context.Context, c *client.Client, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	url := endpoint
@@ -317,18 +319,21 @@ func diskFullReason(ctx context.Context, c *client.Client, endpoint string) stri
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 	if err != nil {
-		return ""
+		return nil
 	}
 	web := &http.Transport{TLSClientConfig: c.TLS.Config(r.URL.Hostname()), DisableKeepAlives: true}
 	resp, err := web.RoundTrip(r)
 	if err != nil {
-		return ""
+		return nil
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-	reason, ok := bytes.CutPrefix(bytes.TrimSpace(text), []byte(server.WaitsForRoom))
-	if !ok {
-		return ""
+	kind := condition.Kind(resp.Header.Get(condition.Header))
+	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
+		kind = condition.DiskFull
 	}
-	return string(reason)
+	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
+		return condition.Sentinel(kind, string(reason))
+	}
+	return nil
 }

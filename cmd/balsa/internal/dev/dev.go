@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -15,13 +14,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/spf13/cobra"
 )
 
 const (
@@ -231,14 +230,13 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	if err != nil {
 		return err
 	}
-	defer CloseAll(servers)
-	run := &running{d: d, w: a.Stdout, configs: configs, servers: servers, stopped: firstDone(servers),
-		left: len(servers)}
-	if err := run.awaitReady(ctx); err != nil || ctx.Err() != nil {
+	run := d.supervise(ctx, a.Stdout, configs, servers)
+	defer run.stop()
+	if err := run.await(ctx, run.ready); err != nil || ctx.Err() != nil {
 		return err
 	}
 	threshold.Set(level)
-	page, endPage := d.serveWebUI(servers)
+	page, endPage := d.serveWebUI(run)
 	defer endPage()
 	ready := []any{"endpoints", d.endpoints(), "data-dir", d.Dir, "page", page}
 	if d.tls && page != "" {
@@ -249,11 +247,11 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 		ready = append(ready, "page-link-in", file)
 	}
 	if interactive {
-		printBanner(a, d, uint64(servers[0].Status().Leader), page)
+		printBanner(a, d, uint64(run.any().Status().Leader), page)
 	} else {
 		logger.Info("cluster is ready", ready...)
 	}
-	if err := run.awaitEnd(ctx); err != nil {
+	if err := run.await(ctx, nil); err != nil {
 		return err
 	}
 	if interactive {
@@ -262,65 +260,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	} else {
 		logger.Info("stopping")
 	}
-	return CloseAll(servers)
-}
-
-// running is the members that are running.
-type running struct {
-	d       *Cluster
-	w       io.Writer
-	configs []server.Config // one of each server
-	servers []*server.Server
-	stopped <-chan int // the number of each server that has stopped
-	left    int        // how many servers have not stopped
-}
-
-// awaitReady waits until all servers are ready, or ctx ends.
-func (r *running) awaitReady(ctx context.Context) error {
-	for _, s := range r.servers {
-		for ready := false; !ready && s.Err() == nil; {
-			select {
-			case <-s.Ready():
-				ready = true
-			case i := <-r.stopped:
-				if err := r.handleStop(i); err != nil {
-					return err
-				}
-			case <-ctx.Done():
-				return nil
-			}
-		}
-	}
-	return nil
-}
-
-// awaitEnd waits until ctx ends.
-func (r *running) awaitEnd(ctx context.Context) error {
-	for {
-		select {
-		case i := <-r.stopped:
-			if err := r.handleStop(i); err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// handleStop handles the exit of server i. If that member was removed, the others keep running, and it is not started
-// again.
-func (r *running) handleStop(i int) error {
-	r.left--
-	name, err := r.configs[i].Name, r.servers[i].Err()
-	if errors.Is(err, balsa.ErrCorrupt) {
-		return fmt.Errorf("member %s has stopped: %w; run this command again to repair it", name, err)
-	}
-	if !errors.Is(err, balsa.ErrRemoved) || r.left == 0 {
-		return fmt.Errorf("member %s has stopped: %w", name, err)
-	}
-	fmt.Fprintf(r.w, "Member %s was removed. The others keep running.\n", name)
-	return os.WriteFile(r.d.removedMarker(name), nil, 0o600)
+	return run.stop()
 }
 
 // removed reports whether an earlier run has removed a member.
@@ -374,19 +314,6 @@ func CloseAll(servers []*server.Server) error {
 	}
 	wait.Wait()
 	return errors.Join(errs...)
-}
-
-// firstDone returns a channel with the numbers of the servers that stop. Its goroutines end when their servers are
-// closed.
-func firstDone(servers []*server.Server) <-chan int {
-	done := make(chan int, len(servers))
-	for i, s := range servers {
-		go func() {
-			<-s.Done()
-			done <- i
-		}()
-	}
-	return done
 }
 
 // printBanner prints what is running, and commands to try.

@@ -10,14 +10,13 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/page/live"
-	"github.com/balsa-raft/balsa/server"
 )
 
 // serveWebUI serves the web UI on the port below the first member's, or on any other if that is in use, and returns its
 // URL. If it gets no port, the URL is empty and the cluster runs without it.
 //
 // That port has no TLS. With --tls the UI requires a secret, or it would bypass client certificates.
-func (d *Cluster) serveWebUI(servers []*server.Server) (url string, end func()) {
+func (d *Cluster) serveWebUI(members *running) (url string, end func()) {
 	l, err := endpoint.FreeOnClose(net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", d.ClientPort-1)))
 	if err != nil {
 		l, err = net.Listen("tcp", "127.0.0.1:0")
@@ -25,7 +24,7 @@ func (d *Cluster) serveWebUI(servers []*server.Server) (url string, end func()) 
 	if err != nil {
 		return "", func() {}
 	}
-	handler := live.Handler(anyOf(servers), live.Options{Edit: true, Secret: d.pageSecret})
+	handler := live.Handler(members, live.Options{Edit: true, Secret: d.pageSecret})
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 	go s.Serve(l)
 	return fmt.Sprintf("http://%v/", l.Addr()), func() { s.Close() }
@@ -47,15 +46,11 @@ func (d *Cluster) writeLink(url string) (file string, err error) {
 	return file, os.WriteFile(file, []byte(d.link(url)+"\n"), 0o600)
 }
 
-// anyOf forwards requests to the first running server.
-func anyOf(servers []*server.Server) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for _, s := range servers {
-			if s.Err() == nil {
-				s.Calls().ServeHTTP(w, r)
-				return
-			}
-		}
+// ServeHTTP forwards a request to a running member.
+func (r *running) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	if s := r.any(); s.Err() == nil {
+		s.Calls().ServeHTTP(w, request)
+	} else {
 		http.Error(w, "No member is running.", http.StatusServiceUnavailable)
-	})
+	}
 }

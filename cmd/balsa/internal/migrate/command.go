@@ -8,21 +8,23 @@ import (
 	"io"
 	"strings"
 
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
-	"github.com/dustin/go-humanize"
-	"github.com/spf13/cobra"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 )
 
 // Command returns "balsa migrate".
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "migrate", Short: "Prepare a migration from etcd", Args: cli.UnknownCommand,
+		Use: "migrate", Short: "Prepare a migration from etcd, or roll it back", Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	client.AddParentFlags(a, cmd)
-	cmd.AddCommand(checkCommand(a))
+	cmd.AddCommand(checkCommand(a), snapshot.RollbackCommand(a))
 	return cmd
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -27,24 +26,15 @@ import (
 // forceNewCluster turns the data directory into a new one-member cluster if --force-new-cluster is set, and otherwise
 // records that it was not. It must run before anything reads the cluster ID from the directory or compares it with
 // other servers'.
-func forceNewCluster(ctx context.Context, c *settings.Server, log *slog.Logger) error {
-	// Before the store is opened: an interrupted "balsa recover apply" may have moved it.
-	if id, err := host.ReadIdentity(vfs.OS(), c.Config.Dir); err == nil && !c.ForceNew {
-		if err := host.CheckFence(vfs.OS(), c.Config.Dir, id.ClusterID); errors.Is(err, host.ErrFenced) {
-			return settings.BootstrapError(err)
-		}
-	}
+func forceNewCluster(ctx context.Context, c *settings.Server) error {
 	if err := dryRun(ctx, c); err != nil {
-		return settings.BootstrapError(c.ExplainStore(err))
+		return err
 	}
-	dataDir := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: log}
+	dataDir := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
 	_, err := balsa.ForceNewCluster(ctx, dataDir, c.ForceNew)
 	if errors.Is(err, fs.ErrNotExist) {
 		return cli.InputError("--force-new-cluster needs the data of a surviving member, and there is none in %s: "+
 			"set --data-dir to its data directory, or omit the flag", c.Config.Dir)
-	}
-	if errors.Is(err, balsa.ErrCorrupt) && c.Config.AutoReplace && !c.ForceNew {
-		return nil // the start replaces the directory, or fails with the same error
 	}
 	if err != nil && c.ForceNew {
 		return fmt.Errorf("--force-new-cluster: %w", err)
@@ -112,10 +102,10 @@ func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
 // dryRunListeners starts the server up to where it would open the store.
 func dryRunListeners(ctx context.Context, c *settings.Server) error {
 	passed := errors.New("passed")
-	start := c.Bootstrap()
-	start.Join, start.Server.Logger = nil, slog.New(slog.DiscardHandler)
-	start.Server.OpenStore = func() (kv.Disk, error) { return nil, passed }
-	if _, err := bootstrap.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {
+	start := c.Config
+	start.Join, start.ID, start.PeerURLs, start.Logger = 1, 1, c.PeerURLs, slog.New(slog.DiscardHandler)
+	start.OpenStore = func() (kv.Disk, error) { return nil, passed }
+	if _, err := server.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {
 		return err
 	}
 	for _, address := range append([]string{c.Config.ListenPeer}, c.Config.ListenPeerAlso...) {

@@ -1,20 +1,17 @@
-// Package serve implements "balsa server" and "balsa version". It runs one member, notifies systemd, and restarts the
-// member after its disk was full or to repair corruption.
+// Package serve implements "balsa server" and "balsa version". It runs one member under a supervisor.
 package serve
 
 import (
 	"context"
-	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/supervisor"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
-	"github.com/balsa-raft/balsa/server"
-	"github.com/spf13/cobra"
 )
 
 // Command returns "balsa server".
@@ -38,7 +35,7 @@ corrupt files from the other members.
 Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
 removed from the cluster, 21 data directory lost, 22 corrupt data that cannot be
 repaired. After 20, 21 or 22, a restart fails in the same way until you follow
-the advice in the error.`
+the advice in the error: see docs/operate/startup.md.`
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if showVersion {
 			PrintVersion(a)
@@ -92,63 +89,6 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	go tuneGC(tuning, storeHeapBytes)
 	notifier := systemd.New(a, c.Config.Logger)
 	c.Config.Progress = notifier.Progress
-	if err = migrate(ctx, c, notifier); err == nil {
-		err = forceNewCluster(ctx, c, c.Config.Logger)
-	}
-	if err == nil && c.InMemory() {
-		err = restore.ForMemory(ctx, c.Config.Dir)
-	}
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil // stopped before it was open
-		}
-		return explainCorrupt(c, err)
-	}
-	repair := repairRestarter{settings: c, notifier: notifier}
-	full := diskFullWaiter{settings: c, notifier: notifier}
-	for {
-		err := runMember(ctx, c, notifier)
-		if errors.Is(err, errReplace) || needsRepair(err) {
-			if repair.await(ctx) {
-				continue
-			}
-			return nil
-		}
-		if !server.IsDiskFull(err) || ctx.Err() != nil {
-			return err
-		}
-		if !full.awaitSpace(ctx, err) {
-			return nil
-		}
-	}
-}
-
-// errReplace restarts a member whose data directory has become unusable. The next start replaces the directory.
-var errReplace = errors.New("the data directory must be replaced")
-
-// runMember runs the member once.
-func runMember(ctx context.Context, c *settings.Server, notifier *systemd.Notifier) error {
-	member, err := openMember(ctx, c, notifier)
-	if err != nil {
-		notifier.Stopping(err, server.IsDiskFull(err))
-		if ctx.Err() != nil {
-			return nil // stopped before it was open
-		}
-		return explainCorrupt(c, settings.BootstrapError(c.ExplainStore(err)))
-	}
-	notifier.Follow(member)
-	err = settings.BootstrapError(member.Wait(ctx))
-	if c.Config.AutoReplace && errors.Is(err, balsa.ErrReplaced) {
-		notifier.Stopping(err, true)
-		return errors.Join(errReplace, member.Close())
-	}
-	notifier.Stopping(err, server.IsDiskFull(err) || needsRepair(err))
-	if err == nil {
-		c.Config.Logger.Info("stopping")
-	}
-	closed := member.Close()
-	if err == nil {
-		c.Config.Logger.Info("stopped")
-	}
-	return errors.Join(err, closed)
+	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
+	return (&supervisor.Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}).Run(ctx)
 }

@@ -9,11 +9,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // etcdDirs are the directories in which the data of a member may be, other than the one that Balsa opens.
@@ -45,27 +44,26 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 
 // hasData reports whether a directory is the data directory of Balsa or of etcd.
 func hasData(dir, walDir string) bool {
-	_, _, err := balsa.FolderOwner(dir)
-	return err == nil || migration.Pending(dir, walDir)
+	s, _ := migration.Inspect(dir, walDir)
+	return s.Member != 0 || s.Kind == datadir.Etcd || s.Kind == datadir.RollingBack
 }
 
-// Migration returns how to convert the data directory, and whether it is etcd's. Call ConfigureStore and ConfigureTLS
-// first.
-func (c *Server) Migration() (m migration.Config, pending bool) {
-	s := &c.Config
-	return migration.Config{
-		Dir: s.Dir, WALDir: c.etcdDirs.wal, Alone: c.ForceNew,
-		ListenPeer: append([]string{s.ListenPeer}, s.ListenPeerAlso...), TLS: (*transport.TLS)(s.PeerTLS),
-		ListenHTTP: s.ListenHTTP, ClientTLS: s.ClientTLS,
-		OpenStore: c.openStoreAt, StoreName: StoreDir, CacheBytes: s.StoreCacheBytes,
-		Check: s.CanListen, Logger: s.Logger,
-	}, migration.Pending(s.Dir, c.etcdDirs.wal)
+// EtcdWALDir returns etcd's --wal-dir, or "".
+func (c *Server) EtcdWALDir() string { return c.etcdDirs.wal }
+
+// Migration returns how to convert the data directory. Call ConfigureStore and ConfigureTLS first.
+func (c *Server) Migration() migration.Config {
+	return migration.Config{Config: c.Config, WALDir: c.etcdDirs.wal, Alone: c.ForceNew, OpenStore: c.openStoreAt}
 }
 
 // CheckEtcdData returns an error if the server would start empty where etcd would start with data. A member that joins
 // gets its data from the cluster, and only a warning.
 func (c *Server) CheckEtcdData() (warnings []string, err error) {
-	if c.store == "memory" && migration.Pending(c.Config.Dir, c.etcdDirs.wal) {
+	state, _ := migration.Inspect(c.Config.Dir, c.etcdDirs.wal) // the start reports the error
+	if state.Kind == datadir.Mixed {
+		return nil, cli.WithExitCode(state.Condition())
+	}
+	if c.store == "memory" && state.Kind == datadir.Etcd {
 		return nil, cli.InputError("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
 			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", c.Config.Dir)
 	}
@@ -89,7 +87,7 @@ var etcdSegment = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
 // find describes the first directory that has data, and what to do with it.
 func (d etcdDirs) find() (found, remedy string) {
 	for _, dir := range d.data {
-		_, err := os.Stat(filepath.Join(dir, "member"))
+		_, err := os.Stat(filepath.Join(dir, datadir.EtcdDir))
 		if etcddata.IsDir(dir) {
 			return dir + " is etcd's data directory", "convert it with --data-dir " + dir
 		}
@@ -105,16 +103,12 @@ func (d etcdDirs) find() (found, remedy string) {
 	return "", ""
 }
 
-// checkDataDir rejects a directory that has etcd's data beside Balsa's, or only a part of etcd's.
+// checkDataDir rejects a directory that has only a part of etcd's data.
 func checkDataDir(dir, walDir string) error {
-	_, member := os.Stat(filepath.Join(dir, "member"))
+	_, member := os.Stat(filepath.Join(dir, datadir.EtcdDir))
 	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil && !hasData(dir, walDir) {
 		return cli.InputError("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
 			"the directory", dir, snap)
-	}
-	if etcddata.IsDir(dir) && !migration.Pending(dir, walDir) {
-		return cli.InputError("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move "+
-			"member/ away; to convert etcd's, move everything else out of the directory", dir)
 	}
 	return nil
 }

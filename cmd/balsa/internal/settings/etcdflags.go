@@ -14,8 +14,9 @@ const (
 	unsupported                 // a warning: the feature is missing, but the cluster is as safe without it
 	// rejection is an error: the cluster would be less safe than configured, or would be a different cluster.
 	rejection
-	silent      // nothing
-	renamedFlag // nothing: renamed has the setting that does the same
+	migrationOnly // a warning: only a migration and a rollback use it
+	silent        // nothing
+	renamedFlag   // nothing: renamed has the setting that does the same
 )
 
 // etcdFlag is a flag that Balsa lacks, from etcd 3.7 or from an older version whose files and scripts are still in use.
@@ -59,8 +60,9 @@ var etcdFlags = func() map[string]etcdFlag {
 		experimental-txn-mode-write-with-shared-buffer experimental-bootstrap-defrag-threshold-megabytes
 		experimental-stop-grpc-service-on-defrag experimental-snapshot-catchup-entries
 		experimental-snapshot-catch-up-entries`)
+	add(etcdFlag{reaction: migrationOnly}, "wal-dir")
 	add(etcdFlag{reaction: unsupported}, `
-		wal-dir socket-reuse-port socket-reuse-address
+		socket-reuse-port socket-reuse-address
 		enable-log-rotation log-rotation-config-json enable-distributed-tracing distributed-tracing-address
 		distributed-tracing-service-name distributed-tracing-instance-id distributed-tracing-sampling-rate
 		warning-apply-duration memory-mlock

@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/must"
 )
 
 // showGroups makes the help of a command show its flags in the groups of the table of settings.

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/balsa-raft/balsa/transport"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // loadResult is the result of reading all settings, from flags, environment and file.
@@ -261,23 +261,4 @@ func (c *Server) wildcardAddresses(urls []string) (all []string) {
 		}
 	}
 	return all
-}
-
-// BootstrapError gives an error of a server the exit code that goes with its reason.
-func BootstrapError(err error) error {
-	if errors.Is(err, balsa.ErrLostWrite) {
-		return &cli.ExitError{Code: cli.ExitCorrupt, Err: err}
-	}
-	if errors.Is(err, balsa.ErrFenced) {
-		return &cli.ExitError{Code: cli.ExitRemoved, Err: err}
-	}
-	var known *bootstrap.Error
-	if !errors.As(err, &known) {
-		return err
-	}
-	codes := map[bootstrap.Reason]int{
-		bootstrap.Invalid: cli.ExitInput, bootstrap.Unreachable: cli.ExitConnect, bootstrap.Removed: cli.ExitRemoved,
-		bootstrap.FolderLost: cli.ExitReplaced, bootstrap.Diverged: cli.ExitCorrupt,
-	}
-	return &cli.ExitError{Code: codes[known.Reason], Err: err}
 }

@@ -5,13 +5,14 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
 )
 
 // StoreDir is the subdirectory of the data directory that holds the disk store.
-const StoreDir = "store"
+const StoreDir = datadir.StoreDir
 
 // ConfigureStore applies --store. It returns how much of the Go heap Pebble's cache and memtables may take: none in a
 // build with cgo.
@@ -46,7 +47,7 @@ func UseDiskStore(c *server.Config, cache, memtable int64) {
 	// Whole keys are found the fastest, and blocks of the disk's files serve ranges, too.
 	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
-		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, "corrupt", StoreDir), Logger: c.Logger,
+		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, datadir.EvidenceDir, StoreDir), Logger: c.Logger,
 		CacheBytes: max(cache/2, 1), MemtableBytes: memtable, UnsafeNoFsync: c.UnsafeNoFsync,
 	}
 	c.OutsideBytes = options.OutsideBytes()

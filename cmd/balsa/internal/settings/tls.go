@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -327,7 +328,7 @@ func (c *Server) keepSelfSigned(s *tlsSettings, side string) {
 	if s.files.SelfSigned == nil {
 		return
 	}
-	s.files.SelfSignedDir = filepath.Join(c.Config.Dir, "fixtures", side)
+	s.files.SelfSignedDir = filepath.Join(c.Config.Dir, datadir.CertsDir, side)
 	// This may create the data directory, so its entry must be durable. After a failure, certs logs that it cannot
 	// save.
 	_ = vfs.OS().MkdirAll(s.files.SelfSignedDir)

@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
-	"github.com/spf13/cobra"
 )
 
 func backupRestoreCommand(a *cli.App) *cobra.Command {
@@ -59,7 +61,7 @@ func isSnapshot(source string) bool {
 		_, err := os.Stat(filepath.Join(source, name))
 		return err == nil
 	}
-	return !info.IsDir() || etcddata.IsDir(source) || slices.ContainsFunc([]string{"identity", "wal"}, has)
+	return !info.IsDir() || etcddata.IsDir(source) || slices.ContainsFunc([]string{datadir.IdentityName, datadir.WALDir}, has)
 }
 
 func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags, f *archiveFlags) error {

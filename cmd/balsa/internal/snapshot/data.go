@@ -11,12 +11,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
-	"github.com/dustin/go-humanize"
-	"github.com/spf13/cobra"
 )
 
 // DataCommand returns "balsa data".
@@ -47,6 +49,9 @@ func withDataDir(ctx context.Context, a *cli.App, path, beside string, do func(*
 	return withTempDir(ctx, temp, func() error {
 		d, err := offline.Open(path, temp.dir)
 		switch {
+		case errors.Is(err, fs.ErrNotExist) && etcddata.IsDir(path):
+			return cli.InputError(`%s is etcd's data directory: if its migration cannot complete, run "balsa migrate `+
+				`rollback"`, path)
 		case errors.Is(err, fs.ErrNotExist):
 			return cli.InputError("%s has no data of a member: pass the member's --data-dir", path)
 		case errors.Is(err, balsa.ErrLocked):
@@ -111,6 +116,9 @@ The exit code is 22 if it finds corruption.`,
 		}
 		if len(c.Problems) == 0 {
 			return err
+		}
+		if c.Stopped != "" {
+			return &cli.ExitError{Code: cli.ExitCorrupt, Err: errors.New(c.Stopped)}
 		}
 		last := ", or restore a backup"
 		if c.Server {
@@ -212,7 +220,7 @@ func (out *salvageJSON) run(d *offline.Dir, file string, stopAtGap bool) error {
 	if out.Keys, err = s.Keys(); err != nil {
 		return err
 	}
-	return s.WriteBackup(file)
+	return offline.WriteBackup(s.Store, file)
 }
 
 func asBytes(keys []string) (all [][]byte) {

@@ -8,13 +8,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
@@ -125,7 +126,7 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 	}
 	config, err := start.Founder()
 	if err != nil {
-		return nil, settings.BootstrapError(err)
+		return nil, cli.WithExitCode(err)
 	}
 	options.Memory = c.InMemory()
 	return &newMember{c, config, options}, nil

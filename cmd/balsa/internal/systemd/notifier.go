@@ -42,7 +42,11 @@ type Notifier struct {
 	lastProgress time.Time // when the start last made progress
 	lastNotified time.Time // when progress was last reported
 	ready        bool      // READY=1 may be sent
+	waitsFor     error     // see Waiting
 }
+
+// None returns a Notifier that reports nothing.
+func None() *Notifier { return &Notifier{stop: func() {}} }
 
 // New returns a Notifier for the socket and the watchdog that the environment names.
 func New(a *cli.App, log *slog.Logger) *Notifier {
@@ -99,21 +103,21 @@ func (s *Notifier) mayBeReady(serves bool) bool {
 	return s.ready
 }
 
-// member is a running server, as far as systemd needs to know it.
-type member interface {
+// Member is a running server, as far as systemd needs to know it.
+type Member interface {
 	Ready() <-chan struct{}
 	Err() error
 	Status() balsa.Status
 }
 
 // Follow keeps systemd informed of a running member, until Follow or Stopping is called.
-func (s *Notifier) Follow(m member) {
+func (s *Notifier) Follow(m Member) {
 	if s.socket == "" {
 		return
 	}
 	s.stop()
 	s.mu.Lock()
-	s.lastProgress = time.Now() // from now on the member waits for the others
+	s.lastProgress, s.waitsFor = time.Now(), nil // from now on the member waits for the others
 	s.mu.Unlock()
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
@@ -122,7 +126,7 @@ func (s *Notifier) Follow(m member) {
 
 // report sends readiness, status changes and watchdog pings. If the member's Status hangs, the pings stop, and systemd
 // restarts the server.
-func (s *Notifier) report(ctx context.Context, m member) {
+func (s *Notifier) report(ctx context.Context, m Member) {
 	updates := time.NewTicker(updateInterval)
 	defer updates.Stop()
 	var alive <-chan time.Time
@@ -159,14 +163,9 @@ func (s *Notifier) report(ctx context.Context, m member) {
 }
 
 // statusText returns the member's line in "systemctl status".
-func statusText(m member) string {
-	switch m := m.(type) {
-	case migrating:
-		return m.status()
-	case waitingForSpace:
-		return "disk full, waiting for free space"
-	case reopening:
-		return "reopening after the disk was full"
+func statusText(m Member) string {
+	if w, ok := m.(fmt.Stringer); ok {
+		return w.String()
 	}
 	s := m.Status()
 	switch s.Leader {
@@ -179,7 +178,7 @@ func statusText(m member) string {
 }
 
 // Stopping reports that the server is stopping, or why it failed to start. It reports nothing if the member restarts
-// in this process: see WhileDiskFull and Reopening.
+// in this process: see Waiting and Reopening.
 func (s *Notifier) Stopping(cause error, restarts bool) {
 	s.stop()
 	if restarts {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // hanging is a member whose Status stops returning at some time.
@@ -73,7 +74,8 @@ func TestWatchdogWhileReopening(t *testing.T) {
 	t.Parallel()
 	m, log := clitest.NewNotifyListener(t, clitest.SocketPath(t)), slog.New(slog.DiscardHandler)
 	s := New(clitest.NewApp([]string{"NOTIFY_SOCKET=" + m.Socket, "WATCHDOG_USEC=100000"}), log)
-	s.WhileDiskFull(func() error { return nil })
+	s.Waiting(condition.Sentinel(condition.DiskFull, "disk full"))
+	s.Reopening()
 	defer s.stop()
 	m.Await("STATUS=reopening")
 	m.Await("WATCHDOG=1")
@@ -81,7 +83,7 @@ func TestWatchdogWhileReopening(t *testing.T) {
 	s.mu.Lock()
 	s.lastProgress = s.lastProgress.Add(-reopenTimeout)
 	s.mu.Unlock()
-	if (reopening{notifier: s}).Err() == nil {
+	if (reopening{waiting{s}}).Err() == nil {
 		t.Error("a start without progress counts as alive")
 	}
 }

@@ -54,6 +54,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/balsa}
             {{- include "balsa.tlsMount" . | indent 12 }}
+        {{- range .Values.extraInitContainers }}
+        - {{ toJson . }}
+        {{- end }}
       containers:
         - name: balsa
           {{- include "balsa.container" . | nindent 10 }}
@@ -136,8 +139,14 @@ spec:
             - {name: data, mountPath: /var/lib/balsa}
             {{- include "balsa.tlsMount" . | indent 12 }}
             {{- include "balsa.backupMounts" $backup | indent 12 }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes: {{- include "balsa.tlsVolume" . | indent 8 }}
         {{- include "balsa.backupVolumes" $backup | indent 8 }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

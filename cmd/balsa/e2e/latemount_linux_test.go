@@ -1,0 +1,156 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+)
+
+// mounts is a cluster with one key, whose directories are moved as if volumes were mounted and unmounted.
+type mounts struct {
+	*testing.T
+	dir string
+	all []*process
+}
+
+func newMounts(t *testing.T, flags ...string) mounts {
+	long.Test(t)
+	t.Parallel()
+	m := mounts{T: t, dir: t.TempDir()}
+	flags = append(flags, "--heartbeat-interval=50", "--election-timeout=500")
+	m.all = startClusterIn(t, m.dir, binary(t), flags...).processes
+	m.awaitOutput(m.all[0], "OK", "put", "key", "precious")
+	m.awaitKey(m.all...)
+	return m
+}
+
+func (m mounts) awaitOutput(p *process, want string, args ...string) (out string) {
+	await(m.T, want, func() bool {
+		out = try(m.T, "", append(args, "--endpoints", p.client)...).out
+		return strings.Contains(out, want)
+	})
+	return out
+}
+
+func (m mounts) awaitKey(all ...*process) {
+	for _, p := range all {
+		m.awaitOutput(p, "precious", "get", "key")
+	}
+}
+
+func (m mounts) awaitReadyz(p *process, want condition.Kind) {
+	await(m.T, p.name+" to report "+string(want), func() bool {
+		r, err := http.Get("http://" + p.client + "/readyz")
+		return err == nil && r.Body.Close() == nil && r.Header.Get(condition.Header) == string(want) &&
+			(want != "" || r.StatusCode == http.StatusOK)
+	})
+}
+
+// toggle unmounts the volume at a path in a member's directory, or mounts it over what is there.
+func (m mounts) toggle(p *process, below string) {
+	at, volume := filepath.Join(m.dir, p.name, below), filepath.Join(m.dir, p.name+".volume")
+	from, to := at, volume
+	if _, err := os.Stat(volume); err == nil {
+		os.Rename(at, filepath.Join(m.TempDir(), "hidden")) // there may be nothing
+		from, to = volume, at
+	}
+	if err := os.Rename(from, to); err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m mounts) restartToggled(below string, all ...*process) {
+	for _, p := range all {
+		p.Kill()
+	}
+	for _, p := range all {
+		m.toggle(p, below)
+		p.start(m.T)
+	}
+}
+
+func TestLateWALDisks(t *testing.T) {
+	m := newMounts(t)
+	m.restartToggled("wal", m.all...)
+	for _, p := range m.all {
+		m.awaitReadyz(p, condition.NoWAL)
+	}
+	m.awaitOutput(m.all[0], "Mount the disk", "doctor")
+	m.toggle(m.all[0], "wal")
+	m.awaitKey(m.all...)
+}
+
+func TestSupersededVolume(t *testing.T) {
+	m := newMounts(t, "--auto-replace")
+	p := m.all[2]
+	m.restartToggled("", p)
+	m.awaitReadyz(p, "")
+	certificate := filepath.Join(m.dir, p.name+".volume", "peer.crt")
+	if err := os.WriteFile(certificate, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.restartToggled("", p)
+	m.awaitReadyz(p, "")
+	_, err := os.Stat(filepath.Join(m.dir, p.name, "peer.crt"))
+	if err != nil || !strings.Contains(p.log.String(), "is superseded") {
+		t.Errorf("the certificate: %v\n%s", err, p.log)
+	}
+}
+
+func TestSecondClusterKeepsBoth(t *testing.T) {
+	m := newMounts(t, "--auto-replace")
+	m.restartToggled("", m.all...)
+	for _, p := range m.all {
+		m.awaitReadyz(p, "")
+	}
+	m.restartToggled("", m.all[0])
+	await(t, "the advice", func() bool { return strings.Contains(m.all[0].log.String(), "Keep all data directories") })
+	if out := m.awaitOutput(m.all[1], "separate histories", "doctor"); strings.Contains(out, "firewall") {
+		t.Errorf("doctor blames the network:\n%s", out)
+	}
+	m.restartToggled("", m.all[1:]...)
+	m.awaitKey(m.all...)
+}
+
+func TestMountOverRunningMember(t *testing.T) {
+	m := newMounts(t, "--auto-replace")
+	p := m.all[2]
+	m.restartToggled("", p)
+	m.awaitReadyz(p, "")
+	p.Cmd.Process.Signal(syscall.SIGSTOP) // a mount is atomic, and two renames are not
+	m.toggle(p, "")
+	p.Cmd.Process.Signal(syscall.SIGCONT)
+	if code := p.ExitCode(); code != cli.ExitFailure {
+		t.Errorf("exit code %d\n%s", code, p.log)
+	}
+	if r := try(t, "", "data", "check", filepath.Join(m.dir, p.name)); r.code != cli.ExitOK {
+		t.Errorf("the volume was changed: %+v", r)
+	}
+}
+
+func TestCloneReplacesNobody(t *testing.T) {
+	m := newMounts(t, "--auto-replace")
+	original, clone := m.all[0], m.all[2]
+	original.Kill()
+	clone.Kill()
+	dir := filepath.Join(m.dir, clone.name)
+	os.RemoveAll(dir)
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, original.name))); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"wal", "wal-summary"} { // so it is to be replaced
+		os.RemoveAll(filepath.Join(dir, name))
+	}
+	if clone.start(t); clone.ExitCode() != cli.ExitReplaced || !strings.Contains(clone.log.String(), "was not replaced") {
+		t.Errorf("the clone logs:\n%s", clone.log)
+	}
+	original.start(t)
+	m.awaitKey(original)
+}

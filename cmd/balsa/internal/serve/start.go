@@ -1,0 +1,90 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/supervisor"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/lifecycle/autorestore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+)
+
+// starter carries out the decisions of package startup that need a store on disk. Package bootstrap does the rest.
+type starter struct {
+	*settings.Server
+	notifier *systemd.Notifier
+	force    bool // --force-new-cluster has yet to act
+}
+
+func (s *starter) start(ctx context.Context) (supervisor.Member, error) {
+	for {
+		member, err := s.step(ctx)
+		if err != nil {
+			return nil, s.ExplainStore(err)
+		}
+		if member != nil {
+			return member, nil
+		}
+	}
+}
+
+// step returns nil, nil if another step has to follow.
+func (s *starter) step(ctx context.Context) (*bootstrap.Member, error) {
+	start := s.Bootstrap()
+	onlyJoins := len(start.InitialCluster) == 0 && (len(start.Join) > 0 || start.Existing)
+	flags := startup.Settings{Force: s.force, AutoRestore: s.Backup.AutoRestore && !onlyJoins}
+	state, _ := migration.Inspect(s.Config.Dir, s.EtcdWALDir()) // bootstrap.Open reports the error
+	switch startup.Decide(state.Kind, flags, startup.Unasked).Action {
+	case startup.Migrate:
+		return nil, s.migrate(ctx)
+	case startup.Force:
+		s.force = false
+		return nil, s.advise(forceNewCluster(ctx, s.Server))
+	case startup.Restore:
+		return autorestore.Open(ctx, autorestore.Config{Start: start, History: s.Backup.History})
+	}
+	if state.Kind == datadir.Usable {
+		if err := s.prepare(ctx, state); err != nil {
+			return nil, s.advise(err)
+		}
+	}
+	return bootstrap.Open(ctx, start)
+}
+
+// prepare brings a usable directory in line with the flags.
+func (s *starter) prepare(ctx context.Context, state datadir.State) error {
+	if state.Forced && !s.ForceNew { // the flag works again after a start without it
+		err := forceNewCluster(ctx, s.Server)
+		if err != nil && !(condition.Of(err).Replaceable() && s.Config.AutoReplace) {
+			return err
+		}
+	}
+	if s.InMemory() {
+		return restore.ForMemory(ctx, s.Config.Dir)
+	}
+	return nil
+}
+
+func (s *starter) advise(err error) error {
+	if errors.As(err, new(*bootstrap.Error)) {
+		return err
+	}
+	return condition.ForServer(err, condition.Member{ID: s.Config.Name, Dir: s.Config.Dir})
+}
+
+func (s *starter) migrate(ctx context.Context) error {
+	s.notifier.Waiting(errors.New("converting etcd's data directory"))
+	err := migration.Run(ctx, s.Migration())
+	if err != nil && condition.Of(err) == "" {
+		return fmt.Errorf("migrate from etcd: %w; fix the cause and start again, which resumes the migration", err)
+	}
+	return err
+}

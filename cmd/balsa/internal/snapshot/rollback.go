@@ -1,0 +1,194 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
+	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// RollbackCommand returns "balsa migrate rollback".
+func RollbackCommand(a *cli.App) *cobra.Command {
+	r := &rollback{App: a}
+	cmd := &cobra.Command{
+		Use:   "rollback [flags] [-- ETCD-FLAGS]",
+		Short: "Turn a stopped member's data directory into etcd's",
+		Long: `Turn a stopped member's data directory into etcd's. Stop the clients and all
+members, run this on each host with the member's flags, and start etcd.
+
+All writes are kept, and the revision is raised, so that clients list again.
+The etcd cluster gets a new ID, which follows from its data. So it rejects a
+member that has missed the rollback, or has other data. A member that has never
+served as Balsa gets etcd's own files back. Nothing is deleted.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return cli.InputError("usage: balsa migrate rollback [flags] [-- ETCD-FLAGS]")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+				args = args[1:] // a pasted command line starts with the program
+			}
+			for _, name := range []string{"config-file", "data-dir", "wal-dir"} {
+				if f := cmd.Flag(name); f.Changed {
+					args = append(args, "--"+name+"="+f.Value.String())
+				}
+			}
+			if r.server, _, err = settings.LoadArgs(a, args); err != nil {
+				return err
+			}
+			return cli.WithExitCode(r.run(cmd.Context()))
+		},
+	}
+	cmd.Flags().String("config-file", "", "the member's configuration file")
+	cmd.Flags().String("data-dir", "", "the member's data directory")
+	cmd.Flags().String("wal-dir", "", "etcd's --wal-dir, if it has one")
+	cmd.Flags().StringVar(&r.from, "from", "", "use this snapshot `file` on all hosts, and --initial-cluster")
+	cmd.Flags().StringVar(&r.etcdutl, "etcdutl", "etcdutl", "`path` of the etcdutl of the etcd that is to run")
+	return cmd
+}
+
+type rollback struct {
+	*cli.App
+	server        *settings.Server
+	from, etcdutl string
+}
+
+// etcdMember is a member as etcdutl takes it.
+type etcdMember struct {
+	name string
+	urls []string
+}
+
+func (r *rollback) run(ctx context.Context) error {
+	dir := r.server.Config.Dir
+	state, err := migration.Inspect(dir, r.server.EtcdWALDir())
+	switch {
+	case err != nil:
+		return err
+	case state.Kind == datadir.Empty && r.from == "":
+		return cli.InputError("%s has no data of a member: pass the member's --data-dir, or --from", dir)
+	case state.Member == 0 || state.Kind == datadir.RollingBack:
+		return r.install(ctx, nil, state)
+	}
+	return withDataDir(ctx, r.App, dir, dir, func(d *offline.Dir) error { return r.install(ctx, d, state) })
+}
+
+// install takes d, which is locked, unless the directory has no Balsa member.
+func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.State) error {
+	var build func(dir string) error
+	result := "etcd has its own files back."
+	switch {
+	case state.Kind == datadir.RollingBack:
+		result = "Completed the interrupted rollback."
+	case r.from != "":
+		build = func(dir string) error { return r.buildFromFile(ctx, dir, &result) }
+	case d != nil:
+		report, s, err := d.Read()
+		if s != nil {
+			defer s.Close()
+		}
+		// A majority that agrees on its data has every acknowledged write, but only if none of it has lost any.
+		switch {
+		case err != nil:
+			return err
+		case s == nil || state.Kind != datadir.Usable || state.Replacing || len(s.Losses.Summary()) > 0:
+			return cli.InputError("%s may lack acknowledged writes: save another member's data with \"balsa data "+
+				"salvage\", and pass that file in --from on all hosts", state.Dir)
+		case report.Groups[0].Last.Index > 0:
+			var self etcdMember
+			var all []etcdMember
+			for _, m := range report.Groups[0].Members {
+				if member := (etcdMember{m.Label(), m.URLs(r.server.PeerURLs)}); m.Voter {
+					if all = append(all, member); m.ID == report.Member {
+						self = member
+					}
+				}
+			}
+			build = func(dir string) error { return r.build(ctx, dir, s.Store, self, all, &result) }
+		}
+	}
+	old, err := migration.RollBack(state.Dir, r.server.EtcdWALDir(), build)
+	if err == nil {
+		err = offline.RestoreOwner(state.Dir, r.server.EtcdWALDir())
+	}
+	if err == nil {
+		fmt.Fprintf(r.Stdout, "%s\nThe former files are in %s.\nStart etcd once all hosts are rolled back.\n", result, old)
+	}
+	return err
+}
+
+func (r *rollback) buildFromFile(ctx context.Context, dir string, result *string) error {
+	start := r.server.Bootstrap()
+	start.Existing, start.Join = false, nil
+	if err := start.Check(); err != nil || len(start.InitialCluster) == 0 {
+		return cli.InputError("--from needs --name, --initial-advertise-peer-urls, and all members in " +
+			`--initial-cluster, after "--"`)
+	}
+	var all []etcdMember
+	for _, m := range start.InitialCluster {
+		all = append(all, etcdMember{m.Name, m.PeerURLs})
+	}
+	self := all[slices.IndexFunc(all, func(m etcdMember) bool { return m.name == start.Server.Name })]
+	return WithStore(ctx, func(open backup.OpenDisk) (*kv.Store, error) {
+		store, _, err := backup.Read(r.from, backup.Options{OpenDisk: open, SkipHash: true, SkipHistory: true})
+		return store, err
+	}, func(store *kv.Store) error { return r.build(ctx, dir, store, self, all, result) })
+}
+
+// build has etcdutl create a data directory, in the format of its own version.
+func (r *rollback) build(
+	ctx context.Context, dir string, store *kv.Store, self etcdMember, all []etcdMember, result *string,
+) error {
+	if self.name == "" {
+		return cli.InputError("this member is no voter: roll back the others, and add it to etcd as a new member")
+	}
+	if _, err := exec.LookPath(r.etcdutl); err != nil {
+		return cli.InputError("%w: install etcd's tools, or set --etcdutl", err)
+	}
+	store.Detach()
+	if err := store.Raise(backup.RaiseDefault); err != nil {
+		return err
+	}
+	file, restored := filepath.Join(dir, "snapshot.db"), filepath.Join(dir, "restored")
+	if err := offline.WriteBackup(store, file); err != nil {
+		return err
+	}
+	var cluster []string
+	for _, m := range all {
+		for _, url := range m.urls {
+			cluster = append(cluster, m.name+"="+url)
+		}
+	}
+	slices.Sort(cluster)
+	revision, _ := store.Revision()
+	sum := sha256.Sum256(fmt.Appendln(nil, revision, store.Hash(), store.Auth().Revision(), cluster))
+	token := fmt.Sprintf("%x", sum[:8])
+	output, err := exec.CommandContext(ctx, r.etcdutl, "snapshot", "restore", file, "--data-dir", restored,
+		"--name", self.name, "--initial-advertise-peer-urls", strings.Join(self.urls, ","),
+		"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-token", token).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", r.etcdutl, err, output)
+	}
+	*result = fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token:\n"+
+		"otherwise run this again on each, with the same file in --from.", revision, token)
+	if err := os.Rename(filepath.Join(restored, datadir.EtcdDir), filepath.Join(dir, datadir.EtcdDir)); err != nil {
+		return err
+	}
+	return os.Remove(file)
+}

@@ -1,0 +1,58 @@
+package systemd
+
+import (
+	"errors"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+)
+
+// Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A member
+// that waits reports READY=1, or a rolling restart would never get to those that it waits for.
+func (s *Notifier) Waiting(reason error) {
+	s.mu.Lock()
+	known := s.waitsFor != nil
+	s.mu.Unlock()
+	if !known { // Follow would postpone READY=1
+		s.Follow(waiting{s})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waitsFor, s.ready = reason, s.ready || condition.Of(reason) == condition.DiskFull
+}
+
+// Reopening feeds the watchdog while a stopped member is opened again.
+func (s *Notifier) Reopening() { s.Follow(reopening{waiting{s}}) }
+
+// waiting stands in for the member.
+type waiting struct{ notifier *Notifier }
+
+func (waiting) Ready() <-chan struct{} { return nil }
+func (waiting) Err() error             { return nil }
+func (waiting) Status() balsa.Status   { return balsa.Status{} }
+
+func (w waiting) String() string {
+	w.notifier.mu.Lock()
+	defer w.notifier.mu.Unlock()
+	if w.notifier.waitsFor == nil {
+		return "reopening the data directory"
+	}
+	return w.notifier.waitsFor.Error()
+}
+
+// reopenTimeout is how long a member may reopen without progress. It is the TimeoutStartSec of the unit.
+const reopenTimeout = 5 * time.Minute
+
+// reopening is the member as systemd sees it while it opens again. The service counts as started by then, so the
+// watchdog applies instead of the start timeout, and would kill a start that takes longer than WatchdogSec.
+type reopening struct{ waiting }
+
+func (r reopening) Err() error {
+	r.notifier.mu.Lock()
+	defer r.notifier.mu.Unlock()
+	if time.Since(r.notifier.lastProgress) > reopenTimeout {
+		return errors.New("the restart is making no progress")
+	}
+	return nil
+}

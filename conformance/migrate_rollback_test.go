@@ -1,0 +1,97 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func (s *swapping) rollBack(t *testing.T, flags []string, members ...*member) {
+	for _, m := range members {
+		s.running[m].stop()
+		s.exitCode(t, m)
+	}
+	for _, m := range members {
+		command := []string{"migrate", "rollback", "--etcdutl", filepath.Join(programs, "etcdutl-3.7")}
+		mustRun(t, balsaServer()[0], slices.Concat(command, flags, []string{"--"}, s.flags[m])...)
+		s.restart(t, m, true, etcdOf(t, "3.7"))
+	}
+}
+
+func (s *swapping) awaitKeys(t *testing.T, m *member, keys int, revisionMin int64) {
+	t.Helper()
+	s.eventually(t, fmt.Sprint(keys, " keys"), func(ctx context.Context) error {
+		r, err := m.kv.Range(ctx, &pb.RangeRequest{Key: []byte("key"), RangeEnd: []byte("kez")})
+		if err == nil && (len(r.Kvs) != keys || r.Header.Revision < revisionMin) {
+			t.Fatalf("got %d keys at revision %d, want %d at %d", len(r.Kvs), r.Header.Revision, keys, revisionMin)
+		}
+		return err
+	})
+}
+
+// TestRollbackCommand rolls back without one member, and migrates again while that one still runs the old cluster.
+func TestRollbackCommand(t *testing.T) {
+	t.Parallel()
+	s := newSwapping(t, "3.7", 3, true)
+	s.fill(t, 2)
+	file := filepath.Join(t.TempDir(), "before.db")
+	mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
+	swap := func(members ...*member) {
+		for _, m := range members {
+			s.restart(t, m, true, balsaServer()...)
+		}
+	}
+	swap(s.members...)
+	for _, m := range s.members {
+		m.await(t, s.cluster)
+	}
+	revision, present, absent := s.fill(t, 5), s.members[:2], s.members[2]
+	s.awaitKeys(t, present[1], 5, revision)
+	s.running[absent].kill()
+	s.exitCode(t, absent)
+	s.rollBack(t, nil, present...)
+	s.awaitKeys(t, present[0], 5, revision+1)
+
+	swap(absent)
+	revision = s.fill(t, 7)
+	swap(present...)
+	s.awaitKeys(t, present[1], 7, revision)
+
+	s.rollBack(t, []string{"--from", file}, s.members...)
+	s.awaitKeys(t, absent, 2, 1000)
+}
+
+// TestMigrateAfterMissedRollback: a Balsa member that has missed a rollback by hand must not undo etcd's later writes.
+func TestMigrateAfterMissedRollback(t *testing.T) {
+	t.Parallel()
+	s := newSwapping(t, "3.7", 3, false)
+	s.fill(t, 2)
+	etcd, stale := s.members[:2], s.members[2]
+	for _, m := range s.members[1:] {
+		s.restart(t, m, false, balsaServer()...)
+	}
+	s.awaitKeys(t, stale, 2, 0)
+	s.running[stale].kill()
+	s.exitCode(t, stale)
+	s.running[etcd[1]].kill()
+	dir := s.flag(etcd[1], "--data-dir")
+	noError(t, os.Rename(dir, dir+".balsa"))
+	noError(t, os.Mkdir(dir, 0o700))
+	noError(t, os.Rename(dir+".balsa/member.pre-balsa", dir+"/member"))
+	s.restart(t, etcd[1], true, etcdOf(t, "3.7"))
+	s.awaitKeys(t, etcd[0], 2, 0)
+	revision := s.fill(t, 5)
+
+	s.restart(t, stale, true, balsaServer()...)
+	s.restart(t, etcd[0], false, balsaServer()...)
+	s.awaitLog(t, etcd[0], "missed a rollback")
+	s.restart(t, etcd[1], false, balsaServer()...)
+	for _, m := range etcd {
+		s.awaitKeys(t, m, 5, revision)
+	}
+}

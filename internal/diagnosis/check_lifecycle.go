@@ -1,0 +1,105 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+)
+
+// The checks of members that are not running with their own data. Their advice is that of the condition.
+
+// problems completes a sentence that starts with a member's name.
+var problems = map[condition.Kind]string{
+	condition.Joining:        "waits to join the cluster",
+	condition.NoWAL:          "has no WAL in its data directory",
+	condition.Replacing:      "has lost its data directory, and waits for a quorum to replace it",
+	condition.Restarting:     "is restarting to repair its data directory",
+	condition.Restoring:      "waits to restore its data directory from the backup archive",
+	condition.Diverged:       "has stopped, because its state has diverged from the majority's",
+	condition.OtherDirectory: "runs with another data directory than the cluster lists for it",
+	condition.SecondCluster:  "has a data directory of another cluster with the same ID",
+}
+
+// isWaiting reports whether a member's process responds, but has not started the member.
+func (m *member) isWaiting() bool {
+	return m.failed.Condition != "" && m.failed.Condition != condition.CertificateExpired
+}
+
+// isExplained reports whether one of these checks has a finding for a member, so that no other needs to guess.
+func (c *cluster) isExplained(m *member) bool {
+	kind := c.condition(m)
+	return problems[kind] != "" || kind == condition.Migrating || slices.Contains(c.stillEtcd(), m)
+}
+
+func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
+	m := members[0]
+	f := Finding{Severity: Warning, Members: titles(members), Commands: []string{c.command("doctor")}}
+	if c.leader == nil {
+		f.Severity = Critical
+	}
+	remedy := kind.Remedy(condition.Member{ID: m.title, PeerURL: first(m.PeerURLs)})
+	f.Advice = strings.NewReplacer(":\n  ", ` with "`, "\nthen", `", then`, "\n", " ").Replace(remedy) + "."
+	for _, m := range members {
+		if m.runs() {
+			f.Evidence = append(f.Evidence, m.title+" is running: "+string(kind))
+		} else {
+			f.Evidence = append(f.Evidence, c.describeDown(m))
+		}
+	}
+	return f
+}
+
+func checkDirectories(c *cluster) (found []Finding) {
+	for _, m := range append(c.waitingEndpoints(), c.members...) {
+		if kind := c.condition(m); problems[kind] != "" {
+			f := c.findingOf(kind, m)
+			f.Problem = sprintf("%s %s.", m.title, problems[kind])
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// waitingEndpoints returns the waiting processes whose endpoints no member is known to advertise.
+func (c *cluster) waitingEndpoints() (all []*member) {
+	for _, o := range c.unknown {
+		m := &member{title: o.Endpoint, failed: Observation{Error: o.Error, Condition: o.Condition}}
+		if m.isWaiting() && c.newest != nil { // otherwise it is among the members
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// stillEtcd returns the members that run etcd, if others run Balsa.
+func (c *cluster) stillEtcd() []*member {
+	etcd := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Etcd })
+	if len(etcd) == len(c.running()) {
+		return nil
+	}
+	return etcd
+}
+
+func checkMigration(c *cluster) (found []Finding) {
+	if etcd := c.stillEtcd(); len(etcd) > 0 {
+		names := list(titles(etcd))
+		found = append(found, Finding{
+			Severity: Critical, Members: titles(etcd),
+			Problem:  sprintf("The migration is incomplete: etcd still runs on %s, and requests to it time out.", names),
+			Evidence: []string{"the other members run Balsa, with which etcd cannot replicate"},
+			Advice: sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags. If you have rolled back "+
+				"to etcd instead, stop the Balsa members.", names),
+			Commands: []string{onHost("systemctl stop etcd", titles(etcd)...)},
+		})
+	}
+	waiting := slices.DeleteFunc(append(c.waitingEndpoints(), c.members...), func(m *member) bool {
+		return c.condition(m) != condition.Migrating
+	})
+	if len(waiting) > 0 {
+		f := c.findingOf(condition.Migrating, waiting...)
+		f.Problem = sprintf("The migration from etcd has not completed on %s.", list(f.Members))
+		found = append(found, f)
+	}
+	return found
+}

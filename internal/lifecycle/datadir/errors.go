@@ -1,0 +1,155 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Package host exports these errors.
+var (
+	ErrCorrupt  = condition.Sentinel(condition.Corrupt, "balsa: corrupt data directory")
+	ErrFenced   = condition.Sentinel(condition.Fenced, "balsa: this member is fenced")
+	ErrReplaced = condition.Sentinel(condition.Lost,
+		"balsa: this member's data directory is empty, and the cluster knows it with another one")
+	ErrBegunTwice = condition.Sentinel(condition.BootstrappedTwice, "balsa: the cluster was bootstrapped twice")
+	ErrDiverged   = condition.Sentinel(condition.Diverged, "balsa: this member's state has diverged from the majority")
+	ErrLostWrite  = condition.Sentinel(condition.LostWrite, "balsa: the cluster has lost committed writes")
+)
+
+// Condition returns what keeps the member from starting, or nil. For a host, Forked and Diverged concern some groups.
+func (s State) Condition() error {
+	switch s.Kind {
+	case Forked:
+		return s.LostWrites[0].Err(s.Dir)
+	case Discarding:
+		return condition.New(condition.HalfReplaced, fmt.Errorf("balsa: the replacement of %s was interrupted", s.Dir),
+			"Call balsa.Replace, or set Config.AutoReplace", ErrReplaced)
+	case Recovering:
+		return condition.New(condition.Fenced, errorf(`%w: "balsa recover apply" was interrupted`, ErrFenced),
+			fmt.Sprintf("Complete it with\n  balsa recover apply %s %s", s.Plan, s.Dir))
+	case RollingBack:
+		return invalid(`the rollback of %s to etcd was interrupted: run "balsa migrate rollback" again`, s.Dir)
+	case Restoring:
+		return invalid("an automatic restore into %s was interrupted: start with --backup-auto-restore to complete "+
+			"it, or delete %[1]s/%s to start without that data", s.Dir, AutoRestore.Work)
+	case Mixed:
+		return invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
+			"away; to convert etcd's, move everything else out of the directory", s.Dir)
+	case Unidentified:
+		return PromisesLost(errorf("%s has a member's data, but no valid identity file: %w", s.Dir, textOf(s.Err)))
+	case ForeignStore:
+		return Mismatch(fmt.Errorf("balsa: %s/%s is the store of another data directory, that of member %x of "+
+			"cluster %x", s.Dir, StoreDir, uint64(s.StoreOwner.Member), s.StoreOwner.ClusterID))
+	case Fenced:
+		return FencedError(s.Dir, s.ClusterID, s.Successor)
+	case BootstrappedTwice:
+		return BootstrappedTwiceError(s.Dir, s.Witness)
+	case Reverted, Superseded:
+		return s.Reverts[0].Err(s.Dir, s.Member)
+	case Diverged:
+		return s.Divergences[0].Err(s.Dir)
+	case Unreadable, Unusable:
+		return s.Err
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return condition.New(condition.Invalid, errorf(format, args...), "")
+}
+
+// textOf drops what err wraps. With fs.ErrNotExist, a directory would pass for a new one.
+func textOf(err error) error { return errors.New(err.Error()) }
+
+const replaceOrRestore = "If the other members have a quorum, replace this member, and otherwise restore a backup"
+
+// Corrupt returns an error with the text of err that also wraps ErrCorrupt.
+func Corrupt(err error) error { return corruptError{err} }
+
+type corruptError struct{ error }
+
+func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
+
+// AdviseOnCorrupt adds the next step to an error about a corrupt file.
+func AdviseOnCorrupt(err error) error {
+	return condition.New(condition.Corrupt, err, replaceOrRestore, ErrCorrupt)
+}
+
+// PromisesLost is the error of a member that cannot know how it has voted, which is the same as a lost disk.
+func PromisesLost(cause error) error {
+	cause = errorf("%w: %w; this member cannot tell what it has promised, and must not vote", ErrCorrupt, cause)
+	return condition.New(condition.Unusable, cause, replaceOrRestore, ErrReplaced)
+}
+
+// Mismatch is the error for a state machine and a log that do not belong together.
+func Mismatch(cause error) error {
+	return condition.New(condition.Unusable, cause, "Put back the state that belongs to this data directory, or "+
+		"delete the state, or replace this member", ErrCorrupt, ErrReplaced)
+}
+
+// FencedError is the error of a member whose cluster was replaced by successor.
+func FencedError(dir string, cluster, successor uint64) error {
+	return condition.New(condition.Fenced,
+		errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x`, ErrFenced, cluster, successor),
+		"If that command was interrupted on this host, run it again. Otherwise move "+dir+" aside, because it may "+
+			"have writes that the new cluster lacks, and join the new cluster with an empty directory (Config.Join)")
+}
+
+// BootstrappedTwiceError is the error of a member that has met witness, of an earlier bootstrap of its cluster.
+func BootstrappedTwiceError(dir string, witness raft.NodeID) error {
+	return errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
+		"the original one: keep that member's data. The writes that were acknowledged here are not in the original "+
+		"cluster: move this directory aside. Then replace this member, and let it join with an empty directory. If "+
+		"the original cluster has lost its quorum, run \"balsa recover plan\" on its survivors first",
+		ErrBegunTwice, dir, uint64(witness))
+}
+
+// Err describes the revert.
+func (r Revert) Err(dir string, member raft.NodeID) error {
+	kind, cause := condition.Reverted, fmt.Errorf("the data directory %s went back in time: it lacks WAL batch %d, "+
+		"which this member reported to member %x as durable. It was reverted to a VM snapshot, a volume snapshot or a "+
+		"copy, or its disk has lost synced writes. This member may have forgotten votes and acknowledged writes",
+		dir, r.Position, uint64(r.Peer))
+	if r.Position == 0 {
+		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists a newer "+
+			"one for this member. It was probably replaced while this volume was not mounted", dir, uint64(r.Peer))
+	}
+	return condition.New(kind, cause, fmt.Sprintf("Put the current directory back, or move this one aside and replace "+
+		"member %x. If the other members have no quorum, keep all directories and recover from quorum loss",
+		uint64(member)), ErrReplaced)
+}
+
+// Err describes the lost write.
+func (l LostWrite) Err(dir string) error {
+	violation := &raft.SafetyError{Property: "Leader Completeness", Detail: fmt.Sprintf(
+		"member %x leads group %d without some of the committed entries up to %d",
+		uint64(l.Leader), PublicID(l.Group), l.Committed)}
+	return condition.New(condition.LostWrite,
+		errorf("%w, probably because another member's disk was reverted (%w)", ErrLostWrite, violation),
+		"Keep the data directory "+dir+", and do not replace this member: it may have the only copy of these writes. "+
+			`Compare the members' histories with "balsa recover plan", or export this one with LoadFolder`)
+}
+
+// Err describes the divergence.
+func (d Divergence) Err(dir string) error {
+	return condition.New(condition.Diverged, errorf("%w, at %s of group %d", ErrDiverged, d.Entries(), PublicID(d.Group)),
+		"Keep the data directory "+dir+" as evidence, and replace the member")
+}
+
+// Entries names the entries in which the state has diverged.
+func (d Divergence) Entries() string {
+	if d.After+1 == d.Last {
+		return fmt.Sprintf("entry %d", d.Last)
+	}
+	return fmt.Sprintf("entries %d to %d", d.After+1, d.Last)
+}
+
+// PublicID returns the part of a group's number that the application has chosen.
+func PublicID(id raft.GroupID) uint64 { return uint64(id) & (1<<48 - 1) }
+
+// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
+func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

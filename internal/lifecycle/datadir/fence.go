@@ -1,0 +1,31 @@
+package datadir
+
+import (
+	"encoding/binary"
+	"errors"
+	"io/fs"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// FenceFile has the IDs of the old and of the new cluster, u64 each. It applies only while the directory belongs to the
+// old one, so a forced new cluster lifts it.
+var FenceFile = File{Name: "fenced", Noun: "a fence", Magic: "BALSAFE1", BodyBytes: 16}
+
+// Fence records that successor has replaced cluster.
+func Fence(fsys vfs.FS, dir string, cluster, successor uint64) error {
+	le := binary.LittleEndian
+	return FenceFile.Write(fsys, dir, le.AppendUint64(le.AppendUint64(nil, cluster), successor))
+}
+
+// CheckFence returns an error that wraps ErrFenced if dir is fenced in the given cluster.
+func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
+	body, err := FenceFile.Read(fsys, dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil || binary.LittleEndian.Uint64(body) != cluster:
+		return err
+	}
+	return FencedError(dir, cluster, binary.LittleEndian.Uint64(body[8:]))
+}

@@ -1,0 +1,110 @@
+package migration
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// RollBack makes dir etcd's data directory again, and returns the subdirectory that has its former contents. The caller
+// holds the directory's lock, if it has a Balsa member.
+//
+// build creates a new data directory of etcd. If it is nil, etcd gets its own files back. After a crash, neither etcd
+// nor Balsa starts until RollBack is called again; build is then not called.
+func RollBack(dir, walDir string, build func(dir string) error) (old string, _ error) {
+	l := layout{dir, walDir}
+	in := l.install(datadir.Rollback)
+	lock, err := l.lock()
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if committed, err := in.IsCommitted(); err != nil {
+		return "", err
+	} else if !committed {
+		if err := l.stageRollback(in, build); err != nil {
+			return "", errors.Join(err, os.RemoveAll(filepath.Join(dir, in.Work)))
+		}
+	}
+	old = filepath.Join(dir, "before-rollback-"+time.Now().UTC().Format("20060102-150405.000"))
+	return old, l.finishRollback(in, old)
+}
+
+func (l layout) stageRollback(in datadir.Install, build func(dir string) error) error {
+	if d, err := etcddata.OpenDir(l.dir, l.walDir); errors.Is(err, etcddata.ErrInUse) {
+		return fatal("etcd is running on %s: stop it first", l.dir)
+	} else if err == nil {
+		d.Close()
+	}
+	work := filepath.Join(l.dir, in.Work)
+	err := errors.Join(os.RemoveAll(work), vfs.OS().MkdirAll(work))
+	switch {
+	case err != nil:
+	case build != nil:
+		err = build(work)
+	case !exists(l.keptSnap()) && !etcddata.IsDir(l.dir):
+		err = fatal("%s has neither etcd's files nor any data: pass --from, or add this server to etcd as a new member",
+			l.dir)
+	}
+	if err != nil {
+		return err
+	}
+	return in.Commit(work)
+}
+
+// finishRollback can be repeated. Until it lifts the fence, etcd does not start on a part of its files.
+func (l layout) finishRollback(in datadir.Install, old string) error {
+	fsys, ready := vfs.OS(), filepath.Join(l.dir, in.Clearing)
+	built, cleared := filepath.Join(ready, datadir.EtcdDir), filepath.Join(ready, "cleared")
+	snap, aside := etcddata.SnapDir(l.dir), filepath.Join(l.dir, in.Old)
+	// ifExists moves a directory in one step, and replaces what is in its way.
+	ifExists := func(from, to string) error {
+		if !exists(from) {
+			return nil
+		}
+		return errors.Join(fsys.MkdirAll(filepath.Dir(to)), os.RemoveAll(to), datadir.Rename(fsys, from, to))
+	}
+	steps := []func() error{l.fence, func() error { return in.Clear() }}
+	if exists(built) { // etcd's former files make way
+		steps = append(steps,
+			func() error { return ifExists(snap, filepath.Join(aside, datadir.EtcdDir, "snap")) },
+			func() error { return moveWAL(l.wal(), etcddata.WALDir(aside, "")) },
+			func() error { return ifExists(l.keptSnap(), layout{dir: aside}.keptSnap()) },
+			func() error { return moveWAL(l.keptWAL(), layout{dir: aside}.keptWAL()) },
+			func() error { return datadir.Rename(fsys, built, cleared) })
+	}
+	steps = append(steps,
+		func() error { return ifExists(filepath.Join(cleared, "snap"), snap) },
+		func() error { return moveWAL(filepath.Join(cleared, filepath.Base(etcddata.WALDir("", ""))), l.wal()) },
+		func() error { return ifExists(l.keptSnap(), snap) },
+		func() error { return moveWAL(l.keptWAL(), l.wal()) },
+		func() error {
+			for _, empty := range []string{l.keptWAL(), filepath.Dir(l.keptSnap())} {
+				os.Remove(empty) // anything else in it is the operator's
+			}
+			return datadir.RemoveAll(fsys, filepath.Join(l.wal(), etcddata.FenceName))
+		},
+		func() error { return ifExists(aside, old) },
+		func() error { return datadir.RemoveAll(fsys, ready) })
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return fmt.Errorf("roll back %s: %w; fix the cause, and run this command again", l.dir, err)
+		}
+	}
+	return os.RemoveAll(l.work(""))
+}
+
+// adviseRollback completes an error that advises to run etcd, which a fence prevents.
+func (l layout) adviseRollback(err error) error {
+	if condition.Of(err) != condition.Invalid || !l.isFenced() {
+		return err
+	}
+	return fmt.Errorf(`%w; before you start etcd on this directory, run "balsa migrate rollback"`, err)
+}

@@ -1,0 +1,190 @@
+// Package standby serves the ports of a member that is not running, in every state in which it waits. Its probes say
+// that it is live, and why it is not ready. Its peer port says the same to the members that dial it.
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+const (
+	connsMax         = 64 // per address; more wait in the kernel's backlog
+	handshakeTimeout = 2 * time.Second
+	acceptPause      = 50 * time.Millisecond
+	callerTTL        = time.Minute
+	// reminder is how often a wait that has not changed is logged again.
+	reminder = 30 * time.Second
+)
+
+// Standby is safe for concurrent use, except for the methods that open and close ports.
+type Standby struct {
+	ctx    context.Context
+	config server.Config
+
+	sockets []net.Listener
+	serving sync.WaitGroup
+
+	mu         sync.Mutex
+	stopProbes func()
+	reason     error
+	loggedAt   time.Time
+	callers    map[wire.Hello]time.Time
+}
+
+// New returns a Standby for the addresses in config. It opens no port yet.
+func New(ctx context.Context, config server.Config) *Standby {
+	return &Standby{ctx: ctx, config: config, callers: map[wire.Hello]time.Time{}}
+}
+
+type observerKey struct{}
+
+// WithObserver returns a context in which each Standby reports what it waits for, such as to a service manager.
+func WithObserver(ctx context.Context, observe func(reason error)) context.Context {
+	return context.WithValue(ctx, observerKey{}, observe)
+}
+
+// Wait publishes why the member is not running, and opens the probes. It reports whether that is worth logging.
+func (s *Standby) Wait(kind condition.Kind, text string) (news bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopProbes == nil && kind != condition.DiskFull { // server.AwaitRoom has probes with the free space
+		s.stopProbes = server.Standby(s.ctx, s.config, s.why)
+	}
+	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminder {
+		return false
+	}
+	s.reason, s.loggedAt = condition.Sentinel(kind, text), time.Now()
+	if observe, ok := s.ctx.Value(observerKey{}).(func(error)); ok {
+		observe(s.reason)
+	}
+	return true
+}
+
+func (s *Standby) why() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reason
+}
+
+// ServePeers opens the peer port, unless it is open. serve gets each connection after the TLS handshake.
+func (s *Standby) ServePeers(serve func(net.Conn)) error {
+	if s.sockets != nil {
+		return nil
+	}
+	for _, address := range append([]string{s.config.ListenPeer}, s.config.ListenPeerAlso...) {
+		socket, err := serverenv.From(s.ctx).Listen(transport.SplitAddress(address))
+		if err != nil {
+			s.ClosePeers()
+			return fmt.Errorf("cannot listen on %s: %w", address, err)
+		}
+		s.sockets = append(s.sockets, socket)
+		s.serving.Go(func() { s.accept(socket, serve) })
+	}
+	return nil
+}
+
+func (s *Standby) accept(socket net.Listener, serve func(net.Conn)) {
+	for slots := make(chan struct{}, connsMax); ; {
+		slots <- struct{}{}
+		conn, err := socket.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			<-slots
+			time.Sleep(acceptPause)
+			continue
+		}
+		s.serving.Go(func() {
+			defer func() { <-slots }()
+			s.serve(conn, serve)
+		})
+	}
+}
+
+func (s *Standby) serve(conn net.Conn, serve func(net.Conn)) {
+	defer conn.Close()
+	defer context.AfterFunc(s.ctx, func() { conn.Close() })()
+	conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	if s.config.PeerTLS == nil {
+		serve(conn)
+	} else if secured, err := (*transport.TLS)(s.config.PeerTLS).Greet(conn); err == nil {
+		serve(secured)
+	}
+}
+
+// Reject serves a connection of the peer protocol. It records a member that has dialed, and rejects it with the reason.
+// A query gets no response, because its sender would take that for a cluster's.
+func (s *Standby) Reject(conn net.Conn) { s.Greet(conn) }
+
+// Greet is Reject, but returns the address in a query, to which the caller may respond.
+func (s *Standby) Greet(conn net.Conn) (query string) {
+	h, err := wire.ReadHello(conn)
+	if err != nil || h.From == 0 {
+		return h.Address
+	}
+	s.mu.Lock()
+	caller, reason := wire.Hello{ClusterID: h.ClusterID, From: h.From, To: h.To, Address: h.Address}, s.reason
+	if _, known := s.callers[caller]; known || len(s.callers) < raft.MembersMax {
+		s.callers[caller] = time.Now()
+	}
+	s.mu.Unlock()
+	if reason != nil {
+		// If that fails, the peer dials again.
+		conn.Write(wire.AppendAnswer(nil, wire.Answer{
+			Verdict: wire.UnknownSender, Reason: "this member is not running: " + reason.Error(),
+		}))
+	}
+	return ""
+}
+
+// Callers returns the handshakes of the members that have dialed in the last minute.
+func (s *Standby) Callers() []wire.Hello {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.callers, func(_ wire.Hello, at time.Time) bool { return time.Since(at) > callerTTL })
+	return slices.Collect(maps.Keys(s.callers))
+}
+
+// ClosePeers closes the peer port, and waits for the connections that it has accepted.
+func (s *Standby) ClosePeers() {
+	for _, socket := range s.sockets {
+		socket.Close()
+	}
+	s.sockets = nil
+	s.serving.Wait()
+}
+
+// Close frees all ports. The Standby can be used again.
+func (s *Standby) Close() {
+	s.ClosePeers()
+	s.mu.Lock()
+	stop := s.stopProbes
+	s.stopProbes = nil
+	s.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
+}
+
+// Sleep waits for d, and fails if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,175 @@
+// Package startup decides what a server does at a start. It does no I/O. The table in docs/operate/startup.md says the
+// same as Decide, and is its test.
+//
+// A start inspects the data directory, decides, and carries out the action. After each action that does not end the
+// start, it does all that again. Package serve carries out Migrate, Force and Restore, and package bootstrap the rest.
+package startup
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// Settings are the flags that affect a start. Force and AutoRestore are false once their action is done.
+type Settings struct {
+	Mode                            Mode
+	Force, AutoRestore, AutoReplace bool
+}
+
+// Mode says how a server without data gets a cluster.
+type Mode string
+
+// The modes, by their flags.
+const (
+	ModeNew      Mode = "new"      // --initial-cluster
+	ModeExisting Mode = "existing" // --initial-cluster-state existing
+	ModeJoin     Mode = "join"     // --join
+)
+
+// Peers is what the other members say about this server. If they disagree, the newest configuration counts.
+type Peers string
+
+// The responses.
+const (
+	Unasked      Peers = ""
+	None         Peers = "none"          // no other member is known, and none has dialed
+	Silent       Peers = "silent"        // none responds
+	NoQuorum     Peers = "no quorum"     // they cannot serve a request now
+	Expected     Peers = "expected"      // they list this member, without a data directory
+	Known        Peers = "known"         // they list this member, with a data directory
+	Unlisted     Peers = "unlisted"      // they do not list it, or list another member at its URL
+	OtherCluster Peers = "other cluster" // their cluster is not that of the directory or of the settings
+	Successor    Peers = "successor"     // their cluster was recovered from the directory's
+)
+
+// Action is the next step of a start.
+type Action string
+
+// The actions.
+const (
+	Ask       Action = "ask"       // the peers, and decide again
+	Wait      Action = "wait"      // a moment, and start over
+	Migrate   Action = "migrate"   // etcd's files
+	Force     Action = "force"     // a new cluster
+	Restore   Action = "restore"   // the backup archive, unless a peer has data
+	Install   Action = "install"   // the files that a restore has committed
+	Add       Action = "add"       // this server to the cluster, and decide again
+	Replace   Action = "replace"   // the directory, once a quorum has committed that, and join
+	Fence     Action = "fence"     // the directory
+	Bootstrap Action = "bootstrap" // a new cluster
+	Join      Action = "join"      // the cluster, as the member that it lists
+	Run       Action = "run"       // the member of the directory, which repairs corrupt files
+	Exit      Action = "exit"
+)
+
+// Decision is the result of Decide.
+type Decision struct {
+	Action    Action
+	Condition condition.Kind // with Exit and Wait
+	Limit     time.Duration  // after which a Wait becomes an Exit; zero for none
+}
+
+const (
+	// joinLimit allows for other servers that are joining, and for an election.
+	joinLimit = 30 * time.Second
+	// addedLimit is for a member that was added a moment ago, which not all peers know yet.
+	addedLimit = 3 * time.Second
+	// dialLimit is for a peer to dial, which each does about once per second.
+	dialLimit = 5 * time.Second
+)
+
+// stops are the directories on which no member runs.
+var stops = map[datadir.Kind]condition.Kind{
+	datadir.Forked: condition.LostWrite, datadir.Diverged: condition.Diverged,
+	datadir.Fenced: condition.Fenced, datadir.BootstrappedTwice: condition.BootstrappedTwice,
+	datadir.Reverted: condition.Reverted, datadir.Superseded: condition.Superseded,
+	datadir.Discarding: condition.HalfReplaced, datadir.Unidentified: condition.Unusable,
+	datadir.ForeignStore: condition.Unusable, datadir.Unusable: condition.Unusable,
+}
+
+// Decide returns the next step for a data directory.
+func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
+	switch stop, stopped := stops[dir]; {
+	case dir == datadir.Etcd:
+		return Decision{Action: Migrate}
+	case dir == datadir.Restored:
+		return Decision{Action: Install}
+	case dir == datadir.Unreadable:
+		return exit("")
+	case dir == datadir.Recovering:
+		return exit(condition.Fenced)
+	case dir == datadir.Mixed, dir == datadir.RollingBack, dir == datadir.Restoring && !s.AutoRestore:
+		return exit(condition.Invalid)
+	case s.Force:
+		return Decision{Action: Force}
+	case s.AutoRestore && (dir == datadir.Empty || dir == datadir.Restoring):
+		return Decision{Action: Restore}
+	case stopped && !(stop.Replaceable() && s.AutoReplace):
+		return exit(stop)
+	case dir == datadir.Usable && s.Mode != ModeJoin:
+		return Decision{Action: Run}
+	case peers == Unasked:
+		return Decision{Action: Ask}
+	case stopped:
+		return toReplace(stop, peers)
+	case dir == datadir.Empty:
+		return toEnter(s, peers)
+	case peers == Successor:
+		return Decision{Action: Fence}
+	case dir == datadir.NoWAL && peers == Silent: // a repair needs a peer, and the disk may yet be mounted
+		return Decision{Wait, condition.NoWAL, 0}
+	case dir == datadir.Usable && peers == OtherCluster:
+		return exit(condition.Invalid)
+	case dir == datadir.Usable && peers == Unlisted:
+		return exit(condition.Removed)
+	}
+	return Decision{Action: Run}
+}
+
+// toReplace decides on a directory that is of no use, with AutoReplace.
+func toReplace(why condition.Kind, peers Peers) Decision {
+	switch peers {
+	case Known, Expected:
+		return Decision{Action: Replace}
+	case Unlisted: // otherwise a copy of a member's directory would evict that member at its next reboot
+		return exit(condition.Clone)
+	case Successor:
+		return Decision{Action: Fence}
+	case None:
+		return Decision{Wait, why, dialLimit}
+	}
+	return Decision{Wait, condition.Replacing, 0}
+}
+
+// toEnter decides on an empty directory.
+func toEnter(s Settings, peers Peers) Decision {
+	limit := joinLimit
+	if s.AutoReplace { // it may be replacing a lost directory, which has to wait for a quorum
+		limit = 0
+	}
+	switch {
+	case peers == Known && s.AutoReplace:
+		return Decision{Action: Replace}
+	case peers == Known:
+		return exit(condition.Lost)
+	case peers == OtherCluster, peers == Successor, peers == None && s.Mode != ModeNew:
+		return exit(condition.Invalid)
+	case peers == Unlisted && s.Mode == ModeNew:
+		return exit(condition.Removed)
+	case s.Mode == ModeNew:
+		return Decision{Action: Bootstrap}
+	case peers == Expected:
+		return Decision{Action: Join}
+	case peers == Unlisted && s.Mode == ModeJoin:
+		return Decision{Action: Add}
+	case peers == Unlisted:
+		return Decision{Wait, condition.Invalid, addedLimit}
+	case peers == NoQuorum:
+		return Decision{Wait, condition.Joining, limit}
+	}
+	return Decision{Wait, condition.Unreachable, limit}
+}
+
+func exit(kind condition.Kind) Decision { return Decision{Action: Exit, Condition: kind} }

@@ -1,0 +1,108 @@
+package startup
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// table returns the rows of a section of the manual's page, without the header.
+func table(t *testing.T, heading string) (rows [][]string) {
+	page, err := os.ReadFile("../../../docs/operate/startup.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(strings.ReplaceAll(string(page), "`", ""), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for line := range strings.Lines(section) {
+		if cells := strings.Split(line, "|"); strings.HasPrefix(line, "| ") {
+			for i := range cells {
+				cells[i] = strings.TrimSpace(cells[i])
+			}
+			rows = append(rows, cells[1:])
+		}
+	}
+	return rows[1:]
+}
+
+func firstColumn(rows [][]string) (all []string) {
+	for _, row := range rows {
+		all = append(all, strings.Split(row[0], ", ")...)
+	}
+	return all
+}
+
+// allSettings returns each combination, with its words in the table.
+func allSettings() map[Settings][]string {
+	all := map[Settings][]string{}
+	for _, mode := range []Mode{ModeNew, ModeExisting, ModeJoin} {
+		for bits := range 8 {
+			words := []string{"", string(mode)}
+			for i, flag := range []string{"--force-new-cluster", "--backup-auto-restore", "--auto-replace"} {
+				if bits>>i&1 == 1 {
+					words = append(words, flag)
+				}
+			}
+			all[Settings{mode, bits&1 != 0, bits&2 != 0, bits&4 != 0}] = words
+		}
+	}
+	return all
+}
+
+func (d Decision) cells() string {
+	action := string(d.Action)
+	if d.Action == Exit || d.Limit > 0 {
+		action = fmt.Sprint("exit ", d.Condition.ExitCode())
+	}
+	if d.Limit > 0 && d.Limit != dialLimit { // the page has that one below the table
+		action += fmt.Sprint(" after ", d.Limit)
+	}
+	return action + " | " + string(d.Condition)
+}
+
+// TestDecisionTable compares Decide with the manual, for every input.
+func TestDecisionTable(t *testing.T) {
+	rows, states := table(t, "Decision table"), firstColumn(table(t, "Directories"))
+	split := slices.Index(states, "replaceable")
+	for kind := range stops {
+		if !slices.Contains(states, string(kind)) {
+			t.Errorf("the page lacks the state %q", kind)
+		}
+	}
+	has := func(cell, word string) bool { return cell == "" || slices.Contains(strings.Split(cell, ", "), word) }
+	used := map[int]bool{}
+	for n, state := range states {
+		for settings, words := range allSettings() {
+			for _, peers := range firstColumn(table(t, "Peers")) {
+				i := slices.IndexFunc(rows, func(row []string) bool {
+					lacks := func(word string) bool { return !slices.Contains(words, word) }
+					return (has(row[0], state) || n > split && row[0] == "replaceable") && has(row[2], peers) &&
+						!slices.ContainsFunc(strings.Split(row[1], ", "), lacks)
+				})
+				if n == split {
+					continue
+				}
+				d := Decide(datadir.Kind(state), settings, Unasked)
+				if d.Action == Ask {
+					d = Decide(datadir.Kind(state), settings, Peers(peers))
+				}
+				want := "no row"
+				if used[i] = true; i >= 0 {
+					want = rows[i][3] + " | " + rows[i][4]
+				}
+				if d.cells() != want {
+					t.Errorf("%s, %+v, %s: got %q, the manual has %q", state, settings, peers, d.cells(), want)
+				}
+			}
+		}
+	}
+	for i, row := range rows {
+		if !used[i] {
+			t.Errorf("no input reaches the row %q", row)
+		}
+	}
+}

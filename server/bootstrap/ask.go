@@ -1,0 +1,282 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+const (
+	// askTimeout bounds a query whose response a server does not need for its start, and joinTimeout one that it does.
+	askTimeout  = time.Second
+	joinTimeout = 5 * time.Second
+)
+
+// response is what the other members say about this server.
+type response struct {
+	peers           startup.Peers
+	cluster, member uint64   // member is zero unless this server is to be that member
+	cause           error    // for a wait or an exit
+	responded       []string // peer addresses
+	endpoints       []string // client URLs
+}
+
+func negative(peers startup.Peers, format string, args ...any) response {
+	return response{peers: peers, cause: fmt.Errorf(format, args...)}
+}
+
+// listed is the response for a server that the cluster lists as a member.
+func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
+	if !hasDirectory {
+		return response{peers: startup.Expected, cluster: cluster, member: id}
+	}
+	lost := fmt.Errorf("the data directory %s is empty, but the cluster knows the member at %s, %s (%x), with a "+
+		"different one", s.Server.Dir, s.firstURL(), s.Server.Name, id)
+	return response{
+		peers: startup.Known, cluster: cluster, member: id,
+		cause: condition.New(condition.Lost, lost, "", balsa.ErrReplaced),
+	}
+}
+
+func (s *starter) ask(ctx context.Context) (response, error) {
+	switch kind := s.state.Kind; {
+	case kind == datadir.Usable:
+		return s.askAboutDirectory(ctx), nil
+	case kind == datadir.NoWAL:
+		return s.askForRepair(ctx), nil
+	case kind != datadir.Empty:
+		return s.askForReplacement(ctx), nil
+	case len(s.PeerURLs) == 0:
+		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
+			"its peers: set Config.PeerURLs", s.Server.Dir)
+	case !s.checked:
+		if err := s.lookFirst(); err != nil {
+			return response{}, err
+		}
+		s.checked = true
+	}
+	switch s.settings().Mode {
+	case startup.ModeJoin:
+		return s.askByClient(ctx)
+	case startup.ModeExisting:
+		return s.askExisting(ctx), nil
+	}
+	if err := s.Check(); err != nil {
+		return response{}, invalid("the initial cluster %v", err)
+	}
+	if s.found(); len(s.others()) == 0 {
+		return s.overhear(ctx), nil
+	}
+	return s.askFounders(ctx), nil
+}
+
+// askFounders finds out whether the cluster that this server is about to bootstrap exists already.
+func (s *starter) askFounders(ctx context.Context) response {
+	known, ok := newest(s.askAt(ctx, s.others(), askTimeout))
+	p, self := known.place, s.Server.ID
+	switch member := uint64(p.Member); {
+	case !ok: // most likely they have not started yet
+		return response{peers: startup.Silent}
+	// A restored cluster has another ID, but the same members.
+	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || s.Server.AutoReplace && member == self):
+		r := s.listed(p.Cluster, member, true)
+		r.responded = []string{known.peer}
+		return r
+	case p.Cluster != s.Server.Cluster() && p.Version == 0:
+		return negative(startup.OtherCluster, "the member at %s was started with a different member list or token, "+
+			"and its cluster has not bootstrapped: give all initial members exactly the same --initial-cluster and "+
+			"--initial-cluster-token", known.peer)
+	case p.Cluster != s.Server.Cluster():
+		return negative(startup.OtherCluster, "the member at %s already belongs to cluster %x, but these settings "+
+			"bootstrap a different one: to add this server to that cluster, use --join, or add it with \"balsa members "+
+			"add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members of the old "+
+			"one, then start the new ones with the same --initial-cluster and --initial-cluster-token, and empty data "+
+			"directories", known.peer, p.Cluster)
+	case p.Version > 0 && member == 0:
+		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists and has no member at %s: "+
+			"this server was removed or never added", strings.Join(s.PeerURLs, ","))
+	case p.Version > 0 && member != self:
+		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists, and a new member, %x, has "+
+			"replaced this server at %s. To run this server as that member, start it with --initial-cluster-state "+
+			"existing", member, strings.Join(s.PeerURLs, ","))
+	}
+	return response{peers: startup.Expected}
+}
+
+// isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
+func (s *starter) isOwnCluster(id uint64) bool {
+	return id == s.Server.Cluster() || id == s.Server.ClusterID
+}
+
+// askExisting finds this server among the members that the others of InitialCluster know.
+func (s *starter) askExisting(ctx context.Context) response {
+	if len(s.others()) == 0 {
+		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
+			"members; or use --join")
+	}
+	answers := s.askAt(ctx, s.others(), joinTimeout)
+	best, ok := newest(answers)
+	var failures []string
+	for _, a := range answers {
+		if a.err != nil {
+			failures = append(failures, a.err.Error())
+		} else if a.place.Cluster != best.place.Cluster {
+			return negative(startup.OtherCluster, "--initial-cluster names members of two clusters: %s is in %x, %s "+
+				"in %x", best.peer, best.place.Cluster, a.peer, a.place.Cluster)
+		}
+	}
+	if slices.Sort(failures); !ok {
+		return negative(startup.Silent, "no other member of --initial-cluster is reachable: %s",
+			strings.Join(failures, "; "))
+	}
+	if best.place.Member == 0 {
+		return negative(startup.Unlisted, "cluster %x has no member at %s: add it with \"balsa members add\" or "+
+			"\"etcdctl member add\" first, or use --join, which does that too", best.place.Cluster,
+			strings.Join(s.PeerURLs, ","))
+	}
+	r := s.listed(best.place.Cluster, uint64(best.place.Member), best.place.Incarnation != 0)
+	r.responded = []string{best.peer}
+	return r
+}
+
+// askByClient finds this server among the members of the cluster to join. So a start that was interrupted after the
+// member was added resumes with that member.
+func (s *starter) askByClient(ctx context.Context) (response, error) {
+	all, err := s.toJoin(joinTimeout).members(ctx)
+	switch m := all.at(s.PeerURLs); {
+	case err != nil:
+		return s.failedCall(err)
+	case !all.IsBalsa: // to etcd this server would be a voter that is down
+		return negative(startup.OtherCluster, "--join %s is an etcd cluster, which Balsa cannot join: bootstrap a "+
+			"Balsa cluster with --initial-cluster", strings.Join(s.Join, ",")), nil
+	case m != nil:
+		return s.listed(all.Cluster, m.ID, m.Name != ""), nil
+	}
+	return response{peers: startup.Unlisted}, nil
+}
+
+func (s *starter) add(ctx context.Context) (response, error) {
+	added, err := s.toJoin(joinTimeout).add(ctx, s.PeerURLs)
+	if err != nil {
+		return s.failedCall(err)
+	}
+	s.log.Info("this server was added to the cluster; it becomes a voter as soon as it has caught up",
+		"member-id", hex(added.Member.ID), "cluster-id", hex(added.Header.ClusterId))
+	return s.listed(added.Header.ClusterId, added.Member.ID, false), nil
+}
+
+// failedCall returns an error only if its reason will not go away.
+func (s *starter) failedCall(err error) (response, error) {
+	if errors.As(err, new(*unreachable)) {
+		return response{peers: startup.Silent, cause: err}, nil
+	}
+	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.Join, ","), err)
+	if passes(err) {
+		return r, nil
+	}
+	return r, r.cause
+}
+
+// askAboutDirectory compares a usable data directory with the cluster to join.
+func (s *starter) askAboutDirectory(ctx context.Context) response {
+	all, err := s.toJoin(askTimeout).members(ctx)
+	switch own := s.state.ClusterID; {
+	case err != nil:
+		s.log.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())
+		return response{peers: startup.Silent}
+	case slices.Contains(s.state.Former, all.Cluster): // its members may be running, which must not stop this one
+		s.log.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
+			"one; starting from the data directory")
+		return response{peers: startup.Silent}
+	case lineage.Replaces(all.Cluster, own):
+		return response{peers: startup.Successor, cluster: all.Cluster}
+	case all.Cluster != own:
+		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x: choose another "+
+			"directory with --data-dir, or delete this one if its data is not needed", s.Server.Dir, own, all.Cluster)
+	case !all.has(s.Server.ID):
+		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
+	}
+	return response{peers: startup.Known}
+}
+
+// askForRepair finds out whether a member is running from which a missing WAL could be repaired.
+func (s *starter) askForRepair(ctx context.Context) response {
+	peers := slices.Concat(s.seek(ctx), s.lastPeers())
+	for _, a := range askAll(ctx, peers, askTimeout, s.findSelf) {
+		if a.err == nil && a.place.Cluster == s.state.ClusterID {
+			return response{peers: startup.Known}
+		} else if a.err == nil && lineage.Replaces(a.place.Cluster, s.state.ClusterID) {
+			return response{peers: startup.Successor, cluster: a.place.Cluster}
+		}
+	}
+	switch {
+	case len(s.callers()) > 0:
+		return response{peers: startup.Known}
+	case len(s.lastPeers()) == 0:
+		return response{peers: startup.None}
+	}
+	return negative(startup.Silent, "%s has no WAL segments, and no other member is running; nothing was changed",
+		filepath.Join(s.Server.Dir, datadir.WALDir))
+}
+
+// lastPeers returns the addresses of the other members, according to the summary of the WAL.
+func (s *starter) lastPeers() (addresses []string) {
+	const group = 1 // of balsa.Open
+	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
+		ID: s.state.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
+	})
+	if err != nil {
+		return nil
+	}
+	c, _ := raft.DecodeConfiguration(log.Group(group).Members.Data) // without one there are none
+	for _, m := range c.Members {
+		if m.ID != s.state.Member {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
+}
+
+// askForReplacement finds out whether this server is the member whose directory it has. If the directory has lost its
+// identity, the server is the member at its URL.
+func (s *starter) askForReplacement(ctx context.Context) response {
+	own, peers := s.state.Identity, slices.Concat(s.seek(ctx), s.callers())
+	if len(s.PeerURLs) == 0 && own.Member != 0 {
+		return response{peers: startup.Known}
+	}
+	answers := s.askAt(ctx, peers, askTimeout)
+	for _, a := range answers {
+		if a.err == nil && own.Member != 0 && lineage.Replaces(a.place.Cluster, own.ClusterID) {
+			return response{peers: startup.Successor, cluster: a.place.Cluster}
+		}
+	}
+	known, ok := newest(slices.DeleteFunc(answers, func(a answer) bool {
+		return a.place.Version == 0 || a.place.Cluster != cmp.Or(own.ClusterID, a.place.Cluster)
+	}))
+	switch p := known.place; {
+	case len(peers)+len(s.Join) == 0:
+		return response{peers: startup.None}
+	case !ok:
+		return negative(startup.Silent, "no other member of its cluster responds")
+	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
+		return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
+			"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir,
+			uint64(own.Member), s.Server.Name, s.firstURL())
+	default:
+		return response{peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer}}
+	}
+}
