@@ -27,7 +27,7 @@ import (
 // administrator may be preparing its next move.
 //
 // Two kinds of address are never replaced, because they follow the member after a delay, and are all that its peers
-// have after the next full restart: a host name, by an IP address; and the address of a proxy (rediscovery_proxy.go).
+// have after the next full restart: a host name, by an IP address; and the address of a proxy (rediscovery.go).
 
 // places returns the configured addresses of the other members. They are fallbacks for the listed ones.
 func (c Config) places() map[NodeID][]string {

@@ -163,7 +163,7 @@ func (n *Node[C, R]) lacksVersion(ctx context.Context, m Member, version int) st
 }
 
 // A leader promotes no learner whose command version is too old. Members report their version with each
-// acknowledgement. What follows are the two cases in which the host needs more: see host/membership_report.go.
+// acknowledgement. What follows are the two cases in which the host needs more: see host/membership_change.go.
 
 // leveled is the server's state machine, which has feature levels instead of command versions.
 type leveled[C, R any] interface {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/must"
@@ -39,10 +40,10 @@ type applyWork struct {
 	refill   *snapshot.Meta
 	compact  bool    // see Group.CompactSoon
 	taking   *Taking // a caller asks for a snapshot
-	share    int64   // the log is to be no longer than this: see wal_shared.go
+	share    int64   // the log is to be no longer than this: see wal.go
 
 	checkpoint *checkpointWork
-	scheduled  bool // see snapshot_schedule.go
+	scheduled  bool // see snapshot_compaction.go
 
 	barrier bool // see group_leave.go
 }
@@ -65,7 +66,7 @@ func (a *Applier) do(work *applyWork) {
 	switch {
 	case work.barrier:
 		a.barrier(work.group)
-	case work.group.broken || work.group.Err() != nil:
+	case work.group.onApplier.broken || work.group.Err() != nil:
 	case work.restore != nil:
 		a.restore(work.group, *work.restore)
 	case work.damaged > 0:
@@ -85,7 +86,7 @@ func (a *Applier) do(work *applyWork) {
 	case work.taking != nil:
 		a.take(work.group, work.taking)
 	case work.group.refill.lacks.Load():
-		work.group.unexecuted = append(work.group.unexecuted, *work)
+		work.group.onApplier.unexecuted = append(work.group.onApplier.unexecuted, *work)
 	default:
 		a.apply(work.group, work.entries, work.since)
 	}
@@ -95,23 +96,23 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	if a.host.config.Tracer != nil {
 		a.host.hopEntries(g.id, trace.Applying, es)
 	}
-	g.tellExecuted(es[0].Index-1, 0)
-	again, err := g.prepare(es)
-	if lacking := g.lacking(); err == nil && len(lacking) > 0 {
+	g.onApplier.tellExecuted(es[0].Index-1, 0)
+	again, err := g.onApplier.prepare(es)
+	if lacking := g.onApplier.lacking(); err == nil && len(lacking) > 0 {
 		if err = g.machine.Apply(lacking); err == nil {
 			g.digests.add(lacking)
 		}
 		last := &lacking[len(lacking)-1]
-		g.place, g.placed = place{last.Index, last.Term}, true
+		g.onApplier.place, g.onApplier.placed = directory.Position{Index: last.Index, Term: last.Term}, true
 	}
 	if err != nil {
-		g.broken = true // at once: more batches may wait here before the shard hears of the failure
+		g.onApplier.broken = true // at once: more batches may wait here before the shard hears of the failure
 		// The commands are committed, but some or all were not applied here.
 		if stopped := g.Err(); stopped != nil && errors.Is(err, stopped) { // an interruption, not a failure
-			g.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
+			g.onApplier.endApplied(errorf("%w: %w", ErrUnknownOutcome, stopped))
 			return
 		}
-		g.endApplied(errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
+		g.onApplier.endApplied(errorf("%w: %w: %w", ErrUnknownOutcome, ErrFailed, err))
 		a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 		return
 	}
@@ -120,14 +121,14 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	}
 	a.host.tookSince(trace.Executing, 0, since)
 	last := &es[len(es)-1]
-	g.markApplied(es)
-	g.taken = last.Index
-	g.tellExecuted(last.Index, last.Term)
-	g.executed.Store(uint64(max(last.Index, g.kept)))
+	g.onApplier.markApplied(es)
+	g.onApplier.taken = last.Index
+	g.onApplier.tellExecuted(last.Index, last.Term)
+	g.executed.Store(uint64(max(last.Index, g.onApplier.kept)))
 	g.noteFeatureLevel()
 	a.ending.Store(true)
 	// If other groups wait, callers of one are no reason to pause: there is no end to pauses with a thousand groups.
-	if ended := g.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.pool.Idle()) {
+	if ended := g.onApplier.endApplied(nil); a.yield != nil && (ended >= yieldEvery || a.pool.Idle()) {
 		a.letGo(ended)
 	}
 	a.ending.Store(false)
@@ -135,17 +136,17 @@ func (a *Applier) apply(g *Group, es []raft.Entry, since time.Duration) {
 	a.host.shard.wake(a.pool.Idle())
 	a.again(g, again)
 	g.schedule.noteApplied(es)
-	g.compaction.count(es)
+	g.onApplier.compaction.count(es)
 	// Until the log has come to what a durable machine had executed before the start, the machine's state is not
 	// that of the last entry, but of a later one.
-	if last.Index >= g.kept && g.Err() == nil {
+	if last.Index >= g.onApplier.kept && g.Err() == nil {
 		a.compact(g, last.Index, last.Term)
 	}
 }
 
 // compact takes a snapshot if it is time for one. The last entry that was applied is i, of term t.
 func (a *Applier) compact(g *Group, i raft.Index, t raft.Term) {
-	if g.sole != nil && g.compaction.dueSmall() && a.pinSmall(g, i, t) || !g.compaction.due() {
+	if g.sole != nil && g.onApplier.compaction.dueSmall() && a.pinSmall(g, i, t) || !g.onApplier.compaction.due() {
 		return
 	}
 	a.pin(g, i, t, false)
@@ -160,20 +161,20 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 			"group", uint64(g.id), "index", uint64(i), "error", err)
 		g.notify(NoticeSnapshotTaken, i, err)
 		if !outgoing { // those are asked for again and again, and the log would never be compacted
-			g.compaction.postpone()
+			g.onApplier.compaction.postpone()
 		}
 		return err
 	}
-	write = withSessions(g.sessions.Pin(), write)
-	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt}
+	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
+	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.machineAt}
 	meta.Compressed = g.compresses(outgoing)
 	work := snapshotWork{group: g, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
-		g.noteOutgoing(i)
-		g.compaction.busy.Store(true)
+		g.onApplier.noteOutgoing(i)
+		g.onApplier.compaction.busy.Store(true)
 	} else {
-		work.spare.upTo = g.compaction.share
-		work.compact = g.compaction.begin()
+		work.spare.upTo = g.onApplier.compaction.share
+		work.compact = g.onApplier.compaction.begin()
 	}
 	a.host.snapshotter.put(work)
 	return nil
@@ -181,25 +182,25 @@ func (a *Applier) pin(g *Group, i raft.Index, t raft.Term, outgoing bool) error 
 
 // canPin reports whether a snapshot can be taken of the machine: its state is that of the last entry that was applied,
 // and no other snapshot is being written.
-func (g *Group) canPin() bool {
+func (g *applierSide) canPin() bool {
 	//mutant:true 2 snapshot-of-lost-state
 	return g.taken >= g.kept && !g.refill.lacks.Load() && !g.compaction.busy.Load()
 }
 
 // outgoing has a whole snapshot made for other members, of entry least or a later one.
 func (a *Applier) outgoing(g *Group, least raft.Index) {
-	if g.schedule.outgoing = 0; g.schedule.writing && g.compaction.busy.Load() {
+	if g.schedule.outgoing = 0; g.schedule.writing && g.onApplier.compaction.busy.Load() {
 		g.schedule.outgoing = least
 		return
 	}
 	g.schedule.writing = false
-	if g.canPin() && g.taken >= least {
-		a.pin(g, g.taken, g.termTaken(), true)
+	if g.onApplier.canPin() && g.onApplier.taken >= least {
+		a.pin(g, g.onApplier.taken, g.onApplier.termTaken(), true)
 	}
 }
 
 // termTaken returns the term of the last entry that was applied.
-func (g *Group) termTaken() raft.Term {
+func (g *applierSide) termTaken() raft.Term {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.appliedTerm
@@ -209,10 +210,10 @@ func (g *Group) termTaken() raft.Term {
 // snapshot, the new one is of the same entry. A corrupt snapshot must be replaceable in that way: perhaps nothing can
 // be committed before the member that lacks it has it.
 func (a *Applier) snapshotNow(g *Group, least raft.Index) {
-	if !g.canPin() || g.taken < least {
+	if !g.onApplier.canPin() || g.onApplier.taken < least {
 		return
 	}
-	if i, t := g.taken, g.termTaken(); g.sole == nil || !a.pinSmall(g, i, t) {
+	if i, t := g.onApplier.taken, g.onApplier.termTaken(); g.sole == nil || !a.pinSmall(g, i, t) {
 		a.pin(g, i, t, false)
 	}
 }
@@ -221,20 +222,20 @@ func (a *Applier) snapshotNow(g *Group, least raft.Index) {
 func (a *Applier) restore(g *Group, s raft.Restore) {
 	g.digests.reset()
 	m := snapshot.Meta{Group: g.id, Index: s.Index, Term: s.Term}
-	if err := g.restore(m); err != nil {
+	if err := g.onApplier.restore(m); err != nil {
 		a.fail(g, err)
 		return
 	}
 	g.refilled() // first, or the snapshotter would not sync the machine
 	g.continues(m)
-	g.unexecuted = nil // part of the snapshot
-	g.markRestored(s.Index, s.Term)
-	g.taken = s.Index
-	g.tellExecuted(s.Index, s.Term)
-	g.executed.Store(uint64(max(s.Index, g.kept)))
-	g.tellConfiguration(s.Index)
-	again := g.skipped(s.Term)
-	g.compaction.restart()
+	g.onApplier.unexecuted = nil // part of the snapshot
+	g.onApplier.markRestored(s.Index, s.Term)
+	g.onApplier.taken = s.Index
+	g.onApplier.tellExecuted(s.Index, s.Term)
+	g.executed.Store(uint64(max(s.Index, g.onApplier.kept)))
+	g.onApplier.tellConfiguration(s.Index)
+	again := g.onApplier.skipped(s.Term)
+	g.onApplier.compaction.restart()
 	a.host.shard.inbox.Put(input{kind: inputApplied, group: g, applied: s.Index}, 0, 0)
 	a.again(g, again)
 }
@@ -242,7 +243,7 @@ func (a *Applier) restore(g *Group, s raft.Restore) {
 // fail stops a group whose machine has a part of a state.
 func (a *Applier) fail(g *Group, err error) {
 	// At once: what already waits here would be executed on that part, and callers would believe the results.
-	g.broken = true
+	g.onApplier.broken = true
 	a.host.shard.inbox.Put(input{kind: inputFailed, group: g, err: err}, 0, 0)
 }
 
@@ -254,15 +255,15 @@ func (a *Applier) again(g *Group, ps []*Proposal) {
 }
 
 // tellConfiguration tells the shard that machineAt, the configuration at entry i, is committed and applied.
-func (g *Group) tellConfiguration(i raft.Index) {
+func (g *applierSide) tellConfiguration(i raft.Index) {
 	c, err := raft.DecodeConfiguration(g.machineAt)
 	must.Be1(err == nil, "the configuration at %d was read before", i)
 	at := &raft.ConfigurationAt{Index: i, Configuration: c}
-	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g, configuration: at}, 0, 0)
+	g.host.shard.inbox.Put(input{kind: inputConfigured, group: g.Group, configuration: at}, 0, 0)
 }
 
 // restore feeds the machine from a snapshot, unless the machine has kept a state that includes it.
-func (g *Group) restore(m snapshot.Meta) error {
+func (g *applierSide) restore(m snapshot.Meta) error {
 	r, err := g.host.snapshots.Read(m)
 	if err != nil {
 		return errorf("restore from the snapshot at %d: %w", m.Index, err)
@@ -303,7 +304,7 @@ func (g *Group) continues(m snapshot.Meta) {
 
 // prepare fills g.entries with the commands of es, each with the proposal that waits for it here. It returns the
 // proposals of earlier terms, which are now certain never to come.
-func (g *Group) prepare(es []raft.Entry) (again []*Proposal, err error) {
+func (g *applierSide) prepare(es []raft.Entry) (again []*Proposal, err error) {
 	g.entries = g.entries[:0]
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -360,7 +361,7 @@ func (e *Entry) unanswered(kept raft.Index) error {
 }
 
 // endApplied gives the callers of g.entries their outcomes, and returns how many callers there were.
-func (g *Group) endApplied(err error) (ended int) {
+func (g *applierSide) endApplied(err error) (ended int) {
 	g.mu.Lock()
 	for i := range g.entries {
 		e := &g.entries[i]

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/digest"
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -24,7 +27,7 @@ type archived interface {
 
 // markApplied records a batch in the timeline. It must come before the batch is visible to reads: the uploader compares
 // the timeline with the archive after a read barrier.
-func (g *Group) markApplied(es []raft.Entry) {
+func (g *applierSide) markApplied(es []raft.Entry) {
 	switch last := &es[len(es)-1]; {
 	case g.timeline == nil || last.Index < g.kept: // the state is that of a later entry
 	case es[0].Index <= g.kept:
@@ -35,7 +38,7 @@ func (g *Group) markApplied(es []raft.Entry) {
 }
 
 // markRestored is markApplied for a snapshot.
-func (g *Group) markRestored(i raft.Index, t raft.Term) {
+func (g *applierSide) markRestored(i raft.Index, t raft.Term) {
 	if g.timeline != nil && i >= g.kept {
 		g.timeline.Skipped(i, t)
 	}
@@ -53,7 +56,7 @@ func sumDigests(batch []Entry) (sum archive.Digest) {
 	for i := range batch {
 		if d := batch[i].Digest; d.Version != 0 {
 			sum.Version = max(sum.Version, d.Version)
-			sum.Sum += mix64(d.Sum + mix64(uint64(batch[i].Index)))
+			sum.Sum += digest.Mix64(d.Sum + digest.Mix64(uint64(batch[i].Index)))
 		}
 	}
 	return sum
@@ -65,7 +68,7 @@ func (g *Group) holdForArchive(i raft.Index, s spare) raft.Index {
 	if g.timeline == nil || s.upTo == 1 {
 		return i
 	}
-	c := &g.compaction
+	c := &g.onApplier.compaction
 	trigger := c.options.LogBytes
 	if trigger > 1<<50 { // the application triggers snapshots itself, and the log would have no bound
 		trigger = 0
@@ -154,16 +157,16 @@ func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
 		t.settle(m, nil, err)
 		return
 	}
-	write = withSessions(g.sessions.Pin(), write)
+	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
 	p := &archive.Pinned{Configuration: m.Configuration, Write: write}
 	p.Index, p.Term, p.Time = m.Index, m.Term, g.timeline.Now().UTC().Truncate(time.Microsecond)
 	if g.timeline.Revision != nil {
 		p.Revision = g.timeline.Revision()
 	}
 	if !concurrent {
-		g.compaction.busy.Store(true)
+		g.onApplier.compaction.busy.Store(true)
 		p.Write = func(w io.Writer) error {
-			defer g.compaction.done(0)
+			defer g.onApplier.compaction.done(0)
 			return write(w)
 		}
 	}
@@ -171,4 +174,58 @@ func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
 	t.pinned = p
 	t.mu.Unlock()
 	t.settle(m, nil, nil)
+}
+
+// ArchiveSink feeds a state machine from an archive, as a Group does from its log.
+type ArchiveSink struct {
+	l        loading
+	revision func() int64
+	progress func(Progress)
+}
+
+// NewArchiveSink returns the sink of a state machine. revision and progress may be nil.
+func NewArchiveSink(machine Machine, revision func() int64, progress func(Progress)) *ArchiveSink {
+	return &ArchiveSink{loading{machine: machine, sessions: session.NewTable()}, revision, progress}
+}
+
+// Restore implements archive.Sink.
+func (s *ArchiveSink) Restore(r io.Reader, at archive.Point) error {
+	if err := s.l.restoreSessions(r, at.Index); err != nil {
+		return err
+	}
+	return restoreMachine(s.l.machine, r, at.Index, at.Term)
+}
+
+// Apply implements archive.Sink.
+func (s *ArchiveSink) Apply(entries []raft.Entry) (archive.Digest, error) {
+	err := s.l.execute(entries)
+	return sumDigests(s.l.batch), err
+}
+
+// Revision implements archive.Sink.
+func (s *ArchiveSink) Revision() int64 {
+	if s.revision == nil {
+		return 0
+	}
+	return s.revision()
+}
+
+// Progress implements archive.Sink.
+func (s *ArchiveSink) Progress(log bool, done, total int64) {
+	phase := RestoringSnapshot
+	if log {
+		phase = ExecutingLog
+	}
+	if s.progress != nil {
+		s.progress(Progress{phase, done, total})
+	}
+}
+
+// WriteState writes the sessions and the state, as Backup.Write reads them.
+func (s *ArchiveSink) WriteState(w io.Writer) error {
+	write, err := s.l.machine.Snapshot()
+	if err != nil {
+		return err
+	}
+	return directory.WithSessions(s.l.sessions.Pin(), write)(w)
 }

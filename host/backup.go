@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -223,14 +224,14 @@ func Restore(fsys vfs.FS, dir string, begins Beginning, from io.Reader) (Backup,
 	if err != nil {
 		return Backup{}, Identity{}, err
 	}
-	begins.with(r.Backup, r)
+	startFrom(&begins, r.Backup, r)
 	id, err := Begin(fsys, dir, begins)
 	return r.Backup, id, err
 }
 
-// with takes the state and its place from a backup.
-func (b *Beginning) with(backup Backup, state io.Reader) {
-	b.Index, b.Term, b.WithSessions = b.far(backup.Index), backup.Term, true
+// startFrom takes the state and its index from a backup.
+func startFrom(b *Beginning, backup Backup, state io.Reader) {
+	b.Index, b.Term, b.WithSessions = far(b, backup.Index), backup.Term, true
 	b.State = func(w io.Writer) error {
 		_, err := io.Copy(w, state)
 		return err
@@ -254,12 +255,12 @@ func (h *Host) RestoreGroup(id raft.GroupID, from io.Reader) (Backup, error) {
 	}
 	self := raft.Member{ID: h.config.ID, Suffrage: raft.Voter, Incarnation: h.Identity().Incarnation}
 	begins := Beginning{Group: id, Members: raft.Configuration{Members: []raft.Member{self}}, Rand: h.config.Rand}
-	begins.with(r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
+	startFrom(&begins, r.Backup, &interruptibleReader{from: r, interrupted: h.registry.err})
 	begins.Check = func(written io.Reader) error {
 		_, err := io.Copy(io.Discard, &interruptibleReader{from: written, interrupted: h.registry.err})
 		return err
 	}
-	if _, err := begins.writeTo(h.snapshots); err != nil {
+	if _, err := directory.WriteSnapshot(&begins, h.snapshots); err != nil {
 		err = errors.Join(err, h.snapshots.RemoveGroup(id)) // the snapshot is there if reading it back has failed
 		return r.Backup, errorf("balsa: restore group %d: %w", datadir.PublicID(id), err)
 	}
@@ -280,7 +281,7 @@ const farthest = 1 << 37
 // its own. Its commands would be answered, and not executed. So the new cluster begins so far ahead that the old one
 // cannot have got there: half of farthest is a week at 100,000 entries a second. For the same reason two clusters that
 // begin with one backup should be apart. The members of one must agree, so their cluster's id decides where it is.
-func (b *Beginning) far(i raft.Index) raft.Index {
+func far(b *Beginning, i raft.Index) raft.Index {
 	drawn := b.ClusterID
 	if len(b.Members.Members) == 1 {
 		drawn = b.Rand.Uint64()

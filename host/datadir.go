@@ -1,220 +1,15 @@
 package host
 
 import (
-	"cmp"
 	"errors"
-	"io/fs"
-	"math"
-	"path"
-	"slices"
+	"io"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wal"
 )
-
-// Folder describes the contents of a data directory.
-type Folder struct {
-	Identity
-	Former []uint64    // clusters that it belonged to before, oldest first
-	Groups []GroupData // ascending by ID
-}
-
-// GroupData is what a data directory has of one group.
-type GroupData struct {
-	ID            raft.GroupID
-	Log           raft.LogState // as the next start will find it; it has a Former while it is being repaired
-	Snapshot      snapshot.Meta // the newest one; its Index is zero if there is none
-	Configuration raft.ConfigurationAt
-}
-
-// LastTerm returns the term of the last entry.
-func (d GroupData) LastTerm() raft.Term { return d.Log.LastTerm() }
-
-// Incomplete returns an error that wraps ErrCorrupt if the log lacks entries that it had, and nil otherwise.
-func (d GroupData) Incomplete() error {
-	if d.Log.IsOutgrown() {
-		return nil
-	}
-	return errorf(`%w: the log of group %d is being repaired, and lacks entries after %d: start this member with `+
-		`its peers, or keep what is readable with "balsa recover plan"`, ErrCorrupt, datadir.PublicID(d.ID), d.Log.Last)
-}
-
-// ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
-// and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
-func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
-	err = withDir(fsys, dir, func(o datadir.Manifest) error {
-		f, err = readDir(fsys, dir, o)
-		return err
-	})
-	return f, err
-}
-
-// withDir locks dir, if it is a data directory, and calls do.
-func withDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
-	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before the lock, which would make a file in dir
-		return err
-	}
-	lock, err := datadir.Lock(fsys, dir)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	o, err := datadir.ReadManifest(fsys, dir)
-	if err != nil {
-		return err
-	}
-	return do(o)
-}
-
-// stored is the WAL and the snapshots of a locked data directory.
-type stored struct {
-	fsys      vfs.FS
-	dir       string
-	log       *wal.Reader // the caller of openStored closes it
-	snapshots *snapshot.Store
-}
-
-func openStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(done, total int64)) (stored, error) {
-	if summary, err := unfinishedRebuild(fsys, dir); err != nil {
-		return stored{}, err
-	} else if summary != "" {
-		return stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", ErrCorrupt, dir)
-	}
-	log, err := wal.Read(fsys, path.Join(dir, datadir.WALDir), wal.Options{
-		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, datadir.SummaryName),
-	})
-	if err != nil {
-		return stored{}, markCorrupt(err)
-	}
-	options := snapshot.Options{ClusterID: o.ClusterID, Former: o.Former}
-	snapshots, err := snapshot.Look(fsys, path.Join(dir, datadir.SnapshotsDir), options)
-	if err != nil {
-		return stored{}, errors.Join(err, log.Close())
-	}
-	return stored{fsys, dir, log, snapshots}, nil
-}
-
-// readDir reads a locked data directory.
-func readDir(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
-	f := Folder{Identity: Identity(o.Identity), Former: o.Former}
-	c, err := openStored(fsys, dir, o, nil)
-	if err != nil {
-		return f, err
-	}
-	defer c.log.Close()
-	return f, c.readGroups(&f)
-}
-
-// readGroups adds the groups to f.
-func (c stored) readGroups(f *Folder) error {
-	log, snapshots := c.log, c.snapshots
-	ids, err := storedGroups(log, snapshots)
-	if err != nil {
-		return err
-	}
-	for _, g := range slices.DeleteFunc(log.Groups(), isFounders) { // also those that have only a vote
-		ids = append(ids, g.Group)
-	}
-	removed, rejoined, err := readRemoved(c.fsys, c.dir)
-	if err != nil {
-		return err
-	}
-	repairing := map[raft.GroupID]tombstone{}
-	for _, id := range rejoined {
-		if r, err := readTombstone(c.fsys, path.Join(c.dir, datadir.RemovedDir), rejoinedName(id)); err != nil {
-			return err
-		} else if r.repair {
-			ids, repairing[id] = append(ids, id), r
-		}
-	}
-	slices.Sort(ids)
-	for _, id := range slices.Compact(ids) {
-		if _, gone := slices.BinarySearch(removed, id); gone {
-			continue // a crash has left something of it
-		}
-		d, err := readGroup(c.dir, id, log, snapshots)
-		// The founders say nothing of a group that has had a log here before.
-		if _, back := slices.BinarySearch(rejoined, id); err == nil && !back && len(d.Configuration.Members) == 0 {
-			d.Configuration.Configuration, _, err = keptFounders(log, id)
-		}
-		if err != nil {
-			return err
-		}
-		if d.Log.Former = repairing[id].Former; d.Log.IsOutgrown() {
-			d.Log.Former = raft.Former{}
-		}
-		d.Log.HardState = cmp.Or(d.Log.HardState, repairing[id].HardState)
-		f.Groups = append(f.Groups, d)
-	}
-	return c.addHostsGroup(f)
-}
-
-// addHostsGroup gives the group of all hosts of balsa.OpenHost its founders, if other groups have started before it.
-// ForceNewCluster would otherwise leave the lost hosts in it, and no host could ever be added.
-func (c stored) addHostsGroup(f *Folder) error {
-	const hosts, marked raft.GroupID = math.MaxUint64, 1 << 48
-	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
-		return nil
-	}
-	content, err := datadir.FoundersFile.ReadContent(c.fsys, c.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if f.Groups[len(f.Groups)-1].ID != hosts {
-		f.Groups = append(f.Groups, GroupData{ID: hosts, Log: raft.LogState{First: 1}})
-	}
-	if d := &f.Groups[len(f.Groups)-1]; err == nil && len(d.Configuration.Members) == 0 {
-		d.Configuration.Configuration, err = datadir.DecodeFounders(content)
-	}
-	if err != nil {
-		return datadir.FoundersFile.WrapError(c.dir, err)
-	}
-	return nil
-}
-
-// readGroup puts a group's log and newest snapshot together, as Group.recover does.
-func readGroup(dir string, id raft.GroupID, log recoveredLog, snapshots *snapshot.Store) (GroupData, error) {
-	d := GroupData{ID: id, Log: logState(log.Group(id))}
-	newest, ok, err := snapshots.Latest(id)
-	if err == nil {
-		err = checkGap(dir, d.Log, newest, ok)
-	}
-	if err != nil {
-		return d, err
-	}
-	if ok {
-		if !holds(d.Log, newest) {
-			d.Log = resetTo(d.Log, newest)
-		}
-		base, err := raft.DecodeConfiguration(newest.Configuration)
-		if err != nil {
-			return d, errorf("balsa: %s: the snapshot at %d: %w", dir, newest.Index, err)
-		}
-		d.Log.Applied, d.Snapshot = newest.Index, newest
-		d.Log.Base = raft.ConfigurationAt{Index: newest.Index, Configuration: base}
-	}
-	if err := findConfigurations(log, dir, id, &d.Log); err != nil {
-		return d, err
-	}
-	d.Configuration = d.Log.Base
-	if n := len(d.Log.Configurations); n > 0 {
-		d.Configuration = d.Log.Configurations[n-1]
-	}
-	return d, nil
-}
-
-// Identity names the cluster and the member that a data directory belongs to. It is written when the directory is
-// created, and changes only with ForceNewCluster. See also Host.Bind.
-type Identity struct {
-	ClusterID uint64
-	Member    raft.NodeID
-	// Incarnation is a random number, drawn when the directory is created. It distinguishes a directory that was wiped
-	// from the old one with the same member ID.
-	Incarnation uint64
-}
 
 // ReadIdentity returns the identity of the data directory dir. The error wraps fs.ErrNotExist if dir has none yet.
 func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
@@ -232,4 +27,229 @@ func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
 // directory has stored, which may be empty too. The directory stores the first one that is given.
 func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
 	return datadir.Founders(h.config.FS, h.config.Dir, given)
+}
+
+type (
+	// Folder describes the contents of a data directory: its Identity, its Former clusters, and its Groups.
+	Folder = directory.Folder
+	// GroupData is what a data directory has of one group: its ID, Log, newest Snapshot and last Configuration.
+	GroupData = directory.GroupData
+	// Identity has the ClusterID, the Member and the Incarnation that a data directory belongs to.
+	Identity = directory.Identity
+	// Beginning is the initial state of a member of a new cluster.
+	Beginning = directory.Beginning
+	// Rand is a host's source of randomness, such as *rand.Rand of math/rand/v2. One goroutine at a time uses it.
+	Rand = directory.Rand
+)
+
+var (
+	// ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
+	ErrFolderInUse = directory.ErrFolderInUse
+	// ErrNothingToSave is wrapped by the error of ForceNewCluster for a data directory without any entries.
+	ErrNothingToSave = directory.ErrNothingToSave
+)
+
+// ReadFolder inspects the data directory dir, without modifying it.
+func ReadFolder(fsys vfs.FS, dir string) (Folder, error) { return directory.ReadFolder(fsys, dir) }
+
+// Begin bootstraps an empty directory for a member with an initial state.
+func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
+	return directory.Begin(fsys, dir, b)
+}
+
+// Adopt prepares an empty directory for a member of a cluster that another system has run so far.
+func Adopt(fsys vfs.FS, dir string, b Beginning) error { return directory.Adopt(fsys, dir, b) }
+
+// FillSnapshot gives a restored member that has never run a full snapshot, if it has only metadata.
+func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
+	return directory.FillSnapshot(fsys, dir, state)
+}
+
+// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the former clusters.
+func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
+	return directory.Succeed(fsys, dir, former, cluster)
+}
+
+// ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.
+func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
+	return directory.ForceNewCluster(fsys, dir, clusterID, check)
+}
+
+// ForgetNewCluster records that this start does not ask for a new cluster. So the next start that asks gets one.
+func ForgetNewCluster(fsys vfs.FS, dir string) error { return directory.ForgetNewCluster(fsys, dir) }
+
+// LoadFolder loads a group from the data directory dir into an empty state machine: the newest snapshot and all entries
+// after it, as if they were committed. It does not modify the directory, and fails as ReadFolder does. It reports its
+// progress to tell, unless that is nil.
+//
+// If the newest snapshot has only metadata, the state machine must have the state itself: a copy of the member's.
+func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell func(Progress)) (f Folder, err error) {
+	progress := func(phase Phase, done, total int64) {
+		if tell != nil {
+			tell(Progress{phase, done, total})
+		}
+	}
+	err = directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
+		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
+		c, err := directory.OpenStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })
+		if err != nil {
+			return err
+		}
+		defer c.Log.Close()
+		if err := c.ReadGroups(&f); err != nil {
+			return err
+		}
+		for _, g := range f.Groups {
+			if g.ID == id {
+				if err := g.Incomplete(); err != nil {
+					return err
+				}
+				l := loading{Stored: c, group: g, machine: machine, sessions: session.NewTable(), tell: progress}
+				return l.run()
+			}
+		}
+		return nil // its member has never heard a leader
+	})
+	return f, err
+}
+
+// loading feeds a state machine from a data directory, as a Group does.
+type loading struct {
+	directory.Stored
+	group    GroupData
+	machine  Machine
+	sessions session.Table
+	tell     func(phase Phase, done, total int64)
+	kept     raft.Index // the state machine's own applied index
+	batch    []Entry    // scratch
+}
+
+func (l *loading) run() error {
+	if l.group.Snapshot.Index > 0 {
+		if err := l.restore(); err != nil {
+			return errorf("balsa: %s: restore from the snapshot at %d: %w", l.Dir, l.group.Snapshot.Index, err)
+		}
+	}
+	const pageBytes = 1 << 20
+	first, last := l.group.Log.Applied+1, l.group.Log.Last
+	for from := first; from <= last; {
+		es, err := l.Log.Entries(l.group.ID, from, last, pageBytes)
+		if err == nil {
+			err = l.execute(es)
+		}
+		if err != nil {
+			return errorf("balsa: %s: replay the log from entry %d: %w", l.Dir, from, err)
+		}
+		from = es[len(es)-1].Index + 1
+		l.tell(ExecutingLog, int64(from-first), int64(last-first+1))
+	}
+	return nil
+}
+
+func (l *loading) restore() error {
+	r, err := l.Snapshots.Read(l.group.Snapshot)
+	if err != nil {
+		return err
+	}
+	state := &counted{Reader: r, tell: l.tell, total: r.Size()}
+	err = l.restoreSessions(state, l.group.Snapshot.Index)
+	switch {
+	case err != nil:
+	case l.group.Snapshot.Small:
+		err = l.resume()
+	default:
+		err = restoreMachine(l.machine, state, l.group.Snapshot.Index, l.group.Snapshot.Term)
+	}
+	if err == nil { // the last checksum is at the end, and Restore need not read that far
+		_, err = io.Copy(io.Discard, r)
+	}
+	l.tell(RestoringSnapshot, state.total, state.total)
+	return errors.Join(err, r.Close())
+}
+
+// restoreSessions reads the session table at the start of the snapshot of entry i.
+func (l *loading) restoreSessions(state io.Reader, i raft.Index) error {
+	table, err := ReadSessionTable(state)
+	if err == nil {
+		l.sessions, err = session.Decode(table)
+	}
+	if err == nil {
+		err = knows(l.machine, l.sessions.Version(), i)
+	}
+	return err
+}
+
+// resume lets a durable state machine continue from its own state.
+func (l *loading) resume() error {
+	durable, ok := l.machine.(Durable)
+	if !ok {
+		return ErrStateElsewhere
+	}
+	had, err := directory.ReadApplied(l.Snapshots, l.group.Snapshot)
+	if err != nil {
+		return err
+	}
+	var p directory.Position
+	if p.Index, p.Term, err = durable.Applied(); err != nil {
+		return err
+	}
+	if m := l.group.Snapshot; p.Index < had.Index {
+		// The member has stopped after it had received a checkpoint, and before it had restored it.
+		if files, err := l.Checkpoints().Open(entryOf(m)); err != nil {
+			return err
+		} else if files != nil {
+			l.kept = m.Index
+			return restoreMachine(l.machine, files, had.Index, had.Term)
+		}
+	}
+	if p.Index == 0 && had.Index > 0 {
+		return ErrStateElsewhere
+	}
+	l.kept = max(p.Index, l.group.Snapshot.Index)
+	return p.CanResume(had, l.group.Snapshot)
+}
+
+// execute applies the entries that are commands. It skips duplicates in sessions, as the member did.
+func (l *loading) execute(es []raft.Entry) error {
+	l.batch = l.batch[:0]
+	for i := range es {
+		e := &es[i]
+		switch {
+		case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
+		case session.IsEntry(e.Data):
+			s, what, answer, err := l.sessions.Process(e)
+			if err == nil {
+				err = knows(l.machine, l.sessions.Version(), e.Index)
+			}
+			if err != nil {
+				return err
+			}
+			if s.Kind == session.KindCommand && what == session.Apply {
+				l.batch = append(l.batch, Entry{
+					Index: e.Index, Term: e.Term, Command: s.Command, Answer: (*Answer)(answer),
+				})
+			}
+		default:
+			command := e.Data[HeaderBytes:len(e.Data):len(e.Data)]
+			l.batch = append(l.batch, Entry{Index: e.Index, Term: e.Term, Command: command})
+		}
+	}
+	if lacking := after(l.batch, l.kept); len(lacking) > 0 {
+		if err := l.machine.Apply(lacking); err != nil {
+			return err
+		}
+	}
+	for i := range l.batch {
+		if a := l.batch[i].Answer; a != nil {
+			l.sessions.Store((*session.Response)(a))
+		}
+	}
+	return nil
+}
+
+// ReadStopped reports why the member of a data directory has stopped permanently: because some member's directory was
+// reverted, or because its own state has diverged. Both are false if the marker is missing or unreadable.
+func ReadStopped(fsys vfs.FS, dir string, id Identity) (revert, diverged bool) {
+	s, _ := datadir.ReadStopped(fsys, dir, datadir.Identity(id))
+	return len(s.Reverts)+len(s.LostWrites) > 0, len(s.Divergences) > 0
 }

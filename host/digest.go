@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/digest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -33,7 +34,7 @@ const (
 // digests is a group's state of divergence detection.
 type digests struct {
 	mu      sync.Mutex
-	history digestHistory // written by the applier
+	history digest.History // written by the applier
 
 	unresolved atomic.Pointer[error] // see Status.Divergence
 
@@ -50,9 +51,9 @@ type digestPeer struct {
 	unanswered int
 	askedAt    uint64
 
-	history digestHistory // its last report; the sums are kept only while there is a mismatch with some member
+	history digest.History // its last report; the sums are kept only while there is a mismatch with some member
 	// differing outlasts later reports of the same history, which may have no sums near these entries any more.
-	differing []entryRange
+	differing []digest.Range
 	since     uint64 // of the mismatch
 	outvoted  bool   // a majority has decided against it
 }
@@ -83,7 +84,7 @@ func (d *digests) add(batch []Entry) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range batch {
-		d.history.add(batch[i].Index, batch[i].Term, batch[i].Digest)
+		d.history.Add(batch[i].Index, batch[i].Term, digest.Digest(batch[i].Digest))
 	}
 }
 
@@ -91,7 +92,7 @@ func (d *digests) add(batch []Entry) {
 func (d *digests) reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.history.reset()
+	d.history.Reset()
 }
 
 // digestSchedule spreads the checks of a host's groups over ticks.
@@ -127,23 +128,23 @@ func (g *Group) checkDigests() {
 	for i := range d.peers {
 		p := &d.peers[i]
 		if mismatch != nil ||
-			p.acked < d.history.last() && (p.unanswered < digestAttempts || s.elapsed(p.askedAt) >= digestBackoff) {
+			p.acked < d.history.Last() && (p.unanswered < digestAttempts || s.elapsed(p.askedAt) >= digestBackoff) {
 			p.unanswered, p.askedAt = p.unanswered+1, s.ticks
 			due = append(due, p.id)
 		}
 	}
 	d.mu.Unlock()
-	g.sendDigests(digestRequest, 0, due...)
+	g.sendDigests(digest.Request, 0, due...)
 	g.reportUnresolved(mismatch)
 }
 
 // updateDigestPeers follows changes of the members, and resets of the history. The caller holds digests.mu.
 func (g *Group) updateDigestPeers() {
 	d, c := &g.digests, g.configuration.Load()
-	if d.compared != d.history.id {
-		d.compared, d.peers = d.history.id, nil
+	if d.compared != d.history.ID {
+		d.compared, d.peers = d.history.ID, nil
 	}
-	if d.history.version == 0 {
+	if d.history.Version == 0 {
 		return
 	}
 	d.peers = slices.DeleteFunc(d.peers, func(p digestPeer) bool { _, ok := c.Member(p.id); return !ok })
@@ -160,10 +161,10 @@ func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
 	}
 	d := &g.digests
 	d.mu.Lock()
-	d.history.thin()
-	r := digestReport{kind, acked, d.history}
-	r.id += g.origin // or peers could not tell the histories of two starts apart
-	m := raft.Digests{Group: g.id, Report: r.encode()}
+	d.history.Thin()
+	r := digest.Report{kind, acked, d.history}
+	r.ID += g.origin // or peers could not tell the histories of two starts apart
+	m := raft.Digests{Group: g.id, Report: r.Encode()}
 	d.mu.Unlock()
 	for _, id := range to {
 		g.host.transport.Send(id, wire.Packet{Message: m})
@@ -178,25 +179,25 @@ func (h *Host) queueDigests(from raft.NodeID, m raft.Digests) {
 }
 
 // receiveDigests handles another member's report. Called by the shard.
-func (g *Group) receiveDigests(from raft.NodeID, m raft.Digests) {
+func (g *shardSide) receiveDigests(from raft.NodeID, m raft.Digests) {
 	d := &g.digests
-	r, ok := decodeDigestReport(m.Report)
+	r, ok := digest.DecodeReport(m.Report)
 	if _, member := g.configuration.Load().Member(from); !ok || !member || g.isForkedFrom(from) {
 		return
 	}
 	if wrong := g.compareDigests(from, &r); wrong != nil {
 		for i := range d.peers {
-			g.sendDigests(digestStopping, 0, d.peers[i].id)
+			g.sendDigests(digest.Stopping, 0, d.peers[i].id)
 		}
 		g.stopDiverged(*wrong)
-	} else if r.kind == digestRequest {
-		g.sendDigests(digestResponse, r.last(), from)
+	} else if r.Kind == digest.Request {
+		g.sendDigests(digest.Response, r.Last(), from)
 	}
 }
 
 // isForkedFrom reports whether a peer has committed other entries. Its digests then differ although neither state
 // machine is faulty, and ErrDiverged would have the only copy of a lost write replaced.
-func (g *Group) isForkedFrom(peer raft.NodeID) bool {
+func (g *shardSide) isForkedFrom(peer raft.NodeID) bool {
 	y := &g.host.history
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -204,7 +205,7 @@ func (g *Group) isForkedFrom(peer raft.NodeID) bool {
 }
 
 // compareDigests compares a report with the local history. If this member differs from a majority, it returns where.
-func (g *Group) compareDigests(from raft.NodeID, r *digestReport) (wrong *entryRange) {
+func (g *shardSide) compareDigests(from raft.NodeID, r *digest.Report) (wrong *digest.Range) {
 	d := &g.digests
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -213,32 +214,32 @@ func (g *Group) compareDigests(from raft.NodeID, r *digestReport) (wrong *entryR
 	if p == nil {
 		return nil
 	}
-	if p.history.id != r.id {
+	if p.history.ID != r.ID {
 		*p = digestPeer{id: from}
 	}
-	p.history, p.unanswered = r.digestHistory, 0
-	if r.kind == digestResponse {
-		p.acked = r.acked
+	p.history, p.unanswered = r.History, 0
+	if r.Kind == digest.Response {
+		p.acked = r.Acked
 	}
-	if _, differing := d.history.compare(&p.history); len(differing) > 0 {
+	if _, differing := d.history.Compare(&p.history); len(differing) > 0 {
 		if len(p.differing) == 0 {
 			p.since = g.host.shard.ticks
 		}
 		p.differing = differing
 	}
-	if r.kind == digestStopping {
+	if r.Kind == digest.Stopping {
 		g.outvote(p)
 	}
 	if wrong = g.decideMismatches(); d.firstMismatch() == nil {
 		for i := range d.peers {
-			d.peers[i].history.sums = nil
+			d.peers[i].history.Sums = nil
 		}
 	}
 	return wrong
 }
 
 // decideMismatches looks for a majority on either side of each mismatch. The caller holds digests.mu.
-func (g *Group) decideMismatches() (wrong *entryRange) {
+func (g *shardSide) decideMismatches() (wrong *digest.Range) {
 	d := &g.digests
 	for i := range d.peers {
 		p := &d.peers[i]
@@ -250,7 +251,7 @@ func (g *Group) decideMismatches() (wrong *entryRange) {
 				return &r
 			}
 		}
-		if slices.ContainsFunc(p.differing, func(r entryRange) bool { return g.majorityAgrees(&d.history, r) }) {
+		if slices.ContainsFunc(p.differing, func(r digest.Range) bool { return g.majorityAgrees(&d.history, r) }) {
 			g.outvote(p)
 		}
 	}
@@ -259,7 +260,7 @@ func (g *Group) decideMismatches() (wrong *entryRange) {
 
 // majorityAgrees reports whether the members that agree with h in r include a quorum. They must be at least two: a
 // single voter is no more likely to be right than its learner.
-func (g *Group) majorityAgrees(h *digestHistory, r entryRange) bool {
+func (g *shardSide) majorityAgrees(h *digest.History, r digest.Range) bool {
 	members := 0
 	var margin, oldMargin int // of the voters that agree over those that do not
 	c := g.configuration.Load()
@@ -268,7 +269,7 @@ func (g *Group) majorityAgrees(h *digestHistory, r entryRange) bool {
 		if p := g.digests.peer(m.ID); p != nil {
 			other = &p.history
 		}
-		if h.agrees(other, r) {
+		if h.Agrees(other, r) {
 			members, vote = members+1, 1
 		}
 		if m.Suffrage == raft.Voter {
@@ -281,7 +282,7 @@ func (g *Group) majorityAgrees(h *digestHistory, r entryRange) bool {
 	return members >= 2 && margin > 0 && (!c.Joint() || oldMargin > 0)
 }
 
-func (g *Group) outvote(p *digestPeer) {
+func (g *shardSide) outvote(p *digestPeer) {
 	if !p.outvoted {
 		p.outvoted = true
 		m, _ := g.configuration.Load().Member(p.id)
@@ -305,6 +306,53 @@ func (g *Group) reportUnresolved(p *digestPeer) {
 	}
 }
 
-func (r entryRange) String() string {
-	return datadir.Divergence{After: r.after, Last: r.last}.Entries()
+// Digest is a hash of what one entry has changed in a state machine.
+type Digest struct {
+	// Version identifies how Sum is computed. Only digests of one version are compared. Zero means no digest.
+	Version uint32
+	Sum     uint64
+}
+
+// stopDiverged stops the group, now and at all later starts. Digests are not stored, so without the marker a restart
+// would serve the wrong state again.
+func (g *shardSide) stopDiverged(r digest.Range) {
+	y, d := &g.host.history, datadir.Divergence{Group: g.id, After: r.After, Last: r.Last}
+	y.marking.Lock()
+	if len(y.stopped.Divergences) < commitsMax {
+		y.stopped.Divergences = append(y.stopped.Divergences, d)
+		y.mark() // before fail, after which the process may exit
+	}
+	y.marking.Unlock()
+	g.fail(d.Err(g.host.config.Dir))
+}
+
+// findDiverged returns the group's position in the marker, or -1. The caller holds y.marking.
+func (y *history) findDiverged(id raft.GroupID) int {
+	return slices.IndexFunc(y.stopped.Divergences, func(d datadir.Divergence) bool { return d.Group == id })
+}
+
+// checkDiverged fails for a group that stopDiverged has stopped.
+func (y *history) checkDiverged(id raft.GroupID) error {
+	y.marking.Lock()
+	defer y.marking.Unlock()
+	if i := y.findDiverged(id); i >= 0 {
+		return errorf("%w: %w", ErrFailed, y.stopped.Divergences[i].Err(y.host.config.Dir))
+	}
+	return nil
+}
+
+// forgetDiverged lets a group whose data is deleted be joined again.
+func (y *history) forgetDiverged(id raft.GroupID) {
+	y.marking.Lock()
+	defer y.marking.Unlock()
+	if i := y.findDiverged(id); i >= 0 {
+		y.stopped.Divergences = slices.Delete(y.stopped.Divergences, i, i+1)
+		y.mark()
+	}
+}
+
+// HasDiverged implements stamp.Directories.
+func (y *history) HasDiverged(peer raft.NodeID, incarnation uint64) bool {
+	diverged, _ := y.diverged.Load(peer)
+	return diverged == incarnation
 }

@@ -8,22 +8,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/digest"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // historyOf returns the history of a member that has applied the entries first to last, and entry wrong differently.
-func historyOf(first, last, wrong raft.Index) *digestHistory {
-	h := &digestHistory{}
+func historyOf(first, last, wrong raft.Index) *digest.History {
+	h := &digest.History{}
 	for i := first; i <= last; i++ {
 		d := Digest{Version: 1, Sum: uint64(i)}
 		if i == wrong {
 			d.Sum++
 		}
 		if i%7 != 0 || i == first || i == last || i == wrong { // the others are no commands
-			h.add(i, 1, d)
+			h.Add(i, 1, digest.Digest(d))
 		}
 	}
-	h.thin()
+	h.Thin()
 	return h
 }
 
@@ -37,12 +38,12 @@ func TestDigestHistoriesOfAnyRangesAreComparable(t *testing.T) {
 		ahead := last + command(1+int(last-restart)/7)
 		wrong := (restart + last) / 2
 		right := historyOf(first, ahead, 0)
-		common, differing := right.compare(historyOf(restart, last, 0))
-		if len(differing) > 0 || common.after > restart+(ahead-restart)/sumDensity {
+		common, differing := right.Compare(historyOf(restart, last, 0))
+		if len(differing) > 0 || common.After > restart+(ahead-restart)/digest.SumDensity {
 			t.Fatalf("%d..%d and %d..%d: common %v, differing %v", first, ahead, restart, last, common, differing)
 		}
-		_, differing = right.compare(historyOf(restart, last, wrong))
-		if len(differing) != 1 || wrong <= differing[0].after || wrong > differing[0].last {
+		_, differing = right.Compare(historyOf(restart, last, wrong))
+		if len(differing) != 1 || wrong <= differing[0].After || wrong > differing[0].Last {
 			t.Fatalf("entry %d of %d..%d is wrong, found %v", wrong, restart, last, differing)
 		}
 	}
@@ -50,45 +51,45 @@ func TestDigestHistoriesOfAnyRangesAreComparable(t *testing.T) {
 
 func TestDigestsOfOtherLogsAndVersionsAreNotCompared(t *testing.T) {
 	otherLog, otherVersion := historyOf(1, 4, 0), historyOf(1, 4, 0)
-	otherLog.add(6, 2, Digest{1, 99})
-	otherVersion.add(6, 1, Digest{2, 99})
-	for _, h := range []*digestHistory{otherLog, otherVersion} {
-		if _, differing := historyOf(1, 6, 0).compare(h); len(differing) > 0 {
-			t.Errorf("version %d: %v differ", h.version, differing)
+	otherLog.Add(6, 2, digest.Digest{Version: 1, Sum: 99})
+	otherVersion.Add(6, 1, digest.Digest{Version: 2, Sum: 99})
+	for _, h := range []*digest.History{otherLog, otherVersion} {
+		if _, differing := historyOf(1, 6, 0).Compare(h); len(differing) > 0 {
+			t.Errorf("version %d: %v differ", h.Version, differing)
 		}
 	}
 }
 
 func TestDigestReportsAreBounded(t *testing.T) {
-	if n := len(historyOf(1, 1<<20, 0).sums); n > 20*sumDensity {
+	if n := len(historyOf(1, 1<<20, 0).Sums); n > 20*digest.SumDensity {
 		t.Errorf("%d sums for 2^20 entries", n)
 	}
-	var r digestReport
-	for i := range raft.Index(historySumsMax + 1) {
-		r.sums = append(r.sums, runningSum{index: i})
+	var r digest.Report
+	for i := range raft.Index(digest.HistorySumsMax + 1) {
+		r.Sums = append(r.Sums, digest.RunningSum{Index: i})
 	}
-	if _, ok := decodeDigestReport(r.encode()); ok {
+	if _, ok := digest.DecodeReport(r.Encode()); ok {
 		t.Error("accepted too many sums")
 	}
 }
 
 // Other releases compare these bytes with their own sums.
 func TestDigestReportGolden(t *testing.T) {
-	r := digestReport{digestResponse, 3, *historyOf(2, 3, 0)}
+	r := digest.Report{digest.Response, 3, *historyOf(2, 3, 0)}
 	const want = "01010300000000000000010000000000000001000000" +
 		"0100000000000000000001013928f7b55c5364a601018111a8e5fbdf5825"
-	if got := hex.EncodeToString(r.encode()); got != want {
+	if got := hex.EncodeToString(r.Encode()); got != want {
 		t.Errorf("raise digestFormat: the report is now %s", got)
 	}
 }
 
 func FuzzDigestReport(f *testing.F) {
 	own := historyOf(1, 100, 0)
-	f.Add((&digestReport{digestHistory: *historyOf(90, 99, 95)}).encode())
+	f.Add((&digest.Report{History: *historyOf(90, 99, 95)}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r, ok := decodeDigestReport(b); ok {
-			own.compare(&r.digestHistory)
-			if again, _ := decodeDigestReport(r.encode()); !reflect.DeepEqual(again, r) {
+		if r, ok := digest.DecodeReport(b); ok {
+			own.Compare(&r.History)
+			if again, _ := digest.DecodeReport(r.Encode()); !reflect.DeepEqual(again, r) {
 				t.Errorf("%+v became %+v", r, again)
 			}
 		}
@@ -100,19 +101,20 @@ func TestDigestMajority(t *testing.T) {
 	const v, l = raft.Voter, raft.Learner
 	right, restarted := historyOf(1, 10, 0), historyOf(6, 10, 0)
 	for name, c := range map[string]struct {
-		now, old roles            // of members 1, 2 and so on; member 1 is wrong
-		others   []*digestHistory // of members 2, 3 and so on
+		now, old roles             // of members 1, 2 and so on; member 1 is wrong
+		others   []*digest.History // of members 2, 3 and so on
 		want     bool
 	}{
-		"two of three":        {roles{v, v, v}, nil, []*digestHistory{right, right}, true},
-		"one has restarted":   {roles{v, v, v}, nil, []*digestHistory{right, restarted}, false},
-		"two of four":         {roles{v, v, v, v}, nil, []*digestHistory{right, right, {}}, false},
-		"a learner's vote":    {roles{v, v, l}, nil, []*digestHistory{right, right}, false},
-		"a single voter":      {roles{l, v}, nil, []*digestHistory{right}, false},
-		"against a learner":   {roles{l, v, v}, nil, []*digestHistory{right, right}, true},
-		"one half of a joint": {roles{v, v, v}, roles{v, l, l}, []*digestHistory{right, right}, false},
+		"two of three":        {roles{v, v, v}, nil, []*digest.History{right, right}, true},
+		"one has restarted":   {roles{v, v, v}, nil, []*digest.History{right, restarted}, false},
+		"two of four":         {roles{v, v, v, v}, nil, []*digest.History{right, right, {}}, false},
+		"a learner's vote":    {roles{v, v, l}, nil, []*digest.History{right, right}, false},
+		"a single voter":      {roles{l, v}, nil, []*digest.History{right}, false},
+		"against a learner":   {roles{l, v, v}, nil, []*digest.History{right, right}, true},
+		"one half of a joint": {roles{v, v, v}, roles{v, l, l}, []*digest.History{right, right}, false},
 	} {
 		g, at := &Group{}, &raft.ConfigurationAt{}
+		g.onShard.Group = g
 		g.digests.history = *historyOf(1, 10, 5)
 		for i, s := range c.now {
 			m := raft.Member{ID: raft.NodeID(i + 1), Suffrage: s}
@@ -124,7 +126,7 @@ func TestDigestMajority(t *testing.T) {
 			}
 		}
 		g.configuration.Store(at)
-		if got := g.majorityAgrees(right, entryRange{4, 5}); got != c.want {
+		if got := g.onShard.majorityAgrees(right, digest.Range{4, 5}); got != c.want {
 			t.Errorf("%s: majority %v", name, got)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -19,8 +20,8 @@ import (
 // Group is one replicated state machine on this host.
 //
 // Several parts of the host work on a group. Each part has a side of its own, which no other part touches; what
-// several parts need is in shared and guarded. So a method that touches shardSide is called by the shard, and one
-// that touches applierSide by the applier.
+// several parts need is in shared and guarded. Only the shard calls the methods of shardSide, and only the applier
+// those of applierSide, except while Join recovers the group.
 type Group struct {
 	// Set before the first step.
 	id      raft.GroupID
@@ -42,8 +43,8 @@ type Group struct {
 	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
 	halted     chan struct{} // closed when the group stops
 
-	shardSide
-	applierSide
+	onShard     shardSide
+	onApplier   applierSide
 	toApply     queue.FIFO[applyWork]
 	toSnapshot  queue.FIFO[snapshotWork]
 	incoming    incoming      // owned by the receiver
@@ -53,7 +54,7 @@ type Group struct {
 	checkpointing bool // owned by the sender: it has asked for a checkpoint
 
 	schedule         snapshotSchedule
-	sendUncompressed atomic.Bool // set by the sender: see snapshot_compression.go
+	sendUncompressed atomic.Bool // set by the sender: see snapshot_outgoing.go
 	rejoin           unsafeRejoin
 
 	shared
@@ -62,6 +63,7 @@ type Group struct {
 
 // shardSide is what the shard owns of a group.
 type shardSide struct {
+	*Group
 	raft       recording.Core
 	quiescence quiescence
 	active     bool // has had input since its effects were last carried out
@@ -104,10 +106,11 @@ type shardSide struct {
 
 // applierSide is what the applier owns of a group.
 type applierSide struct {
+	*Group
 	// taken is the last entry that came from the log, or in a snapshot. kept is the last one that a machine that
 	// keeps its state had executed before this start: it is not given the entries up to there again.
 	taken, kept raft.Index
-	place       place // the last command of the machine's state, if placed says that it is known
+	place       directory.Position // the last command of the machine's state, if placed says that it is known
 	placed      bool
 	outgoingAt  [2]raft.Index // of outgoing snapshots: see noteOutgoing
 	appliedTerm raft.Term
@@ -223,7 +226,7 @@ func (g *Group) Status() Status {
 		Status: core, LeaderChanges: g.leaderChanges, Pending: pending, Reads: int(g.readsWaiting.Load()),
 		Sessions: int(g.sessionsKnown.Load()), LacksState: g.refill.lacks.Load(),
 		Divergence:    valueOf(g.digests.unresolved.Load()),
-		SnapshotBytes: g.compaction.snapshotSize.Load(), Outcomes: outcomes,
+		SnapshotBytes: g.onApplier.compaction.snapshotSize.Load(), Outcomes: outcomes,
 		Disk: valueOf(g.diskError()), Lag: g.lagError(),
 		Repair: g.repairError(), Corruptions: g.host.repairs.found.Load(),
 	}
@@ -233,7 +236,7 @@ func (g *Group) Status() Status {
 func (g *Group) Configuration() raft.ConfigurationAt { return *g.configuration.Load() }
 
 // publish makes the core's state visible to others. Called by the shard.
-func (g *Group) publish() {
+func (g *shardSide) publish() {
 	g.countUncommitted()
 	g.rounds.Store(int32(len(g.readers.asked)))
 	g.takesPart.Store(g.raft.TakesPart())
@@ -285,15 +288,15 @@ func (g *Group) Fail(err error) {
 }
 
 // fail stops the group because of err. Called by the shard.
-func (g *Group) fail(err error) {
+func (g *shardSide) fail(err error) {
 	if g.Err() != nil {
 		return
 	}
-	err = errorf("%w: %w", ErrFailed, markCorrupt(err))
+	err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
 	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
 	g.stop(err)
 	g.endCalls(err)
-	g.host.shard.stopped(g)
+	g.host.shard.stopped(g.Group)
 	g.mu.Lock()
 	g.failed = true
 	f := g.onStop
@@ -304,8 +307,51 @@ func (g *Group) fail(err error) {
 }
 
 // endCalls ends all calls that wait here, except proposals, which stop has ended. Called by the shard.
-func (g *Group) endCalls(err error) {
+func (g *shardSide) endCalls(err error) {
 	g.failReads(err)
 	g.endWaiters(err)
 	g.raft.EndTapes(err)
+}
+
+// budget bounds the total use of a resource that all groups of a host share.
+//
+// A group can use as much as it leaves free for the others. So a single busy group gets half, and several that are busy
+// from the start get equal shares. One that comes when nearly everything is taken still gets groupBytesMin.
+type budget struct {
+	max  int64 // zero: there is no bound
+	used atomic.Int64
+}
+
+// groupBytesMin is what a group can have in any case.
+const groupBytesMin = 4 << 10
+
+// allows reports whether a group that has so much can take more.
+func (b *budget) allows(has, more int) bool {
+	return b.max == 0 || int64(has)+int64(more) <= max(b.left(), groupBytesMin)
+}
+
+// add records that a group uses so many bytes more. Without a bound nothing is counted: all CPUs would contend for it.
+func (b *budget) add(bytes int) {
+	if b.max != 0 {
+		b.used.Add(int64(bytes))
+	}
+}
+
+// left is how much a single group can have.
+func (b *budget) left() int64 { return max(0, b.max-b.used.Load()) }
+
+// limitUncommitted bounds what the group's core may hold as a leader that is not committed yet. Called by the shard.
+func (g *shardSide) limitUncommitted() {
+	if b := &g.host.uncommitted; b.max != 0 {
+		g.raft.LimitUncommitted(uint64(b.left()))
+	}
+}
+
+// countUncommitted updates the budget with what the core holds now. Called by the shard.
+func (g *shardSide) countUncommitted() {
+	if b := &g.host.uncommitted; b.max != 0 {
+		now := int64(g.raft.Uncommitted())
+		b.used.Add(now - g.uncommitted)
+		g.uncommitted = now
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -38,7 +39,7 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err != nil {
 		h.registry.giveUp(id)
 		h.checkLog(err)
-		return nil, markCorrupt(err)
+		return nil, directory.MarkCorrupt(err)
 	}
 	h.registry.enter(g, h.shard)
 	if g.resumed.Index > 0 {
@@ -58,10 +59,11 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g := &Group{
 		id: id, host: h, machine: machine, origin: origin, halted: make(chan struct{}),
-		shardSide:   shardSide{readers: readers{asked: map[raft.ReadID]asked{}}},
-		applierSide: applierSide{sessions: session.NewTable(), compaction: compaction{options: h.config.Compaction}},
-		guarded:     guarded{waiting: map[uint64]*Proposal{}},
+		guarded: guarded{waiting: map[uint64]*Proposal{}},
 	}
+	g.onShard = shardSide{Group: g, readers: readers{asked: map[raft.ReadID]asked{}}}
+	g.onApplier = applierSide{Group: g, sessions: session.NewTable()}
+	g.onApplier.compaction.options = h.config.Compaction
 	if m, ok := machine.(archived); ok {
 		g.timeline = m.Timeline()
 	}
@@ -86,7 +88,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		return nil, err
 	}
 	_, g.began = config.Configuration.Member(h.config.ID)
-	g.machineAt = raft.AppendConfiguration(nil, config.Configuration)
+	g.onApplier.machineAt = raft.AppendConfiguration(nil, config.Configuration)
 	state, err := g.recover(former)
 	if err != nil {
 		return nil, err
@@ -94,44 +96,44 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	if err := h.noteMembers(id); err != nil {
 		return nil, err
 	}
-	g.cameBack = !former.isEmpty()
-	g.recallCommit(state)
-	g.recallFingerprint(state.Last)
-	if err := g.raft.Init(config, state); err != nil {
+	g.cameBack = !former.IsEmpty()
+	g.onShard.recallCommit(state)
+	g.onShard.recallFingerprint(state.Last)
+	if err := g.onShard.raft.Init(config, state); err != nil {
 		return nil, err
 	}
 	if err := h.saveFounders(id, record); err != nil { // last, so that a Join that fails leaves no group
 		return nil, err
 	}
 	if h.Replacing() {
-		g.awaitReplacement()
+		g.onShard.awaitReplacement()
 	}
-	g.startReports()
-	g.taken = state.Applied
+	g.onShard.startReports()
+	g.onApplier.taken = state.Applied
 	g.markDelayed(state.Last)
-	g.awaitExecution(state)
+	g.onApplier.awaitExecution(state)
 	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
-		g.applied = state.Applied
-		g.executed.Store(uint64(max(state.Applied, g.kept)))
+		g.onShard.applied = state.Applied
+		g.executed.Store(uint64(max(state.Applied, g.onApplier.kept)))
 	}
-	if !former.isEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
+	if !former.IsEmpty() && state.IsOutgrown() && h.log.Group(id).HardState != (raft.HardState{}) {
 		h.repairs.files.RLock()
 		h.dropTombstone(id)
 		h.repairs.files.RUnlock()
-	} else if former.repair {
+	} else if former.Repair {
 		if err := g.beginFetch(state, config.Epoch); err != nil {
 			return nil, err
 		}
 	}
-	inForce := g.raft.Configuration()
+	inForce := g.onShard.raft.Configuration()
 	g.configuration.Store(&inForce)
 	first := state.Base
 	if first.Index == 0 {
 		first.Configuration = config.Configuration
 	}
-	g.configured(first)
-	g.publish()
-	g.outline = outlineOf(&g.status)
+	g.onShard.configured(first)
+	g.onShard.publish()
+	g.onShard.outline = outlineOf(&g.status)
 	return g, nil
 }
 
@@ -139,7 +141,7 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 func (s *Shard) joined(g *Group) {
 	s.groups = append(s.groups, g)
 	if err := s.host.Err(); err != nil { // the other groups were notified already
-		g.fail(err)
+		g.onShard.fail(err)
 		return
 	}
 	s.host.followMembers(g, g.configuration.Load().Members)

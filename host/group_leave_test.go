@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -55,9 +56,9 @@ func TestLeave(t *testing.T) {
 	c.settle()
 	expect(t, "the other group", leader.outcome(q), "applied at 2")
 
-	numbered := s.group.raft.NextEpoch()
+	numbered := s.group.onShard.raft.NextEpoch()
 	seats[2] = s.m.sit(5)
-	if seats[2].group.raft.NextEpoch() <= numbered {
+	if seats[2].group.onShard.raft.NextEpoch() <= numbered {
 		t.Error("it numbers its requests as before: leaders would take them for copies")
 	}
 	expect(t, "a command of all", do(c, seats, "e"), describeNext(seats[0]))
@@ -102,7 +103,7 @@ func TestLeaveWaitsForItsOwnSnapshot(t *testing.T) {
 	m.stalled[PartSnapshotter] = true
 	released := 0
 	put := func(g *Group, write func(io.Writer) error) {
-		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.machineAt}
+		meta := snapshot.Meta{Group: g.id, Index: 1, Term: 1, Configuration: g.onApplier.machineAt}
 		m.host.snapshotter.put(snapshotWork{group: g, meta: meta, write: write})
 	}
 	put(writing, func(io.Writer) error {
@@ -207,8 +208,8 @@ func TestDamagedRemains(t *testing.T) {
 	if err := m.host.Remove(5); err != nil {
 		t.Fatal(err)
 	}
-	name := "data/removed/" + removedName(5)
-	m.fs.Remove("data/mirror/removed/" + removedName(5))
+	name := "data/removed/" + directory.RemovedName(5)
+	m.fs.Remove("data/mirror/removed/" + directory.RemovedName(5))
 	f, err := m.fs.Open(name)
 	if err != nil {
 		t.Fatal(err)
@@ -281,13 +282,14 @@ func TestGroupsComeAndGo(t *testing.T) {
 
 // roam is a run of TestGroupsComeAndGo.
 type roam struct {
-	c            *cluster
-	rand         *rand.Rand
-	seats        [3]*seat // nil: the member has not joined the group
-	leaving      [3]*Leaving
-	slow         [3]Part   // of each member, one part that seldom comes to its work
-	gone         int       // the member that has removed the group, or may have, and lacks its log; from 1; zero: none
-	had          tombstone // of that member
+	c       *cluster
+	rand    *rand.Rand
+	seats   [3]*seat // nil: the member has not joined the group
+	leaving [3]*Leaving
+	slow    [3]Part // of each member, one part that seldom comes to its work
+	// The member that has removed the group, or may have, and lacks its log; from 1; zero: none.
+	gone         int
+	had          directory.Tombstone // of that member
 	proposals    []*Proposal
 	owners       []*Group
 	acknowledged map[string]bool

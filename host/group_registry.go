@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -135,3 +136,35 @@ func (h *Host) Group(id raft.GroupID) *Group { return h.registry.find(id) }
 
 // Groups returns the groups that this host has joined, in the order in which it has joined them.
 func (h *Host) Groups() []*Group { return slices.Clone(h.registry.all()) }
+
+// Stored returns the groups of which the data directory has entries or a snapshot, ascending. With Config.KeepFounders
+// it also has those that were only joined. If the WAL cannot be read, the host stops.
+func (h *Host) Stored() []raft.GroupID {
+	ids, err := directory.StoredGroups(h.log, h.snapshots)
+	h.checkLog(err)
+	ids = append(ids, h.repairs.pendingGroups()...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Inspect reports what the data directory has of a group: entries or a snapshot; founders from an earlier Join (see
+// Config.KeepFounders); and the note that Remove has deleted entries of it.
+func (h *Host) Inspect(id raft.GroupID) (entries, founders, removed bool, err error) {
+	kept, _, err := directory.KeptFounders(h.log, id)
+	var r directory.Tombstone
+	if rejoined, was := h.registry.wasRemoved(id); was && err == nil {
+		name := directory.RemovedName(id)
+		if rejoined {
+			name = directory.RejoinedName(id)
+		}
+		r, err = directory.ReadTombstone(h.config.FS, h.removedDir(), name)
+	}
+	h.checkLog(err)
+	return h.hasEntries(id), len(kept.Members) > 0, r.LastIndex > 0 && !r.Repair, err
+}
+
+// hasEntries reports whether the data directory has entries or a snapshot of a group.
+func (h *Host) hasEntries(id raft.GroupID) bool {
+	last, _ := h.snapshots.End(id)
+	return last > 0 || h.log.Group(id).LastIndex > 0 || h.repairs.isPending(id)
+}

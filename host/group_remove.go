@@ -2,16 +2,13 @@ package host
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path"
-	"strconv"
-	"strings"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 )
 
@@ -21,14 +18,6 @@ import (
 //
 // When the group is joined again, the tombstone is renamed. From then on the group's log and snapshots are the new
 // member's, and no start deletes them. The tombstone stays until they have made it obsolete.
-
-const (
-	rejoinedSuffix = ".joined"
-)
-
-func removedName(id raft.GroupID) string { return fmt.Sprintf("%016x", uint64(id)) }
-
-func rejoinedName(id raft.GroupID) string { return removedName(id) + rejoinedSuffix }
 
 // Remove deletes a group's log and snapshots from the host. The caller deletes the state machine's own files. A small
 // tombstone with the member's term and vote stays, so that the group can be joined again safely.
@@ -48,7 +37,7 @@ func (h *Host) Remove(id raft.GroupID) error {
 	defer h.repairs.files.RUnlock()
 	if rejoined, removed := h.registry.wasRemoved(id); rejoined || !removed { // else an earlier call has got this far
 		r, err := h.tombstoneOf(id)
-		if err == nil && !r.isEmpty() {
+		if err == nil && !r.IsEmpty() {
 			err = h.markRemoved(id, &r)
 		}
 		if err != nil {
@@ -60,11 +49,11 @@ func (h *Host) Remove(id raft.GroupID) error {
 }
 
 // markRemoved durably writes a group's tombstone.
-func (h *Host) markRemoved(id raft.GroupID, r *tombstone) error {
+func (h *Host) markRemoved(id raft.GroupID, r *directory.Tombstone) error {
 	if err := h.config.FS.MkdirAll(h.removedDir()); err != nil {
 		return err
 	}
-	if err := r.write(h.config.FS, h.removedDir(), removedName(id)); err != nil {
+	if err := r.Write(h.config.FS, h.removedDir(), directory.RemovedName(id)); err != nil {
 		return err
 	}
 	h.registry.noteRemoved(id, false)
@@ -102,7 +91,7 @@ func (h *Host) checkLog(err error) {
 
 // prepareRejoin prepares the data directory for a group that is about to be joined, and returns its tombstone, which is
 // empty if the group was never removed from this host.
-func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
+func (h *Host) prepareRejoin(id raft.GroupID) (r directory.Tombstone, err error) {
 	rejoined, removed := h.registry.wasRemoved(id)
 	if !removed {
 		return r, nil
@@ -119,7 +108,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 		if err := fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 		}
-		if err := h.renameTombstone(removedName(id), rejoinedName(id)); err != nil {
+		if err := h.renameTombstone(directory.RemovedName(id), directory.RejoinedName(id)); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 		}
 		h.registry.noteRemoved(id, true)
@@ -129,7 +118,7 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 	if err := fsys.SyncDir(dir); err != nil {
 		return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 	}
-	if r, err = readTombstone(fsys, dir, rejoinedName(id)); err == nil {
+	if r, err = directory.ReadTombstone(fsys, dir, directory.RejoinedName(id)); err == nil {
 		h.logger.Info("this member cannot lead until it has caught up with its former log",
 			"group", uint64(id), "index", uint64(r.LastIndex), "term", uint64(r.LastTerm))
 	}
@@ -139,13 +128,14 @@ func (h *Host) prepareRejoin(id raft.GroupID) (r tombstone, err error) {
 func (h *Host) renameTombstone(from, to string) error {
 	fsys, dir := h.config.FS, h.removedDir()
 	// A copy under the old name would be restored, and the next start would delete the new member's data.
-	if err := errors.Join(tombstoneFile(from).Unmirror(fsys, dir), tombstoneFile(to).Unmirror(fsys, dir)); err != nil {
+	if err := errors.Join(directory.TombstoneFile(from).Unmirror(fsys, dir),
+		directory.TombstoneFile(to).Unmirror(fsys, dir)); err != nil {
 		return err
 	}
 	if err := fsys.Rename(path.Join(dir, from), path.Join(dir, to)); err != nil {
 		return err
 	}
-	tombstoneFile(to).Heal(fsys, dir, h.reportCorruption) // the scrubber retries it
+	directory.TombstoneFile(to).Heal(fsys, dir, h.reportCorruption) // the scrubber retries it
 	return nil
 }
 
@@ -163,7 +153,7 @@ func (g *Group) errNoLeader() error {
 
 // dropTombstone deletes the tombstone of a rejoined group, whose new log has caught up with it.
 func (h *Host) dropTombstone(id raft.GroupID) {
-	if err := tombstoneFile(rejoinedName(id)).Remove(h.config.FS, h.removedDir()); err != nil {
+	if err := directory.TombstoneFile(directory.RejoinedName(id)).Remove(h.config.FS, h.removedDir()); err != nil {
 		h.logger.Warn("failed to remove obsolete tombstone file", "error", err)
 		return // it does no harm
 	}
@@ -173,7 +163,7 @@ func (h *Host) dropTombstone(id raft.GroupID) {
 
 // finishRemovals deletes what a crash has left of groups that were removed.
 func (h *Host) finishRemovals() error {
-	removed, rejoined, err := readRemoved(h.config.FS, h.config.Dir)
+	removed, rejoined, err := directory.ReadRemoved(h.config.FS, h.config.Dir)
 	if err != nil {
 		return err
 	}
@@ -184,8 +174,8 @@ func (h *Host) finishRemovals() error {
 	}
 	for _, id := range rejoined {
 		h.registry.noteRemoved(id, true)
-		r, err := readTombstone(h.config.FS, h.removedDir(), rejoinedName(id))
-		h.repairs.setPending(id, r.repair || err != nil) // in doubt the former WALs are kept; Join reports the error
+		r, err := directory.ReadTombstone(h.config.FS, h.removedDir(), directory.RejoinedName(id))
+		h.repairs.setPending(id, r.Repair || err != nil) // in doubt the former WALs are kept; Join reports the error
 	}
 	for _, id := range removed {
 		h.repairs.setPending(id, false)
@@ -197,34 +187,6 @@ func (h *Host) finishRemovals() error {
 		}
 	}
 	return nil
-}
-
-// readRemoved returns the groups that were removed from the data directory dir, and those that were joined again since.
-// A group that is in both lists was removed once more, and counts as removed.
-func readRemoved(fsys vfs.FS, dir string) (removed, rejoined []raft.GroupID, err error) {
-	names, err := fsys.List(path.Join(dir, datadir.RemovedDir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, nil
-	}
-	if err != nil {
-		return nil, nil, errorf("balsa: list removed groups: %w", err)
-	}
-	for _, name := range names {
-		if strings.HasSuffix(name, ".new") { // a crash has kept it from getting its name: see datadir.File
-			continue
-		}
-		of := &removed
-		number, joined := strings.CutSuffix(name, rejoinedSuffix)
-		if joined {
-			of = &rejoined
-		}
-		id, err := strconv.ParseUint(number, 16, 64)
-		if err != nil || removedName(raft.GroupID(id)) != number {
-			return nil, nil, fmt.Errorf("balsa: %s is not the name of a group", path.Join(dir, datadir.RemovedDir, name))
-		}
-		*of = append(*of, raft.GroupID(id))
-	}
-	return removed, rejoined, nil
 }
 
 // wasRemoved reports whether a group was removed from this host, and whether it was joined again since.
@@ -245,4 +207,72 @@ func (d *registry) forgetRemoved(id raft.GroupID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.removed, id)
+}
+
+// tombstoneOf computes the tombstone of a group from the data directory. The group is not joined.
+func (h *Host) tombstoneOf(id raft.GroupID) (r directory.Tombstone, err error) {
+	if rejoined, _ := h.registry.wasRemoved(id); rejoined {
+		if r, err = directory.ReadTombstone(h.config.FS, h.removedDir(), directory.RejoinedName(id)); err != nil {
+			return r, err
+		}
+	}
+	r.Merge(h.promisesOf(h.log.Summary(id)))
+	return r, nil
+}
+
+// promisesOf returns the tombstone of a log and the group's snapshots.
+func (h *Host) promisesOf(had wal.Summary) (r directory.Tombstone) {
+	log := directory.LogState(had.Recovered)
+	r.HardState = log.HardState
+	r.Advance(log.Last, log.LastTerm())
+	r.Advance(h.snapshots.End(had.Group)) // it may be newer than the log, and was acknowledged all the same
+	if r.CurrentTerm < r.LastTerm {       // see resetTo
+		r.HardState = raft.HardState{CurrentTerm: r.LastTerm}
+	}
+	// Without them the member asks nobody, and waits for a leader.
+	r.Members, _ = raft.DecodeConfiguration(h.lastMembers(had).Data)
+	return r
+}
+
+// noteMembers gives the WAL's summary a configuration that only a snapshot has. A member that loses the snapshot would
+// otherwise vote by the initial members, and ask those for its entries.
+func (h *Host) noteMembers(id raft.GroupID) error {
+	return h.log.NoteMembers(id, h.lastMembers(h.log.Summary(id)))
+}
+
+// lastMembers returns the last configuration in a log and the group's snapshots.
+func (h *Host) lastMembers(had wal.Summary) raft.Entry {
+	members, log := had.Members, directory.LogState(had.Recovered)
+	if n := len(had.Configurations); n > 0 && members.Index == 0 { // a later one was truncated
+		if es, err := h.log.Entries(had.Group, had.Configurations[n-1], had.Configurations[n-1], 0); err == nil {
+			members = es[0]
+		}
+	}
+	m, ok, _ := h.snapshots.Latest(had.Group)
+	if ok && (m.Index >= members.Index || m.Index >= log.First && !directory.Holds(log, m)) {
+		return raft.Entry{Index: m.Index, Data: m.Configuration}
+	}
+	return members
+}
+
+// markRepairing durably writes the tombstone of a group that is about to lose entries.
+func (h *Host) markRepairing(id raft.GroupID, now directory.Tombstone) error {
+	h.repairs.files.RLock()
+	defer h.repairs.files.RUnlock()
+	fsys, dir := h.config.FS, h.removedDir()
+	r, err := directory.ReadTombstone(fsys, dir, directory.RejoinedName(id))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fsys.MkdirAll(dir)
+	}
+	if err != nil {
+		return err
+	}
+	r.Merge(now)
+	r.Repair = true
+	if err := r.Write(fsys, dir, directory.RejoinedName(id)); err != nil {
+		return err
+	}
+	h.registry.noteRemoved(id, true)
+	h.repairs.setPending(id, true)
+	return nil
 }

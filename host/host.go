@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
@@ -30,13 +31,6 @@ type Transport interface {
 	SetPeer(id raft.NodeID, address string)
 	// Recheck asks Host.Admit again about all connections.
 	Recheck()
-}
-
-// Rand is where a host's randomness comes from. *rand.Rand of math/rand/v2 satisfies it. One goroutine at a time
-// uses it.
-type Rand interface {
-	raft.Rand
-	Uint64() uint64
 }
 
 // Config is what a host is opened with. The first group of fields is required.
@@ -227,7 +221,7 @@ func Open(config Config) (_ *Host, err error) {
 // checkComplete rejects a directory that has only a part of a member's files, or those of several.
 func checkComplete(s datadir.State) error {
 	switch s.Kind {
-	case datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack:
+	case datadir.Unreadable, datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack:
 		return s.Condition()
 	}
 	return nil
@@ -259,17 +253,17 @@ func (h *Host) openMetadata(incarnation uint64) error {
 	if h.promised, err = datadir.LongestPromise(fsys, dir, config.Promise); err != nil {
 		return err
 	}
-	return finishNewCluster(fsys, dir, &identity)
+	return directory.FinishNewCluster(fsys, dir, &identity)
 }
 
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
 	if h.config.Compaction.Compress { // removes the uncompressed snapshots that a crash has left: see Sender.fallBack
-		if err := removeFiles(fsys, path.Join(dir, datadir.OutgoingDir)); err != nil {
+		if err := directory.RemoveFiles(fsys, path.Join(dir, datadir.OutgoingDir)); err != nil {
 			return err
 		}
 	}
-	if err := removeFiles(fsys, path.Join(dir, datadir.CopiesDir)); err != nil {
+	if err := directory.RemoveFiles(fsys, path.Join(dir, datadir.CopiesDir)); err != nil {
 		return err
 	}
 	h.snapshots, err = snapshot.Open(fsys, path.Join(dir, datadir.SnapshotsDir), snapshot.Options{
@@ -327,7 +321,7 @@ func (h *Host) Connect(t Transport) {
 	h.transport = t
 	h.shard.flusher = batchsend.Of(t)
 	for _, g := range h.shard.groups {
-		g.followed = nil
+		g.onShard.followed = nil
 		h.followMembers(g, g.configuration.Load().Members)
 	}
 	t.Recheck()
@@ -443,7 +437,7 @@ func (h *Host) observe(g *Group, e raft.Event) {
 	case raft.EventLeader, raft.EventQuorumLost, raft.EventCandidate, raft.EventTruncated:
 		level = slog.LevelInfo
 	case raft.EventLostLog:
-		g.warnOfLostLog(e)
+		g.onShard.warnOfLostLog(e)
 	case raft.EventFollower:
 		if e.Node != 0 {
 			level = slog.LevelInfo
@@ -463,7 +457,9 @@ func (h *Host) Err() error {
 }
 
 // fail stops the host for good, because nothing is known of the disk after a failed write.
-func (h *Host) fail(err error) { h.halt("stopped this member after a WAL failure", markCorrupt(err)) }
+func (h *Host) fail(err error) {
+	h.halt("stopped this member after a WAL failure", directory.MarkCorrupt(err))
+}
 
 // halt stops the host, and logs that. It reports whether the host was running.
 func (h *Host) halt(message string, err error) (first bool) {

@@ -94,7 +94,7 @@ func (c *MembersChange) begin(g *Group) {
 	}
 	if c.follows = c.change.ID != 0 && c.change.ID == c.change.Base; c.follows {
 		c.taken = true
-		c.observe(g.committed)
+		c.observe(g.onShard.committed)
 		return
 	}
 	for c.change.ID == 0 || c.change.ID == FirstBase {
@@ -102,7 +102,7 @@ func (c *MembersChange) begin(g *Group) {
 	}
 	switch c.change.Base {
 	case 0:
-		c.change.Base = g.raft.Configuration().Change
+		c.change.Base = g.onShard.raft.Configuration().Change
 	case FirstBase:
 		c.change.Base = 0
 	}
@@ -112,9 +112,9 @@ func (c *MembersChange) begin(g *Group) {
 // ask gives the core the change, which asks the leader for it. To ask twice does no harm: the change is known by
 // its id.
 func (c *MembersChange) ask(g *Group) {
-	c.term, c.asked, c.accepted = g.raft.Term(), 0, false
+	c.term, c.asked, c.accepted = g.onShard.raft.Term(), 0, false
 	c.asks++
-	if err := g.raft.ChangeMembers(c.change); err != nil {
+	if err := g.onShard.raft.ChangeMembers(c.change); err != nil {
 		c.answered(g, err)
 	}
 }
@@ -123,18 +123,18 @@ func (c *MembersChange) ask(g *Group) {
 func (c *MembersChange) tick(g *Group) {
 	if c.follows {
 		// A configuration that is not committed can be truncated, and the log would then never report it.
-		if !c.seen && g.raft.Configuration().Change != c.change.ID {
+		if !c.seen && g.onShard.raft.Configuration().Change != c.change.ID {
 			c.end(&raft.ChangeError{ID: c.change.ID, Reason: raft.ChangeStale,
 				Detail: "the change in progress was replaced; read the members again"})
 		}
 		return
 	}
 	c.asked++
-	again := c.asked >= g.raft.HeartbeatTicks()
+	again := c.asked >= g.onShard.raft.HeartbeatTicks()
 	if c.accepted {
 		// The log will show the outcome of the change, unless a snapshot replaces that part of it. Then only a leader
 		// knows.
-		again = !c.seen && (c.term != g.raft.Term() || c.asked >= g.raft.ElectionTicks())
+		again = !c.seen && (c.term != g.onShard.raft.Term() || c.asked >= g.onShard.raft.ElectionTicks())
 	}
 	if c.stale == nil && again {
 		c.ask(g)
@@ -162,7 +162,7 @@ func (c *MembersChange) answered(g *Group, err error) {
 		// and then another one. The log will show that, unless a snapshot replaces that part of it.
 		c.stale = errorf("%w: the membership change may have been made before another one: %w",
 			ErrUnknownOutcome, err)
-		if g.committed.Change != c.change.Base {
+		if g.onShard.committed.Change != c.change.Base {
 			c.end(c.stale) // a later configuration is applied here already: the log may show nothing more
 		}
 	case errors.As(err, &e) && e.Reason != raft.ChangeBusy && e.Reason != raft.ChangeNotLeader:
@@ -174,7 +174,7 @@ func (c *MembersChange) answered(g *Group, err error) {
 
 // configured handles a configuration that is committed and applied. It is called with all of them in order, except
 // those that a snapshot has replaced.
-func (g *Group) configured(at raft.ConfigurationAt) {
+func (g *shardSide) configured(at raft.ConfigurationAt) {
 	if at.Index < g.committed.Index {
 		return // followCommitted was ahead of the applier
 	}
@@ -182,7 +182,7 @@ func (g *Group) configured(at raft.ConfigurationAt) {
 	if _, ok := at.Member(g.host.config.ID); ok {
 		g.member = true
 	}
-	for c := range waitersOf[*MembersChange](g) {
+	for c := range waitersOf[*MembersChange](g.Group) {
 		c.observe(at)
 	}
 }
@@ -203,7 +203,7 @@ func (c *MembersChange) observe(at raft.ConfigurationAt) {
 
 // followCommitted stands in for the applier while the state machine has no state. Otherwise no change that was asked
 // for here would end, not even the one that brings the state back.
-func (g *Group) followCommitted() {
+func (g *shardSide) followCommitted() {
 	c := &g.status.Configuration // only the shard writes status
 	if g.refill.lacks.Load() && g.committed.Index < c.Index && c.Index <= g.status.CommitIndex {
 		g.configured(*c)
@@ -222,7 +222,7 @@ const joinPatience = 10
 // Either counts only when no leader has spoken to this member for two election timeouts. A member that was removed
 // and added again goes through its own removal as it catches up, and must not stop there. And a leader that was
 // removed hands over first.
-func (g *Group) checkRemoval() {
+func (g *shardSide) checkRemoval() {
 	g.silence++
 	if g.raft.HearsLeader() {
 		g.silence, g.stranger = 0, 0
@@ -250,11 +250,71 @@ func (c *MembersChange) abandon(g *Group) {
 	switch {
 	case c.ended():
 	case c.seen:
-		c.end(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s", g.raft.ChangeWaits()))
+		c.end(fmt.Errorf("balsa: the membership change has started and continues; it waits: %s",
+			g.onShard.raft.ChangeWaits()))
 	case c.taken:
 		c.end(errorf("%w: the leader has accepted the membership change, but it is not committed yet",
 			ErrUnknownOutcome))
 	default:
 		c.end(errors.Join(errorf("%w: the membership change was not started", ErrUnknownOutcome), c.why))
 	}
+}
+
+// The core gets reports about state machines, so that it promotes no learner that is too old, and transfers leadership
+// to no member without state: see raft.MachineReport.
+
+// leveled is a Machine that records the command version in its own state, and not in the session table. The server's
+// store does, as its feature level.
+type leveled interface {
+	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
+	// Both are zero if it has no levels.
+	FeatureLevels() (known, inUse uint32)
+}
+
+// versionAsker is a Machine that can ask a member of 0.1.0 or 0.2.0, which does not report it, for its command version.
+type versionAsker interface {
+	// AskVersion does not block. It calls respond at most once, with zero if the member did not respond.
+	AskVersion(member raft.NodeID, respond func(version uint32))
+}
+
+// startReports makes the first report. Called by Join, once the state machine is restored.
+func (g *shardSide) startReports() {
+	known := knownVersion(g.machine)
+	if l, ok := g.machine.(leveled); ok {
+		if level, _ := l.FeatureLevels(); level > 0 {
+			g.leveled, known = l, level
+		}
+	}
+	g.report = raft.MachineReport{ID: g.host.config.ID, CommandVersion: known}
+	g.noteFeatureLevel()
+	g.reportMachine()
+}
+
+// noteFeatureLevel is called by the applier. The shard must not call the state machine, which may block.
+func (g *Group) noteFeatureLevel() {
+	if g.leveled != nil {
+		_, inUse := g.leveled.FeatureLevels()
+		g.featureLevel.Store(inUse)
+	}
+}
+
+// reportMachine reports changes to the core. Called by the shard, as is askVersion.
+func (g *shardSide) reportMachine() {
+	now := g.report
+	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.refill.lacks.Load()
+	if now != g.report {
+		g.report = now
+		g.raft.ReportMachine(now)
+	}
+}
+
+func (g *shardSide) askVersion(peer raft.NodeID) {
+	respond := func(version uint32) {
+		g.host.shard.inbox.Put(input{kind: inputVersion, group: g.Group, from: peer, version: version}, 0, 0)
+	}
+	if asker, ok := g.machine.(versionAsker); ok {
+		asker.AskVersion(peer, respond)
+		return
+	}
+	respond(g.report.VersionInUse) // there is no way to ask: rely on its probation, or it stays a learner
 }

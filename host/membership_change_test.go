@@ -35,13 +35,13 @@ func without3(c *cluster, stop func() bool) *MembersChange {
 func TestChangeEndsWhenItIsMade(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(1)
-	ch := without3(c, func() bool { return m.group.committed.Change != 0 })
+	ch := without3(c, func() bool { return m.group.onShard.committed.Change != 0 })
 	expect(t, "begun", isClosed(ch.Begun()), true)
-	expect(t, "at its end while "+m.group.committed.String(), isClosed(ch.Done()), false)
+	expect(t, "at its end while "+m.group.onShard.committed.String(), isClosed(ch.Done()), false)
 	c.settle()
 	expect(t, "at its end", isClosed(ch.Done()), true)
 	expect(t, "its outcome", ch.Err(), nil)
-	expect(t, "the members", m.group.committed.String(), "(1 2)")
+	expect(t, "the members", m.group.onShard.committed.String(), "(1 2)")
 }
 
 // TestRemovalThatMayBeUndone: a member does not stop before its removal is committed. Until then it may be needed
@@ -50,13 +50,13 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
 	without3(c, func() bool {
-		_, in := m.group.raft.Configuration().Member(3)
+		_, in := m.group.onShard.raft.Configuration().Member(3)
 		return !in
 	})
-	if m.group.committed.Index == m.group.raft.Configuration().Index {
+	if m.group.onShard.committed.Index == m.group.onShard.raft.Configuration().Index {
 		t.Fatal("its removal is committed already")
 	}
-	for range 4 * m.group.raft.ElectionTicks() {
+	for range 4 * m.group.onShard.raft.ElectionTicks() {
 		c.network = nil
 		m.tick()
 	}
@@ -68,11 +68,11 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 // TestRestartKnowsTheMembers: the log after the snapshot says who the members are.
 func TestRestartKnowsTheMembers(t *testing.T) {
 	c := newCluster(t, 3).startAll()
-	without3(c, func() bool { return c.member(2).group.committed.String() == "(1 2)" })
+	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
 	m := c.member(2)
 	m.kill()
 	m.start()
-	if got := m.group.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
+	if got := m.group.onShard.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
 		t.Errorf("after a restart the voters are %v, want 1 and 2", got)
 	}
 }
@@ -81,17 +81,17 @@ func TestRestartKnowsTheMembers(t *testing.T) {
 // does. The configuration that the member was first started with does not count.
 func TestRestartKnowsTheMembersOfItsSnapshot(t *testing.T) {
 	c := compacting(t, 3)
-	without3(c, func() bool { return c.member(2).group.committed.String() == "(1 2)" })
+	without3(c, func() bool { return c.member(2).group.onShard.committed.String() == "(1 2)" })
 	c.settle()
 	c.fill(c.member(1), 0, 60)
 	m := c.member(2)
-	at := m.group.raft.Configuration().Index
+	at := m.group.onShard.raft.Configuration().Index
 	m.kill()
 	m.start()
 	if m.first() <= at {
 		t.Fatalf("the log still has the configuration at %d: %v", at, m.group.Status())
 	}
-	if got := m.group.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
+	if got := m.group.onShard.raft.Configuration().Voters(); !slices.Equal(got, []raft.NodeID{1, 2}) {
 		t.Errorf("after a restart the voters are %v, want 1 and 2", got)
 	}
 }
@@ -183,7 +183,7 @@ func TestAdmitByOneThatLeaves(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m, known := c.member(3), c.member(2).host.Identity().Incarnation
 	without3(c, func() bool {
-		_, in := m.group.raft.Configuration().Member(3)
+		_, in := m.group.onShard.raft.Configuration().Member(3)
 		return !in
 	})
 	if err := m.host.Admit(2, known); err != nil {
@@ -225,11 +225,11 @@ func TestStrangerAsksOnceMore(t *testing.T) {
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
-	m.alone(4 * m.group.raft.ElectionTicks())
-	s := m.group.raft.Status()
+	m.alone(4 * m.group.onShard.raft.ElectionTicks())
+	s := m.group.onShard.raft.Status()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	if asked := m.alone(2 * m.group.raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
+	if asked := m.alone(2 * m.group.onShard.raft.ElectionTicks()); asked == 0 || m.group.Err() != nil {
 		t.Errorf("it asks %d more times, and says %v", asked, m.group.Err())
 	}
 	if m.alone(1); !errors.Is(m.group.Err(), ErrRemoved) {
@@ -252,13 +252,14 @@ func TestStrangerAddedAgain(t *testing.T) {
 			c.settle()
 			m := c.member(3)
 			g := m.group
-			m.alone(4 * g.raft.ElectionTicks())
-			s, is := g.raft.Status(), g.Configuration().Configuration
+			m.alone(4 * g.onShard.raft.ElectionTicks())
+			s, is := g.onShard.raft.Status(), g.Configuration().Configuration
 			without := is
 			without.Members = is.Members[:2]
 			m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 			m.work()
-			m.alone(2 * g.raft.ElectionTicks()) // at the next tick it will stop, unless a leader speaks to it before
+			// At the next tick it will stop, unless a leader speaks to it before.
+			m.alone(2 * g.onShard.raft.ElectionTicks())
 			m.stalled[PartApplier] = !test.executed
 			change := func(i raft.Index, c raft.Configuration) raft.Entry {
 				return raft.Entry{
@@ -273,7 +274,7 @@ func TestStrangerAddedAgain(t *testing.T) {
 			m.work()
 			m.host.Unreachable(1)
 			m.work()
-			if got := g.raft.Status().CommitIndex; got != s.LastIndex+test.committed {
+			if got := g.onShard.raft.Status().CommitIndex; got != s.LastIndex+test.committed {
 				t.Fatalf("it is told that %d entries are committed, and knows of %d", s.LastIndex+test.committed, got)
 			}
 			m.tick()
@@ -291,7 +292,7 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 	c.elect(1)
 	c.settle()
 	m := c.member(3)
-	s, without := m.group.raft.Status(), m.group.Configuration().Configuration
+	s, without := m.group.onShard.raft.Status(), m.group.Configuration().Configuration
 	without.Members = without.Members[:2]
 	removal := raft.Entry{Term: s.Term, Index: s.LastIndex + 1, Type: raft.EntryConfiguration}
 	removal.Data = raft.AppendConfiguration(nil, without)
@@ -302,7 +303,7 @@ func TestRemovalBeforeAnotherChange(t *testing.T) {
 		Entries: []raft.Entry{removal, next},
 	})
 	m.work()
-	if m.alone(4 * m.group.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
+	if m.alone(4 * m.group.onShard.raft.ElectionTicks()); !errors.Is(m.group.Err(), ErrRemoved) {
 		t.Errorf("it says %v", m.group.Err())
 	}
 }
@@ -315,14 +316,14 @@ func TestStrangerWhileLed(t *testing.T) {
 	c.settle()
 	m := c.member(3)
 	g := m.group
-	m.alone(4 * g.raft.ElectionTicks())
-	s := g.raft.Status()
+	m.alone(4 * g.onShard.raft.ElectionTicks())
+	s := g.onShard.raft.Status()
 	m.receive(1, raft.AppendEntries{Term: s.Term, LeaderID: 1, PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm})
 	m.work()
 	m.receive(2, raft.RequestVoteReply{Term: s.Term, PreVote: true, Stranger: s.LastIndex + 1})
 	m.work()
-	told := g.stranger
-	m.alone(4 * g.raft.ElectionTicks())
+	told := g.onShard.stranger
+	m.alone(4 * g.onShard.raft.ElectionTicks())
 	expect(t, "who has told it", told, 2)
 	if err := g.Err(); err != nil {
 		t.Errorf("it stops: %v", err)
@@ -337,7 +338,7 @@ func TestStaleInDoubt(t *testing.T) {
 	ask := func(asks int, base uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: 7, Base: base})
 		ch.asks = asks
-		m.group.waiters = append(m.group.waiters, ch)
+		m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
 		m.group.changeAnswered(raft.ChangeAnswer{ID: 7, Err: stale})
 		return ch
 	}
@@ -348,7 +349,7 @@ func TestStaleInDoubt(t *testing.T) {
 	expect(t, "asked twice, it has ended before the log tells", isClosed(ch.Done()), false)
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2)}
 	later.Change = 8
-	m.group.configured(later)
+	m.group.onShard.configured(later)
 	expect(t, "it has ended when a later one is committed", isClosed(ch.Done()), true)
 	expect(t, "its outcome is unknown", errors.Is(ch.Err(), ErrUnknownOutcome) && errors.Is(ch.Err(), stale), true)
 	ch = ask(2, 0)
@@ -359,7 +360,7 @@ func TestStaleInDoubt(t *testing.T) {
 	// arrives when another change has been made.
 	ch = newMembersChange(raft.Change{ID: 7, Base: 8})
 	ch.asks = 1
-	m.group.waiters = append(m.group.waiters, ch)
+	m.group.onShard.waiters = append(m.group.onShard.waiters, ch)
 	m.group.changeAnswered(raft.ChangeAnswer{ID: 7})
 	m.group.changeAnswered(raft.ChangeAnswer{ID: 7, Err: stale})
 	expect(t, "taken, it has ended before the log tells", isClosed(ch.Done()), false)
@@ -398,13 +399,13 @@ func TestChangesEndOnce(t *testing.T) {
 	ask := func(id uint64) *MembersChange {
 		ch := newMembersChange(raft.Change{ID: id})
 		ch.asks = 1
-		g.waiters = append(g.waiters, ch)
+		g.onShard.waiters = append(g.onShard.waiters, ch)
 		return ch
 	}
 	committed := func(i raft.Index, id uint64, wanted raft.Suffrage) {
 		c := raft.NewConfiguration(1, 2, 3)
 		c.Change, c.Members[2].Target = id, wanted
-		g.configured(raft.ConfigurationAt{Index: i, Configuration: c})
+		g.onShard.configured(raft.ConfigurationAt{Index: i, Configuration: c})
 	}
 	first, second, other := ask(7), ask(8), ask(9)
 	committed(5, 7, raft.Learner)
@@ -472,17 +473,17 @@ func TestChangeIsAskedForAgain(t *testing.T) {
 func TestRemovedStops(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.member(3)
-	without3(c, func() bool { return m.group.committed.String() == "(1 2)" })
-	m.alone(2 * m.group.raft.ElectionTicks())
+	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
+	m.alone(2 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "why it has stopped within two election timeouts", m.group.Err(), nil)
-	m.alone(2 * m.group.raft.ElectionTicks())
+	m.alone(2 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "stopped because it was removed", errors.Is(m.group.Err(), ErrRemoved), true)
 
 	c = newCluster(t, 3)
 	c.raft.Configuration.Members = c.raft.Configuration.Members[:2]
 	m = c.member(3)
 	m.start()
-	m.alone(10 * m.group.raft.ElectionTicks())
+	m.alone(10 * m.group.onShard.raft.ElectionTicks())
 	expect(t, "why a new one has stopped", m.group.Err(), nil)
 }
 
@@ -520,7 +521,7 @@ func TestChangeThatASnapshotPassesOver(t *testing.T) {
 	m.work()
 	later := raft.ConfigurationAt{Index: 9, Configuration: raft.NewConfiguration(1, 2, 3)}
 	later.Change = ch.change.ID + 1
-	m.group.configured(later)
+	m.group.onShard.configured(later)
 	expect(t, "it has ended before the leader was asked again", isClosed(ch.Done()), false)
 	for range c.raft.ElectionTicks {
 		m.receive(1, raft.AppendEntries{Term: m.term()})
@@ -560,15 +561,15 @@ func TestAbandonedChangeSaysHowFarItIs(t *testing.T) {
 func TestFollowChange(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	g := c.member(1).group
-	without3(c, func() bool { return g.raft.Configuration().Change != 0 })
-	id := g.raft.Configuration().Change
+	without3(c, func() bool { return g.onShard.raft.Configuration().Change != 0 })
+	id := g.onShard.raft.Configuration().Change
 	follower, truncated := g.ChangeMembers(raft.Change{ID: id, Base: id}), g.ChangeMembers(raft.Change{ID: 9, Base: 9})
 	c.member(1).work()
-	g.tickWaiters()
+	g.onShard.tickWaiters()
 	expect(t, "begun before its commit", isClosed(follower.Begun()), false)
 	expect(t, "a change that is not in force is stale", errors.As(truncated.Err(), new(*raft.ChangeError)), true)
 	c.settle()
 	expect(t, "at its end", isClosed(follower.Done()), true)
 	expect(t, "its outcome", follower.Err(), nil)
-	expect(t, "the last change", g.committed.Change, id)
+	expect(t, "the last change", g.onShard.committed.Change, id)
 }

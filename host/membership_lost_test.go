@@ -20,7 +20,7 @@ func TestDiscardCrashes(t *testing.T) {
 		}
 	}
 	random, disk := rand.New(rand.NewPCG(1, 2)), memfs.New()
-	has := func(d *memfs.FS, dir string) bool { names, _ := d.List(dir); return slices.Contains(names, "file") }
+	has := func(d *memfs.FS, dir string) bool { names, _ := d.List(dir); return slices.Contains(names, "wal-file") }
 	discard := func(d *memfs.FS, incarnation uint64) error {
 		return Discard(d, "d", Identity{ClusterID: 1, Member: 1, Incarnation: incarnation}, func() error { return nil })
 	}
@@ -30,7 +30,7 @@ func TestDiscardCrashes(t *testing.T) {
 	}
 	check(discard(disk, 1))
 	for _, dir := range []string{"d/wal", "d/store/a", "d/lost+found", "d/corrupt/replaced/older"} {
-		check(errors.Join(disk.MkdirAll(dir), datadir.SetMarker(disk, dir+"/file", true)))
+		check(errors.Join(disk.MkdirAll(dir), datadir.SetMarker(disk, dir+"/wal-file", true)))
 	}
 	var crashed []*memfs.FS
 	disk.SetHook(func(memfs.Op, string) error {

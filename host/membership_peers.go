@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -12,7 +13,7 @@ import (
 //
 // Everything that Admit reads is stored before the transport rechecks its connections. Otherwise Admit could accept one
 // on stale data, it would never be rechecked, and messages from the wrong incarnation would count.
-func (g *Group) followConfiguration(c *raft.ConfigurationAt) {
+func (g *shardSide) followConfiguration(c *raft.ConfigurationAt) {
 	if c != nil {
 		g.configuration.Store(c)
 	}
@@ -20,7 +21,7 @@ func (g *Group) followConfiguration(c *raft.ConfigurationAt) {
 	ended := g.vouch.end(g.raft.Status().CommitIndex)
 	switch {
 	case c != nil:
-		g.host.followMembers(g, c.Members)
+		g.host.followMembers(g.Group, c.Members)
 		g.recheck()
 	case ended:
 		g.host.transport.Recheck()
@@ -39,22 +40,22 @@ type peerAddress struct {
 // followMembers gives the transport the members of a group, if they have changed. It keeps removed members for a while,
 // because the leader still has to notify them.
 func (h *Host) followMembers(g *Group, are []raft.Member) {
-	was := g.followed
-	g.followed = nil
+	was := g.onShard.followed
+	g.onShard.followed = nil
 	for _, m := range g.withFormerMembers(are) {
 		if m.ID != h.config.ID && m.Address != "" {
-			g.followed = append(g.followed, m)
+			g.onShard.followed = append(g.onShard.followed, m)
 		}
 	}
-	for _, m := range g.followed {
+	for _, m := range g.onShard.followed {
 		h.countPeer(m.ID, 1)
 	}
 	for _, m := range was {
 		if p := h.countPeer(m.ID, -1); p.groups == 0 {
-			p.left, p.stays = max(h.shard.ticks, 1), uint64(departure*g.raft.ElectionTicks())
+			p.left, p.stays = max(h.shard.ticks, 1), uint64(departure*g.onShard.raft.ElectionTicks())
 		}
 	}
-	for _, m := range g.followed {
+	for _, m := range g.onShard.followed {
 		// Of several groups the one counts whose members have changed last. A group that was away for long would
 		// otherwise bring an old address back with each change of other members.
 		moved := !slices.ContainsFunc(was, func(w raft.Member) bool { return w.ID == m.ID && w.Address == m.Address })
@@ -103,4 +104,23 @@ func (h *Host) dropPeers() {
 		}
 		return gone
 	})
+}
+
+// Find returns the member at an address in the current configuration, and its incarnation. Either is zero if it is
+// unknown. The third result is the index of that configuration. The transport calls it for joining servers that know
+// only addresses.
+func (h *Host) Find(address string) (member raft.NodeID, incarnation uint64, at raft.Index) {
+	for _, g := range h.registry.all() {
+		c := g.configuration.Load()
+		at = c.Index
+		for _, m := range c.Members {
+			// A member that is leaving may share its address with its replacement.
+			leaves := m.Target == raft.NonMember || m.Suffrage == raft.NonMember
+			isThere := strings.EqualFold(m.Address, address) || h.config.Addresses[m.ID] == address
+			if address != "" && isThere && (member == 0 || !leaves) {
+				member, incarnation = m.ID, m.Incarnation
+			}
+		}
+	}
+	return member, incarnation, at
 }

@@ -25,13 +25,13 @@ func TestWhoLeavesIsReached(t *testing.T) {
 	}
 	c.startAll()
 	m := c.member(1)
-	without3(c, func() bool { return m.group.committed.String() == "(1 2)" })
+	without3(c, func() bool { return m.group.onShard.committed.String() == "(1 2)" })
 	book := addressBook{post{m}, map[raft.NodeID]string{3: "host3"}}
 	m.host.transport = book
 	const told = 5 // election timeouts, raft's departTimeouts
-	c.pass(told * m.group.raft.ElectionTicks())
+	c.pass(told * m.group.onShard.raft.ElectionTicks())
 	expect(t, "while it is told", book.addresses[3], "host3")
-	c.pass(2 * told * m.group.raft.ElectionTicks())
+	c.pass(2 * told * m.group.onShard.raft.ElectionTicks())
 	expect(t, "long afterwards", book.addresses[3], "")
 }
 
@@ -98,7 +98,7 @@ func TestMembersAreReached(t *testing.T) {
 	moved := m.group.Configuration()
 	moved.Members = slices.Clone(moved.Members)
 	moved.Members[1].Address = "elsewhere"
-	m.group.followConfiguration(&moved)
-	c.pass(2 * departure * m.group.raft.ElectionTicks())
+	m.group.onShard.followConfiguration(&moved)
+	c.pass(2 * departure * m.group.onShard.raft.ElectionTicks())
 	expect(t, "when one has moved, long afterwards", fmt.Sprint(book.addresses), "map[2:elsewhere 3:host3]")
 }

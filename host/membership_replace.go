@@ -1,13 +1,18 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"math"
+	"path"
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The replacement of a lost data directory, on the other members (docs/adr/0025).
@@ -35,24 +40,24 @@ func (r *Replacement) Done() <-chan struct{} { return r.done }
 func (r *Replacement) Err() error { return r.err }
 
 func (r *Replacement) begin(g *Group) {
-	if len(g.waiters) >= changesMax {
+	if len(g.onShard.waiters) >= changesMax {
 		r.end(ErrOverloaded)
-	} else if err := g.replace(r.member, r.incarnation, false); err != nil {
+	} else if err := g.onShard.replace(r.member, r.incarnation, false); err != nil {
 		r.end(err)
 	}
 }
 
 func (r *Replacement) tick(g *Group) {
-	s := g.raft.Status()
+	s := g.onShard.raft.Status()
 	m, _ := s.Configuration.Member(r.member)
 	if r.ticks++; m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
 		r.end(nil)
-	} else if r.ticks >= g.raft.ElectionTicks() {
+	} else if r.ticks >= g.onShard.raft.ElectionTicks() {
 		r.end(errors.New("balsa: the replacement is not committed yet"))
 	}
 }
 
-func (g *Group) replace(member raft.NodeID, incarnation uint64, lost bool) error {
+func (g *shardSide) replace(member raft.NodeID, incarnation uint64, lost bool) error {
 	was, _ := g.raft.Configuration().Member(member)
 	err := g.raft.Replace(member, incarnation, lost)
 	if err == nil && was.Incarnation != incarnation {
@@ -120,18 +125,68 @@ func (s *Shard) followReplacedHosts() {
 	}
 	// Without a leader the list of hosts may be older than what a group knows.
 	hosts := h.Group(allHosts)
-	if hosts == nil || s.ticks%uint64(1+hosts.raft.ElectionTicks()/2) != 0 || !hosts.raft.HearsLeader() {
+	if hosts == nil || s.ticks%uint64(1+hosts.onShard.raft.ElectionTicks()/2) != 0 ||
+		!hosts.onShard.raft.HearsLeader() {
 		return
 	}
-	for _, m := range hosts.committed.Members {
+	for _, m := range hosts.onShard.committed.Members {
 		if m.Incarnation == 0 || h.replaced.of(m.ID) != m.Incarnation {
 			continue
 		}
 		for _, g := range s.groups {
-			if g.Err() == nil && g.raft.Leader() == h.config.ID && g.isFenced(m.ID) {
+			if g.Err() == nil && g.onShard.raft.Leader() == h.config.ID && g.isFenced(m.ID) {
 				s.activate(g)
-				g.replace(m.ID, m.Incarnation, true) // after an error the next call retries
+				g.onShard.replace(m.ID, m.Incarnation, true) // after an error the next call retries
 			}
 		}
 	}
+}
+
+// The replacement of a lost data directory, on the member that has lost it (docs/adr/0025).
+
+// Replacing reports whether this data directory is to replace one that the member has lost. Meanwhile the member does
+// not act as an initial member of any group.
+func (h *Host) Replacing() bool { return h.replacing.Load() }
+
+// SetReplacing durably sets what Replacing returns. Set it before the first Join, or once Replacing is true. Clear it
+// when a committed configuration in the local log records this directory.
+func (h *Host) SetReplacing(replacing bool) error {
+	marker := path.Join(h.config.Dir, datadir.ReplacingName)
+	if err := datadir.SetMarker(h.config.FS, marker, replacing); err != nil {
+		return errorf("balsa: write to the data directory: %w", err)
+	}
+	h.replacing.Store(replacing)
+	return nil
+}
+
+// isFounder reports whether a member of a configuration that has this member's ID and no incarnation is this member.
+func (g *Group) isFounder() bool { return g.began && !g.replacement.Load() }
+
+// awaitReplacement keeps this member from bootstrapping the group a second time.
+func (g *shardSide) awaitReplacement() {
+	if !g.replacement.Swap(true) {
+		g.raft.AwaitReplacement()
+	}
+}
+
+// bootstrapped stands for the founders in the record of a group that is known to exist: see Expect.
+var bootstrapped = raft.Configuration{Change: 1}
+
+// Expect durably records that a group exists and lists this host, which has lost its data of it. The group is then in
+// Stored, and Join ignores its founders. It needs Config.KeepFounders.
+func (h *Host) Expect(id raft.GroupID) error {
+	kept, _, err := directory.KeptFounders(h.log, id)
+	if err != nil || id >= directory.FoundersIDs || h.hasEntries(id) || kept.Change == bootstrapped.Change {
+		return err
+	}
+	err = h.saveFounders(id, directory.FoundersRecord(id, bootstrapped))
+	h.checkLog(err)
+	return err
+}
+
+// Discard makes dir an empty data directory with the identity id, for which Replacing is true. It locks dir, calls
+// await, and changes nothing if that fails. The former contents replace those of the subdirectory corrupt/replaced.
+// After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
+func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
+	return datadir.Replace(context.Background(), fsys, dir, datadir.Identity(id), await)
 }

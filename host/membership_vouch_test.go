@@ -20,8 +20,8 @@ func TestVouch(t *testing.T) {
 	}
 	c.settle()
 	old := g.Configuration().Members[1].Incarnation
-	term := g.raft.Status().Term
-	index := g.raft.Status().CommitIndex + 7
+	term := g.onShard.raft.Status().Term
+	index := g.onShard.raft.Status().CommitIndex + 7
 	if m.host.Admit(2, old) != nil || m.host.Admit(2, old+1) == nil {
 		t.Fatal("before anybody says so, another folder is let in")
 	}
@@ -50,12 +50,12 @@ func TestVouch(t *testing.T) {
 		Term: term + 9, CandidateID: 2, LastLogIndex: 99, LastLogTerm: term + 8, Transfer: true,
 	})
 	m.work()
-	if got := g.raft.Status().Term; got != term {
+	if got := g.onShard.raft.Status().Term; got != term {
 		t.Errorf("who is let in to lead asks for a vote, and the term is %d, want %d", got, term)
 	}
 	m.receive(2, raft.AppendEntries{Term: term + 1, LeaderID: 2, PrevLogIndex: 99, PrevLogTerm: term})
 	m.work()
-	if got := g.raft.Status(); got.Term != term+1 || got.Leader != 2 {
+	if got := g.onShard.raft.Status(); got.Term != term+1 || got.Leader != 2 {
 		t.Errorf("who is let in to lead does not: %+v", got)
 	}
 
@@ -75,7 +75,7 @@ func TestVouchForEach(t *testing.T) {
 	m := c.elect(1)
 	c.settle()
 	ms := m.group.Configuration().Members
-	term, index := m.group.raft.Status().Term, m.group.raft.Status().CommitIndex+7
+	term, index := m.group.onShard.raft.Status().Term, m.group.onShard.raft.Status().CommitIndex+7
 	for _, id := range []raft.NodeID{2, 3} {
 		m.receive(4, raft.RequestVoteReply{
 			Term: term, Leader: raft.Vouch{ID: id, Incarnation: ms[id-1].Incarnation + 1, Index: index},
@@ -113,7 +113,7 @@ func vouchEndsWithItsConnection(t *testing.T, late bool) {
 	c.settle()
 	g := m.group
 	old := g.Configuration().Members[1].Incarnation
-	term, last := g.raft.Status().Term, g.raft.Status().LastIndex
+	term, last := g.onShard.raft.Status().Term, g.onShard.raft.Status().LastIndex
 	m.receive(3, raft.RequestVoteReply{Term: term, Leader: raft.Vouch{ID: 2, Incarnation: old + 1, Index: last + 1}})
 	m.work()
 	connected := m.host.Admit(2, old+1) == nil

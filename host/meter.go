@@ -4,7 +4,10 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // What a Meter is told. The shard knows the time of its step, so most of that needs no look at the clock.
@@ -60,7 +63,7 @@ type peerWait struct {
 }
 
 // measure compares the core's state with that after the previous step. Called by the shard.
-func (g *Group) measure(s *raft.Status) {
+func (g *shardSide) measure(s *raft.Status) {
 	w := &g.waits
 	if s.Role != raft.Leader {
 		w.term = 0
@@ -97,7 +100,7 @@ func (w *waits) acknowledgedBy(i int, peer raft.NodeID) *peerWait {
 }
 
 // reached ends a wait, and tells the Meter, if the log has come as far as at.
-func (g *Group) reached(w *wait, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
+func (g *shardSide) reached(w *wait, part trace.Part, peer raft.NodeID, at raft.Index, now time.Duration) {
 	if w.index > 0 && at >= w.index {
 		g.host.config.Meter.Took(part, peer, now-w.since)
 		w.index = 0
@@ -130,9 +133,100 @@ func (g *Group) gatherEnds(p *Proposal) {
 func (s *Shard) measureStall(now time.Duration) {
 	for _, g := range s.groups {
 		stall := now - s.ticked
-		if g.waits.term > 0 && stall >= 2*time.Duration(g.raft.HeartbeatTicks())*s.tick {
+		if g.onShard.waits.term > 0 && stall >= 2*time.Duration(g.onShard.raft.HeartbeatTicks())*s.tick {
 			s.host.config.Meter.Took(trace.Stalling, 0, stall)
 			return
 		}
 	}
 }
+
+// What a Tracer is told. Everything here is called only if there is one.
+
+func (h *Host) hop(g raft.GroupID, step trace.Step, first, last raft.Index) {
+	h.config.Tracer.Hop(trace.Hop{Step: step, Group: g, Node: h.config.ID, First: first, Last: last})
+}
+
+func (h *Host) hopEntries(g raft.GroupID, step trace.Step, es []raft.Entry) {
+	if len(es) > 0 {
+		h.hop(g, step, es[0].Index, es[len(es)-1].Index)
+	}
+}
+
+// hopEffects tells of entries that are committed, and of those that are handed out: what is to be saved is also
+// what is to be sent.
+func (g *shardSide) hopEffects(e *raft.Effects) {
+	if commit := g.raft.Status().CommitIndex; commit > g.told {
+		g.host.hop(g.id, trace.Committed, g.told+1, commit)
+		g.told = commit
+	}
+	if e.Save != nil {
+		g.host.hopEntries(g.id, trace.HandedOut, e.Save.Entries)
+	}
+}
+
+func (h *Host) hopSaves(step trace.Step, saves []wal.Save) {
+	for i := range saves {
+		h.hopEntries(saves[i].Group, step, saves[i].Entries)
+	}
+}
+
+// hopMessage tells of a message to a peer, or from it.
+func (h *Host) hopMessage(g raft.GroupID, peer raft.NodeID, m raft.Message, entries, reply trace.Step) {
+	hop := trace.Hop{Group: g, Node: h.config.ID, Peer: peer}
+	switch m := m.(type) {
+	case raft.AppendEntries:
+		if len(m.Entries) == 0 {
+			return
+		}
+		hop.Step, hop.First, hop.Last = entries, m.Entries[0].Index, m.Entries[len(m.Entries)-1].Index
+	case raft.AppendEntriesReply:
+		if !m.Success {
+			return
+		}
+		hop.Step, hop.Last = reply, m.MatchIndex
+	default:
+		return
+	}
+	h.config.Tracer.Hop(hop)
+}
+
+// Track is for the transport of a host with a Tracer. The transport calls it with each packet that will be sent,
+// and calls the function that it returns when it begins to send the packet.
+func (h *Host) Track(to raft.NodeID, p wire.Packet) (sending func()) {
+	switch m := p.Message.(type) {
+	case raft.AppendEntries:
+		if len(m.Entries) == 0 {
+			return nil
+		}
+		// The entries belong to the core. Only their indexes are told.
+		m.Entries = []raft.Entry{{Index: m.Entries[0].Index}, {Index: m.Entries[len(m.Entries)-1].Index}}
+		return func() { h.hopMessage(p.Group, to, m, trace.Sent, trace.Acknowledged) }
+	case raft.AppendEntriesReply:
+		return func() { h.hopMessage(p.Group, to, m, trace.Sent, trace.Acknowledged) }
+	}
+	return nil
+}
+
+// Observer is told what happens inside a host, at the moment that it happens, by the part that does it. It must
+// not block or call the host. It keeps nothing that it is given after the call, except entries, which never
+// change.
+type Observer interface {
+	// Event tells what has happened inside a core. Called by the shard.
+	Event(g raft.GroupID, e raft.Event)
+	// Saving says that a batch is about to be written: from now on a crash may leave it on disk. Called by the writer.
+	Saving(batch []wal.Save)
+	// Saved says that the batch is durable; the cores do not know it yet. Called by the writer.
+	Saved(batch []wal.Save)
+}
+
+// Record has the group's core recorded on t, from the shard's next step on. The tape ends when the group stops, at the
+// latest. A group that sleeps wakes once, and can fall asleep again while it is recorded.
+func (g *Group) Record(t *recording.Tape) { g.wait(taping{t}) }
+
+// taping is a waiter that brings a tape to the core, and then waits for nothing.
+type taping struct{ tape *recording.Tape }
+
+func (t taping) begin(g *Group) { g.onShard.raft.Record(t.tape) }
+func (t taping) tick(*Group)    {}
+func (t taping) end(err error)  { t.tape.End(err) }
+func (t taping) ended() bool    { return true }

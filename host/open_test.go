@@ -39,7 +39,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 			f.Truncate(0)
 			fs.Remove("data/mirror/identity")
 		}},
-		{"another member's data directory", func(fs *memfs.FS, _ *Config) {
+		{"data has a WAL or snapshots, but no identity file", func(fs *memfs.FS, _ *Config) {
 			fs.Remove("data/mirror/identity")
 			fs.Remove("data/identity") // a log without its identity is not taken for an empty log
 		}},

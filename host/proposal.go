@@ -225,7 +225,7 @@ func (p *Proposal) signal() {
 }
 
 // holdProposed takes the proposals that callers have registered. Called by the shard.
-func (g *Group) holdProposed() {
+func (g *shardSide) holdProposed() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.proposed {
@@ -235,7 +235,7 @@ func (g *Group) holdProposed() {
 }
 
 // hold keeps a proposal until the core can be given it. Called by the shard.
-func (g *Group) hold(p *Proposal) {
+func (g *shardSide) hold(p *Proposal) {
 	g.heldBytes += p.size()
 	g.heldFenced = g.heldFenced || p.LeaderTerm != 0
 	if p.order != nil {
@@ -247,7 +247,7 @@ func (g *Group) hold(p *Proposal) {
 
 // dropFinished forgets held proposals whose callers have left, once they are most of what is held. Otherwise
 // callers that try again and again while there is no leader would fill the memory. Called by the shard.
-func (g *Group) dropFinished() {
+func (g *shardSide) dropFinished() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.heldBytes <= 2*g.pendingBytes {
@@ -267,7 +267,7 @@ const proposeBytesMax = 1 << 20
 
 // proposeHeld gives the core the proposals that are held, if a leader is known that takes them. Called by the
 // shard.
-func (g *Group) proposeHeld() {
+func (g *shardSide) proposeHeld() {
 	g.rejectDeposed()
 	if g.leaderTakes() {
 		wait := g.apart()
@@ -301,7 +301,7 @@ func (g *Group) proposeHeld() {
 }
 
 // leaderTakes reports whether a leader is known that takes proposals. Called by the shard.
-func (g *Group) leaderTakes() bool {
+func (g *shardSide) leaderTakes() bool {
 	return g.raft.Leader() != 0 && g.raft.Term() > max(g.refusedTerm, g.pausedTerm)
 }
 
@@ -311,7 +311,7 @@ func (g *Group) leaderTakes() bool {
 // It is called with mu held, from before the core has the proposals until their terms are set. Otherwise the
 // applier could apply an entry of a later term in between. It would not see that these proposals were given in an
 // earlier one, and would never take them back: see passed.
-func (g *Group) giveBatch(ps []*Proposal) bool {
+func (g *shardSide) giveBatch(ps []*Proposal) bool {
 	if len(g.batch) == 0 {
 		return true
 	}
@@ -351,7 +351,7 @@ func (g *Group) takeBack(p *Proposal) (again bool) {
 }
 
 // refused takes back proposals that the leader did not append. Called by the shard.
-func (g *Group) refused(r raft.Refused) {
+func (g *shardSide) refused(r raft.Refused) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range r.IDs {
@@ -377,7 +377,7 @@ func (g *Group) refused(r raft.Refused) {
 
 // proposalOf finds the proposal of a committed entry by the entry's header, if it was made here and its caller
 // still waits. From now on no entry of a later term takes it back. Called by the applier with mu held.
-func (g *Group) proposalOf(header []byte) *Proposal {
+func (g *applierSide) proposalOf(header []byte) *Proposal {
 	//mutant:false result-of-another-members-proposal
 	if binary.LittleEndian.Uint64(header) != g.origin {
 		return nil
@@ -393,7 +393,7 @@ func (g *Group) proposalOf(header []byte) *Proposal {
 // passed takes back the proposals that were given in a term before t and have not been applied. An entry of term t
 // is being applied now, and the terms in a log never fall, so they never will be. The shard proposes them again.
 // Called by the applier with mu held.
-func (g *Group) passed(t raft.Term) []*Proposal {
+func (g *applierSide) passed(t raft.Term) []*Proposal {
 	var ps []*Proposal
 	for _, id := range slices.Sorted(maps.Keys(g.waiting)) {
 		//mutant:boundary 2 proposal-retried-in-its-term
@@ -410,7 +410,7 @@ func (g *Group) passed(t raft.Term) []*Proposal {
 // that were given in term t or before may be part of the snapshot, and no entry will tell: they end with
 // ErrSkipped. Of a session's command the table in the snapshot tells what became of it. skipped returns the
 // proposals that have certainly had no effect. Called by the applier.
-func (g *Group) skipped(t raft.Term) (again []*Proposal) {
+func (g *applierSide) skipped(t raft.Term) (again []*Proposal) {
 	g.appliedTerm = max(g.appliedTerm, t)
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,6 +1,12 @@
 package host
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
 
 // Quiescence: an idle group is not ticked, and its members exchange no messages. The cores decide when a group may
 // quiesce, and what wakes it (raft/sleep.go). A quiescent leader sends no heartbeats, so hosts monitor each other
@@ -28,7 +34,7 @@ func (s *Shard) awakeGroups() []*Group {
 	}
 	n := 0
 	for _, g := range s.awake {
-		if g.quiescence.ticked = g.Err() == nil && !g.quiescence.parked; g.quiescence.ticked {
+		if g.onShard.quiescence.ticked = g.Err() == nil && !g.onShard.quiescence.parked; g.onShard.quiescence.ticked {
 			s.awake[n] = g
 			n++
 		}
@@ -39,7 +45,7 @@ func (s *Shard) awakeGroups() []*Group {
 }
 
 // noteQuiescence updates quiescence.quiesced from the effects of the group's core.
-func (g *Group) noteQuiescence(messages []raft.Envelope) {
+func (g *shardSide) noteQuiescence(messages []raft.Envelope) {
 	if g.host.config.Sleep == 0 {
 		return
 	}
@@ -56,8 +62,8 @@ func (g *Group) noteQuiescence(messages []raft.Envelope) {
 // stopped is called when a group stops on this host. Followers that this member has quiesced hear nothing of that, and
 // would never elect another leader. So the next beats make their hosts check on this one.
 func (s *Shard) stopped(g *Group) {
-	if g.quiescence.quiesced != 0 {
-		g.quiescence.quiesced = 0
+	if g.onShard.quiescence.quiesced != 0 {
+		g.onShard.quiescence.quiesced = 0
 		s.detector.stops++
 	}
 	s.endPark(g)
@@ -65,33 +71,33 @@ func (s *Shard) stopped(g *Group) {
 
 // endPark takes a group out of the count of quiescent groups.
 func (s *Shard) endPark(g *Group) {
-	if g.quiescence.parked {
-		g.quiescence.parked = false
+	if g.onShard.quiescence.parked {
+		g.onShard.quiescence.parked = false
 		s.detector.countQuiescent(g, -1)
 	}
 }
 
 // unpark has a group ticked from now on. It is called before the group's core gets any input.
 func (s *Shard) unpark(g *Group) {
-	if g.raft.Asleep() {
-		g.raft.Wake(s.silenceFor(g))
+	if g.onShard.raft.Asleep() {
+		g.onShard.raft.Wake(s.silenceFor(g))
 	}
 	s.endPark(g)
-	if !g.quiescence.ticked {
-		g.quiescence.ticked = true
+	if !g.onShard.quiescence.ticked {
+		g.onShard.quiescence.ticked = true
 		s.awake = append(s.awake, g)
 	}
 }
 
 // mayQuiesce lets a group quiesce if it has no pending call. It is called after each tick of the group.
 func (s *Shard) mayQuiesce(g *Group) {
-	if after := s.host.config.Sleep; after > 0 && g.isIdle() {
-		g.raft.MaySleep(uint64(after/s.tick), s.watched)
+	if after := s.host.config.Sleep; after > 0 && g.onShard.isIdle() {
+		g.onShard.raft.MaySleep(uint64(after/s.tick), s.watched)
 	}
 }
 
 // isIdle reports whether no call waits here, and nothing else that needs ticks.
-func (g *Group) isIdle() bool {
+func (g *shardSide) isIdle() bool {
 	g.mu.Lock()
 	calls := len(g.waiting) + len(g.waiters) + len(g.batcher.forwards)
 	g.mu.Unlock()
@@ -100,15 +106,15 @@ func (g *Group) isIdle() bool {
 
 // park stops ticking a group whose core has quiesced. It is called when the core's effects are carried out.
 func (s *Shard) park(g *Group) {
-	if g.raft.Asleep() && !g.quiescence.parked && g.isIdle() {
-		g.quiescence.parked, g.quiescence.since = true, s.ticks
+	if g.onShard.raft.Asleep() && !g.onShard.quiescence.parked && g.onShard.isIdle() {
+		g.onShard.quiescence.parked, g.onShard.quiescence.since = true, s.ticks
 		s.detector.countQuiescent(g, 1)
 		s.lookAfter(g) // a host may have fallen silent before this, and would not be checked again
 	}
 }
 
 // staysQuiescent reports whether a quiescent group can ignore an input.
-func (g *Group) staysQuiescent(in *input) bool {
+func (g *shardSide) staysQuiescent(in *input) bool {
 	return in.kind == inputMessage && g.raft.SleepsThrough(in.message)
 }
 
@@ -127,11 +133,11 @@ func (s *Shard) watched(id raft.NodeID) uint64 {
 // mustWake reports whether a quiescent group has to wake up. If some group has stopped on the leader's host, a follower
 // wakes up as it does for a call: a leader that still runs responds long before the election timeout.
 func (s *Shard) mustWake(g *Group) bool {
-	if leader := g.raft.Leader(); leader != s.host.config.ID &&
-		s.detector.peerHost(leader).stopped >= g.quiescence.since {
+	if leader := g.onShard.raft.Leader(); leader != s.host.config.ID &&
+		s.detector.peerHost(leader).stopped >= g.onShard.quiescence.since {
 		return true
 	}
-	return !g.raft.SleepsWell(s.silenceFor(g))
+	return !g.onShard.raft.SleepsWell(s.silenceFor(g))
 }
 
 // silenceFor returns how long the hosts that a quiescent group depends on have been silent. A leader needs hosts that
@@ -140,9 +146,9 @@ func (s *Shard) silenceFor(g *Group) raft.Silence {
 	return func(id raft.NodeID) uint64 {
 		n := s.detector.peerHost(id)
 		switch {
-		case g.raft.Leader() == s.host.config.ID:
+		case g.onShard.raft.Leader() == s.host.config.ID:
 			return s.since(n.echo)
-		case n.began >= g.quiescence.since:
+		case n.began >= g.onShard.quiescence.since:
 			return raft.NeverHeard
 		}
 		return s.since(n.heard)
@@ -155,4 +161,175 @@ func (s *Shard) since(tick uint64) uint64 {
 		return raft.NeverHeard
 	}
 	return s.ticks - tick
+}
+
+// failureDetector monitors the hosts of other members on behalf of quiescent groups. Two hosts exchange a raft.Beat per
+// heartbeat interval while they share a group that is quiescent, or about to be, on one of them. The shard owns it.
+//
+// A group wakes if a host on which it depends falls silent, or if its leader's host has restarted or stopped a group.
+// Thousands of groups can depend on one host. Their wake-ups are spread over an election timeout, as their elections
+// would have been. A group that gets a call meanwhile wakes at once.
+type failureDetector struct {
+	began     bool // the first tick has passed
+	peerHosts []*peerHost
+	stops     uint64 // how many groups have stopped here whose followers may be quiescent
+
+	due     []*Group // groups that are to wake
+	portion int      // so many of them do with each tick
+	looked  uint64   // Shard.ticks when the quiescent groups were last checked
+}
+
+// peerHost is another host. Times are Shard.ticks, and zero is never.
+type peerHost struct {
+	id        raft.NodeID
+	quiescent int    // groups that rest here and have it as a member
+	asked     uint64 // when a group that is about to quiesce last needed it
+	wants     uint64 // when it last said that it needs beats
+
+	boot    uint64 // raft.Beat.Boot
+	began   uint64 // when its last restart was first heard of
+	stopped uint64 // when it was last heard to have stopped a group
+	at      uint64 // raft.Beat.At of its last beat
+	heard   uint64 // when that beat came
+	echo    uint64 // when the last beat was sent that it has heard from this host
+	skipped uint64 // when a beat to it was last left out
+
+	silent, deaf bool // whether heard and echo had timed out at the last check
+}
+
+// peerHost returns what is known of a host.
+func (l *failureDetector) peerHost(id raft.NodeID) *peerHost {
+	for _, n := range l.peerHosts {
+		if n.id == id {
+			return n
+		}
+	}
+	n := &peerHost{id: id}
+	l.peerHosts = append(l.peerHosts, n)
+	return n
+}
+
+// countQuiescent counts a group that is parked or unparked, for all its members.
+func (l *failureDetector) countQuiescent(g *Group, by int) {
+	for _, m := range g.onShard.raft.Configuration().Members {
+		if m.ID != g.host.config.ID {
+			l.peerHost(m.ID).quiescent += by
+		}
+	}
+}
+
+// watch is called with each tick. Heartbeats and election timeouts of hosts are those of their first group.
+func (s *Shard) watch() {
+	if s.host.config.Sleep == 0 || len(s.groups) == 0 || s.host.Err() != nil { // a host that has failed says nothing
+		return
+	}
+	l, first := &s.detector, &s.groups[0].onShard.raft
+	timeout := uint64(first.ElectionTicks())
+	changed, silent := false, false
+	for _, n := range l.peerHosts {
+		was := *n
+		n.silent, n.deaf = s.since(n.heard) >= timeout, s.since(n.echo) >= timeout
+		changed = changed || n.quiescent > 0 && (*n != was || max(n.began, n.stopped) == s.ticks-1)
+		silent = silent || n.quiescent > 0 && (n.silent || n.deaf)
+	}
+	if changed || silent && s.ticks-l.looked >= timeout {
+		l.looked = s.ticks
+		for _, first := range []bool{true, false} {
+			for _, g := range s.groups {
+				if g.onShard.quiescence.parked && s.isNext(g) == first {
+					s.lookAfter(g)
+				}
+			}
+		}
+		l.portion = 1 + len(l.due)/int(timeout)
+	}
+	s.wakeDue()
+	if s.ticks%uint64(first.HeartbeatTicks()) == 0 {
+		s.beat(timeout)
+	}
+}
+
+// isNext reports whether this host is the one that wakes a group first when the leader's host is gone. The others come
+// to the group later. So two hosts seldom stand for election at once, and each gets about as many groups to lead.
+func (s *Shard) isNext(g *Group) bool {
+	place, others := 0, 0
+	for _, id := range g.onShard.raft.Configuration().Voters() {
+		if id < s.host.config.ID && id != g.onShard.raft.Leader() {
+			place++
+		}
+		if id != g.onShard.raft.Leader() {
+			others++
+		}
+	}
+	return others == 0 || uint64(g.id)%uint64(others) == uint64(place)
+}
+
+// lookAfter has a group wake soon if it rests and must not go on.
+func (s *Shard) lookAfter(g *Group) {
+	if g.onShard.quiescence.parked && !g.onShard.quiescence.due && s.mustWake(g) {
+		g.onShard.quiescence.due = true
+		s.detector.due = append(s.detector.due, g)
+	}
+}
+
+// wakeDue wakes a portion of the groups that are to wake, if they still are.
+func (s *Shard) wakeDue() {
+	l := &s.detector
+	n := min(max(1, l.portion), len(l.due))
+	for _, g := range l.due[:n] {
+		g.onShard.quiescence.due = false
+		if g.onShard.quiescence.parked && g.Err() == nil && s.mustWake(g) {
+			s.activate(g)
+		}
+	}
+	l.due = slices.Delete(l.due, 0, n)
+}
+
+// beat sends a beat to each host that needs it, or that is needed here.
+func (s *Shard) beat(timeout uint64) {
+	epoch := s.host.config.Epoch
+	for _, n := range s.detector.peerHosts {
+		needed := n.quiescent > 0 || s.since(n.asked) < timeout
+		if needed || s.since(n.wants) < timeout {
+			b := raft.Beat{Boot: epoch + s.detector.stops, At: epoch + s.ticks, Heard: n.at, Wants: needed}
+			s.host.transport.Send(n.id, wire.Packet{Message: b})
+		} else {
+			n.skipped = s.ticks
+		}
+	}
+}
+
+// heardBeat handles a beat. It drops those of hosts that are in no group here, which could exhaust the memory.
+func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
+	hasPeer := func(g *Group) bool { _, ok := g.onShard.raft.Configuration().Member(from); return ok }
+	if !slices.ContainsFunc(s.groups, hasPeer) {
+		return
+	}
+	n := s.detector.peerHost(from)
+	switch {
+	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= datadir.EpochStep/2: // starts are epochStep apart
+		n.boot, n.began, n.at = b.Boot, s.ticks, 0
+	case b.Boot > n.boot:
+		n.boot, n.stopped = b.Boot, s.ticks
+	}
+	if b.At <= n.at {
+		return // a late copy proves nothing
+	}
+	n.at, n.heard = b.At, s.ticks
+	if b.Wants {
+		n.wants = s.ticks
+	}
+	// Of an earlier start of this host the number is smaller than all of this one.
+	if sent := b.Heard - s.host.config.Epoch; b.Heard > s.host.config.Epoch && sent <= s.ticks {
+		n.echo = max(n.echo, sent)
+	}
+}
+
+// broke records that the connection to a host broke, or could not be made. The next beat proves that it is back.
+func (s *Shard) broke(id raft.NodeID) {
+	for _, n := range s.detector.peerHosts {
+		if n.id == id {
+			n.heard, n.echo = 0, 0
+		}
+	}
 }

@@ -176,7 +176,7 @@ func (c *crowd) count(is func(*Group) bool) (n int) {
 	return n
 }
 
-func isAsleep(g *Group) bool { return g.quiescence.parked }
+func isAsleep(g *Group) bool { return g.onShard.quiescence.parked }
 func leads(g *Group) bool    { return g.Status().Role == raft.Leader }
 
 // sleep lets time pass until all groups sleep.

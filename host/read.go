@@ -255,7 +255,7 @@ func (q *readyReads) Pop() any {
 const roundsBusy = 2
 
 // beginRead takes a read in, which came before now.
-func (g *Group) beginRead(r *sharedRead, now time.Duration) {
+func (g *shardSide) beginRead(r *sharedRead, now time.Duration) {
 	s := &g.readers
 	switch {
 	case r.level.kind == atLeast:
@@ -275,7 +275,7 @@ func (g *Group) beginRead(r *sharedRead, now time.Duration) {
 
 // askHeld asks the core for one read index on behalf of all held reads that no lease may answer, and for another
 // one on behalf of those that a lease may answer.
-func (g *Group) askHeld(now time.Duration) {
+func (g *shardSide) askHeld(now time.Duration) {
 	s := &g.readers
 	if g.ask(asked{reads: s.held, at: now}) {
 		s.held, s.spare = s.spare, nil
@@ -286,7 +286,7 @@ func (g *Group) askHeld(now time.Duration) {
 }
 
 // ask asks the core for a read index. It reports whether the reads need not be held any longer.
-func (g *Group) ask(a asked) bool {
+func (g *shardSide) ask(a asked) bool {
 	s := &g.readers
 	if len(a.reads) == 0 || len(s.asked) >= readAsksMax {
 		return false
@@ -310,7 +310,7 @@ func (g *Group) ask(a asked) bool {
 }
 
 // confirmed takes in the core's answer: a read index.
-func (g *Group) confirmed(ready raft.ReadReady) {
+func (g *shardSide) confirmed(ready raft.ReadReady) {
 	s := &g.readers
 	for _, id := range ready.IDs {
 		if !s.asked[id].lease {
@@ -323,7 +323,7 @@ func (g *Group) confirmed(ready raft.ReadReady) {
 }
 
 // aborted holds reads again that the core will not answer, because the leader that it asked is gone.
-func (g *Group) aborted(ids []raft.ReadID) {
+func (g *shardSide) aborted(ids []raft.ReadID) {
 	s := &g.readers
 	for _, id := range ids {
 		if a := s.asked[id]; a.lease {
@@ -336,7 +336,7 @@ func (g *Group) aborted(ids []raft.ReadID) {
 }
 
 // endReady ends the reads whose entry the state machine has executed.
-func (g *Group) endReady() {
+func (g *shardSide) endReady() {
 	s := &g.readers
 	//mutant:true 2 read-before-apply
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
@@ -357,7 +357,7 @@ func (g *Group) endReady() {
 
 // sleptUntil takes in that the clock may have stood still before now. From now on nobody knows how long ago
 // earlier times are.
-func (g *Group) sleptUntil(now time.Duration) {
+func (g *shardSide) sleptUntil(now time.Duration) {
 	//mutant:skip staleness-ignores-suspend
 	g.readers.fresh.known, g.readers.slept = false, now
 }
@@ -365,7 +365,7 @@ func (g *Group) sleptUntil(now time.Duration) {
 // dropAbandonedReads forgets reads whose callers have left, once they are most of those that wait. Otherwise
 // callers that try again and again while there is no leader, or that wait for an entry that never comes, would
 // fill the memory.
-func (g *Group) dropAbandonedReads() {
+func (g *shardSide) dropAbandonedReads() {
 	if n := g.readsAbandoned.Load(); n == 0 || 2*n < g.readsWaiting.Load() {
 		return
 	}
@@ -385,7 +385,7 @@ func (g *Group) dropAbandonedReads() {
 	heap.Init(&s.ready)
 }
 
-func (g *Group) withoutAbandoned(reads []*sharedRead) []*sharedRead {
+func (g *shardSide) withoutAbandoned(reads []*sharedRead) []*sharedRead {
 	return slices.DeleteFunc(reads, func(r *sharedRead) bool {
 		left := r.left.Swap(0)
 		r.callers -= left
@@ -403,7 +403,7 @@ func (g *Group) endReads(reads []*sharedRead, i raft.Index, err error) {
 }
 
 // failReads ends all reads.
-func (g *Group) failReads(err error) {
+func (g *shardSide) failReads(err error) {
 	s := &g.readers
 	g.endReads(s.held, 0, err)
 	g.endReads(s.leased, 0, err)

@@ -76,10 +76,10 @@ func TestLevels(t *testing.T) {
 			m.readAt(Linearizable)
 			m.readAt(Lease)
 			m.work()
-			s := &m.group.readers
+			s := &m.group.onShard.readers
 			ids := slices.Sorted(maps.Keys(s.asked))
 			expect(t, "asked for", len(ids), 2)
-			m.group.aborted(ids)
+			m.group.onShard.aborted(ids)
 			if len(s.held) != 1 || s.held[0].level != Linearizable || len(s.leased) != 1 || s.leased[0].level != Lease {
 				t.Errorf("held %v, and under a lease %v", s.held, s.leased)
 			}
@@ -267,7 +267,7 @@ func TestLevels(t *testing.T) {
 				}
 				m.work()
 				c.network = nil
-				if n := len(m.group.readers.asked); n > readAsksMax {
+				if n := len(m.group.onShard.readers.asked); n > readAsksMax {
 					t.Fatalf("%d questions to the core", n)
 				}
 			}
@@ -283,7 +283,7 @@ func TestLevels(t *testing.T) {
 			c.settle()
 			c.pass(60)
 			for _, m := range c.members {
-				s := &m.group.readers
+				s := &m.group.onShard.readers
 				n := m.group.readsWaiting.Load()
 				if n != 0 || len(s.held)+len(s.leased)+len(s.asked)+len(s.ready) != 0 {
 					t.Errorf("n%d: %d reads wait: %d held, %d leased, %d asked, %d ready",

@@ -39,7 +39,7 @@ func TestMonotonic(t *testing.T) {
 				rs = append(rs, m.readAt(Monotonic))
 				m.work()
 			}
-			expect(t, "questions to the core", len(m.group.readers.asked), 1)
+			expect(t, "questions to the core", len(m.group.onShard.readers.asked), 1)
 			expect(t, "questions to the leader", len(take[raft.ReadIndex](c, 1)), 1)
 			rs[0].Abandon() // the question is not its own
 			c.pass(10)

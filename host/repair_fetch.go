@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
@@ -72,7 +73,7 @@ func (g *Group) knownMembers() *raft.ConfigurationAt {
 }
 
 // outgrowMembers admits peers by the log again, once that has caught up. Called by the shard.
-func (g *Group) outgrowMembers() {
+func (g *shardSide) outgrowMembers() {
 	if g.fetch.members.Load() != nil && !g.raft.LacksFormer() {
 		g.fetch.members.Store(nil)
 		g.recheck()
@@ -94,7 +95,7 @@ func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
 }
 
 // tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.
-func (g *Group) tickFetch() {
+func (g *shardSide) tickFetch() {
 	f, h := &g.fetch, g.host
 	if !f.active {
 		return
@@ -112,12 +113,12 @@ func (g *Group) tickFetch() {
 		return
 	}
 	f.active = false
-	h.followMembers(g, s.Configuration.Members)
-	h.repairs.addCaughtUp(g)
+	h.followMembers(g.Group, s.Configuration.Members)
+	h.repairs.addCaughtUp(g.Group)
 	h.preparer.poke()
 }
 
-func (g *Group) askPeers() {
+func (g *shardSide) askPeers() {
 	f := &g.fetch
 	if f.ticks++; f.ticks%(stuckTimeouts*g.raft.ElectionTicks()) == 0 {
 		g.warnOfRepair()
@@ -136,7 +137,7 @@ func (g *Group) askPeers() {
 	}
 }
 
-func (g *Group) warnOfRepair() {
+func (g *shardSide) warnOfRepair() {
 	advice := `start the other members; if all are running, none has the lost entries: run "balsa recover plan"`
 	if g.raft.Leader() != 0 {
 		advice = "wait until it has caught up; if the leader runs 0.2.0 or older, then transfer leadership"
@@ -144,7 +145,7 @@ func (g *Group) warnOfRepair() {
 	g.host.logger.Warn("repair has not completed", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
 }
 
-func (g *Group) askForEntries(peer raft.NodeID) {
+func (g *shardSide) askForEntries(peer raft.NodeID) {
 	s := g.raft.Status()
 	m := raft.InstallSnapshotReply{Term: s.LastTerm, LastIncludedIndex: fetchIndex + s.LastIndex}
 	if s.Leader != 0 {
@@ -156,15 +157,15 @@ func (g *Group) askForEntries(peer raft.NodeID) {
 	if peer == s.ID {
 		g.serveFetch(peer, m)
 	} else {
-		g.host.shard.send(g, raft.Envelope{To: peer, Message: m})
+		g.host.shard.send(g.Group, raft.Envelope{To: peer, Message: m})
 	}
 }
 
 // serveFetch passes a request on to the sender. Called by the shard, because only the core knows its last entry.
-func (g *Group) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
+func (g *shardSide) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 	r := raft.Repair{Epoch: m.Offset, PrevLogIndex: m.LastIncludedIndex - fetchIndex, PrevLogTerm: m.Term}
 	r.LedTerm, r.LedIndex = g.raft.Led()
-	g.host.sender.inbox.Put(sendWork{group: g, peer: peer, respond: &r}, messageBytes(m), receiveBytesMax)
+	g.host.sender.inbox.Put(sendWork{group: g.Group, peer: peer, respond: &r}, messageBytes(m), receiveBytesMax)
 	if m.Offset != 0 && !g.fetch.active && g.raft.Leader() == 0 && g.raft.TakesPart() && g.status.LastIndex > 0 {
 		g.askForEntries(peer)
 	}
@@ -172,10 +173,10 @@ func (g *Group) serveFetch(peer raft.NodeID, m raft.InstallSnapshotReply) {
 
 // fetched gives a response to the core, and asks the same peer for more if it was of use.
 func (s *Shard) fetched(g *Group, peer raft.NodeID, m raft.Repair) {
-	before := g.raft.Status().LastIndex
+	before := g.onShard.raft.Status().LastIndex
 	s.deliver(g, peer, m)
-	if g.raft.Status().LastIndex > before {
-		g.askForEntries(peer)
+	if g.onShard.raft.Status().LastIndex > before {
+		g.onShard.askForEntries(peer)
 	}
 }
 
@@ -201,7 +202,7 @@ func (s *Sender) respond(g *Group, peer raft.NodeID, r raft.Repair) {
 }
 
 // entriesAfter returns the entries that follow the previous one of r, if a log contains that.
-func entriesAfter(source entrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
+func entriesAfter(source directory.EntrySource, log wal.Recovered, r raft.Repair) []raft.Entry {
 	if term, ok := log.Term(r.PrevLogIndex); !ok || term != r.PrevLogTerm || r.PrevLogIndex == log.LastIndex {
 		return nil
 	}
@@ -225,7 +226,7 @@ func (s *Sender) filterFetched(g *Group, peer raft.NodeID, r raft.Repair) {
 	var best wal.Recovered
 	for _, old := range s.oldLogs(g) {
 		log := old.Group(g.id).Recovered
-		is, was := logState(log).LastTerm(), logState(best).LastTerm()
+		is, was := directory.LogState(log).LastTerm(), directory.LogState(best).LastTerm()
 		if is > was || is == was && log.LastIndex > best.LastIndex {
 			best = log
 		}
@@ -243,7 +244,7 @@ func (s *Sender) oldLogs(g *Group) (logs []*wal.Salvaged) {
 	if s.salvaged == nil {
 		s.salvaged = map[[2]string]*wal.Salvaged{}
 	}
-	dirs, _, _ := oldWALs(h.config.FS, h.config.Dir)
+	dirs, _, _ := directory.OldWALs(h.config.FS, h.config.Dir)
 	for _, dir := range slices.Backward(append(dirs, h.asideDir(g.id))) {
 		sources := []string{dir}
 		// If the WAL's disk was mounted late, only the summary is here, and a later repair has found the segments.

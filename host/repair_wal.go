@@ -1,68 +1,19 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
-	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 )
-
-// A WAL that is corrupt at a start moves to corrupt/wal-N, and a new one is built from each group's entries up to the
-// first that is lost. The entries after that stay readable in the old one, because they may be the last copies.
-//
-// The old WAL gets its summary first. The name of that file says how far the rebuild is, so a start after a crash
-// resumes it.
-const (
-	whileMoving     = "summary.moving"     // some segments may still be in the directory wal
-	whileRebuilding = "summary.rebuilding" // the directory wal has a part of the new WAL
-	whenRebuilt     = "summary"
-
-	oldWALFormat = "wal-%08d"
-)
-
-// oldWALs returns the directories of former WALs, the newest last.
-func oldWALs(fsys vfs.FS, dir string) (dirs []string, next string, _ error) {
-	names, err := fsys.List(path.Join(dir, datadir.EvidenceDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, "", err
-	}
-	last := 0
-	for _, name := range names {
-		var n int
-		if _, err := fmt.Sscanf(name, oldWALFormat, &n); err == nil && name == fmt.Sprintf(oldWALFormat, n) {
-			dirs, last = append(dirs, path.Join(dir, datadir.EvidenceDir, name)), n
-		}
-	}
-	return dirs, path.Join(dir, datadir.EvidenceDir, fmt.Sprintf(oldWALFormat, last+1)), nil
-}
-
-// unfinishedRebuild returns the summary of a rebuild that was interrupted, or "".
-func unfinishedRebuild(fsys vfs.FS, dir string) (string, error) {
-	dirs, _, err := oldWALs(fsys, dir)
-	if len(dirs) == 0 {
-		return "", err
-	}
-	old := dirs[len(dirs)-1]
-	// A power loss must not bring back an earlier name after this process has acted on the current one.
-	if err := fsys.SyncDir(old); err != nil {
-		return "", err
-	}
-	names, err := fsys.List(old)
-	for _, name := range []string{whileRebuilding, whileMoving} {
-		if slices.Contains(names, name) {
-			return path.Join(old, name), nil
-		}
-	}
-	return "", err
-}
 
 func (h *Host) walDir() string { return path.Join(h.config.Dir, datadir.WALDir) }
 
@@ -70,7 +21,7 @@ func (h *Host) walDir() string { return path.Join(h.config.Dir, datadir.WALDir) 
 func (h *Host) openLog() (*wal.Log, error) {
 	fsys, options := h.config.FS, h.config.logOptions(h.Identity().Incarnation)
 	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, datadir.EvidenceDir, "segment")
-	summary, err := unfinishedRebuild(fsys, h.config.Dir)
+	summary, err := directory.UnfinishedRebuild(fsys, h.config.Dir)
 	if err == nil && summary == "" {
 		log, cause := wal.Open(fsys, h.walDir(), options)
 		if !errors.Is(cause, wal.ErrCorrupt) {
@@ -82,7 +33,7 @@ func (h *Host) openLog() (*wal.Log, error) {
 		return nil, err
 	}
 	if err := h.rebuild(options, summary); err != nil {
-		return nil, errorf("balsa: rebuild the WAL from %s: %w", path.Dir(summary), markCorrupt(err))
+		return nil, errorf("balsa: rebuild the WAL from %s: %w", path.Dir(summary), directory.MarkCorrupt(err))
 	}
 	return wal.Open(fsys, h.walDir(), options)
 }
@@ -99,7 +50,7 @@ func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error
 	if err != nil {
 		return "", err
 	}
-	lacks := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return p.former.repair })
+	lacks := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return p.former.Repair })
 	hasPeer := slices.ContainsFunc(plans, func(p rebuildPlan) bool { return h.hasPeer(p) })
 	switch {
 	case (lacks || !old.Summarized) && !hasPeer && len(plans) > 0:
@@ -108,19 +59,19 @@ func (h *Host) beginRebuild(o wal.Options, cause error) (summary string, _ error
 		return "", datadir.PromisesLost(cause)
 	}
 	h.reportCorruption(cause)
-	_, dir, err := oldWALs(fsys, h.config.Dir)
+	_, dir, err := directory.OldWALs(fsys, h.config.Dir)
 	if err == nil {
 		err = fsys.MkdirAll(dir)
 	}
 	if err != nil {
 		return "", err
 	}
-	summary = path.Join(dir, whileMoving)
+	summary = path.Join(dir, directory.WhileMoving)
 	return summary, old.WriteSummary(summary)
 }
 
 func (h *Host) hasPeer(p rebuildPlan) bool {
-	return !isFounders(p.Recovered) && !h.isAlone(p.former.Members)
+	return !directory.IsFounders(p.Recovered) && !h.isAlone(p.former.Members)
 }
 
 // isAlone reports whether this member is the only one. An empty configuration stands for the cluster's first.
@@ -134,16 +85,16 @@ func (h *Host) isAlone(c raft.Configuration) bool {
 // rebuildPlan is the part of a group's log that the new WAL gets, and what the group had.
 type rebuildPlan struct {
 	wal.Recovered
-	former tombstone // with repair if that is more
+	former directory.Tombstone // with repair if that is more
 }
 
 func (h *Host) planRebuild(old *wal.Salvaged) (plans []rebuildPlan, _ error) {
-	removed, _, err := readRemoved(h.config.FS, h.config.Dir)
+	removed, _, err := directory.ReadRemoved(h.config.FS, h.config.Dir)
 	for _, had := range old.Groups() {
 		_, gone := slices.BinarySearch(removed, had.Group)
 		switch lost := old.Lost(had.Group); {
 		case gone:
-		case !isFounders(had.Recovered):
+		case !directory.IsFounders(had.Recovered):
 			plans = append(plans, h.planGroup(had, lost, old.Complete))
 		case len(lost) == 0 || had.Members.Index == 1:
 			plans = append(plans, rebuildPlan{Recovered: had.Recovered})
@@ -156,8 +107,8 @@ func (h *Host) planGroup(had wal.Summary, lost []wal.Range, complete bool) rebui
 	p := rebuildPlan{Recovered: had.Recovered, former: h.promisesOf(had)}
 	var newest snapshot.Meta
 	newest.Index, newest.Term = h.snapshots.End(had.Group)
-	if s := logState(had.Recovered); newest.Index >= s.First && !holds(s, newest) {
-		s, lost = resetTo(s, newest), nil
+	if s := directory.LogState(had.Recovered); newest.Index >= s.First && !directory.Holds(s, newest) {
+		s, lost = directory.ResetTo(s, newest), nil
 		p.HardState, p.FirstIndex, p.BaseTerm, p.LastIndex = s.HardState, s.First, s.BaseTerm, s.Last
 	}
 	for _, r := range lost {
@@ -166,13 +117,13 @@ func (h *Host) planGroup(had wal.Summary, lost []wal.Range, complete bool) rebui
 			p.BaseTerm, _ = had.Term(p.FirstIndex - 1)
 		}
 		if r.Last > newest.Index {
-			p.LastIndex, p.former.repair = max(r.First-1, newest.Index), true
+			p.LastIndex, p.former.Repair = max(r.First-1, newest.Index), true
 			break
 		}
 	}
 	if !complete {
-		p.former.advance(raft.UnknownIndex, p.former.CurrentTerm)
-		p.former.repair = true
+		p.former.Advance(raft.UnknownIndex, p.former.CurrentTerm)
+		p.former.Repair = true
 	}
 	return p
 }
@@ -188,11 +139,11 @@ func (h *Host) rebuild(o wal.Options, summary string) error {
 	if err := errors.Join(h.beginRepair(), fsys.MkdirAll(h.walDir())); err != nil {
 		return err
 	}
-	if path.Base(summary) == whileMoving {
+	if path.Base(summary) == directory.WhileMoving {
 		if err := h.clearWAL(dir); err != nil {
 			return err
 		}
-		if err := advance(whileRebuilding); err != nil {
+		if err := advance(directory.WhileRebuilding); err != nil {
 			return err
 		}
 	}
@@ -211,7 +162,7 @@ func (h *Host) rebuild(o wal.Options, summary string) error {
 	if err := h.buildWAL(old, o); err != nil {
 		return err
 	}
-	return advance(whenRebuilt)
+	return advance(directory.WhenRebuilt)
 }
 
 // clearWAL moves the WAL's segments to a directory, or deletes them if that is "".
@@ -239,7 +190,7 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	var logs []wal.Recovered
 	for _, p := range plans {
 		//mutant:false repaired-member-forgets-lost-entries
-		if logs = append(logs, p.Recovered); p.former.repair {
+		if logs = append(logs, p.Recovered); p.former.Repair {
 			if err := h.markRepairing(p.Group, p.former); err != nil {
 				return err
 			}
@@ -249,69 +200,172 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	if err != nil {
 		return err
 	}
-	err = copyLogs(log, withFounders{old}, logs)
+	err = directory.CopyLogs(log, directory.WithFounders{old}, logs)
 	for i := 0; i < len(logs) && err == nil; i++ {
 		err = log.NoteMembers(logs[i].Group, old.Group(logs[i].Group).Members)
 	}
 	return errors.Join(err, log.Close())
 }
 
-// withFounders reads the records of initial members from the summary. No peer has those.
-type withFounders struct{ *wal.Salvaged }
-
-// Entries implements entrySource.
-func (s withFounders) Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
-	if had := s.Group(g); isFounders(had.Recovered) && had.Members.Index == 1 {
-		return foundersSave(g, had.Members.Data).Entries, nil
-	}
-	return s.Salvaged.Entries(g, from, to, bytesMax)
-}
-
-// entrySource is a WAL, intact or salvaged.
-type entrySource interface {
-	Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
-}
-
-// copyLogs writes the given part of each group's log to an empty WAL.
-func copyLogs(to *wal.Log, from entrySource, logs []wal.Recovered) error {
-	const batchBytes = 1 << 20
-	var batch []wal.Save
-	var size uint64
-	for _, l := range logs {
-		batch = append(batch, wal.Save{
-			Group: l.Group, HardState: l.HardState, First: l.FirstIndex, BaseTerm: l.BaseTerm, Reset: true,
-		})
-		for next := l.FirstIndex; next <= l.LastIndex; {
-			es, err := from.Entries(l.Group, next, l.LastIndex, batchBytes)
-			if err != nil {
-				return err
-			}
-			batch = append(batch, wal.Save{Group: l.Group, HardState: l.HardState, Entries: es})
-			for i := range es {
-				next, size = next+1, size+es[i].Size()
-			}
-			if size >= batchBytes {
-				if err := to.Append(batch); err != nil {
-					return err
-				}
-				batch, size = nil, 0
-			}
-		}
-	}
-	return to.Append(batch)
-}
-
 // pruneOldWALs removes all former WALs but the newest. It is called when no group needs their entries.
 func (h *Host) pruneOldWALs() {
-	dirs, _, _ := oldWALs(h.config.FS, h.config.Dir)
+	dirs, _, _ := directory.OldWALs(h.config.FS, h.config.Dir)
 	for _, dir := range dirs[:max(len(dirs)-1, 0)] {
 		h.removeEvidence(dir)
 	}
 }
 
 func (h *Host) removeEvidence(dir string) {
-	if err := removeFiles(h.config.FS, dir); err != nil {
+	if err := directory.RemoveFiles(h.config.FS, dir); err != nil {
 		h.logger.Warn("failed to remove the files of a completed repair", "error", err)
 	}
 	h.config.FS.Remove(dir) // not every file system can remove a directory
+}
+
+// repairSnapshots deals with a group's corrupt and missing snapshots before it is recovered. An older snapshot will do
+// if the log reaches back to it. Otherwise the log cannot be applied, and the member starts over without it.
+func (g *Group) repairSnapshots(founders raft.Configuration) error {
+	h := g.host
+	had := h.log.Summary(g.id)
+	log := directory.LogState(had.Recovered)
+	usable, err := g.verifySnapshots(log.First - 1)
+	if err != nil {
+		return err
+	}
+	corrupt, cause := h.snapshots.Corrupt(g.id)
+	newest, ok, err := h.snapshots.Latest(g.id)
+	if errors.Is(err, snapshot.ErrUnsupported) || cause == nil && usable {
+		return nil
+	}
+	cause = cmp.Or(cause, directory.CheckGap(h.config.Dir, log, newest, ok))
+	// A snapshot that was received counts as acknowledged before the log is reset to it.
+	received := err != nil && !directory.Holds(log, corrupt[len(corrupt)-1])
+	if !usable {
+		if usable, err = g.restoreFromMirror(log); err != nil {
+			return err
+		}
+		corrupt, _ = h.snapshots.Corrupt(g.id) // the copy may have replaced one
+	}
+	former := h.promisesOf(had)
+	members := former.Members
+	if len(members.Members) == 0 {
+		members = founders
+	}
+	loses := !usable || received
+	if loses && h.isAlone(members) {
+		return errLastCopy(cause)
+	}
+	h.reportCorruption(cause)
+	if loses {
+		if err := h.markRepairing(g.id, former); err != nil {
+			return err
+		}
+	}
+	if !usable {
+		return h.setLogAside(had.Recovered)
+	}
+	return h.removeCorrupt(corrupt)
+}
+
+// verifySnapshots reads the snapshots that a log can follow which starts after base, and reports whether there is an
+// intact one, or none is needed. To find corruption during the restore would leave the state machine half restored.
+func (g *Group) verifySnapshots(base raft.Index) (usable bool, _ error) {
+	g.recovering = true
+	defer func() { g.recovering = false }()
+	for _, m := range slices.Backward(g.host.snapshots.List(g.id)) {
+		if m.Index < base {
+			break
+		}
+		switch err := g.verify(g.host.snapshots, m); {
+		case errors.Is(err, snapshot.ErrCorrupt):
+		case err != nil || !m.Small: // chooseSnapshot goes back no further than to a full one
+			return true, err
+		default:
+			usable = true
+		}
+	}
+	return usable || base == 0, nil
+}
+
+func (h *Host) removeCorrupt(corrupt []snapshot.Meta) (err error) {
+	for _, m := range corrupt {
+		err = errors.Join(err, h.snapshots.Remove(m))
+	}
+	return errors.Join(err, h.config.FS.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
+}
+
+// asideDir has the log of a group that has lost its snapshot, until the group is repaired. Its last entries may be the
+// only copies.
+func (h *Host) asideDir(id raft.GroupID) string {
+	return path.Join(h.config.Dir, datadir.EvidenceDir, "group-"+directory.RemovedName(id))
+}
+
+// setLogAside moves a group's log and snapshots to asideDir. Its tombstone is durable.
+func (h *Host) setLogAside(had wal.Recovered) error {
+	fsys, dir := h.config.FS, h.asideDir(had.Group)
+	if err := errors.Join(h.beginRepair(), h.removeAsideLog(dir)); err != nil {
+		return err
+	}
+	aside, err := wal.Open(fsys, dir, h.oldWALOptions(dir))
+	if err == nil {
+		err = errors.Join(directory.CopyLogs(aside, h.log, []wal.Recovered{had}), aside.Close())
+	}
+	// The snapshots go first: a start would take an outdated one without a log for the whole state.
+	if err == nil {
+		err = h.setSnapshotsAside(had.Group)
+	}
+	if err == nil {
+		err = errors.Join(h.deleteSnapshots(had.Group), fsys.SyncDir(path.Join(h.config.Dir, datadir.SnapshotsDir)))
+	}
+	if err == nil {
+		err = h.log.Remove(had.Group)
+	}
+	if err != nil {
+		return errorf("balsa: move the log of group %d to %s: %w", datadir.PublicID(had.Group), dir, err)
+	}
+	return nil
+}
+
+// removeAsideLog removes what an interrupted setLogAside has copied, but not the snapshots that it has moved.
+func (h *Host) removeAsideLog(dir string) error {
+	names, err := datadir.List(h.config.FS, dir)
+	for _, name := range names {
+		if !strings.HasPrefix(name, "snap-") {
+			err = errors.Join(err, h.config.FS.Remove(path.Join(dir, name)))
+		}
+	}
+	return err
+}
+
+func (h *Host) setSnapshotsAside(id raft.GroupID) error {
+	dir := path.Join(h.config.Dir, datadir.SnapshotsDir)
+	names, err := datadir.List(h.config.FS, dir)
+	for _, name := range names {
+		if err == nil && strings.HasPrefix(name, "snap-"+directory.RemovedName(id)) && path.Ext(name) == "" {
+			err = datadir.Move(h.config.FS, path.Join(dir, name), path.Join(h.asideDir(id), name))
+		}
+	}
+	return err
+}
+
+// dropAside removes asideDir, but keeps its newest snapshot as evidence.
+func (h *Host) dropAside(id raft.GroupID) {
+	dir := h.asideDir(id)
+	names, _ := datadir.List(h.config.FS, dir)
+	for _, name := range names {
+		if strings.HasPrefix(name, "snap-") {
+			h.config.FS.Rename(path.Join(dir, name), h.snapshotEvidence()) // if that fails, it is removed
+		}
+	}
+	h.removeEvidence(dir)
+}
+
+func (h *Host) snapshotEvidence() string {
+	return path.Join(h.config.Dir, datadir.EvidenceDir, "snapshot")
+}
+
+func (h *Host) oldWALOptions(dir string) wal.Options {
+	id := cmp.Or(h.config.Log.ID, h.Identity().Incarnation)
+	return wal.Options{ID: id, SegmentBytes: directory.FinishSegmentBytes,
+		Summary: path.Join(dir, directory.WhenRebuilt)}
 }

@@ -220,7 +220,7 @@ func (y *history) close() {
 		return
 	}
 	for _, g := range y.host.shard.groups {
-		g.recordCommit()
+		g.onShard.recordCommit()
 	}
 	y.flush()
 }
@@ -247,7 +247,7 @@ func (y *history) flush() {
 
 // warnOfLostLog handles raft.EventLostLog. On a multi-group host, a peer that checks its own directory has removed the
 // group and joined it again, which is routine.
-func (g *Group) warnOfLostLog(e raft.Event) {
+func (g *shardSide) warnOfLostLog(e raft.Event) {
 	h := g.host
 	m, _ := g.raft.Configuration().Member(e.Node)
 	if h.config.KeepFounders && h.history.Recorded(m.ID, m.Incarnation).Position > 0 {

@@ -2,11 +2,15 @@ package host
 
 import (
 	"cmp"
+	"errors"
 	"hash/crc32"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
 )
 
 // A reverted member forgets its vote, so the next election often repeats a term. Both histories then have entries with
@@ -60,7 +64,7 @@ func excludes(a, b stamp.Fingerprint) bool {
 }
 
 // recallFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
-func (g *Group) recallFingerprint(last raft.Index) {
+func (g *shardSide) recallFingerprint(last raft.Index) {
 	y := &g.host.history
 	if g.prints.recovered = last; last == 0 {
 		y.forget(g.id) // a crash after Remove may have left some
@@ -75,7 +79,7 @@ func (g *Group) recallFingerprint(last raft.Index) {
 }
 
 // fingerprint is called with committed entries, before they are applied.
-func (g *Group) fingerprint(entries []raft.Entry) {
+func (g *shardSide) fingerprint(entries []raft.Entry) {
 	p := &g.prints
 	for i := 0; i < len(entries) && entries[len(entries)-1].Term > p.latest.Term; i++ {
 		switch e := &entries[i]; {
@@ -92,7 +96,7 @@ func (g *Group) fingerprint(entries []raft.Entry) {
 	}
 }
 
-func (g *Group) keepFingerprint(f stamp.Fingerprint) {
+func (g *shardSide) keepFingerprint(f stamp.Fingerprint) {
 	if len(g.raft.Configuration().Members) > 1 {
 		g.host.history.storeFingerprint(f, f.Index <= g.prints.recovered)
 	}
@@ -150,7 +154,7 @@ func withoutGroup(prints []stamp.Fingerprint, id raft.GroupID) []stamp.Fingerpri
 
 // dropForks forgets the forks of other members once the group has a leader, which stops them. They may then remove the
 // group, join it again and lead it, all without a new handshake.
-func (g *Group) dropForks() {
+func (g *shardSide) dropForks() {
 	y, leader := &g.host.history, g.raft.Leader()
 	if !y.forked.Load() || leader == 0 {
 		return
@@ -163,7 +167,7 @@ func (g *Group) dropForks() {
 
 // leadsFork reports whether m is from the leader of another history. Only the member that would follow stops, so one
 // of the two histories stays available.
-func (g *Group) leadsFork(from raft.NodeID, m raft.Message) bool {
+func (g *shardSide) leadsFork(from raft.NodeID, m raft.Message) bool {
 	request, ok := m.(raft.AppendEntries)
 	if !ok {
 		return false
@@ -177,4 +181,127 @@ func (g *Group) leadsFork(from raft.NodeID, m raft.Message) bool {
 		}
 	}
 	return g.host.history.forked.Load() && request.Term >= g.raft.Term() && g.isForkedFrom(from)
+}
+
+// A reverted member that meets only peers that cannot detect it may help to elect a leader without a committed entry.
+// A member that still has the entry must then keep it. The core rejects such a leader, but it forgets its commit index
+// at a restart. So the history has a recent one, which the host enforces until the core has caught up with it.
+
+// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks.
+var ErrLostWrite = datadir.ErrLostWrite
+
+// commitsMax bounds the groups whose commit index is stored. Further ones forget it at a restart.
+const commitsMax = 1 << 16
+
+// knownCommit is a group's commit index in the history. Owned by the shard.
+type knownCommit struct {
+	datadir.Commit
+	log *raft.LogState // as recovered; nil once the core knows that Commit is committed
+}
+
+func (y *history) findCommit(id raft.GroupID) (int, bool) {
+	return slices.BinarySearchFunc(y.commits, id, func(c datadir.Commit, id raft.GroupID) int {
+		return cmp.Compare(c.Group, id)
+	})
+}
+
+// recallCommit loads the commit index from before this Join.
+func (g *shardSide) recallCommit(log raft.LogState) {
+	y := &g.host.history
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	i, ok := y.findCommit(g.id)
+	if ok && directory.Holds(log, snapshot.Meta{Index: y.commits[i].Index, Term: y.commits[i].Term}) {
+		log.Runs = slices.Clone(log.Runs)
+		g.known = knownCommit{y.commits[i], &log}
+	}
+}
+
+// recordCommit copies the core's commit index to the history.
+func (g *shardSide) recordCommit() {
+	index, term := g.raft.DurableCommit()
+	if index <= g.known.Index {
+		return
+	}
+	c := datadir.Commit{Group: g.id, Index: index, Term: term, KnownIn: g.raft.Term()}
+	g.known = knownCommit{Commit: c}
+	if len(g.raft.Configuration().Members) > 1 {
+		g.host.history.storeCommit(c)
+	}
+}
+
+func (y *history) storeCommit(c datadir.Commit) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	if i, ok := y.findCommit(c.Group); ok {
+		y.commits[i], y.dirty = c, true
+	} else if len(y.commits) < commitsMax {
+		y.commits, y.dirty = slices.Insert(y.commits, i, c), true
+	}
+}
+
+// contradicts reports whether m proves that a leader lacks an entry that was committed before this Join.
+func (k *knownCommit) contradicts(m raft.Message) bool {
+	if k.log == nil {
+		return false
+	}
+	request, ok := m.(raft.AppendEntries)
+	if !ok || request.Term < k.KnownIn { // an earlier leader may lack it
+		return false
+	}
+	differs := func(i raft.Index, t raft.Term) bool {
+		return k.log.First <= i && i <= k.Index && !directory.Holds(*k.log, snapshot.Meta{Index: i, Term: t})
+	}
+	return differs(request.PrevLogIndex, request.PrevLogTerm) ||
+		slices.ContainsFunc(request.Entries, func(e raft.Entry) bool { return differs(e.Index, e.Term) })
+}
+
+func isIncompleteLeader(err error) bool {
+	var violation *raft.SafetyError
+	return errors.As(err, &violation) && violation.Property == "Leader Completeness"
+}
+
+// keepLostWrite stops the group, now and at all later starts, because leader lacks committed entries.
+func (g *shardSide) keepLostWrite(leader raft.NodeID) {
+	y := &g.host.history
+	lost := datadir.LostWrite{Group: g.id, Leader: leader, Committed: max(g.known.Index, g.raft.Status().CommitIndex)}
+	y.marking.Lock()
+	if len(y.stopped.LostWrites) < commitsMax {
+		y.stopped.LostWrites = append(y.stopped.LostWrites, lost)
+		y.mark()
+	}
+	y.marking.Unlock()
+	g.fail(lost.Err(y.host.config.Dir))
+}
+
+// checkLostWrite fails for a group that keepLostWrite has stopped.
+func (y *history) checkLostWrite(id raft.GroupID) error {
+	y.marking.Lock()
+	defer y.marking.Unlock()
+	for _, lost := range y.stopped.LostWrites {
+		if lost.Group == id {
+			return errorf("%w: %w", ErrFailed, lost.Err(y.host.config.Dir))
+		}
+	}
+	return nil
+}
+
+// forget drops what is known of a group that is removed.
+func (y *history) forget(id raft.GroupID) {
+	y.mu.Lock()
+	if i, ok := y.findCommit(id); ok {
+		y.commits, y.dirty = slices.Delete(y.commits, i, i+1), true
+	}
+	y.prints = withoutGroup(y.prints, id)
+	for i := range y.theirs {
+		y.theirs[i].prints = withoutGroup(y.theirs[i].prints, id)
+	}
+	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == id })
+	y.mu.Unlock()
+	y.marking.Lock()
+	defer y.marking.Unlock()
+	if i := slices.IndexFunc(y.stopped.LostWrites, func(l datadir.LostWrite) bool { return l.Group == id }); i >= 0 {
+		y.stopped.LostWrites = slices.Delete(y.stopped.LostWrites, i, i+1)
+		y.mark()
+	}
 }

@@ -188,7 +188,8 @@ func (s *Sender) begin(g *Group, peer raft.NodeID, least raft.Index, now time.Du
 	}
 	term := raft.Term(g.term.Load())
 	leader := g.leaderFor(peer, term)
-	if leader == 0 || !g.hears(peer) { // the core asks for members that are down, too, and again with a later heartbeat
+	// The core asks for members that are down, too, and again with a later heartbeat.
+	if leader == 0 || !g.hears(peer) {
 		s.host.shard.inbox.Put(input{kind: inputSnapshotSent, group: g, from: peer}, 0, 0)
 		return
 	}

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"errors"
 	"io"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
@@ -86,17 +85,6 @@ func ReadSessionTable(r io.Reader) ([]byte, error) { return session.Read(r) }
 // them has lost.
 func SameSessions(a, b []byte) bool { return session.Equal(a, b) }
 
-// withSessions returns a function that writes the session table, and then calls write.
-func withSessions(table session.Pinned, write func(io.Writer) error) func(io.Writer) error {
-	return func(w io.Writer) error {
-		if _, err := w.Write(table.Encode()); err != nil {
-			// write must be called exactly once, or it would never release the state that it has pinned.
-			return errors.Join(err, write(failingWriter{err}))
-		}
-		return write(w)
-	}
-}
-
 // settled is a proposal whose entry is not passed to the state machine, with its outcome.
 type settled struct {
 	proposal *Proposal
@@ -106,7 +94,7 @@ type settled struct {
 }
 
 // prepareSession lets the session table decide on an entry. Called by the applier with mu held.
-func (g *Group) prepareSession(e *raft.Entry) error {
+func (g *applierSide) prepareSession(e *raft.Entry) error {
 	s, what, a, err := g.sessions.Process(e)
 	if err != nil {
 		return err
@@ -145,14 +133,14 @@ func rejection(v session.Verdict) error {
 	return errorf("%w: the session has released the command", ErrUnknownOutcome)
 }
 
-func (g *Group) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
+func (g *applierSide) settle(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if p != nil {
 		g.settled = append(g.settled, settled{proposal: p, index: i, answer: a, err: err})
 	}
 }
 
 // sessionAnswered stores the state machine's response to a session's command.
-func (g *Group) sessionAnswered(e *Entry) {
+func (g *applierSide) sessionAnswered(e *Entry) {
 	if e.Index <= g.kept {
 		e.Answer.Lose() // the machine has executed it before a restart
 	}
@@ -161,7 +149,7 @@ func (g *Group) sessionAnswered(e *Entry) {
 
 // endSettled completes the proposals in g.settled. If the state machine has failed with err, they all fail with it: the
 // table's decisions may depend on commands that were not applied.
-func (g *Group) endSettled(err error) {
+func (g *applierSide) endSettled(err error) {
 	for _, s := range g.settled {
 		if err != nil {
 			s = settled{proposal: s.proposal, err: err}
@@ -173,7 +161,7 @@ func (g *Group) endSettled(err error) {
 }
 
 // endAnswered completes the proposal of a duplicate command with the stored response.
-func (g *Group) endAnswered(p *Proposal, i raft.Index, a *session.Response, err error) {
+func (g *applierSide) endAnswered(p *Proposal, i raft.Index, a *session.Response, err error) {
 	if a != nil && a.Lost() {
 		err = ErrAnswerLost
 	}
@@ -187,7 +175,7 @@ func (g *Group) endAnswered(p *Proposal, i raft.Index, a *session.Response, err 
 
 // lookUp completes the proposal of a session's command from the table. It reports false if the command was not applied.
 // Called with mu held.
-func (g *Group) lookUp(p *Proposal) bool {
+func (g *applierSide) lookUp(p *Proposal) bool {
 	switch what, a := g.sessions.Lookup(session.Tag(p.session.command)); what {
 	case session.Apply:
 		return false
@@ -202,7 +190,7 @@ func (g *Group) lookUp(p *Proposal) bool {
 }
 
 // restoreSessions reads the session table from the front of the snapshot at i.
-func (g *Group) restoreSessions(r io.Reader, i raft.Index) error {
+func (g *applierSide) restoreSessions(r io.Reader, i raft.Index) error {
 	b, err := ReadSessionTable(r)
 	if err != nil {
 		return err

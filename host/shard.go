@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // inputKind says what has come in.
@@ -114,13 +116,13 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	}
 	s.passTime(s.now)
 	for _, g := range s.active {
-		g.active = false
+		g.onShard.active = false
 		if g.Err() == nil {
-			g.proposeBatch()
-			g.askHeld(s.now)
+			g.onShard.proposeBatch()
+			g.onShard.askHeld(s.now)
 			s.carryOut(g)
 			s.giveAgain(g)
-			g.followDrains()
+			g.onShard.followDrains()
 			s.park(g)
 		}
 	}
@@ -171,32 +173,32 @@ func (s *Shard) passTime(now time.Duration) {
 }
 
 func (s *Shard) tickGroup(g *Group) {
-	waits := g.awaitsTick()
+	waits := g.onShard.awaitsTick()
 	if waits {
 		s.activate(g)
 	} else {
-		g.raft.Clock(raft.Nanos(s.now))
+		g.onShard.raft.Clock(raft.Nanos(s.now))
 	}
-	g.raft.Tick()
-	g.pausedTerm = 0
-	g.dropAbandonedReads()
-	g.dropFinished()
-	g.tickWaiters()
-	g.followCommitted()
-	g.dropForks()
-	g.recordCommit()
-	g.checkRemoval()
-	g.tickRejoin()
-	g.askForState()
-	g.tickFetch()
+	g.onShard.raft.Tick()
+	g.onShard.pausedTerm = 0
+	g.onShard.dropAbandonedReads()
+	g.onShard.dropFinished()
+	g.onShard.tickWaiters()
+	g.onShard.followCommitted()
+	g.onShard.dropForks()
+	g.onShard.recordCommit()
+	g.onShard.checkRemoval()
+	g.onShard.tickRejoin()
+	g.onShard.askForState()
+	g.onShard.tickFetch()
 	s.mayQuiesce(g)
-	if !waits && !g.raft.IsIdle() {
+	if !waits && !g.onShard.raft.IsIdle() {
 		s.enlist(g) // not activate, which would wake a group that has just fallen asleep
 	}
 }
 
 // awaitsTick reports whether anything waits here that the next step may bring forward, though nothing comes in.
-func (g *Group) awaitsTick() bool {
+func (g *shardSide) awaitsTick() bool {
 	r := &g.readers
 	return len(g.held)+len(g.batcher.forwards)+len(g.waiters)+len(r.held)+len(r.leased)+len(r.asked)+len(r.ready) > 0 ||
 		g.lag.awaited > 0 || g.lag.late.Load() || g.refill.lacks.Load() || g.raft.Asleep()
@@ -204,9 +206,9 @@ func (g *Group) awaitsTick() bool {
 
 // giveAgain gives the core the proposals that have just been refused, if another leader is known by now.
 func (s *Shard) giveAgain(g *Group) {
-	if g.takenBack {
-		g.takenBack = false
-		g.proposeHeld()
+	if g.onShard.takenBack {
+		g.onShard.takenBack = false
+		g.onShard.proposeHeld()
 		s.carryOut(g)
 	}
 }
@@ -214,15 +216,15 @@ func (s *Shard) giveAgain(g *Group) {
 // activate has the group's effects carried out at the end of this step. It comes before any input to the group's
 // core, which thus knows the time of the step.
 func (s *Shard) activate(g *Group) {
-	if !g.active {
+	if !g.onShard.active {
 		s.enlist(g)
-		g.raft.Clock(raft.Nanos(s.now))
+		g.onShard.raft.Clock(raft.Nanos(s.now))
 		s.unpark(g)
 	}
 }
 
 func (s *Shard) enlist(g *Group) {
-	g.active = true
+	g.onShard.active = true
 	s.active = append(s.active, g)
 }
 
@@ -232,12 +234,12 @@ func (s *Shard) wakeUp() {
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
-		case g.quiescence.parked: // its core has no lease
-			g.sleptUntil(s.now)
+		case g.onShard.quiescence.parked: // its core has no lease
+			g.onShard.sleptUntil(s.now)
 		default:
 			s.activate(g)
-			g.raft.Slept()
-			g.sleptUntil(s.now)
+			g.onShard.raft.Slept()
+			g.onShard.sleptUntil(s.now)
 		}
 	}
 }
@@ -249,16 +251,16 @@ func (s *Shard) accept(in *input) {
 		s.acceptForAll(in)
 		return
 	case in.kind == inputLeave: // also if the group has stopped by itself
-		g.recordCommit()
+		g.onShard.recordCommit()
 		s.leave(g)
 		return
 	case g.Err() != nil:
 		in.refuse(g.Err())
 		return
 	case in.kind == inputDigests: // before activate, which would wake a quiescent group
-		g.receiveDigests(in.from, in.message.(raft.Digests))
+		g.onShard.receiveDigests(in.from, in.message.(raft.Digests))
 		return
-	case g.staysQuiescent(in):
+	case g.onShard.staysQuiescent(in):
 		return
 	}
 	s.activate(g)
@@ -268,45 +270,45 @@ func (s *Shard) accept(in *input) {
 	case inputMessage:
 		s.receive(g, in)
 	case inputProposed:
-		g.holdProposed()
+		g.onShard.holdProposed()
 	case inputRetry:
-		g.hold(in.proposal)
+		g.onShard.hold(in.proposal)
 	case inputRead:
-		g.beginRead(in.read, s.now)
+		g.onShard.beginRead(in.read, s.now)
 	case inputWaiter:
-		g.beginWaiter(in.waiter)
+		g.onShard.beginWaiter(in.waiter)
 	case inputChangeAbandoned:
 		in.change.abandon(g)
 	case inputConfigured:
-		g.configured(*in.configuration)
+		g.onShard.configured(*in.configuration)
 	case inputIntroduced:
-		g.introduced(in.from, in.incarnation)
+		g.onShard.introduced(in.from, in.incarnation)
 	case inputRefused:
-		g.refusedByPeer(in.err)
+		g.onShard.refusedByPeer(in.err)
 	case inputPersisted:
-		g.raft.Persisted(in.seq)
+		g.onShard.raft.Persisted(in.seq)
 		if s.host.config.Tracer != nil {
-			s.host.hop(g.id, trace.Matched, 0, g.raft.Status().DurableIndex)
+			s.host.hop(g.id, trace.Matched, 0, g.onShard.raft.Status().DurableIndex)
 		}
 	case inputApplied:
-		g.applied = in.applied
-		g.reportMachine()
-		g.raft.Applied(in.applied)
-		g.endReady()
+		g.onShard.applied = in.applied
+		g.onShard.reportMachine()
+		g.onShard.raft.Applied(in.applied)
+		g.onShard.endReady()
 	case inputRefilled:
-		g.applied = in.applied
-		g.reportMachine()
-		g.endReady()
+		g.onShard.applied = in.applied
+		g.onShard.reportMachine()
+		g.onShard.endReady()
 	case inputVersion:
-		g.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
+		g.onShard.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
-		g.raft.Loaded(in.load, in.entries)
+		g.onShard.raft.Loaded(in.load, in.entries)
 	case inputSnapshotted:
 		g.compact(in.compact, in.spare)
 	case inputSnapshotSent:
-		g.raft.SnapshotSent(in.from)
+		g.onShard.raft.SnapshotSent(in.from)
 	case inputFailed:
-		g.fail(in.err)
+		g.onShard.fail(in.err)
 	}
 }
 
@@ -321,12 +323,12 @@ func (s *Shard) acceptForAll(in *input) {
 	for _, g := range s.groups {
 		switch {
 		case g.Err() != nil:
-		case in.kind == inputUnreachable && g.quiescence.parked: // watch wakes it, if it must wake
+		case in.kind == inputUnreachable && g.onShard.quiescence.parked: // watch wakes it, if it must wake
 		case in.kind == inputUnreachable:
 			s.activate(g)
-			g.raft.Unreachable(in.from)
+			g.onShard.raft.Unreachable(in.from)
 		case in.kind == inputFailed:
-			g.fail(in.err)
+			g.onShard.fail(in.err)
 		}
 	}
 }
@@ -345,10 +347,10 @@ func (in *input) refuse(err error) {
 func (s *Shard) receive(g *Group, in *input) {
 	switch m := in.message.(type) {
 	case raft.ForwardProposals:
-		g.batcher.put(in.from, m)
+		g.onShard.batcher.put(in.from, m)
 		return
 	case raft.InstallSnapshotReply:
-		g.serveFetch(in.from, m)
+		g.onShard.serveFetch(in.from, m)
 		return
 	case raft.Repair:
 		s.fetched(g, in.from, m)
@@ -360,17 +362,17 @@ func (s *Shard) receive(g *Group, in *input) {
 			s.host.observeTransfer(m.Term)
 		}
 	}
-	if !g.leadsTwice(in.from, in.message) && !g.declines(in.message) {
+	if !g.onShard.leadsTwice(in.from, in.message) && !g.declines(in.message) {
 		s.deliver(g, in.from, in.message)
 	}
 }
 
 func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
-	if g.known.contradicts(m) || g.leadsFork(from, m) {
-		g.keepLostWrite(from)
+	if g.onShard.known.contradicts(m) || g.onShard.leadsFork(from, m) {
+		g.onShard.keepLostWrite(from)
 		return
 	}
-	err := g.raft.Receive(from, m)
+	err := g.onShard.raft.Receive(from, m)
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
 		if g.leader.Load() == 0 {
@@ -382,11 +384,11 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	case errors.As(err, &bad):
 		s.ignored(g, err)
 	case err != nil && isIncompleteLeader(err):
-		g.keepLostWrite(from)
+		g.onShard.keepLostWrite(from)
 	case err != nil:
-		g.fail(err)
-	case g.raft.HearsLeader(): // asked now, because the leader's connection may have broken by the next tick
-		g.silence, g.stranger = 0, 0
+		g.onShard.fail(err)
+	case g.onShard.raft.HearsLeader(): // asked now, because the leader's connection may have broken by the next tick
+		g.onShard.silence, g.onShard.stranger = 0, 0
 	}
 }
 
@@ -409,30 +411,30 @@ func (s *Shard) carryOut(g *Group) {
 	if s.host.config.Tracer != nil {
 		s.host.hop(g.id, trace.Stepped, 0, 0)
 	}
-	e := g.raft.Effects()
+	e := g.onShard.raft.Effects()
 	if s.host.config.Tracer != nil {
-		g.hopEffects(&e)
+		g.onShard.hopEffects(&e)
 	}
 	for _, ev := range e.Events { // first: the Observer hears of an election before the messages that follow from it
 		s.host.observe(g, ev)
 	}
 	if e.Configuration != nil || g.vouch.words.Load() != nil { // before the messages: some may be to new members
-		g.followConfiguration(e.Configuration)
+		g.onShard.followConfiguration(e.Configuration)
 	}
-	g.outgrowMembers()
+	g.onShard.outgrowMembers()
 	if e.Stranger != 0 {
-		g.unknownTo(e.Stranger)
+		g.onShard.unknownTo(e.Stranger)
 	}
 	if e.Vouch.ID != 0 {
 		g.vouchedFor(e.Vouch)
 	}
 	for _, peer := range e.AskVersion {
-		g.askVersion(peer)
+		g.onShard.askVersion(peer)
 	}
 	for _, a := range e.Changes {
 		g.changeAnswered(a)
 	}
-	g.noteQuiescence(e.Messages)
+	g.onShard.noteQuiescence(e.Messages)
 	for _, m := range e.Messages {
 		s.send(g, m)
 	}
@@ -443,7 +445,7 @@ func (s *Shard) carryOut(g *Group) {
 		s.host.sender.inbox.Put(sendWork{group: g, peer: peer}, 0, 0)
 	}
 	if len(e.Apply) > 0 {
-		g.fingerprint(e.Apply)
+		g.onShard.fingerprint(e.Apply)
 		s.host.applier.put(applyWork{group: g, entries: e.Apply, since: s.now})
 	}
 	if e.Save != nil { // after the applier: Go runs the goroutine first that was woken last
@@ -457,16 +459,16 @@ func (s *Shard) carryOut(g *Group) {
 		}
 	}
 	for _, r := range e.Reads {
-		g.confirmed(r)
+		g.onShard.confirmed(r)
 	}
 	for _, r := range e.Refused {
-		g.refused(r)
+		g.onShard.refused(r)
 	}
 	if len(e.Aborted) > 0 {
-		g.aborted(e.Aborted)
+		g.onShard.aborted(e.Aborted)
 	}
-	g.publish()
-	g.tellChanges(e.Events)
+	g.onShard.publish()
+	g.onShard.tellChanges(e.Events)
 	for _, ev := range e.Events { // after publish: the caller of a transfer may ask at once who leads
 		g.followTransfers(ev)
 	}
@@ -476,10 +478,45 @@ func (s *Shard) carryOut(g *Group) {
 func (s *Shard) close(err error) {
 	s.inbox.Close()
 	for _, g := range s.groups {
-		g.endCalls(err)
+		g.onShard.endCalls(err)
 	}
 	s.take()
 	for i := range s.batch {
 		s.batch[i].refuse(err)
 	}
+}
+
+// unflushed is a peer for which the current step has queued messages.
+type unflushed struct {
+	peer    raft.NodeID
+	mayWait bool // all of them only announce a commit that nobody is known to wait for
+}
+
+// send passes a message to the transport. It leaves by the end of the step: see flush.
+func (s *Shard) send(g *Group, m raft.Envelope) {
+	if g.isFenced(m.To) {
+		return
+	}
+	p := wire.Packet{Group: g.id, Message: m.Message}
+	if s.flusher == nil {
+		s.host.transport.Send(m.To, p)
+		return
+	}
+	s.flusher.Queue(m.To, p)
+	// A peer that waits for a commit gets it at once. What follows from Applied alone is for the others.
+	request, ok := m.Message.(raft.AppendEntries)
+	mayWait := s.onlyApplied && ok && len(request.Entries) == 0
+	if i := slices.IndexFunc(s.unflushed, func(u unflushed) bool { return u.peer == m.To }); i >= 0 {
+		s.unflushed[i].mayWait = s.unflushed[i].mayWait && mayWait
+	} else {
+		s.unflushed = append(s.unflushed, unflushed{m.To, mayWait})
+	}
+}
+
+// flush sends the messages of this step, with one write for each peer.
+func (s *Shard) flush() {
+	for _, u := range s.unflushed {
+		s.flusher.Flush(u.peer, u.mayWait)
+	}
+	s.unflushed = s.unflushed[:0]
 }

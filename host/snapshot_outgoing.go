@@ -4,12 +4,15 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // A member whose newest snapshot has only metadata has none to send. When another member needs one, it takes a full
@@ -46,7 +49,7 @@ func (h *Host) openOutgoing() error {
 		return nil
 	}
 	dir := path.Join(h.config.Dir, datadir.OutgoingDir)
-	if err := removeFiles(h.config.FS, dir); err != nil {
+	if err := directory.RemoveFiles(h.config.FS, dir); err != nil {
 		return err
 	}
 	offers, err := snapshot.Open(h.config.FS, dir, snapshot.Options{ClusterID: h.Identity().ClusterID})
@@ -195,4 +198,163 @@ func (s *Sender) removeOutgoing(o *outgoing) {
 		s.host.logger.Warn("failed to remove outgoing snapshot",
 			"group", uint64(o.group.id), "index", uint64(o.meta.Index), "error", err)
 	}
+}
+
+// A state machine that has lost the only local copy of its state gets a full snapshot from the leader.
+//
+// The member still has its log, term and vote, so it keeps voting and appending. Only its state machine applies nothing
+// until the snapshot arrives. That is at or after the member's own metadata-only snapshot. The host then processes the
+// entries up to there itself, as at a start, and passes the later ones to the state machine.
+//
+// Such a member serves no client, so the core keeps leadership away from it (raft/machine.go). If it leads anyway,
+// because no voter has state, it gets the snapshot from a learner.
+
+// refill tracks the recovery of a state machine that has lost its state. Its values are atomic.
+type refill struct {
+	lacks atomic.Bool // there is no state; set before the start, and cleared by the applier
+	comes atomic.Bool // a snapshot for it is here; set by the receiver, and cleared by the applier if it is too old
+
+	// Owned by the shard.
+	least raft.Index // the snapshot must be of this entry, or of a later one
+	ticks int        // since the leader was last asked
+}
+
+// lose records that the state machine has lost what it had at a metadata-only snapshot.
+func (g *applierSide) lose(newest snapshot.Meta) {
+	g.refill.lacks.Store(true)
+	g.refill.least = newest.Index
+}
+
+// checkOthers returns an error if the state is lost, and there is no other member that could have it.
+func (g *Group) checkOthers(s *raft.LogState) error {
+	if !g.refill.lacks.Load() {
+		return nil
+	}
+	members := s.Base.Configuration.Members
+	if n := len(s.Configurations); n > 0 {
+		members = s.Configurations[n-1].Configuration.Members
+	}
+	lost := ErrStateLost
+	if d, ok := g.machine.(interface{ Diagnosis() string }); ok && d.Diagnosis() != "" { // it names a file
+		lost = errorf("%w (%s)", lost, d.Diagnosis())
+	}
+	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
+		return errorf("balsa: %s: %w, and there is no other member: put the state machine's files back, or "+
+			"restore a backup", g.host.config.Dir, lost)
+	}
+	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
+		"group", uint64(g.id), "had", uint64(g.refill.least), "error", lost)
+	return nil
+}
+
+// askForState periodically requests a snapshot while the state is lost. Called by the shard at each tick.
+func (g *shardSide) askForState() {
+	r := &g.refill
+	if !r.lacks.Load() || r.comes.Load() {
+		return
+	}
+	if r.ticks++; r.ticks < g.raft.ElectionTicks() {
+		return
+	}
+	r.ticks = 0
+	holder := g.raft.Leader()
+	if holder == g.host.config.ID {
+		holder = g.raft.StateHolder(r.least)
+	}
+	if holder != 0 {
+		// An unsolicited reply, with the lowest index that is wanted. 0.1.0 ignores it, and so does 0.2.0 unless it
+		// leads.
+		g.host.transport.Send(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
+			Term: g.raft.Term(), Offset: uint64(r.least),
+		}})
+	}
+}
+
+// arrived records that a full snapshot is on this member's disk. Called by the receiver.
+func (g *Group) arrived(m snapshot.Meta) {
+	if g.refill.lacks.Load() && m.Index >= g.refill.least {
+		g.refill.comes.Store(true)
+		g.host.applier.put(applyWork{group: g, refill: &m})
+	}
+}
+
+// refill restores a state machine that has lost its state. The host's own state continues from where it is.
+func (a *Applier) refill(g *Group, m snapshot.Meta) {
+	if !g.refill.lacks.Load() {
+		return // the core has reset the log to the snapshot meanwhile
+	}
+	g.digests.reset()
+	if err := g.onApplier.restoreMachine(m); err != nil {
+		a.fail(g, err)
+		return
+	}
+	g.onApplier.kept = m.Index
+	g.executed.Store(uint64(m.Index))
+	g.refilled()
+	a.host.shard.inbox.Put(input{kind: inputRefilled, group: g, applied: g.onApplier.taken}, 0, 0)
+	g.host.snapshotter.put(snapshotWork{group: g, meta: m}) // which syncs the state machine
+	held := g.onApplier.unexecuted
+	g.onApplier.unexecuted = nil
+	for _, work := range held {
+		if !g.onApplier.broken && g.Err() == nil {
+			a.apply(g, work.entries, work.since)
+		}
+	}
+}
+
+// refilled records that the state machine is restored.
+func (g *Group) refilled() {
+	if g.refill.lacks.Swap(false) {
+		g.host.logger.Info("state machine restored from snapshot", "group", uint64(g.id))
+	}
+}
+
+// restoreMachine passes the state machine its part of a snapshot.
+func (g *applierSide) restoreMachine(m snapshot.Meta) error {
+	r, err := g.host.snapshots.Read(m)
+	if err != nil {
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
+	}
+	state := &counted{Reader: r, tell: g.host.tellProgress, total: r.Size()}
+	g.host.tellProgress(RestoringSnapshot, 0, r.Size())
+	if r.Meta().Small {
+		err = g.restoreCheckpoint(m)
+	} else if _, err = ReadSessionTable(state); err == nil {
+		err = g.restoreState(state, m)
+	}
+	if err = errors.Join(err, r.Close()); err != nil {
+		return errorf("restore from the snapshot at %d: %w", m.Index, err)
+	}
+	g.host.tellProgress(RestoringSnapshot, state.total, state.total)
+	return nil
+}
+
+// A member of 0.1.0 or 0.2.0 rejects a compressed snapshot at its header, as a newer format, and does not tell the
+// sender why. So a sender whose intact compressed snapshot is rejected repeatedly takes an uncompressed outgoing
+// snapshot (snapshot_outgoing.go). That does not depend on its own setting: it may have received the snapshot.
+
+// compresses reports whether the group's next full snapshot is compressed.
+func (g *Group) compresses(outgoing bool) bool {
+	return g.host.config.Compaction.Compress && !(outgoing && g.sendUncompressed.Load())
+}
+
+// wouldBeRejected reports whether m must not be sent, because a member is waiting for an uncompressed snapshot.
+func (g *Group) wouldBeRejected(m snapshot.Meta) bool {
+	return m.Compressed && g.sendUncompressed.Load()
+}
+
+// fallBack is called when a member keeps rejecting an intact snapshot. If that is compressed, the group sends
+// uncompressed ones until a transfer completes.
+func (s *Sender) fallBack(st *stream) {
+	g := st.group
+	if !st.file.Meta().Compressed || g.sendUncompressed.Load() {
+		return
+	}
+	if err := s.host.openOutgoing(); err != nil {
+		s.host.logger.Warn("failed to create the directory for outgoing snapshots; will retry", "error", err)
+		return
+	}
+	g.sendUncompressed.Store(true)
+	s.host.logger.Warn("member rejected a compressed snapshot; sending an uncompressed one",
+		"group", uint64(g.id), "member-id", st.peer.Hex(), "advice", "upgrade the member if it runs 0.2.0 or older")
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
@@ -98,7 +99,7 @@ func (t *Taking) Close() {
 // drop gives the copy back, if there is one. The caller holds mu.
 func (t *Taking) drop() {
 	if t.pinned != nil {
-		t.pinned.Write(failingWriter{ErrClosed})
+		t.pinned.Write(directory.FailingWriter{Err: ErrClosed})
 		t.pinned = nil
 	}
 	if t.reader == nil {
@@ -155,12 +156,12 @@ func (a *Applier) take(g *Group, t *Taking) {
 	case !t.reads && !t.streams && newest.Index >= t.least:
 		t.settle(newest, nil, nil)
 		return
-	case !g.canPin() || g.taken < t.least:
+	case !g.onApplier.canPin() || g.onApplier.taken < t.least:
 		t.putOff()
 		return
 	}
-	i, term := g.taken, g.termTaken()
-	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.machineAt}); {
+	i, term := g.onApplier.taken, g.onApplier.termTaken()
+	switch m := (snapshot.Meta{Group: g.id, Index: i, Term: term, Configuration: g.onApplier.machineAt}); {
 	case t.streams:
 		a.pinStream(g, t, m)
 		return
@@ -169,7 +170,7 @@ func (a *Applier) take(g *Group, t *Taking) {
 		return
 	}
 	if g.sole != nil && a.pinSmall(g, i, term) {
-		if !g.placed { // nothing was applied since the restore, and there is no other snapshot
+		if !g.onApplier.placed { // nothing was applied since the restore, and there is no other snapshot
 			t.settle(newest, nil, nil)
 			return
 		}
@@ -188,8 +189,8 @@ func (a *Applier) pinCopy(g *Group, t *Taking, m snapshot.Meta) {
 		t.settle(m, nil, err)
 		return
 	}
-	g.compaction.busy.Store(true)
-	work := snapshotWork{group: g, meta: m, write: withSessions(g.sessions.Pin(), write), taking: t}
+	g.onApplier.compaction.busy.Store(true)
+	work := snapshotWork{group: g, meta: m, write: directory.WithSessions(g.onApplier.sessions.Pin(), write), taking: t}
 	a.host.snapshotter.put(work)
 }
 
@@ -201,7 +202,7 @@ func (s *Snapshotter) take(work *snapshotWork) {
 		return
 	}
 	r, err := s.copy(work)
-	work.group.compaction.done(0)
+	work.group.onApplier.compaction.done(0)
 	work.taking.settle(work.meta, r, err)
 }
 
@@ -209,7 +210,7 @@ func (s *Snapshotter) take(work *snapshotWork) {
 func (s *Snapshotter) copy(work *snapshotWork) (*snapshot.Reader, error) {
 	in, number, err := s.copies.next(s.host)
 	if err != nil {
-		work.write(failingWriter{err})
+		work.write(directory.FailingWriter{Err: err})
 		return nil, err
 	}
 	m := snapshot.Meta{Group: work.group.id, Index: number, Term: 1}

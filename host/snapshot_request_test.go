@@ -220,7 +220,7 @@ func TestCompactAfterARestore(t *testing.T) {
 	c := keepingAlone(t, 1).startAll()
 	m := c.elect(1)
 	c.fill(m, 0, 5)
-	m.group.placed, m.group.unwritten = false, syscall.ENOSPC
+	m.group.onApplier.placed, m.group.unwritten = false, syscall.ENOSPC
 	taken := m.group.Compact()
 	c.pass(3)
 	if !isClosed(taken.Done()) || taken.Err() != nil {

@@ -2,13 +2,13 @@ package host
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
+	"path"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -18,7 +18,7 @@ import (
 // synced. A member that needs a full snapshot gets one that is taken for it: see snapshot_outgoing.go.
 //
 // The price is the second copy of the state. If the disk loses what was synced, the state comes from another member:
-// see snapshot_refill.go.
+// see snapshot_outgoing.go.
 type SoleKeeper interface {
 	Durable
 	// KeepsAlone reports whether metadata-only snapshots suffice from now on, and estimates the size of a full one. The
@@ -26,71 +26,19 @@ type SoleKeeper interface {
 	KeepsAlone() (stateBytes int64, yes bool)
 }
 
-// ErrStateLost is wrapped by the error of Join if the state machine has lost what it had synced, and no member has a
-// copy.
-var ErrStateLost = condition.Sentinel(condition.Corrupt, "the state machine has lost its state")
+// ErrStateLost is wrapped by errors about a SoleKeeper that has lost state which it had synced.
+var ErrStateLost = directory.ErrStateLost
 
 // ErrStateElsewhere is wrapped by the error of LoadFolder if neither the data directory nor the given state machine has
 // the state.
 var ErrStateElsewhere = errors.New("the state is not in the data directory: the state machine keeps it in files of " +
 	"its own")
 
-// place is the applied index and term that a durable state machine reports.
-type place struct {
-	index raft.Index
-	term  raft.Term
-}
-
-const placeBytes = 16
-
-// write writes index and term, which a metadata-only snapshot has instead of the state.
-func (p place) write(w io.Writer) error {
-	b := binary.LittleEndian.AppendUint64(nil, uint64(p.index))
-	_, err := w.Write(binary.LittleEndian.AppendUint64(b, uint64(p.term)))
-	return err
-}
-
-// readApplied returns the applied index and term in a metadata-only snapshot.
-func readApplied(snapshots *snapshot.Store, m snapshot.Meta) (p place, err error) {
-	r, err := snapshots.Read(m)
-	if err != nil {
-		return p, err
-	}
-	_, err = ReadSessionTable(r)
-	var b []byte
-	if err == nil {
-		b, err = io.ReadAll(r) // to the end, where the last checksum is
-	}
-	if err == nil && len(b) != placeBytes {
-		err = fmt.Errorf("the snapshot's applied index has %d bytes", len(b))
-	}
-	if err = errors.Join(err, r.Close()); err != nil {
-		return p, errorf("read the snapshot at %d: %w", m.Index, err)
-	}
-	le := binary.LittleEndian
-	return place{raft.Index(le.Uint64(b)), raft.Term(le.Uint64(b[8:]))}, nil
-}
-
-// canResume returns an error unless a state machine at this index can resume from a metadata-only snapshot that was
-// taken when it was at had. No command came between had and the snapshot.
-func (p place) canResume(had place, m snapshot.Meta) error {
-	switch {
-	//mutant:true lost-state-undetected
-	case p == had || p.index > m.Index:
-		return nil
-	case p.index < had.index:
-		return errorf("%w: it had synced entry %d, and is now at entry %d", ErrStateLost, had.index, p.index)
-	}
-	return fmt.Errorf("the state machine is at entry %d, term %d, and had synced entry %d, term %d: it is of another "+
-		"history; put back the state that belongs to this data directory, or replace this member",
-		p.index, p.term, had.index, had.term)
-}
-
 // chooseSnapshot returns the snapshot to recover from if the newest one has only metadata: the newest for which the
 // state machine has the state. A state machine that has lost its latest synced writes catches up from the log, if that
 // reaches back to an earlier snapshot or to its first entry. In the latter case ok is false. If the log does not, the
-// state must come from another member: see snapshot_refill.go.
-func (g *Group) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapshot.Meta, ok bool, err error) {
+// state must come from another member: see snapshot_outgoing.go.
+func (g *applierSide) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapshot.Meta, ok bool, err error) {
 	for _, m := range slices.Backward(g.host.snapshots.List(g.id)) {
 		if m.Index < s.First-1 {
 			break
@@ -98,9 +46,9 @@ func (g *Group) chooseSnapshot(s *raft.LogState, newest snapshot.Meta) (m snapsh
 		if !m.Small {
 			return m, true, nil
 		}
-		had, err := readApplied(g.host.snapshots, m)
+		had, err := directory.ReadApplied(g.host.snapshots, m)
 		if err == nil {
-			err = g.place.canResume(had, m)
+			err = g.place.CanResume(had, m)
 		}
 		switch {
 		case err == nil:
@@ -132,25 +80,26 @@ func (s *Snapshotter) pruneBefore(m snapshot.Meta) raft.Index {
 func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 	stateBytes, yes := g.sole.KeepsAlone()
 	if !yes {
-		g.compaction.asked = g.compaction.total
+		g.onApplier.compaction.asked = g.onApplier.compaction.total
 		return false
 	}
-	g.compaction.fit(stateBytes)
-	if !g.placed {
+	g.onApplier.compaction.fit(stateBytes)
+	if !g.onApplier.placed {
 		// The state machine was restored, and its applied index is unknown until it applies a command.
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
-		g.compaction.postpone()
+		g.onApplier.compaction.postpone()
 		return true
 	}
-	keep := spare{upTo: cmp.Or(g.compaction.share, max(g.compaction.options.LogBytes, stateBytes)), after: g.outgoingAt}
+	c := &g.onApplier.compaction
+	keep := spare{upTo: cmp.Or(c.share, max(c.options.LogBytes, stateBytes)), after: g.onApplier.outgoingAt}
 	previous, _ := g.host.snapshots.End(g.id)
 	a.host.snapshotter.put(snapshotWork{
 		group:   g,
-		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.machineAt, Small: true},
-		write:   withSessions(g.sessions.Pin(), g.place.write),
-		compact: g.compaction.beginSmall(previous),
+		meta:    snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.onApplier.machineAt, Small: true},
+		write:   directory.WithSessions(g.onApplier.sessions.Pin(), g.onApplier.place.Write),
+		compact: g.onApplier.compaction.beginSmall(previous),
 		spare:   keep,
 	})
 	return true
@@ -178,7 +127,7 @@ type spare struct {
 
 // noteOutgoing records that a peer will continue from entry i. An earlier index that is still in the log is kept too:
 // a snapshot for one member and a checkpoint for another can be in flight together.
-func (g *Group) noteOutgoing(i raft.Index) {
+func (g *applierSide) noteOutgoing(i raft.Index) {
 	if g.outgoingAt[0] < g.Status().FirstIndex {
 		g.outgoingAt[0] = g.outgoingAt[1]
 	}
@@ -189,17 +138,100 @@ func (g *Group) noteOutgoing(i raft.Index) {
 // beyond that a snapshot is cheaper. But a peer that is receiving an outgoing snapshot continues from there, so the
 // entries after it are retained until the log has grown that much again.
 func (g *Group) compact(i raft.Index, s spare) {
-	status := g.raft.Status()
+	status := g.onShard.raft.Status()
 	if s.upTo != 1 { // a repair must drop an unreadable entry, however recent
 		i = min(i, status.LastIndex-min(status.LastIndex, raft.Index(g.host.config.Compaction.TailEntries)))
 	}
 	switch first := status.FirstIndex; {
 	case g.host.log.GroupBytes(g.id) < s.upTo:
-		i = g.raft.HeldByAll(i)
+		i = g.onShard.raft.HeldByAll(i)
 	case s.after[0] >= first:
 		i = min(i, s.after[0])
 	case s.after[1] >= first:
 		i = min(i, s.after[1])
 	}
-	g.raft.Compact(g.holdForArchive(i, s))
+	g.onShard.raft.Compact(g.holdForArchive(i, s))
+}
+
+// The newest metadata-only snapshot of each group is kept twice. Without that small file, an intact log and an intact
+// state machine are of no use.
+
+// snapshotMirror returns the store of the copies, and opens it at the first call.
+func (h *Host) snapshotMirror() (_ *snapshot.Store, err error) {
+	h.opening.Lock()
+	defer h.opening.Unlock()
+	if h.mirror == nil {
+		options := snapshot.Options{ClusterID: h.Identity().ClusterID, Former: h.former}
+		h.mirror, err = snapshot.Open(h.config.FS, h.snapshotMirrorDir(), options)
+	}
+	return h.mirror, err
+}
+
+func (h *Host) snapshotMirrorDir() string {
+	return path.Join(h.config.Dir, datadir.MirrorDir, datadir.SnapshotsDir)
+}
+
+// mirrorSnapshot copies a group's newest snapshot if it has only metadata. An intact copy is kept.
+func (h *Host) mirrorSnapshot(id raft.GroupID) {
+	m, _, _ := h.snapshots.Latest(id)
+	if !m.Small {
+		return
+	}
+	mirror, err := h.snapshotMirror()
+	if err == nil && mirror.Verify(m) != nil {
+		err = errors.Join(h.config.FS.MkdirAll(h.snapshotMirrorDir()), copySnapshot(mirror, h.snapshots, m),
+			mirror.Prune(id, m.Index))
+	}
+	// The snapshotter and the scrubber may both be here.
+	if err != nil && !errors.Is(err, snapshot.ErrBusy) && !errors.Is(err, snapshot.ErrExists) {
+		h.logger.Warn("failed to copy the snapshot", "group", uint64(id), "error", err)
+	}
+}
+
+// restoreFromMirror restores a snapshot from its copy, and reports whether the log continues from that.
+func (g *Group) restoreFromMirror(log raft.LogState) (bool, error) {
+	if _, ok := g.machine.(SoleKeeper); !ok {
+		return false, nil
+	}
+	mirror, err := g.host.snapshotMirror()
+	if err != nil {
+		return false, err
+	}
+	m, ok, _ := mirror.Latest(g.id)
+	if !ok || m.Index+1 < log.First || !directory.Holds(log, m) {
+		return false, nil
+	}
+	if err = copySnapshot(g.host.snapshots, mirror, m); errors.Is(err, snapshot.ErrCorrupt) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// removeMirrored removes the copy of a group's snapshot, if there is one.
+func (h *Host) removeMirrored(id raft.GroupID) error {
+	if names, err := datadir.List(h.config.FS, h.snapshotMirrorDir()); len(names) == 0 {
+		return err
+	}
+	mirror, err := h.snapshotMirror()
+	if err != nil {
+		return err
+	}
+	return mirror.RemoveGroup(id)
+}
+
+func copySnapshot(to, from *snapshot.Store, m snapshot.Meta) error {
+	r, err := from.Read(m)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	w, err := to.Create(r.Meta())
+	if err != nil {
+		return err
+	}
+	defer w.Abort()
+	if _, err := io.Copy(w, r); err != nil {
+		return err
+	}
+	return w.Commit()
 }

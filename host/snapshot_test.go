@@ -346,9 +346,10 @@ func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
 	m.startAgain()
 	m.tick()
 	before, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || before.Index == 0 || m.group.taken < m.group.kept || m.group.kept <= before.Index {
+	if err != nil || before.Index == 0 || m.group.onApplier.taken < m.group.onApplier.kept ||
+		m.group.onApplier.kept <= before.Index {
 		t.Fatalf("the newest snapshot is at %d (%v), it has taken %d and kept %d",
-			before.Index, err, m.group.taken, m.group.kept)
+			before.Index, err, m.group.onApplier.taken, m.group.onApplier.kept)
 	}
 	names, err := m.fs.List("data/snapshots")
 	if err != nil {
@@ -361,8 +362,8 @@ func TestDamagedSnapshotOfWhatWasKept(t *testing.T) {
 	m.host.applier.put(applyWork{group: m.group, damaged: before.Index})
 	m.work()
 	meta, _, err := m.host.snapshots.Latest(testGroup)
-	if err != nil || meta.Index < m.group.kept {
-		t.Fatalf("the newest snapshot is at %d: %v; the machine has kept %d", meta.Index, err, m.group.kept)
+	if err != nil || meta.Index < m.group.onApplier.kept {
+		t.Fatalf("the newest snapshot is at %d: %v; the machine has kept %d", meta.Index, err, m.group.onApplier.kept)
 	}
 	r, err := m.host.snapshots.Read(meta)
 	if err != nil {
@@ -538,7 +539,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	expect(t, "being written", m.group.compaction.busy.Load(), false)
+	expect(t, "being written", m.group.onApplier.compaction.busy.Load(), false)
 }
 
 // TestTermOfTheSnapshotAtAStart: a member that has executed nothing since its start knows the term of its
@@ -550,10 +551,10 @@ func TestTermOfTheSnapshotAtAStart(t *testing.T) {
 	term := m.term()
 	m.kill()
 	m.start()
-	if m.group.applied == 0 {
+	if m.group.onShard.applied == 0 {
 		t.Fatal("there was no snapshot")
 	}
-	expect(t, "term of what is executed", m.group.appliedTerm, term)
+	expect(t, "term of what is executed", m.group.onApplier.appliedTerm, term)
 }
 
 // TestPlaceOfARestoredMachine: a member that has executed nothing since its machine was restored knows the entry
@@ -572,8 +573,8 @@ func TestPlaceOfARestoredMachine(t *testing.T) {
 	m.receive(2, snapshot)
 	m.work()
 	expect(t, "executed", m.group.Executed(), snapshot.LastIncludedIndex)
-	expect(t, "the entry that its machine is at", m.group.taken, snapshot.LastIncludedIndex)
-	expect(t, "its term", m.group.appliedTerm, 2)
+	expect(t, "the entry that its machine is at", m.group.onApplier.taken, snapshot.LastIncludedIndex)
+	expect(t, "its term", m.group.onApplier.appliedTerm, 2)
 	// Without that, reads wait for the next command.
 	expect(t, "what the core knows to be executed", m.group.Status().AppliedIndex, snapshot.LastIncludedIndex)
 }
@@ -587,11 +588,11 @@ func TestNoSnapshotBeforeTheMachinesPlace(t *testing.T) {
 	c.fill(m, 0, 64)
 	m.kill()
 	m.startAgain()
-	if m.group.taken >= m.group.kept {
-		t.Fatalf("it begins at %d, and has kept its state up to %d", m.group.taken, m.group.kept)
+	if m.group.onApplier.taken >= m.group.onApplier.kept {
+		t.Fatalf("it begins at %d, and has kept its state up to %d", m.group.onApplier.taken, m.group.onApplier.kept)
 	}
 	m.step(PartSnapshotter) // what is left to do of the start
-	m.host.applier.put(applyWork{group: m.group, damaged: m.group.taken})
+	m.host.applier.put(applyWork{group: m.group, damaged: m.group.onApplier.taken})
 	m.step(PartApplier)
 	expect(t, "snapshots that are to be written", len(m.group.toSnapshot.Queued()), 0)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/queue"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -105,9 +106,9 @@ func (s *Snapshotter) write(work *snapshotWork) {
 	}
 	g.unwritten = err
 	if err != nil || m.Small {
-		g.compaction.done(0)
+		g.onApplier.compaction.done(0)
 	} else {
-		g.compaction.done(size)
+		g.onApplier.compaction.done(size)
 	}
 	if errors.Is(err, ErrClosed) {
 		return
@@ -135,7 +136,7 @@ func (s *Snapshotter) writeOutgoing(work *snapshotWork) {
 	if err != nil {
 		size = 0
 	}
-	g.compaction.done(size)
+	g.onApplier.compaction.done(size)
 	switch {
 	case errors.Is(err, ErrClosed):
 	case err != nil:
@@ -156,8 +157,8 @@ func (h *Host) pruneSnapshots(g *Group, before raft.Index) {
 // giveUp lets the state machine release what it has pinned.
 func (s *Snapshotter) giveUp(work *snapshotWork, err error) {
 	if work.write != nil {
-		work.write(failingWriter{err})
-		work.group.compaction.done(0)
+		work.write(directory.FailingWriter{Err: err})
+		work.group.onApplier.compaction.done(0)
 	}
 }
 
@@ -182,7 +183,7 @@ func (w *snapshotWork) interrupted() error {
 func (s *Snapshotter) store(in *snapshot.Store, m snapshot.Meta, work *snapshotWork) (size int64, err error) {
 	w, err := in.Create(m)
 	if err != nil {
-		return 0, errors.Join(err, work.write(failingWriter{err}))
+		return 0, errors.Join(err, work.write(directory.FailingWriter{Err: err}))
 	}
 	counted := pieceWriter{w: w, interrupted: work.interrupted}
 	if s.rest != nil {
@@ -242,8 +243,3 @@ func (p *pieceWriter) Write(b []byte) (written int, err error) {
 	}
 	return written, err
 }
-
-// failingWriter lets a state machine release what it has pinned when there is nowhere to write it.
-type failingWriter struct{ err error }
-
-func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }

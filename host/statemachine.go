@@ -1,9 +1,15 @@
 package host
 
 import (
+	"errors"
+	"fmt"
 	"io"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
 )
 
 // Machine is a group's state machine, as the Applier sees it. One goroutine at a time calls its methods. Only the
@@ -33,4 +39,193 @@ type Entry struct {
 	Answer *Answer
 	// Digest may be set by Apply. Members compare digests to detect divergence.
 	Digest Digest
+}
+
+// Durable is a Machine that keeps its state on disk. At a start it resumes from there, and does not receive the entries
+// again that its state reflects.
+//
+// The host has replicated state of its own, such as the session table. At a start that comes from the newest snapshot,
+// and from the entries up to the state machine's applied index, which are processed without passing them to it. So the
+// log is compacted only up to a snapshot, as for any other state machine.
+type Durable interface {
+	// Applied returns the last entry that the state on disk reflects, or zeros if there is none. Join calls it
+	// before anything else.
+	Applied() (raft.Index, raft.Term, error)
+	// Sync makes durable what Apply and Restore had done when it was called. The snapshotter calls it while they
+	// go on. An error stops the group.
+	Sync() error
+}
+
+// RestorerAt is a Durable state machine whose snapshots do not contain their index. RestoreAt is called instead of
+// Restore.
+type RestorerAt interface {
+	RestoreAt(r io.Reader, i raft.Index, t raft.Term) error
+}
+
+// restoreMachine restores a state machine from the state after an entry.
+func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
+	if at, ok := m.(RestorerAt); ok {
+		return at.RestoreAt(r, i, t)
+	}
+	return m.Restore(r)
+}
+
+// askApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
+func (g *applierSide) askApplied(s *raft.LogState, newest snapshot.Meta) error {
+	var ok bool
+	if g.durable, ok = g.machine.(Durable); !ok {
+		if newest.Small {
+			return fmt.Errorf("balsa: %s: the newest snapshot, at %d, has only metadata, because the state machine "+
+				"kept the state in its own files; this state machine does not: start the application that wrote it, "+
+				"or replace this member",
+				g.host.config.Dir, newest.Index)
+		}
+		return nil
+	}
+	if g.sole, ok = g.machine.(SoleKeeper); ok {
+		if err := g.host.openOutgoing(); err != nil {
+			return err
+		}
+	}
+	index, term, err := g.durable.Applied()
+	if err != nil {
+		return errorf("balsa: read the state machine's applied index: %w", err)
+	}
+	switch err := belongs(s, index, term); {
+	case err == nil, g.mayBeAhead && !s.IsOutgrown():
+	case g.mayBeAhead: // a new cluster was forced during the repair
+		return errorf("%w: %s: the state machine is at entry %d, which the log has lost: keep its files, which "+
+			"may be the last copy, and bootstrap a new cluster from that state", ErrCorrupt, g.host.config.Dir, index)
+	default:
+		return datadir.Mismatch(errorf("balsa: %s: the state machine is at entry %d, term %d, which is not of this "+
+			"log: %w; the two were not copied or restored together", g.host.config.Dir, index, term, err))
+	}
+	g.place, g.placed = directory.Position{Index: index, Term: term}, true
+	return nil
+}
+
+// keep decides whether the state machine resumes from its own state. from is the snapshot that the log follows, or
+// zero.
+func (g *applierSide) keep(s *raft.LogState, from snapshot.Meta) error {
+	if g.durable == nil || g.refill.lacks.Load() {
+		return nil
+	}
+	index := g.place.Index
+	if index < from.Index && !from.Small {
+		same, err := g.isStateOf(s, index, from.Index)
+		if !same {
+			return err // without an error it is restored from the snapshot
+		}
+	}
+	index = max(index, from.Index)
+	if g.kept = index; belongs(s, g.place.Index, g.place.Term) == nil { // otherwise a repair has yet to fetch it
+		s.Committed = index
+	}
+	return nil
+}
+
+// belongs returns an error if this log cannot have produced a state at the given entry: only entries that are
+// committed, and durable here, are applied.
+func belongs(s *raft.LogState, index raft.Index, term raft.Term) error {
+	switch {
+	case (index == 0) != (term == 0):
+		return errors.New("indexes and terms start at 1")
+	case index > s.Last:
+		return fmt.Errorf("the log ends with entry %d", s.Last)
+	case index < s.First-1 && term > s.BaseTerm:
+		return fmt.Errorf("the log starts after it, with the earlier term %d", s.BaseTerm)
+	//mutant:false state-of-another-log-accepted
+	case index >= s.First-1 && !directory.Holds(*s, snapshot.Meta{Index: index, Term: term}):
+		return errors.New("the log has an entry of another term there")
+	}
+	return nil
+}
+
+// isStateOf reports whether the state after entry i is also that after a later one, because no entry between them
+// is a command. If the log no longer has them all, one may be.
+func (g *applierSide) isStateOf(s *raft.LogState, i, later raft.Index) (same bool, err error) {
+	if i < s.First-1 {
+		return false, nil
+	}
+	same = true
+	err = g.eachEntry(i+1, later, func(e *raft.Entry) error {
+		same = same && e.Type != raft.EntryCommand
+		return g.interrupted()
+	})
+	return same && err == nil, err
+}
+
+// lacking returns the entries of g.entries that the state machine's state does not reflect yet.
+func (g *applierSide) lacking() []Entry { return after(g.entries, g.kept) }
+
+// after returns the entries of a batch that come after entry i.
+func after(batch []Entry, i raft.Index) []Entry {
+	n := 0
+	//mutant:boundary 2 entry-reapplied-after-restart
+	for n < len(batch) && batch[n].Index <= i {
+		n++
+	}
+	return batch[n:]
+}
+
+// sync makes durable what a durable state machine has applied so far.
+func (g *Group) sync() error {
+	if g.durable == nil {
+		return nil
+	}
+	if g.refill.lacks.Load() { // nothing was applied, and a sync may delete the last copy of the state
+		return nil
+	}
+	if err := g.durable.Sync(); err != nil {
+		return errorf("sync the state machine: %w", err)
+	}
+	return nil
+}
+
+// An application's commands change over time. The original ones are version 1. Before the first command of a later
+// version, a log entry announces that version. It is stored in the session table, and so in every snapshot.
+//
+// A member whose state machine does not support the version stops at that entry, and does not start from such a
+// snapshot. So it never applies a command that it does not understand, and cannot diverge.
+
+// Versioned is a Machine whose commands have changed. All others support version 1.
+type Versioned interface {
+	// CommandVersion is the newest command version that the state machine supports.
+	CommandVersion() uint32
+}
+
+// SetCommandVersion makes p the entry after which commands of a version may follow. The caller must have made sure that
+// every member knows that version.
+func (p *Proposal) SetCommandVersion(v uint32) {
+	p.Data, p.session = session.EncodeVersion(v), &sessionProposal{}
+}
+
+// CommandVersion returns the newest command version that the log has announced, as far as this member has applied it.
+func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load()) }
+
+// takeVersion publishes the session table's command version. It fails if the state machine does not support it.
+func (g *applierSide) takeVersion(i raft.Index) error {
+	if err := knows(g.machine, g.sessions.Version(), i); err != nil {
+		return err
+	}
+	g.commandVersion.Store(g.sessions.Version())
+	return nil
+}
+
+func knownVersion(m Machine) uint32 {
+	if v, ok := m.(Versioned); ok {
+		return v.CommandVersion()
+	}
+	return 1
+}
+
+// knows returns an error unless a state machine supports a command version, which the cluster uses from entry i on.
+func knows(m Machine, version uint32, i raft.Index) error {
+	known := knownVersion(m)
+	//mutant:true unknown-command-version-applied
+	if version <= known {
+		return nil
+	}
+	return fmt.Errorf("at entry %d the cluster uses commands of version %d, and this binary supports version %d: "+
+		"start this member with the newer binary", i, version, known)
 }

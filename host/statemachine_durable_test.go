@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -451,6 +452,7 @@ func TestPinnedIsReleased(t *testing.T) {
 func TestIsStateOf(t *testing.T) {
 	c := newCluster(t, 1).startAll()
 	g := &Group{id: testGroup + 1, host: c.member(1).host}
+	g.onApplier.Group = g
 	var es []raft.Entry
 	const blank, command = raft.EntryNoop, raft.EntryCommand
 	for i, kind := range []raft.EntryType{blank, blank, command, blank, blank} {
@@ -460,12 +462,12 @@ func TestIsStateOf(t *testing.T) {
 	if err := g.host.log.Append([]wal.Save{save}); err != nil {
 		t.Fatal(err)
 	}
-	s := logState(g.host.log.Group(g.id))
+	s := directory.LogState(g.host.log.Group(g.id))
 	for _, test := range []struct {
 		i, later raft.Index
 		want     bool
 	}{{1, 2, true}, {2, 3, false}, {2, 4, false}, {1, 5, false}, {3, 3, true}, {3, 5, true}} {
-		same, err := g.isStateOf(&s, test.i, test.later)
+		same, err := g.onApplier.isStateOf(&s, test.i, test.later)
 		if same != test.want || err != nil {
 			t.Errorf("the state of entry %d is that of entry %d: %v, %v", test.i, test.later, same, err)
 		}
@@ -480,12 +482,12 @@ func TestUnreadableEntriesMayBeCommands(t *testing.T) {
 	m.kill()
 	m.start() // so that there is nothing but blank entries
 	c.elect(1)
-	state := logState(m.host.log.Group(testGroup))
-	if same, err := m.group.isStateOf(&state, 1, 2); !same || err != nil {
+	state := directory.LogState(m.host.log.Group(testGroup))
+	if same, err := m.group.onApplier.isStateOf(&state, 1, 2); !same || err != nil {
 		t.Fatalf("of blank entries: %v, %v", same, err)
 	}
 	m.fs.SetHook(failing(memfs.OpReadAt))
-	if same, err := m.group.isStateOf(&state, 1, 2); same || err == nil {
+	if same, err := m.group.onApplier.isStateOf(&state, 1, 2); same || err == nil {
 		t.Errorf("of entries that cannot be read: %v, %v", same, err)
 	}
 }

@@ -37,13 +37,13 @@ func TestUnknownVersion(t *testing.T) {
 	}
 	expect(t, "what the new program has executed", strings.Join(m.machine.commands, " "), "old new")
 
-	table := m.group.sessions.Pin().Encode()
+	table := m.group.onApplier.sessions.Pin().Encode()
 	old.group.machine = old.machine
-	if err := old.group.restoreSessions(strings.NewReader(string(table)), 9); err == nil {
+	if err := old.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9); err == nil {
 		t.Error("the old program begins with a snapshot of the new one")
 	}
 	m.group.commandVersion.Store(0)
-	err := m.group.restoreSessions(strings.NewReader(string(table)), 9)
+	err := m.group.onApplier.restoreSessions(strings.NewReader(string(table)), 9)
 	if v := m.group.CommandVersion(); err != nil || v != 2 {
 		t.Errorf("the new program begins with its snapshot at version %d, %v", v, err)
 	}

@@ -1,6 +1,9 @@
 package host
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // Part names one of the parts of a host, for a simulator that steps them itself.
 type Part uint8
@@ -84,3 +87,16 @@ func (h *Host) Idle(p Part) bool {
 // Sending reports whether snapshots or old entries are on their way to members. PartSender then has to be stepped
 // now and then.
 func (h *Host) Sending() bool { return h.sender.Busy() }
+
+// pools have what callers of this host have waited with, for others to use again. No two hosts share it: a channel that
+// was made in a bubble of testing/synctest can be used only there.
+type pools struct {
+	signals sync.Pool // channels of proposals that have ended
+}
+
+func (p *pools) signal() chan struct{} {
+	if c, ok := p.signals.Get().(chan struct{}); ok {
+		return c
+	}
+	return make(chan struct{}, 1)
+}

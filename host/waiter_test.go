@@ -35,7 +35,8 @@ var calls = []struct {
 		return m.group.ChangeMembers(raft.Change{Members: raft.NewConfiguration(1, 2).Members}).Done()
 	}},
 	{"a replacement", &Replacement{}, func(m *member) <-chan struct{} {
-		m.group.raft.Replace(3, 99, true) // or the call would be rejected at once, because that member is running
+		// Or the call would be rejected at once, because that member is running.
+		m.group.onShard.raft.Replace(3, 99, true)
 		return m.group.Replace(3, 99).Done()
 	}},
 	{"a copy", &Taking{}, func(m *member) <-chan struct{} {
@@ -68,7 +69,7 @@ func TestEveryCallEnds(t *testing.T) {
 		name string
 		do   func(m *member)
 	}{
-		{"the group fails", func(m *member) { m.group.fail(errors.New("out of luck")) }},
+		{"the group fails", func(m *member) { m.group.onShard.fail(errors.New("out of luck")) }},
 		{"the host is closed", func(m *member) { m.host.Close() }},
 		{"the group leaves", func(m *member) {
 			m.group.Leave()

@@ -86,9 +86,11 @@ func checkMigration(c *cluster) (found []Finding) {
 		names := list(titles(etcd))
 		found = append(found, Finding{
 			Severity: Critical, Members: titles(etcd),
-			Problem:  sprintf("The migration is incomplete: etcd still runs on %s, and requests to it time out.", names),
+			Problem: sprintf("The migration is incomplete: etcd still runs on %s, and requests to it time out.",
+				names),
 			Evidence: []string{"the other members run Balsa, with which etcd cannot replicate"},
-			Advice: sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags. If you have rolled back "+
+			Advice: sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags. If you have rolled "+
+				"back "+
 				"to etcd instead, stop the Balsa members.", names),
 			Commands: []string{onHost("systemctl stop etcd", titles(etcd)...)},
 		})

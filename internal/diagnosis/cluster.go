@@ -55,7 +55,8 @@ func newCluster(s Survey, flags string) *cluster {
 // addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
 func (c *cluster) addEndpoints() {
 	for _, o := range c.unknown {
-		c.members = append(c.members, &member{title: o.Endpoint, failed: Observation{Error: o.Error, Condition: o.Condition}})
+		failed := Observation{Error: o.Error, Condition: o.Condition}
+		c.members = append(c.members, &member{title: o.Endpoint, failed: failed})
 	}
 }
 

@@ -47,7 +47,8 @@ type Observation struct {
 func KindOf(err error) condition.Kind {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	// Package tls has no type for the alert of the other side.
-	if ok && invalid.Reason == x509.Expired || err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate") {
+	if ok && invalid.Reason == x509.Expired || err != nil &&
+		strings.HasSuffix(err.Error(), "tls: expired certificate") {
 		return condition.CertificateExpired
 	}
 	return condition.Of(err)

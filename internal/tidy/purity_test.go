@@ -22,7 +22,9 @@ import (
 
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run.
 var pure = []string{
-	"raft", "host", "internal/lifecycle/datadir", "host/internal/queue", "host/internal/session", "internal/encoding/uvarint",
+	"raft", "host", "internal/lifecycle/datadir",
+	"host/internal/digest", "host/internal/directory", "host/internal/queue", "host/internal/session",
+	"internal/encoding/uvarint",
 }
 
 // bannedImports are trees of the standard library that a pure package may not know. raft is a function with a memory;

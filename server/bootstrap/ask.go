@@ -102,10 +102,10 @@ func (s *starter) askFounders(ctx context.Context) response {
 			"--initial-cluster-token", known.peer)
 	case p.Cluster != s.Server.Cluster():
 		return negative(startup.OtherCluster, "the member at %s already belongs to cluster %x, but these settings "+
-			"bootstrap a different one: to add this server to that cluster, use --join, or add it with \"balsa members "+
-			"add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members of the old "+
-			"one, then start the new ones with the same --initial-cluster and --initial-cluster-token, and empty data "+
-			"directories", known.peer, p.Cluster)
+			"bootstrap a different one: to add this server to that cluster, use --join, or add it with \"balsa "+
+			"members add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members "+
+			"of the old one, then start the new ones with the same --initial-cluster and --initial-cluster-token, "+
+			"and empty data directories", known.peer, p.Cluster)
 	case p.Version > 0 && member == 0:
 		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists and has no member at %s: "+
 			"this server was removed or never added", strings.Join(s.PeerURLs, ","))
@@ -277,6 +277,8 @@ func (s *starter) askForReplacement(ctx context.Context) response {
 			"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir,
 			uint64(own.Member), s.Server.Name, s.firstURL())
 	default:
-		return response{peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer}}
+		return response{
+			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer},
+		}
 	}
 }

@@ -148,7 +148,8 @@ func TestCloneReplacesNobody(t *testing.T) {
 	for _, name := range []string{"wal", "wal-summary"} { // so it is to be replaced
 		os.RemoveAll(filepath.Join(dir, name))
 	}
-	if clone.start(t); clone.ExitCode() != cli.ExitReplaced || !strings.Contains(clone.log.String(), "was not replaced") {
+	if clone.start(t); clone.ExitCode() != cli.ExitReplaced ||
+		!strings.Contains(clone.log.String(), "was not replaced") {
 		t.Errorf("the clone logs:\n%s", clone.log)
 	}
 	original.start(t)

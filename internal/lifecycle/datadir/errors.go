@@ -40,7 +40,10 @@ func (s State) Condition() error {
 		return invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
 			"away; to convert etcd's, move everything else out of the directory", s.Dir)
 	case Unidentified:
-		return PromisesLost(errorf("%s has a member's data, but no valid identity file: %w", s.Dir, textOf(s.Err)))
+		if errors.Is(s.Err, ErrCorrupt) {
+			return condition.New(condition.Unusable, s.Err, "", ErrReplaced)
+		}
+		return PromisesLost(fmt.Errorf("%s has a WAL or snapshots, but no identity file", s.Dir))
 	case ForeignStore:
 		return Mismatch(fmt.Errorf("balsa: %s/%s is the store of another data directory, that of member %x of "+
 			"cluster %x", s.Dir, StoreDir, uint64(s.StoreOwner.Member), s.StoreOwner.ClusterID))
@@ -61,9 +64,6 @@ func (s State) Condition() error {
 func invalid(format string, args ...any) error {
 	return condition.New(condition.Invalid, errorf(format, args...), "")
 }
-
-// textOf drops what err wraps. With fs.ErrNotExist, a directory would pass for a new one.
-func textOf(err error) error { return errors.New(err.Error()) }
 
 const replaceOrRestore = "If the other members have a quorum, replace this member, and otherwise restore a backup"
 
@@ -94,7 +94,8 @@ func Mismatch(cause error) error {
 // FencedError is the error of a member whose cluster was replaced by successor.
 func FencedError(dir string, cluster, successor uint64) error {
 	return condition.New(condition.Fenced,
-		errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x`, ErrFenced, cluster, successor),
+		errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x`, ErrFenced, cluster,
+			successor),
 		"If that command was interrupted on this host, run it again. Otherwise move "+dir+" aside, because it may "+
 			"have writes that the new cluster lacks, and join the new cluster with an empty directory (Config.Join)")
 }
@@ -136,7 +137,8 @@ func (l LostWrite) Err(dir string) error {
 
 // Err describes the divergence.
 func (d Divergence) Err(dir string) error {
-	return condition.New(condition.Diverged, errorf("%w, at %s of group %d", ErrDiverged, d.Entries(), PublicID(d.Group)),
+	return condition.New(condition.Diverged,
+		errorf("%w, at %s of group %d", ErrDiverged, d.Entries(), PublicID(d.Group)),
 		"Keep the data directory "+dir+" as evidence, and replace the member")
 }
 

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -79,8 +80,8 @@ type State struct {
 	HasEtcdFiles bool // in EtcdFilesDir
 }
 
-// Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only if the
-// directory cannot be listed. A corrupt marker counts as absent here; its reader at the start decides what that means.
+// Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only for an I/O
+// error. A corrupt marker counts as absent here; its reader at the start decides what that means.
 func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	names, err := List(fsys, dir)
 	if err != nil {
@@ -89,7 +90,9 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	has := func(name string) bool { return slices.Contains(names, name) }
 	s = State{Dir: dir, Replacing: has(ReplacingName), HasEtcdFiles: has(EtcdFilesDir)}
 	if s.Manifest, s.Err = ReadManifest(fsys, dir); s.Err == nil {
-		s.readMarkers(fsys, dir, names)
+		if err := s.readMarkers(fsys, dir, names); err != nil {
+			return s, err
+		}
 	}
 	if has(StoreDir) || has(EtcdDir) || has(originFile.Name) {
 		s.readServerFiles(fsys)
@@ -154,13 +157,21 @@ func hasFile(fsys vfs.FS, dir, pattern string) (bool, error) {
 	}), err
 }
 
-func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) {
+func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) (failed error) {
 	le := binary.LittleEndian
-	s.Stopped, _ = ReadStopped(fsys, dir, s.Identity)
-	if body, err := FenceFile.Read(fsys, dir); err == nil && le.Uint64(body) == s.ClusterID {
+	ok := func(err error) bool {
+		if !errors.Is(err, ErrCorrupt) {
+			failed = cmp.Or(failed, ioError(err))
+		}
+		return err == nil
+	}
+	if stopped, err := ReadStopped(fsys, dir, s.Identity); ok(err) {
+		s.Stopped = stopped
+	}
+	if body, err := FenceFile.Read(fsys, dir); ok(err) && le.Uint64(body) == s.ClusterID {
 		s.Successor = le.Uint64(body[8:])
 	}
-	if body, err := AloneFile.Read(fsys, dir); err == nil && len(s.Former) == 0 { // a new cluster has a unique ID
+	if body, err := AloneFile.Read(fsys, dir); ok(err) && len(s.Former) == 0 { // a new cluster has a unique ID
 		s.Witness = raft.NodeID(le.Uint64(body))
 	}
 	for _, name := range names {
@@ -170,6 +181,7 @@ func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) {
 			}
 		}
 	}
+	return failed
 }
 
 func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) {

@@ -80,7 +80,8 @@ func (c clusterName) String() string { return string(c) }
 func TestInstallCrashes(t *testing.T) {
 	old, next := Identity{1, 1, 1}, Identity{1, 1, 2}
 	layouts := map[string]Layout{
-		"replacement": Replacement, "restore": AutoRestore, "migration": Migration, "recovery": Recovery(clusterName("a")),
+		"replacement": Replacement, "restore": AutoRestore, "migration": Migration,
+		"recovery": Recovery(clusterName("a")),
 	}
 	for name, layout := range layouts {
 		t.Run(name, func(t *testing.T) {
@@ -185,7 +186,8 @@ func TestInspect(t *testing.T) {
 		c.change(dir)
 		before := contents(dir)
 		s, err := Inspect(fsys, dir)
-		if check(t, err); s.Kind != c.want || condition.Of(s.Condition()) != c.stops || !maps.Equal(contents(dir), before) {
+		if check(t, err); s.Kind != c.want || condition.Of(s.Condition()) != c.stops ||
+			!maps.Equal(contents(dir), before) {
 			t.Errorf("got %q (%v), want %q (%s), and no change", s.Kind, s.Condition(), c.want, c.stops)
 		}
 	}

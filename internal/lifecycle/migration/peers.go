@@ -169,7 +169,8 @@ func (m *member) poll(ctx context.Context, p peer) (result poll) {
 func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
 	dial := balsa.Config{TLS: m.PeerTLS}
-	if place, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil && place.Cluster == m.log.Cluster {
+	if place, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil &&
+		place.Cluster == m.log.Cluster {
 		o, err := dial.FindPlace(ctx, at, datadir.OriginQuery)
 		if err != nil {
 			return poll{err: err}

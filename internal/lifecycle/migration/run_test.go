@@ -32,8 +32,8 @@ func killedEtcd(t *testing.T, version string) Config {
 	}
 	return Config{
 		Config: server.Config{
-			Dir: dir, StoreCacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Progress: func(balsa.Progress) {},
-			ListenPeer: "127.0.0.1:0",
+			Dir: dir, StoreCacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+			Progress: func(balsa.Progress) {}, ListenPeer: "127.0.0.1:0",
 		},
 		OpenStore: func(dir string) (kv.Disk, error) { return disk.Open(disk.Options{Dir: dir}) },
 	}
@@ -198,7 +198,8 @@ func TestRollBackResumes(t *testing.T) {
 			return errors.Join(os.Rename(other+"/member", dir+"/member"), os.MkdirAll(filepath.Dir(staged), 0o700),
 				os.WriteFile(staged, nil, 0o600))
 		})
-		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack || !l.isFenced() {
+		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack ||
+			!l.isFenced() {
 			t.Fatalf("%s: %v, %v, %s", obstacle, err, interrupted, s.Kind)
 		}
 		if os.Remove(path); filepath.Base(path) == "x" {
@@ -219,7 +220,8 @@ func TestRollBackBeforeBalsaHasRun(t *testing.T) {
 		if finished {
 			err = errors.Join(err, l.finish())
 		}
-		if _, failed := RollBack(c.Dir, "", nil); err != nil || failed != nil || l.isFenced() || content(t, c.Dir) != want {
+		if _, failed := RollBack(c.Dir, "", nil); err != nil || failed != nil || l.isFenced() ||
+			content(t, c.Dir) != want {
 			t.Errorf("finished: %v: %v, %v", finished, err, failed)
 		}
 	}

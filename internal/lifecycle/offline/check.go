@@ -193,7 +193,8 @@ func (c *checker) consistency() {
 	var own host.GroupData
 	for _, g := range f.Groups {
 		if own = g; !g.Log.IsOutgrown() {
-			c.problem(c.join(datadir.WALDir), fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
+			c.problem(c.join(datadir.WALDir),
+				fmt.Errorf("a repair is incomplete: the entries after %d are missing", g.Log.Last))
 		}
 	}
 	if c.Server && len(c.Problems) == 0 {

@@ -48,7 +48,8 @@ func Open(path, temp string) (*Dir, error) {
 	if _, err := os.ReadDir(path); err != nil {
 		return nil, err
 	}
-	if len(d.glob(datadir.IdentityName, datadir.MirrorDir+"/"+datadir.IdentityName, datadir.Segments, datadir.Snapshots, datadir.Stores)) == 0 {
+	mirrored := datadir.MirrorDir + "/" + datadir.IdentityName
+	if len(d.glob(datadir.IdentityName, mirrored, datadir.Segments, datadir.Snapshots, datadir.Stores)) == 0 {
 		return nil, fs.ErrNotExist
 	}
 	if exists(d.join(datadir.LockName)) { // locking would create it

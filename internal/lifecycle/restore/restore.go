@@ -160,7 +160,8 @@ func prepareUndo(dir string) (undo func()) {
 	}
 	var created []string
 	for _, name := range []string{
-		filepath.Join(datadir.MirrorDir, datadir.IdentityName), datadir.MirrorDir, datadir.IdentityName, datadir.LockName,
+		filepath.Join(datadir.MirrorDir, datadir.IdentityName), datadir.MirrorDir,
+		datadir.IdentityName, datadir.LockName,
 	} {
 		if path := filepath.Join(dir, name); missing(path) {
 			created = append(created, path)

@@ -115,7 +115,8 @@ func (p pin) verify() error {
 	} else if missing {
 		return nil
 	}
-	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, or it "+
+	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, or "+
+		"it "+
 		"was renamed. Nothing was written to the new one. Start again, and let the service wait for its mounts", p.dir)
 }
 

@@ -40,7 +40,8 @@ func (e *ChangeError) text(message string, unknown bool) string {
 			`applies the change anyway, and writes then fail until there is a quorum`
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
 		return "membership change rejected: " + why("too few voters would have started") +
-			`. Start any such members first, or remove them with "balsa members remove"; --force applies the change anyway`
+			`. Start any such members first, or remove them with "balsa members remove"; --force applies the change ` +
+			`anyway`
 	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +
 			`: try again later; "balsa status" shows its progress`

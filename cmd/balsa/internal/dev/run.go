@@ -43,7 +43,9 @@ func (m member) Wait(ctx context.Context) error {
 }
 
 // supervise takes over the servers, which were opened with configs. They run until stop is called.
-func (d *Cluster) supervise(ctx context.Context, out io.Writer, configs []server.Config, open []*server.Server) *running {
+func (d *Cluster) supervise(
+	ctx context.Context, out io.Writer, configs []server.Config, open []*server.Server,
+) *running {
 	r := &running{
 		cluster: d, out: out, servers: make([]atomic.Pointer[server.Server], len(open)), ready: make(chan struct{}),
 		ended: make(chan ending, len(open)), left: len(open),

@@ -47,7 +47,8 @@ func UseDiskStore(c *server.Config, cache, memtable int64) {
 	// Whole keys are found the fastest, and blocks of the disk's files serve ranges, too.
 	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
-		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, datadir.EvidenceDir, StoreDir), Logger: c.Logger,
+		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, datadir.EvidenceDir,
+			StoreDir), Logger: c.Logger,
 		CacheBytes: max(cache/2, 1), MemtableBytes: memtable, UnsafeNoFsync: c.UnsafeNoFsync,
 	}
 	c.OutsideBytes = options.OutsideBytes()

@@ -61,7 +61,8 @@ func isSnapshot(source string) bool {
 		_, err := os.Stat(filepath.Join(source, name))
 		return err == nil
 	}
-	return !info.IsDir() || etcddata.IsDir(source) || slices.ContainsFunc([]string{datadir.IdentityName, datadir.WALDir}, has)
+	return !info.IsDir() || etcddata.IsDir(source) ||
+		slices.ContainsFunc([]string{datadir.IdentityName, datadir.WALDir}, has)
 }
 
 func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags, f *archiveFlags) error {

@@ -128,7 +128,8 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 		err = offline.RestoreOwner(state.Dir, r.server.EtcdWALDir())
 	}
 	if err == nil {
-		fmt.Fprintf(r.Stdout, "%s\nThe former files are in %s.\nStart etcd once all hosts are rolled back.\n", result, old)
+		fmt.Fprintf(r.Stdout, "%s\nThe former files are in %s.\nStart etcd once all hosts are rolled back.\n", result,
+			old)
 	}
 	return err
 }

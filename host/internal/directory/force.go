@@ -1,4 +1,4 @@
-package host
+package directory
 
 import (
 	"errors"
@@ -7,7 +7,6 @@ import (
 	"path"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -48,7 +47,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, err
 	}
 	if o.Forced {
-		return o.Unfinished, finishNewCluster(fsys, dir, &o)
+		return o.Unfinished, FinishNewCluster(fsys, dir, &o)
 	}
 	// Corruption must show now: later there is no way back to the old cluster.
 	f, err := readDir(fsys, dir, o)
@@ -73,7 +72,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if err := o.Write(fsys, dir); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	return true, finishNewCluster(fsys, dir, &o)
+	return true, FinishNewCluster(fsys, dir, &o)
 }
 
 // ForgetNewCluster notes that this start does not ask for a new cluster. So the next start that asks gets one.
@@ -94,20 +93,11 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error {
 	return o.Write(fsys, dir)
 }
 
-func (f Folder) hasEntries() bool {
-	for _, g := range f.Groups {
-		if g.Log.Last > 0 {
-			return true
-		}
-	}
-	return false
-}
+// FinishSegmentBytes is the size of a new cluster's first WAL segment.
+const FinishSegmentBytes = 64 << 10
 
-// finishSegmentBytes is the size of a new cluster's first WAL segment.
-const finishSegmentBytes = 64 << 10
-
-// finishNewCluster completes a forced new cluster in a locked data directory.
-func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
+// FinishNewCluster completes a forced new cluster in a locked data directory.
+func FinishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if !o.Unfinished {
 		return nil
 	}
@@ -122,7 +112,7 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	}
 	// The disk may be nearly full, so the WAL gets no more space than the entry needs.
 	log, err := wal.Open(fsys, path.Join(dir, datadir.WALDir), wal.Options{
-		ID: o.Incarnation, SegmentBytes: finishSegmentBytes, Summary: path.Join(dir, datadir.SummaryName),
+		ID: o.Incarnation, SegmentBytes: FinishSegmentBytes, Summary: path.Join(dir, datadir.SummaryName),
 	})
 	if err != nil {
 		return err
@@ -145,24 +135,4 @@ func finishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	}
 	*o = done
 	return nil
-}
-
-// alone returns the save that makes a member the only one of its group.
-func (d GroupData) alone(id Identity) wal.Save {
-	self, _ := d.Configuration.Member(id.Member) // for its address and priority
-	self.ID, self.Incarnation = id.Member, id.Incarnation
-	self.Suffrage, self.Old, self.Target = raft.Voter, raft.NonMember, raft.Voter
-	c := raft.Configuration{Members: []raft.Member{self}, Change: id.ClusterID}
-	term := d.Log.HardState.CurrentTerm + 1
-	entry := raft.Entry{
-		Term: term, Index: d.Log.Last + 1, Type: raft.EntryConfiguration, Data: raft.AppendConfiguration(nil, c),
-	}
-	return wal.Save{
-		Group:     d.ID,
-		HardState: raft.HardState{CurrentTerm: term, VotedFor: id.Member},
-		First:     d.Log.First,
-		BaseTerm:  d.Log.BaseTerm,
-		Reset:     d.Log.Last < d.Log.First && d.Log.First > 1,
-		Entries:   []raft.Entry{entry},
-	}
 }

@@ -1,4 +1,4 @@
-package host
+package directory
 
 import (
 	"crypto/sha256"
@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
 )
 
 // A new cluster can be bootstrapped with an initial state, usually a backup's. Each initial member gets a data
@@ -62,7 +63,7 @@ func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
 	b.State = func(w io.Writer) error { written = true; return state(w) }
 	id, err := b.begin(fsys, dir)
 	if !written { // it must be called all the same, because it may have something to release
-		state(failingWriter{err})
+		state(FailingWriter{err})
 	}
 	return id, err
 }
@@ -105,7 +106,8 @@ func (b *Beginning) begin(fsys vfs.FS, dir string) (Identity, error) {
 
 // fill writes the state into a directory that is marked as restoring, and returns its hash.
 func (b *Beginning) fill(fsys vfs.FS, dir string, incarnation uint64) (sum []byte, err error) {
-	err = errors.Join(removeFiles(fsys, path.Join(dir, datadir.SnapshotsDir)), removeWAL(fsys, path.Join(dir, datadir.WALDir)))
+	err = errors.Join(RemoveFiles(fsys, path.Join(dir, datadir.SnapshotsDir)),
+		removeWAL(fsys, path.Join(dir, datadir.WALDir)))
 	soleCopy := false
 	if err == nil && b.Install != nil {
 		soleCopy, err = b.Install()
@@ -152,11 +154,11 @@ func removeWAL(fsys vfs.FS, dir string) error {
 	if _, err := fsys.List(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(removeFiles(fsys, dir), fsys.SyncDir(dir))
+	return errors.Join(RemoveFiles(fsys, dir), fsys.SyncDir(dir))
 }
 
-// removeFiles empties a directory, if it exists.
-func removeFiles(fsys vfs.FS, dir string) error {
+// RemoveFiles empties a directory, if it exists.
+func RemoveFiles(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -172,11 +174,11 @@ func (b *Beginning) writeState(fsys vfs.FS, dir string) (sum []byte, err error) 
 	if err != nil {
 		return nil, err
 	}
-	return b.writeTo(store)
+	return WriteSnapshot(b, store)
 }
 
-// writeTo writes the snapshot, reads it back, and returns the hash of the state.
-func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
+// WriteSnapshot writes the snapshot, reads it back, and returns the hash of the state.
+func WriteSnapshot(b *Beginning, store *snapshot.Store) (sum []byte, err error) {
 	m := snapshot.Meta{
 		Group: b.Group, Index: b.index(), Term: max(b.Term, 1),
 		Configuration: raft.AppendConfiguration(nil, b.Members), Small: b.small,
@@ -190,7 +192,7 @@ func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
 	write := func(w io.Writer) error { return b.State(io.MultiWriter(w, state)) }
 	if !b.WithSessions {
 		sessions := session.NewTable()
-		write = withSessions(sessions.Pin(), write)
+		write = WithSessions(sessions.Pin(), write)
 	}
 	if err := write(w); err != nil {
 		return nil, err
@@ -207,7 +209,7 @@ func (b *Beginning) writeTo(store *snapshot.Store) (sum []byte, err error) {
 
 // check reads the snapshot to its end, where its last checksum is.
 func (b *Beginning) check(r io.Reader) error {
-	table, err := ReadSessionTable(r)
+	table, err := session.Read(r)
 	if err == nil {
 		_, err = session.Decode(table)
 	}
@@ -239,3 +241,107 @@ func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
 	sum := sha256.Sum256(raft.AppendConfiguration(all, b.Members))
 	return binary.LittleEndian.Uint64(sum[:]) | 1 // zero is no cluster
 }
+
+// Adopt prepares an empty directory for a member of a cluster that another system has run so far, and that keeps its
+// ClusterID. With an Index, the member's state machine is a SoleKeeper that already has the state after that entry;
+// State is not called. Without one, the member has no state. It votes, but does not campaign until a leader has sent it
+// the state.
+//
+// Unlike with Begin, nothing detects members that start from different states. The caller must give an Index to at most
+// one member of the cluster, and use the directory only after Adopt has succeeded.
+func Adopt(fsys vfs.FS, dir string, b Beginning) error {
+	if err := b.adopt(fsys, dir); err != nil {
+		return errorf("balsa: create the data directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+func (b *Beginning) adopt(fsys vfs.FS, dir string) error {
+	if err := errors.Join(fsys.MkdirAll(dir), checkEmpty(fsys, dir)); err != nil {
+		return err
+	}
+	id := datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64() | 1}
+	if _, err := datadir.Open(fsys, dir, id); err != nil {
+		return err
+	}
+	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
+		return err
+	}
+	if b.Index == 0 {
+		// Without a former log, two such members would elect each other, and start a cluster without the state.
+		former := Tombstone{HardState: raft.HardState{CurrentTerm: 1}, Former: raft.Former{LastIndex: 1, LastTerm: 1}}
+		removed := path.Join(dir, datadir.RemovedDir)
+		return errors.Join(fsys.MkdirAll(removed), former.Write(fsys, removed, RejoinedName(b.Group)))
+	}
+	return b.writeMetadata(fsys, dir, b.ClusterID, id.Incarnation)
+}
+
+// writeMetadata writes the snapshot and the WAL of a member whose state machine has the sole copy of the state.
+func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation uint64) error {
+	at := Position{b.index(), max(b.Term, 1)}
+	b.ClusterID, b.State, b.Check, b.WithSessions, b.small = cluster, at.Write, nil, false, true
+	if _, err := b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir)); err != nil {
+		return err
+	}
+	// Recovery rejects a metadata-only snapshot that the log does not continue from.
+	options := wal.Options{ID: incarnation, Summary: path.Join(dir, datadir.SummaryName)}
+	log, err := wal.Open(fsys, path.Join(dir, datadir.WALDir), options)
+	if err != nil {
+		return err
+	}
+	err = log.Append([]wal.Save{{
+		Group: b.Group, HardState: raft.HardState{CurrentTerm: at.Term}, First: at.Index + 1, BaseTerm: at.Term,
+		Reset: true,
+	}})
+	return errors.Join(err, log.Close())
+}
+
+// FillSnapshot replaces the metadata-only snapshot of a restored member that has never run with a full one, so that a
+// state machine that is no SoleKeeper can start from it. In any other directory it does nothing.
+func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
+	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
+		f, err := readDir(fsys, dir, o)
+		if err != nil || len(f.Groups) != 1 || !f.Groups[0].Snapshot.Small || f.Groups[0].Log.Last != 1 {
+			return err
+		}
+		m := f.Groups[0].Snapshot
+		b := Beginning{Group: m.Group, ClusterID: o.ClusterID, Term: m.Term, State: state}
+		if b.Members, err = raft.DecodeConfiguration(m.Configuration); err == nil {
+			_, err = b.writeState(fsys, path.Join(dir, datadir.SnapshotsDir))
+		}
+		filled = err == nil
+		return err
+	})
+	return filled, err
+}
+
+// Succeed gives a directory that Begin has just created the given cluster ID, as the successor of the former clusters.
+func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
+	return WithDir(fsys, dir, func(o datadir.Manifest) error {
+		o.Former, o.ClusterID = append(o.Former, former[max(0, len(former)+1-datadir.FormerMax):]...), cluster
+		return o.Write(fsys, dir)
+	})
+}
+
+// Rand is where a host's randomness comes from. *rand.Rand of math/rand/v2 satisfies it. One goroutine at a time
+// uses it.
+type Rand interface {
+	raft.Rand
+	Uint64() uint64
+}
+
+// WithSessions returns a function that writes the session table, and then calls write.
+func WithSessions(table session.Pinned, write func(io.Writer) error) func(io.Writer) error {
+	return func(w io.Writer) error {
+		if _, err := w.Write(table.Encode()); err != nil {
+			// write must be called exactly once, or it would never release the state that it has pinned.
+			return errors.Join(err, write(FailingWriter{err}))
+		}
+		return write(w)
+	}
+}
+
+// FailingWriter lets a state machine release what it has pinned when there is nowhere to write it.
+type FailingWriter struct{ Err error }
+
+func (w FailingWriter) Write([]byte) (int, error) { return 0, w.Err }
