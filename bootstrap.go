@@ -181,10 +181,10 @@ func (p *process) vetOrigin(m transport.Meeting) error {
 	if own.Index == 0 {
 		return nil
 	}
-	switch a, err := m.Ask(datadir.OriginQuery); {
+	switch theirs, _, err := datadir.AskOrigin(m.Ask); {
 	case err != nil && p.members.Status().LastIndex == 0:
 		return err
-	case err == nil && a.Member == m.Peer && a.At != 0 && (uint64(a.At) != own.Index || a.Incarnation != own.Term):
+	case theirs.Index != 0 && theirs != own:
 		return p.errOtherBootstrap(m.Peer)
 	}
 	return nil

@@ -80,11 +80,8 @@ func (p *process) answer(about string) (member NodeID, incarnation uint64, versi
 	if about == "" || about == readsLabels {
 		return p.config.ID, p.host.Identity().Incarnation, c.Index
 	}
-	if about == datadir.OriginQuery {
-		if dir, _ := datadir.Inspect(p.config.FS, p.config.Dir); dir.BlocksEtcd {
-			return p.config.ID, dir.Origin.Term, Index(dir.Origin.Index)
-		}
-		return 0, 0, 0
+	if a, is := datadir.AnswerOrigin(p.config.FS, p.config.Dir, about); is {
+		return a.Member, a.Incarnation, a.At
 	}
 	if group, is := strings.CutPrefix(about, versionOf); is {
 		number, _ := strconv.ParseUint(group, 16, 64)

@@ -61,7 +61,7 @@ func openOrReplace[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
 	n, err := open(ctx, config, id, user)
-	if !config.AutoReplace || !errors.Is(err, ErrReplaced) {
+	if _, decided := datadir.Inspected(ctx); decided || !config.AutoReplace || !errors.Is(err, ErrReplaced) {
 		return n, err
 	}
 	if _, durable := user.(Durable); durable { // its files are open, and would be ahead of the empty log

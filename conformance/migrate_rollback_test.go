@@ -95,3 +95,23 @@ func TestMigrateAfterMissedRollback(t *testing.T) {
 		s.awaitKeys(t, m, 5, revision)
 	}
 }
+
+// TestRollbackStalledMigration: the founder is lost before a second member has its state.
+func TestRollbackStalledMigration(t *testing.T) {
+	t.Parallel()
+	s := newSwapping(t, "3.7", 3, false)
+	revision := s.fill(t, 3)
+	survivors, founder := s.members[:2], s.members[2]
+	s.restart(t, founder, false, balsaServer()...)
+	s.awaitLog(t, founder, "converted etcd's db")
+	// The second member converts its directory, and then fails to start.
+	flags := s.flags[survivors[1]]
+	s.flags[survivors[1]] = append(slices.Clone(flags), "--audit-log=/dev/null/x")
+	s.restart(t, survivors[1], false, balsaServer()...)
+	s.exitCode(t, survivors[1])
+	s.running[founder].kill()
+	s.exitCode(t, founder)
+	s.flags[survivors[1]] = flags
+	s.rollBack(t, nil, survivors...)
+	s.awaitKeys(t, survivors[1], 3, revision)
+}

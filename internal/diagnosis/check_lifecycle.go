@@ -29,7 +29,7 @@ func (m *member) isWaiting() bool {
 // isExplained reports whether one of these checks has a finding for a member, so that no other needs to guess.
 func (c *cluster) isExplained(m *member) bool {
 	kind := c.condition(m)
-	return problems[kind] != "" || kind == condition.Migrating || slices.Contains(c.stillEtcd(), m)
+	return problems[kind] != "" || kind == condition.Migrating || m.runs() && len(c.stillEtcd()) > 0
 }
 
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
@@ -82,16 +82,25 @@ func (c *cluster) stillEtcd() []*member {
 }
 
 func checkMigration(c *cluster) (found []Finding) {
-	if etcd := c.stillEtcd(); len(etcd) > 0 {
+	// An etcd quorum may have acknowledged writes that the Balsa members lack.
+	if etcd := c.stillEtcd(); len(etcd) >= c.quorum() && c.newest != nil {
+		stale := titles(c.filter(func(m *member) bool { return m.runs() && !m.seen.Report.Etcd }))
+		found = append(found, Finding{
+			Severity: Critical, Members: stale,
+			Problem: sprintf("etcd has a quorum, but Balsa runs on %s, which may have missed a rollback.",
+				list(stale)),
+			Evidence: []string{list(titles(etcd)) + " run etcd"},
+			Advice:   "Stop Balsa there, and move its data directory aside. Then add it to etcd as a new member.",
+			Commands: []string{onHost("systemctl stop balsa", stale...)},
+		})
+	} else if len(etcd) > 0 {
 		names := list(titles(etcd))
 		found = append(found, Finding{
 			Severity: Critical, Members: titles(etcd),
 			Problem: sprintf("The migration is incomplete: etcd still runs on %s, and requests to it time out.",
 				names),
 			Evidence: []string{"the other members run Balsa, with which etcd cannot replicate"},
-			Advice: sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags. If you have rolled "+
-				"back "+
-				"to etcd instead, stop the Balsa members.", names),
+			Advice:   sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags.", names),
 			Commands: []string{onHost("systemctl stop etcd", titles(etcd)...)},
 		})
 	}

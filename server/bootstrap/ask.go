@@ -215,21 +215,19 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 
 // askForRepair finds out whether a member is running from which a missing WAL could be repaired.
 func (s *starter) askForRepair(ctx context.Context) response {
-	peers := slices.Concat(s.seek(ctx), s.lastPeers())
+	peers := slices.Concat(s.seek(ctx), s.lastPeers(), s.callers())
 	for _, a := range askAll(ctx, peers, askTimeout, s.findSelf) {
-		if a.err == nil && a.place.Cluster == s.state.ClusterID {
+		if a.place.Cluster == s.state.ClusterID && a.place.Version > 0 {
 			return response{peers: startup.Known}
 		} else if a.err == nil && lineage.Replaces(a.place.Cluster, s.state.ClusterID) {
 			return response{peers: startup.Successor, cluster: a.place.Cluster}
 		}
 	}
-	switch {
-	case len(s.callers()) > 0:
-		return response{peers: startup.Known}
-	case len(s.lastPeers()) == 0:
+	if len(s.lastPeers()) == 0 {
 		return response{peers: startup.None}
 	}
-	return negative(startup.Silent, "%s has no WAL segments, and no other member is running; nothing was changed",
+	return negative(startup.Silent,
+		"%s has no WAL segments, and no other member is running with its data; nothing was changed",
 		filepath.Join(s.Server.Dir, datadir.WALDir))
 }
 
@@ -273,6 +271,11 @@ func (s *starter) askForReplacement(ctx context.Context) response {
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
 	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
+		// That peer may have missed this member's addition.
+		if listed, _ := s.findSelf(ctx, known.peer); own.Member == 0 || listed.Member != own.Member {
+			return negative(startup.Silent, "%s does not list this member: if it was removed, move %s aside",
+				known.peer, s.Server.Dir)
+		}
 		return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
 			"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir,
 			uint64(own.Member), s.Server.Name, s.firstURL())

@@ -46,7 +46,7 @@ func invalid(format string, args ...any) error {
 // explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.
 func (s *starter) explain(err error, others []string) error {
 	kind := condition.Of(err)
-	if kind == "" || kind == condition.DiskFull || errors.As(err, new(*Error)) {
+	if kind == "" || kind == condition.DiskFull || kind == condition.Restarting || errors.As(err, new(*Error)) {
 		return err
 	}
 	m := condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL()}

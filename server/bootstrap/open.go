@@ -36,9 +36,12 @@ type starter struct {
 	standby *standby.Standby
 	began   time.Time
 
-	state    datadir.State
-	unusable error // why the member has failed to open, if a replacement would cure that
-	checked  bool  // lookFirst has passed
+	inspected datadir.State
+	state     datadir.State // inspected, or Unusable
+	wasMember bool
+	recheck   bool  // time has passed since unusable was set
+	unusable  error // why the member has failed to open, if a replacement would cure that
+	checked   bool  // lookFirst has passed
 }
 
 // Open starts the server as the member that it is. It returns as soon as the member runs, which may be before
@@ -53,6 +56,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	c.Server.Logger = cmp.Or(c.Server.Logger, slog.Default())
 	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), began: time.Now()}
 	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
+	s.wasMember, _ = startup.IsSupervised(ctx)
 	defer s.standby.Close()
 	for {
 		running, err := s.step(ctx)
@@ -66,14 +70,14 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 }
 
 // settings returns those that package startup decides by.
-func (c Config) settings() startup.Settings {
-	s := startup.Settings{Mode: startup.ModeNew, AutoReplace: c.Server.AutoReplace}
-	if len(c.Join) > 0 {
-		s.Mode = startup.ModeJoin
-	} else if c.Existing {
-		s.Mode = startup.ModeExisting
+func (s *starter) settings() startup.Settings {
+	flags := startup.Settings{Mode: startup.ModeNew, AutoReplace: s.Server.AutoReplace, WasMember: s.wasMember}
+	if len(s.Join) > 0 {
+		flags.Mode = startup.ModeJoin
+	} else if s.Existing {
+		flags.Mode = startup.ModeExisting
 	}
-	return s
+	return flags
 }
 
 // step inspects the data directory, decides, and acts. It returns nil, nil if another step has to follow.
@@ -81,7 +85,12 @@ func (s *starter) step(ctx context.Context) (_ *server.Server, err error) {
 	if s.state, err = datadir.Inspect(vfs.OS(), s.Server.Dir); err != nil {
 		return nil, err
 	}
-	if s.unusable != nil && s.state.Condition() == nil {
+	if before := s.inspected; before.Kind != "" && !before.Is(s.state) {
+		if _, supervised := startup.IsSupervised(ctx); supervised && s.recheck {
+			return nil, datadir.ErrChanged
+		}
+	}
+	if s.inspected = s.state; s.unusable != nil && s.state.Condition() == nil {
 		s.state.Kind, s.state.Err = datadir.Unusable, s.unusable
 	}
 	if s.state.Member != 0 {
@@ -105,6 +114,7 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 	if r.member != 0 {
 		s.belongTo(r.cluster, r.member)
 	}
+	s.wasMember = s.wasMember || r.peers == startup.Known
 	switch d.Action {
 	case startup.Install:
 		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Server.Dir, Layout: datadir.AutoRestore}.Finish()
@@ -112,6 +122,10 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 		return nil, cmp.Or(host.Fence(vfs.OS(), s.Server.Dir, r.cluster),
 			datadir.FencedError(s.Server.Dir, s.state.ClusterID, r.cluster))
 	case startup.Replace:
+		if s.state.Kind == datadir.Unusable && s.recheck { // an operator may have put the right files back
+			s.unusable = nil
+			return nil, nil
+		}
 		return s.replace(ctx, r)
 	case startup.Bootstrap:
 		s.found()
@@ -123,8 +137,11 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 	case startup.Run:
 		return s.run(ctx)
 	}
-	cause := cmp.Or(r.cause, s.state.Condition())
+	cause := cmp.Or(r.cause, s.state.Condition(), errors.New("the data directory is empty, but its cluster exists"))
 	if d.Action == startup.Wait && (d.Limit == 0 || time.Since(s.began) < d.Limit) {
+		if own, ok := errors.AsType[*condition.Condition](s.state.Condition()); ok && r.cause != nil {
+			cause = fmt.Errorf("%w; %w", own.Cause, r.cause)
+		}
 		return nil, s.wait(ctx, d.Condition, cause)
 	}
 	if condition.Of(cause) != d.Condition {
@@ -138,12 +155,12 @@ func (s *starter) wait(ctx context.Context, kind condition.Kind, cause error) er
 	switch {
 	case kind == condition.NoWAL:
 		message = "waiting for the WAL's disk, or for another member"
-	case s.state.Kind != datadir.Empty:
+	case s.state.Kind != datadir.Empty || kind == condition.Replacing:
 		kind, message = condition.Replacing, "waiting to replace this member's data directory"
 	default:
 		kind = condition.Joining
 	}
-	if s.standby.Wait(kind, cause.Error()) {
+	if s.recheck = true; s.standby.Wait(kind, cause.Error()) {
 		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(condition.Member{Dir: s.Server.Dir}))
 	}
 	return cmp.Or(s.standby.ServePeers(s.standby.Reject), standby.Sleep(ctx, waitPause))
@@ -152,9 +169,9 @@ func (s *starter) wait(ctx context.Context, kind condition.Kind, cause error) er
 // open starts the member. If that finds its directory unusable, the next step decides on that.
 func (s *starter) open(ctx context.Context) (*server.Server, error) {
 	s.standby.Close()
-	running, err := server.Open(ctx, s.Server)
+	running, err := server.Open(datadir.WithInspected(ctx, s.inspected), s.Server)
 	if condition.Of(err).Replaceable() && s.unusable == nil {
-		s.unusable, s.began = err, time.Now()
+		s.unusable, s.began, s.recheck = err, time.Now(), false
 		return nil, nil
 	}
 	return running, err
@@ -215,7 +232,7 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 	if len(s.PeerURLs) > 0 && s.undialable() == "" {
 		config.Advertise = addressOf(s.PeerURLs[0])
 	}
-	attempt, cancel := context.WithTimeout(datadir.ForServer(ctx), replaceTimeout)
+	attempt, cancel := context.WithTimeout(datadir.WithInspected(datadir.ForServer(ctx), s.inspected), replaceTimeout)
 	defer cancel()
 	switch err := balsa.Replace(attempt, config); {
 	case err == nil:
@@ -223,7 +240,8 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 		return s.enter(ctx, r)
 	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
 		return nil, cmp.Or(s.state.Condition(), r.cause, err)
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, datadir.ErrChanged):
+		s.recheck = true
 		return nil, ctx.Err()
 	default:
 		return nil, err
@@ -232,6 +250,7 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 
 // lookFirst finds what would keep the server from starting, before the cluster is told about it.
 func (s *starter) lookFirst() error {
+	s.standby.Close()
 	c := &s.Server
 	if err := c.CanListen(); err != nil {
 		return err

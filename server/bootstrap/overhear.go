@@ -54,11 +54,14 @@ func (s *starter) overhear(ctx context.Context) response {
 		config.PeerTLS.OrClear = true // a member that has no TLS yet is a member, too
 	}
 	port := standby.New(ctx, config)
-	if wait == 0 || port.ServePeers(port.Reject) != nil { // server.Open reports the error
+	if s.wasMember { // it does not bootstrap, and listens while it waits
+		port, wait = s.standby, 0
+	} else if wait == 0 || port.ServePeers(port.Reject) != nil { // server.Open reports the error
 		return response{peers: startup.None}
+	} else {
+		s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
+			"for", wait.String())
 	}
-	s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
-		"for", wait.String())
 	isFormerPeer := func(h wire.Hello) bool {
 		return s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && h.From != h.To
 	}
@@ -67,7 +70,9 @@ func (s *starter) overhear(ctx context.Context) response {
 	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isFormerPeer); wait -= overhearStep {
 		<-step.C
 	}
-	port.Close() // it waits for the handshakes, or a slow one would hide a peer that has dialed in time
+	if !s.wasMember {
+		port.Close() // it waits for the handshakes, or a slow one would hide a peer that has dialed in time
+	}
 	for _, h := range port.Callers() {
 		if isFormerPeer(h) {
 			r := s.listed(h.ClusterID, s.Server.ID, true)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // answer is what a member says about this server's place in its cluster, or why it says nothing.
@@ -88,15 +90,15 @@ func (s *starter) seek(ctx context.Context) []string {
 
 // askOrigin reports whether the cluster was migrated from etcd, as far as its members know.
 func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.EtcdOrigin, migrated bool) {
-	ask := func(ctx context.Context, peer string) (balsa.Place, error) {
-		return balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, datadir.OriginQuery)
-	}
 	if len(r.responded) == 0 {
 		r.responded = s.seek(ctx)
 	}
-	for _, a := range askAll(ctx, r.responded, askTimeout, ask) {
-		if p := a.place; p.Cluster == s.Server.Join && p.Member != 0 && o.Index == 0 {
-			o, migrated = datadir.EtcdOrigin{Index: uint64(p.Version), Term: p.Incarnation}, true
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, peer := range r.responded {
+		ask := func(q string) (wire.Answer, error) { return (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, peer, q) }
+		if theirs, is, _ := datadir.AskOrigin(ask); is && o.Index == 0 {
+			o, migrated = theirs, true
 		}
 	}
 	return o, migrated

@@ -135,6 +135,27 @@ func TestMountOverRunningMember(t *testing.T) {
 	}
 }
 
+// TestUnmountDoesNotBootstrap: members that lose their volumes while they run wait for them.
+func TestUnmountDoesNotBootstrap(t *testing.T) {
+	m := newMounts(t, "--auto-replace")
+	for _, p := range m.all {
+		m.toggle(p, "")
+	}
+	for _, p := range m.all {
+		await(t, p.name+" to wait", func() bool { return strings.Contains(p.log.String(), "waiting to replace") })
+	}
+	for _, p := range m.all {
+		p.Cmd.Process.Signal(syscall.SIGSTOP)
+	}
+	for _, p := range m.all {
+		m.toggle(p, "")
+	}
+	for _, p := range m.all {
+		p.Cmd.Process.Signal(syscall.SIGCONT)
+	}
+	m.awaitKey(m.all...)
+}
+
 func TestCloneReplacesNobody(t *testing.T) {
 	m := newMounts(t, "--auto-replace")
 	original, clone := m.all[0], m.all[2]

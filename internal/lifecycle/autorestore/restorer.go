@@ -1,6 +1,7 @@
 package autorestore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -56,6 +59,10 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 	for {
 		peers := r.queryAll(ctx)
 		staged := r.staging.cluster()
+		// A volume may have been mounted. The peers must not take this member for empty any longer.
+		if s, err := datadir.Inspect(vfs.OS(), r.founder.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
+			return nil, cmp.Or(err, datadir.ErrChanged)
+		}
 		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
 			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
 			return &peers[i], r.staging.discard()

@@ -77,6 +77,7 @@ type State struct {
 	StoreOwner   Identity // see ClaimStore; zero if unknown
 	Origin       EtcdOrigin
 	BlocksEtcd   bool // see BlockEtcd
+	HasEtcdDir   bool // etcd has its data in EtcdDir
 	HasEtcdFiles bool // in EtcdFilesDir
 }
 
@@ -116,6 +117,11 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 		s.Kind, err = s.kindWithIdentity(fsys, has(SummaryName))
 	}
 	return s, err
+}
+
+// Is reports whether two inspections have found the same directory, in the same state.
+func (s State) Is(o State) bool {
+	return s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
 }
 
 func (s *State) kindWithIdentity(fsys vfs.FS, hadWAL bool) (Kind, error) {

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -156,6 +158,22 @@ type serverKey struct{}
 // are its state machine's.
 func ForServer(ctx context.Context) context.Context { return context.WithValue(ctx, serverKey{}, true) }
 
+type inspectedKey struct{}
+
+// WithInspected says that the caller has decided by a state, and itself decides whether to replace the directory.
+func WithInspected(ctx context.Context, s State) context.Context {
+	return context.WithValue(ctx, inspectedKey{}, s)
+}
+
+// Inspected returns the state of WithInspected.
+func Inspected(ctx context.Context) (s State, ok bool) {
+	s, ok = ctx.Value(inspectedKey{}).(State)
+	return s, ok
+}
+
+// ErrChanged reports that the directory is no longer the one that was inspected, as after a mount. Start over.
+var ErrChanged = condition.Sentinel(condition.Restarting, "balsa: the data directory has changed")
+
 // Replace makes dir an empty data directory with the identity id, and marks it with ReplacingName. It locks dir, calls
 // await, and changes nothing if that fails. The old files take the place of those that the last replacement has kept.
 // After a crash the directory is unchanged, complete, or Discarding.
@@ -168,6 +186,11 @@ func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await fu
 		return err
 	}
 	defer lock.Close()
+	if then, ok := Inspected(ctx); ok {
+		if now, err := Inspect(fsys, dir); err != nil || !now.Is(then) {
+			return cmp.Or(err, ErrChanged)
+		}
+	}
 	if m, err := ReadManifest(fsys, dir); err == nil && (m.Member != id.Member || m.ClusterID != id.ClusterID) {
 		return fmt.Errorf("balsa: %s belongs to member %x of cluster %x, and was not replaced: use this member's own "+
 			"data directory", dir, uint64(m.Member), m.ClusterID)

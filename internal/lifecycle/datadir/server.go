@@ -6,7 +6,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // The metadata that only a server's directory has.
@@ -14,8 +16,8 @@ import (
 var (
 	// ownerFile is in StoreDir, and has the identity of the directory that has created the store.
 	ownerFile = File{Name: "owner", Noun: "a store owner", Magic: "BALSAOW1", BodyBytes: identityBytes}
-	// originFile has an EtcdOrigin: index u64, term u64.
-	originFile = File{Name: "etcd-origin", Noun: "an origin", Magic: "BALSAEO1", BodyBytes: 16}
+	// originFile has an EtcdOrigin: index, term and revision, u64 each.
+	originFile = File{Name: "etcd-origin", Noun: "an origin", Magic: "BALSAEO1", BodyBytes: 24}
 )
 
 // ClaimStore records the directory's identity in its store, if it has one without a valid record. Otherwise the store
@@ -23,27 +25,53 @@ var (
 func ClaimStore(fsys vfs.FS, dir string) error {
 	s, err := Inspect(fsys, dir)
 	has, _ := exists(fsys, path.Join(dir, StoreDir))
-	if err != nil || !has || s.Err != nil || s.StoreOwner == s.Identity {
+	if err != nil || !has || s.Err != nil || s.StoreOwner != (Identity{}) {
 		return err
 	}
 	return ownerFile.Write(fsys, path.Join(dir, StoreDir), s.Identity.body())
 }
 
 // EtcdOrigin is where etcd's history ends, and that of a migrated cluster starts. etcd cannot have committed an entry
-// after Index, or elected a leader after Term. Both are zero if they were not recorded.
-type EtcdOrigin struct{ Index, Term uint64 }
+// after Index, elected a leader after Term, or passed Revision. All are zero if they were not recorded.
+type EtcdOrigin struct{ Index, Term, Revision uint64 }
 
-// OriginQuery asks a member for its EtcdOrigin. If its directory blocks etcd, the response has its ID, the term as the
-// incarnation, and the index as the version.
-const OriginQuery = "+origin"
+// A response has room for two numbers, so an EtcdOrigin takes two queries.
+const termQuery, revisionQuery = "+origin", "+origin.revision"
+
+// AskOrigin queries a peer for its origin. migrated is false unless its directory blocks etcd, and for 0.3.0.
+func AskOrigin(ask func(query string) (wire.Answer, error)) (o EtcdOrigin, migrated bool, _ error) {
+	a, err := ask(termQuery)
+	if err != nil || a.Member == 0 {
+		return o, false, err
+	}
+	b, err := ask(revisionQuery)
+	if err != nil {
+		return o, false, err
+	}
+	return EtcdOrigin{uint64(a.At), a.Incarnation, b.Incarnation}, true, nil
+}
+
+// AnswerOrigin responds to a query of AskOrigin. ok is false for any other.
+func AnswerOrigin(fsys vfs.FS, dir, query string) (a wire.Answer, ok bool) {
+	if query != termQuery && query != revisionQuery {
+		return a, false
+	}
+	if s, _ := Inspect(fsys, dir); s.BlocksEtcd {
+		a = wire.Answer{Member: s.Member, At: raft.Index(s.Origin.Index), Incarnation: s.Origin.Term}
+		if query == revisionQuery {
+			a.Incarnation = s.Origin.Revision
+		}
+	}
+	return a, true
+}
 
 // Write records the origin in dir, unless it is unknown.
 func (o EtcdOrigin) Write(fsys vfs.FS, dir string) error {
 	if o.Index == 0 {
 		return nil
 	}
-	le := binary.LittleEndian
-	return originFile.Write(fsys, dir, le.AppendUint64(le.AppendUint64(nil, o.Index), o.Term))
+	body, _ := binary.Append(nil, binary.LittleEndian, o) // it has a fixed size
+	return originFile.Write(fsys, dir, body)
 }
 
 const placeholderName = EtcdDir + "/snap"
@@ -71,7 +99,9 @@ func (s *State) readServerFiles(fsys vfs.FS) {
 		s.StoreOwner = identityOf(body)
 	}
 	if body, err := originFile.Read(fsys, s.Dir); err == nil {
-		s.Origin = EtcdOrigin{binary.LittleEndian.Uint64(body), binary.LittleEndian.Uint64(body[8:])}
+		binary.Decode(body, binary.LittleEndian, &s.Origin) // Read has checked the size
 	}
 	s.BlocksEtcd = blocksEtcd(fsys, s.Dir)
+	_, err := fsys.List(path.Join(s.Dir, placeholderName))
+	s.HasEtcdDir = err == nil
 }

@@ -139,7 +139,9 @@ func (m *member) isAheadOf(p peer) bool {
 	if p.origin.Index == 0 {
 		return m.log.Commit > uint64(p.running.Version)
 	}
-	return m.log.Commit > p.origin.Index || m.log.LastTerm > p.origin.Term
+	// A restore by etcdutl keeps the IDs, but starts the log again.
+	restored := uint64(m.etcd.Revision) > p.origin.Revision || m.log.Restored && p.origin.Term > 1
+	return m.log.Commit > p.origin.Index || m.log.LastTerm > p.origin.Term || restored
 }
 
 // isVoterIn reports whether the last configuration of a log lets this member campaign, as the founder must.
@@ -268,13 +270,15 @@ func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 // found writes the data directory of the founder.
 func (m *member) found(start etcddata.Log) error {
 	m.Logger.Info("starting the Balsa cluster with etcd's data", "index", start.LastIndex, "term", start.Term)
+	revision, _ := m.preparation.store.Revision()
+	origin := datadir.EtcdOrigin{Index: start.LastIndex, Term: start.Term, Revision: uint64(revision)}
 	if err := m.preparation.close(); err != nil {
 		return err
 	}
 	b := host.Beginning{
 		Members: m.configuration(start.Members), Index: raft.Index(start.LastIndex), Term: raft.Term(start.Term),
 	}
-	if err := m.adopt(b, datadir.EtcdOrigin{Index: start.LastIndex, Term: start.Term}); err != nil {
+	if err := m.adopt(b, origin); err != nil {
 		return err
 	}
 	return m.moveStore()
@@ -313,7 +317,7 @@ func (m *member) reportMissing(best etcddata.Log, view map[uint64]peer) {
 		switch p := view[id]; {
 		case id == m.log.Member || p.swapped != nil:
 		case p.running != nil && p.running.Version > 0 && m.isAheadOf(p):
-			missing = append(missing, nameOf(best, id)+" (it runs Balsa from an earlier state of etcd, so this member "+
+			missing = append(missing, nameOf(best, id)+" (it runs Balsa from another state of etcd, so this member "+
 				"does not join it: if it has missed a rollback, stop it, and move its data directory aside)")
 		case p.running != nil && p.running.Incarnation != 0:
 			missing = append(missing, nameOf(best, id)+" (it runs Balsa, and knows this member with another data "+

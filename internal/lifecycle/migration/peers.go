@@ -12,6 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 const (
@@ -171,14 +173,12 @@ func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	dial := balsa.Config{TLS: m.PeerTLS}
 	if place, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil &&
 		place.Cluster == m.log.Cluster {
-		o, err := dial.FindPlace(ctx, at, datadir.OriginQuery)
+		ask := func(q string) (wire.Answer, error) { return (*transport.TLS)(m.PeerTLS).Ask(ctx, at, q) }
+		origin, _, err := datadir.AskOrigin(ask)
 		if err != nil {
 			return poll{err: err}
 		}
-		if o.Member == 0 {
-			o = balsa.Place{}
-		}
-		return poll{running: &place, origin: datadir.EtcdOrigin{Index: uint64(o.Version), Term: o.Incarnation}, at: at}
+		return poll{running: &place, origin: origin, at: at}
 	}
 	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
@@ -13,12 +14,15 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// RollBack makes dir etcd's data directory again, and returns the subdirectory that has its former contents. The caller
-// holds the directory's lock, if it has a Balsa member.
+// resultName has the outcome of a rollback, so that one that is resumed can report it too.
+const resultName = "result.txt"
+
+// RollBack makes dir etcd's data directory again, and describes the outcome. The caller holds the directory's lock, if
+// it has a Balsa member.
 //
-// build creates a new data directory of etcd. If it is nil, etcd gets its own files back. After a crash, neither etcd
-// nor Balsa starts until RollBack is called again; build is then not called.
-func RollBack(dir, walDir string, build func(dir string) error) (old string, _ error) {
+// build creates a new data directory of etcd, and describes it. If it is nil, etcd gets its own files back. After a
+// crash, neither etcd nor Balsa starts until RollBack is called again; build is then not called.
+func RollBack(dir, walDir string, build func(dir string) (string, error)) (result string, _ error) {
 	l := layout{dir, walDir}
 	in := l.install(datadir.Rollback)
 	lock, err := l.lock()
@@ -29,34 +33,54 @@ func RollBack(dir, walDir string, build func(dir string) error) (old string, _ e
 	if committed, err := in.IsCommitted(); err != nil {
 		return "", err
 	} else if !committed {
+		if build == nil && !l.isFenced() && !exists(l.keptSnap()) && etcddata.IsDir(dir) {
+			return dir + " is etcd's data directory already. Nothing was changed.", os.RemoveAll(l.work(""))
+		}
 		if err := l.stageRollback(in, build); err != nil {
 			return "", errors.Join(err, os.RemoveAll(filepath.Join(dir, in.Work)))
 		}
 	}
-	old = filepath.Join(dir, "before-rollback-"+time.Now().UTC().Format("20060102-150405.000"))
-	return old, l.finishRollback(in, old)
+	text, _ := os.ReadFile(filepath.Join(dir, in.Clearing, resultName)) // it is gone if only its directory is left
+	old := filepath.Join(dir, "before-rollback-"+time.Now().UTC().Format("20060102-150405.000"))
+	return fmt.Sprintf("%s\nThe former files are in %s.", text, old), l.finishRollback(in, old)
 }
 
-func (l layout) stageRollback(in datadir.Install, build func(dir string) error) error {
-	if d, err := etcddata.OpenDir(l.dir, l.walDir); errors.Is(err, etcddata.ErrInUse) {
-		return fatal("etcd is running on %s: stop it first", l.dir)
-	} else if err == nil {
-		d.Close()
+func (l layout) stageRollback(in datadir.Install, build func(dir string) (string, error)) error {
+	if err := l.checkRollback(build != nil); err != nil {
+		return err
 	}
-	work := filepath.Join(l.dir, in.Work)
+	work, result := filepath.Join(l.dir, in.Work), "etcd has its own files back."
 	err := errors.Join(os.RemoveAll(work), vfs.OS().MkdirAll(work))
-	switch {
-	case err != nil:
-	case build != nil:
-		err = build(work)
-	case !exists(l.keptSnap()) && !etcddata.IsDir(l.dir):
-		err = fatal("%s has neither etcd's files nor any data: pass --from, or add this server to etcd as a new member",
-			l.dir)
+	if err == nil && build != nil {
+		result, err = build(work)
+	}
+	if err == nil { // this also makes the name of what build has created durable
+		err = datadir.WriteFile(vfs.OS(), filepath.Join(work, resultName), strings.NewReader(result))
 	}
 	if err != nil {
 		return err
 	}
 	return in.Commit(work)
+}
+
+func (l layout) checkRollback(builds bool) error {
+	d, err := etcddata.OpenDir(l.dir, l.walDir)
+	if err == nil {
+		d.Close()
+	}
+	keptSegments, _ := os.ReadDir(l.keptWAL())
+	switch {
+	case errors.Is(err, etcddata.ErrInUse):
+		return fatal("etcd is running on %s: stop it first", l.dir)
+	case exists(l.keptSnap()) && !exists(l.keptWAL()):
+		return fatal("%s has no WAL of etcd: pass the --wal-dir that etcd had", filepath.Dir(l.keptSnap()))
+	case builds:
+	case exists(l.keptSnap()) && !l.isFenced() && etcddata.IsDir(l.dir):
+		return fatal("%s has etcd's files in both member and %s: move the outdated ones away", l.dir, KeptName)
+	case !exists(l.keptSnap()) && (!etcddata.IsDir(l.dir) || len(keptSegments) > 0):
+		return fatal("%s lacks the db that etcd had: pass --from, or add this server to etcd as a new member", l.dir)
+	}
+	return nil
 }
 
 // finishRollback can be repeated. Until it lifts the fence, etcd does not start on a part of its files.
@@ -71,10 +95,17 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 		}
 		return errors.Join(fsys.MkdirAll(filepath.Dir(to)), os.RemoveAll(to), datadir.Rename(fsys, from, to))
 	}
+	// setAside keeps what is there already: an etcd that failed to start after a crash has created an empty db since.
+	setAside := func(from, to string) error {
+		if exists(to) {
+			return os.RemoveAll(from)
+		}
+		return ifExists(from, to)
+	}
 	steps := []func() error{l.fence, func() error { return in.Clear() }}
 	if exists(built) { // etcd's former files make way
 		steps = append(steps,
-			func() error { return ifExists(snap, filepath.Join(aside, datadir.EtcdDir, "snap")) },
+			func() error { return setAside(snap, filepath.Join(aside, datadir.EtcdDir, "snap")) },
 			func() error { return moveWAL(l.wal(), etcddata.WALDir(aside, "")) },
 			func() error { return ifExists(l.keptSnap(), layout{dir: aside}.keptSnap()) },
 			func() error { return moveWAL(l.keptWAL(), layout{dir: aside}.keptWAL()) },

@@ -193,10 +193,10 @@ func TestRollBackResumes(t *testing.T) {
 		want, l := content(t, other), layout{dir: c.Dir}
 		path := filepath.Join(c.Dir, obstacle)
 		err := Run(t.Context(), c)
-		_, interrupted := RollBack(c.Dir, "", func(dir string) error {
+		_, interrupted := RollBack(c.Dir, "", func(dir string) (string, error) {
 			staged := strings.Replace(path, filepath.Join(c.Dir, "rollback.ready"), dir, 1)
-			return errors.Join(os.Rename(other+"/member", dir+"/member"), os.MkdirAll(filepath.Dir(staged), 0o700),
-				os.WriteFile(staged, nil, 0o600))
+			return "token", errors.Join(os.Rename(other+"/member", dir+"/member"),
+				os.MkdirAll(filepath.Dir(staged), 0o700), os.WriteFile(staged, nil, 0o600))
 		})
 		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack ||
 			!l.isFenced() {
@@ -205,8 +205,10 @@ func TestRollBackResumes(t *testing.T) {
 		if os.Remove(path); filepath.Base(path) == "x" {
 			os.Remove(filepath.Dir(path))
 		}
-		old, err := RollBack(c.Dir, "", nil)
-		if err != nil || l.isFenced() || !isPending(c.Dir) || content(t, c.Dir) != want || content(t, old) == want {
+		result, err := RollBack(c.Dir, "", nil)
+		old, _ := filepath.Glob(filepath.Join(c.Dir, "before-rollback-*"))
+		if err != nil || l.isFenced() || !isPending(c.Dir) || !strings.HasPrefix(result, "token") ||
+			content(t, c.Dir) != want || content(t, old[0]) == want {
 			t.Errorf("%s: %v", obstacle, err)
 		}
 	}

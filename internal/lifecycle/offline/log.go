@@ -17,11 +17,12 @@ import (
 
 // serverLog is what is readable of a server's log.
 type serverLog struct {
-	wals    []walReader // the current one, and during a repair the former ones, newest first
-	last    raft.Index  // as far as the member had entries, readable or not
-	openEnd bool        // it may have had more
-	members raft.Configuration
-	close   func() error
+	wals       []walReader // the current one, and during a repair the former ones, newest first
+	last       raft.Index  // as far as the member had entries, readable or not
+	openEnd    bool        // it may have had more
+	summarized bool
+	members    raft.Configuration
+	close      func() error
 }
 
 // walReader reads the server's group in one WAL.
@@ -45,7 +46,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &serverLog{openEnd: !current.Complete, close: func() error { return nil }}
+	l := &serverLog{openEnd: !current.Complete, summarized: current.Summarized, close: func() error { return nil }}
 	w := walReader{current.Group(serverGroup), current.Entries}
 	if intact, err := wal.Read(readOnly, d.join(datadir.WALDir), o); err == nil {
 		l.openEnd = len(d.glob(datadir.Segments)) == 0 && datadir.HasRun(readOnly, d.path)

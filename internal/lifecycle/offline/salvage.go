@@ -88,11 +88,18 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 		if err != nil { // such as a full disk; a worse source must not hide that
 			return nil, err
 		}
-		if best == nil || s.isBetter(best) {
-			best = s
+		// Without its summary the log may have lost its end unnoticed, and a corrupt store may be ahead of it.
+		if len(s.Losses.Summary()) == 0 && (log.summarized || !s.corrupt) {
+			return s, nil
 		}
-		if len(best.Losses.Summary()) == 0 {
-			return best, nil
+	}
+	last := slices.MaxFunc(all, func(a, b *Salvaged) int { return cmp.Compare(a.last.Index, b.last.Index) }).last.Index
+	for _, s := range all {
+		if s.last.Index < last && len(s.Losses.Entries) == 0 && !s.Losses.OpenEnd {
+			(&replayer{Salvaged: s}).skip(s.last.Index+1, last)
+		}
+		if best == nil || len(best.Losses.Summary()) > 0 && s.isBetter(best) {
+			best = s
 		}
 	}
 	for _, other := range all {

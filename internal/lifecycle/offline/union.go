@@ -68,7 +68,7 @@ func (s *Salvaged) take(other *Salvaged, theirs kv.KeyValue) (bool, error) {
 func (s *Salvaged) doubts(key []byte, revision int64) bool {
 	l, k := s.Losses, string(key)
 	inRange := func(r [2]string) bool { return r[0] <= k && (r[1] == "" || k <= r[1]) }
-	return len(l.Entries) > 0 && revision <= l.Revision || contains(l.Uncertain, k) ||
+	return l.OpenEnd || len(l.Entries) > 0 && revision <= l.Revision || contains(l.Uncertain, k) ||
 		slices.ContainsFunc(l.Ranges, inRange)
 }
 

@@ -57,7 +57,7 @@ type Report struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// LostWrite is the last entry that it knows to be committed, if the cluster has lost some of them.
 	LostWrite raft.Index `json:"lost_write,omitempty"`
-	// Migrated means that the directory has etcd's files too.
+	// Migrated means that the member has left etcd, and has not received the state since.
 	Migrated bool `json:"migrated,omitempty"`
 	// Corrupt means that the member needs a repair from its peers.
 	Corrupt bool `json:"corrupt,omitempty"`
@@ -128,6 +128,8 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 		}
 		r.Groups = append(r.Groups, g)
 	}
+	s, _ := datadir.Inspect(fsys, dir) // ReadFolder has done so too
+	r.Migrated = s.HasEtcdFiles && !s.Replacing && !r.Corrupt && r.isEmpty()
 	return r, nil
 }
 
@@ -137,7 +139,6 @@ func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
 	r := Report{
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
 		Fenced: s.Successor != 0, Stopped: len(s.Reverts)+len(s.LostWrites) > 0, Diverged: len(s.Divergences) > 0,
-		Migrated: s.HasEtcdFiles,
 	}
 	if len(s.LostWrites) > 0 {
 		r.LostWrite = s.LostWrites[0].Committed

@@ -6,6 +6,7 @@
 package startup
 
 import (
+	"context"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -16,6 +17,22 @@ import (
 type Settings struct {
 	Mode                            Mode
 	Force, AutoRestore, AutoReplace bool
+	// WasMember means that this process has run the member, or has heard that its cluster exists.
+	WasMember bool
+}
+
+type supervisedKey struct{}
+
+// Supervised returns the context of a start whose caller carries out Migrate, Force and Restore. That start ends with
+// datadir.ErrChanged if the directory changes meanwhile.
+func Supervised(ctx context.Context, wasMember bool) context.Context {
+	return context.WithValue(ctx, supervisedKey{}, wasMember)
+}
+
+// IsSupervised returns what Supervised has stored.
+func IsSupervised(ctx context.Context) (wasMember, supervised bool) {
+	wasMember, supervised = ctx.Value(supervisedKey{}).(bool)
+	return wasMember, supervised
 }
 
 // Mode says how a server without data gets a cluster.
@@ -145,10 +162,6 @@ func toReplace(why condition.Kind, peers Peers) Decision {
 
 // toEnter decides on an empty directory.
 func toEnter(s Settings, peers Peers) Decision {
-	limit := joinLimit
-	if s.AutoReplace { // it may be replacing a lost directory, which has to wait for a quorum
-		limit = 0
-	}
 	switch {
 	case peers == Known && s.AutoReplace:
 		return Decision{Action: Replace}
@@ -158,6 +171,8 @@ func toEnter(s Settings, peers Peers) Decision {
 		return exit(condition.Invalid)
 	case peers == Unlisted && s.Mode == ModeNew:
 		return exit(condition.Removed)
+	case s.Mode == ModeNew && s.WasMember: // its volume was unmounted, and it would serve an empty cluster
+		return Decision{Wait, condition.Replacing, 0}
 	case s.Mode == ModeNew:
 		return Decision{Action: Bootstrap}
 	case peers == Expected:
@@ -166,10 +181,12 @@ func toEnter(s Settings, peers Peers) Decision {
 		return Decision{Action: Add}
 	case peers == Unlisted:
 		return Decision{Wait, condition.Invalid, addedLimit}
+	case s.AutoReplace: // it may be replacing a lost directory, which has to wait for a quorum
+		return Decision{Wait, condition.Joining, 0}
 	case peers == NoQuorum:
-		return Decision{Wait, condition.Joining, limit}
+		return Decision{Wait, condition.Joining, joinLimit}
 	}
-	return Decision{Wait, condition.Unreachable, limit}
+	return Decision{Wait, condition.Unreachable, joinLimit}
 }
 
 func exit(kind condition.Kind) Decision { return Decision{Action: Exit, Condition: kind} }

@@ -39,8 +39,11 @@ func (e *ChangeError) text(message string, unknown bool) string {
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
 			`applies the change anyway, and writes then fail until there is a quorum`
 	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
+		if e.Reason == "there would be no voter" { // this is in the protocol since 0.1.0
+			return "membership change rejected: " + e.Reason
+		}
 		return "membership change rejected: " + why("too few voters would have started") +
-			`. Start any such members first, or remove them with "balsa members remove"; --force applies the change ` +
+			`. Start them first, or remove them with "balsa members remove"; --force applies the change ` +
 			`anyway`
 	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // starter carries out the decisions of package startup that need a store on disk. Package bootstrap does the rest.
@@ -22,15 +23,17 @@ type starter struct {
 	*settings.Server
 	notifier *systemd.Notifier
 	force    bool // --force-new-cluster has yet to act
+	hasRun   bool
 }
 
 func (s *starter) start(ctx context.Context) (supervisor.Member, error) {
 	for {
-		member, err := s.step(ctx)
-		if err != nil {
+		switch member, err := s.step(startup.Supervised(ctx, s.hasRun)); {
+		case condition.Of(err) == condition.Restarting && ctx.Err() == nil:
+		case err != nil:
 			return nil, s.ExplainStore(err)
-		}
-		if member != nil {
+		case member != nil:
+			s.hasRun = true
 			return member, nil
 		}
 	}
@@ -46,12 +49,15 @@ func (s *starter) step(ctx context.Context) (*bootstrap.Member, error) {
 	case startup.Migrate:
 		return nil, s.migrate(ctx)
 	case startup.Force:
-		s.force = false
-		return nil, s.advise(forceNewCluster(ctx, s.Server))
+		err := forceNewCluster(ctx, s.Server)
+		s.force = err != nil
+		return nil, s.advise(err)
+	case startup.Install:
+		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Config.Dir, Layout: datadir.AutoRestore}.Finish()
 	case startup.Restore:
 		return autorestore.Open(ctx, autorestore.Config{Start: start, History: s.Backup.History})
 	}
-	if state.Kind == datadir.Usable {
+	if state.Kind == datadir.Usable || state.Kind == datadir.NoWAL && state.Forced {
 		if err := s.prepare(ctx, state); err != nil {
 			return nil, s.advise(err)
 		}

@@ -82,7 +82,8 @@ func TestSettings(t *testing.T) {
 			"--feature-gates=InitialCorruptCheck=true",
 			warn: "--pre-vote has no effect in Balsa: ignored; --snapshot-count has no effect in Balsa: ignored"},
 		{name: "etcd's variables", env: "ETCD_WAL_DIR=x ETCD_PORT_2379_TCP=x ETCDCTL_API=3",
-			warn: "ETCD_WAL_DIR is not supported yet: ignored"},
+			warn: "ETCD_WAL_DIR is used only to find etcd's WAL, in a migration or a rollback: " +
+				"Balsa's WAL is in the data directory"},
 		{name: "a variable that is misspelt", env: "BALSA_NAMEE=x",
 			warn: "BALSA_NAMEE is not a known setting (did you mean BALSA_NAME?): ignored"},
 		{name: "clients' variables", env: "BALSA_ENDPOINTS=x BALSA_WRITE_OUT=json"},

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,10 +16,13 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
+	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // RollbackCommand returns "balsa migrate rollback".
@@ -59,6 +63,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 	cmd.Flags().String("data-dir", "", "the member's data directory")
 	cmd.Flags().String("wal-dir", "", "etcd's --wal-dir, if it has one")
 	cmd.Flags().StringVar(&r.from, "from", "", "use this snapshot `file` on all hosts, and --initial-cluster")
+	cmd.Flags().Int64Var(&r.bump, "bump-revision", backup.RaiseDefault, "what to add to the revision")
 	cmd.Flags().StringVar(&r.etcdutl, "etcdutl", "etcdutl", "`path` of the etcdutl of the etcd that is to run")
 	return cmd
 }
@@ -67,6 +72,8 @@ type rollback struct {
 	*cli.App
 	server        *settings.Server
 	from, etcdutl string
+	bump          int64
+	reached       int64 // the directory's revision, if it is readable
 }
 
 // etcdMember is a member as etcdutl takes it.
@@ -83,7 +90,13 @@ func (r *rollback) run(ctx context.Context) error {
 		return err
 	case state.Kind == datadir.Empty && r.from == "":
 		return cli.InputError("%s has no data of a member: pass the member's --data-dir, or --from", dir)
-	case state.Member == 0 || state.Kind == datadir.RollingBack:
+	case r.bump <= 0:
+		return cli.InputError("--bump-revision must be positive")
+	case state.Kind == datadir.Empty, state.Kind == datadir.Etcd, state.Kind == datadir.RollingBack:
+		if etcd, err := etcddata.OpenDir(dir, r.server.EtcdWALDir()); err == nil {
+			r.reached = etcd.Revision
+			etcd.Close()
+		}
 		return r.install(ctx, nil, state)
 	}
 	return withDataDir(ctx, r.App, dir, dir, func(d *offline.Dir) error { return r.install(ctx, d, state) })
@@ -91,54 +104,55 @@ func (r *rollback) run(ctx context.Context) error {
 
 // install takes d, which is locked, unless the directory has no Balsa member.
 func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.State) error {
-	var build func(dir string) error
-	result := "etcd has its own files back."
-	switch {
-	case state.Kind == datadir.RollingBack:
-		result = "Completed the interrupted rollback."
-	case r.from != "":
-		build = func(dir string) error { return r.buildFromFile(ctx, dir, &result) }
-	case d != nil:
-		report, s, err := d.Read()
-		if s != nil {
+	var report recovery.Report
+	var s *offline.Salvaged
+	var err error
+	if d != nil {
+		if report, s, err = d.Read(); s != nil {
 			defer s.Close()
-		}
-		// A majority that agrees on its data has every acknowledged write, but only if none of it has lost any.
-		switch {
-		case err != nil:
-			return err
-		case s == nil || state.Kind != datadir.Usable || state.Replacing || len(s.Losses.Summary()) > 0:
-			return cli.InputError("%s may lack acknowledged writes: save another member's data with \"balsa data "+
-				"salvage\", and pass that file in --from on all hosts", state.Dir)
-		case report.Groups[0].Last.Index > 0:
-			var self etcdMember
-			var all []etcdMember
-			for _, m := range report.Groups[0].Members {
-				if member := (etcdMember{m.Label(), m.URLs(r.server.PeerURLs)}); m.Voter {
-					if all = append(all, member); m.ID == report.Member {
-						self = member
-					}
-				}
-			}
-			build = func(dir string) error { return r.build(ctx, dir, s.Store, self, all, &result) }
+			r.reached, _ = s.Store.Revision()
 		}
 	}
-	old, err := migration.RollBack(state.Dir, r.server.EtcdWALDir(), build)
+	var build func(dir string) (string, error)
+	// A majority that agrees on its data has every acknowledged write, but only if none of it has lost any.
+	switch intact := err == nil && state.Kind == datadir.Usable && !state.Replacing; {
+	case r.from != "":
+		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir) }
+	case d == nil, intact && report.Migrated: // it has never served as Balsa
+	case intact && s != nil && len(s.Losses.Summary()) == 0:
+		build = func(dir string) (string, error) { return r.buildFromMember(ctx, dir, report, s.Store) }
+	default:
+		return errors.Join(err, cli.InputError("%s may lack acknowledged writes: save another member's data with "+
+			`"balsa data salvage", and pass that file in --from on all hosts`, state.Dir))
+	}
+	result, err := migration.RollBack(state.Dir, r.server.EtcdWALDir(), build)
 	if err == nil {
 		err = offline.RestoreOwner(state.Dir, r.server.EtcdWALDir())
 	}
 	if err == nil {
-		fmt.Fprintf(r.Stdout, "%s\nThe former files are in %s.\nStart etcd once all hosts are rolled back.\n", result,
-			old)
+		fmt.Fprintf(r.Stdout, "%s\nStart etcd once all hosts are rolled back.\n", result)
 	}
 	return err
 }
 
-func (r *rollback) buildFromFile(ctx context.Context, dir string, result *string) error {
+func (r *rollback) buildFromMember(ctx context.Context, dir string, of recovery.Report, s *kv.Store) (string, error) {
+	var self etcdMember
+	var all []etcdMember
+	for _, m := range of.Groups[0].Members {
+		if member := (etcdMember{m.Label(), m.URLs(r.server.PeerURLs)}); m.Voter {
+			if all = append(all, member); m.ID == of.Member {
+				self = member
+			}
+		}
+	}
+	return r.build(ctx, dir, s, self, all)
+}
+
+func (r *rollback) buildFromFile(ctx context.Context, dir string) (result string, err error) {
 	start := r.server.Bootstrap()
 	start.Existing, start.Join = false, nil
 	if err := start.Check(); err != nil || len(start.InitialCluster) == 0 {
-		return cli.InputError("--from needs --name, --initial-advertise-peer-urls, and all members in " +
+		return "", cli.InputError("--from needs --name, --initial-advertise-peer-urls, and all members in " +
 			`--initial-cluster, after "--"`)
 	}
 	var all []etcdMember
@@ -146,29 +160,38 @@ func (r *rollback) buildFromFile(ctx context.Context, dir string, result *string
 		all = append(all, etcdMember{m.Name, m.PeerURLs})
 	}
 	self := all[slices.IndexFunc(all, func(m etcdMember) bool { return m.name == start.Server.Name })]
-	return WithStore(ctx, func(open backup.OpenDisk) (*kv.Store, error) {
+	err = WithStore(ctx, func(open backup.OpenDisk) (*kv.Store, error) {
 		store, _, err := backup.Read(r.from, backup.Options{OpenDisk: open, SkipHash: true, SkipHistory: true})
 		return store, err
-	}, func(store *kv.Store) error { return r.build(ctx, dir, store, self, all, result) })
+	}, func(store *kv.Store) (err error) {
+		result, err = r.build(ctx, dir, store, self, all)
+		return err
+	})
+	return result, err
 }
 
 // build has etcdutl create a data directory, in the format of its own version.
 func (r *rollback) build(
-	ctx context.Context, dir string, store *kv.Store, self etcdMember, all []etcdMember, result *string,
-) error {
+	ctx context.Context, dir string, store *kv.Store, self etcdMember, all []etcdMember,
+) (string, error) {
 	if self.name == "" {
-		return cli.InputError("this member is no voter: roll back the others, and add it to etcd as a new member")
+		return "", cli.InputError("this member is no voter: roll back the others, and add it to etcd as a new member")
 	}
 	if _, err := exec.LookPath(r.etcdutl); err != nil {
-		return cli.InputError("%w: install etcd's tools, or set --etcdutl", err)
+		return "", cli.InputError("%w: install etcd's tools, or set --etcdutl", err)
 	}
 	store.Detach()
-	if err := store.Raise(backup.RaiseDefault); err != nil {
-		return err
+	if err := store.Raise(r.bump); err != nil {
+		return "", err
+	}
+	revision, _ := store.Revision()
+	if revision <= r.reached { // clients that watch would miss writes
+		return "", cli.InputError("etcd would start at revision %d, but this member has reached %d: raise "+
+			"--bump-revision on all hosts", revision, r.reached)
 	}
 	file, restored := filepath.Join(dir, "snapshot.db"), filepath.Join(dir, "restored")
 	if err := offline.WriteBackup(store, file); err != nil {
-		return err
+		return "", err
 	}
 	var cluster []string
 	for _, m := range all {
@@ -177,19 +200,23 @@ func (r *rollback) build(
 		}
 	}
 	slices.Sort(cluster)
-	revision, _ := store.Revision()
-	sum := sha256.Sum256(fmt.Appendln(nil, revision, store.Hash(), store.Auth().Revision(), cluster))
-	token := fmt.Sprintf("%x", sum[:8])
+	sum := sha256.New()
+	write, err := store.Snapshot() // its bytes depend only on the state
+	if fmt.Fprintln(sum, cluster); err != nil {
+		return "", err
+	} else if err := write(sum); err != nil {
+		return "", err
+	}
+	token := fmt.Sprintf("%x", sum.Sum(nil)[:8])
 	output, err := exec.CommandContext(ctx, r.etcdutl, "snapshot", "restore", file, "--data-dir", restored,
 		"--name", self.name, "--initial-advertise-peer-urls", strings.Join(self.urls, ","),
 		"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-token", token).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", r.etcdutl, err, output)
+		return "", fmt.Errorf("%s: %w\n%s", r.etcdutl, err, output)
 	}
-	*result = fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token:\n"+
+	result := fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token:\n"+
 		"otherwise run this again on each, with the same file in --from.", revision, token)
-	if err := os.Rename(filepath.Join(restored, datadir.EtcdDir), filepath.Join(dir, datadir.EtcdDir)); err != nil {
-		return err
-	}
-	return os.Remove(file)
+	member := filepath.Join(dir, datadir.EtcdDir)
+	return result, errors.Join(os.Rename(filepath.Join(restored, datadir.EtcdDir), member), os.Remove(file),
+		vfs.OS().SyncDir(etcddata.SnapDir(dir)), vfs.OS().SyncDir(member))
 }

@@ -55,7 +55,7 @@ func (s *Supervisor) Run(ctx context.Context) error {
 func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	m, err := s.Start(ctx)
 	if err != nil {
-		restarts = ctx.Err() == nil && (server.IsDiskFull(err) || condition.Of(err) == condition.Restarting)
+		restarts = ctx.Err() == nil && server.IsDiskFull(err)
 		if s.Notifier.Stopping(err, restarts); ctx.Err() != nil {
 			err = nil // stopped before it was open
 		}

@@ -181,6 +181,9 @@ func statusText(m Member) string {
 // in this process: see Waiting and Reopening.
 func (s *Notifier) Stopping(cause error, restarts bool) {
 	s.stop()
+	s.mu.Lock()
+	s.waitsFor = nil
+	s.mu.Unlock()
 	if restarts {
 		return
 	}
