@@ -99,11 +99,6 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(machine))
 	}
-	if config.OpenStore != nil && !config.InMemory {
-		if err := datadir.ClaimStore(config.env.Files(), dir); err != nil {
-			config.Logger.Warn("failed to record the owner of the store", "error", err)
-		}
-	}
 	return storedNode{n, machine, config.repair}, st, nil
 }
 

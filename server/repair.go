@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 // repairableDisk is what the disk of package kv/disk offers to find and repair corruption (ADR 27).
@@ -77,6 +79,9 @@ func (s *Server) startRepair(ctx context.Context) {
 	s.start(func() {
 		select {
 		case <-s.ready: // until then, the store's directory may have to stay unchanged
+			if err := datadir.ClaimStore(s.config.env.Files(), s.config.Dir); err != nil {
+				s.config.Logger.Warn("failed to record the owner of the store", "error", err)
+			}
 			disk.Scrub(ctx, s.config.ScrubInterval)
 		case <-ctx.Done():
 		}

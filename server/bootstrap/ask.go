@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 const (
@@ -213,32 +214,46 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	return response{peers: startup.Known}
 }
 
-// askForRepair finds out whether a member is running from which a missing WAL could be repaired.
+// askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this
+// member cannot vote until a leader has told it. A majority that started such a repair would never elect one.
 func (s *starter) askForRepair(ctx context.Context) response {
-	peers := slices.Concat(s.seek(ctx), s.lastPeers(), s.callers())
-	for _, a := range askAll(ctx, peers, askTimeout, s.findSelf) {
-		if a.place.Cluster == s.state.ClusterID && a.place.Version > 0 {
+	peers, endKnown := s.readSummary()
+	own := s.state.Identity
+	ask := func(ctx context.Context, peer string) (balsa.Place, error) {
+		p, err := s.findSelf(ctx, peer)
+		if err != nil || endKnown || p.Cluster != own.ClusterID {
+			return p, err
+		}
+		const noLeader = 1 // see replaceQuery in package balsa
+		query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(own.Member), own.ClusterID)
+		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, query)
+		if err != nil || a.Version == noLeader {
+			p.Version = 0
+		}
+		return p, err
+	}
+	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
+		if a.place.Cluster == own.ClusterID && a.place.Version > 0 {
 			return response{peers: startup.Known}
-		} else if a.err == nil && lineage.Replaces(a.place.Cluster, s.state.ClusterID) {
+		} else if a.err == nil && lineage.Replaces(a.place.Cluster, own.ClusterID) {
 			return response{peers: startup.Successor, cluster: a.place.Cluster}
 		}
 	}
-	if len(s.lastPeers()) == 0 {
+	if len(peers) == 0 {
 		return response{peers: startup.None}
 	}
-	return negative(startup.Silent,
-		"%s has no WAL segments, and no other member is running with its data; nothing was changed",
-		filepath.Join(s.Server.Dir, datadir.WALDir))
+	return negative(startup.Silent, "%s has no WAL segments, and the running members cannot repair it; nothing was "+
+		"changed", filepath.Join(s.Server.Dir, datadir.WALDir))
 }
 
-// lastPeers returns the addresses of the other members, according to the summary of the WAL.
-func (s *starter) lastPeers() (addresses []string) {
+// readSummary returns the addresses of the other members according to the WAL's summary, and whether that is complete.
+func (s *starter) readSummary() (addresses []string, complete bool) {
 	const group = 1 // of balsa.Open
 	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
 		ID: s.state.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
 	})
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	c, _ := raft.DecodeConfiguration(log.Group(group).Members.Data) // without one there are none
 	for _, m := range c.Members {
@@ -246,7 +261,7 @@ func (s *starter) lastPeers() (addresses []string) {
 			addresses = append(addresses, m.Address)
 		}
 	}
-	return addresses
+	return addresses, log.Complete
 }
 
 // askForReplacement finds out whether this server is the member whose directory it has. If the directory has lost its

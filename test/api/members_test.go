@@ -155,7 +155,7 @@ func TestM10_WipedMember(t *testing.T) {
 			t.Errorf("the wiped member says %v", err)
 		}
 	}
-	ends(balsa.ErrReplaced, "Remove it, and add a new member")
+	ends(balsa.ErrReplaced, "remove this member and add a new one")
 	fresh := c.newMember()
 	i := c.join(fresh)
 	members := slices.Clone(c.members)

@@ -1,12 +1,17 @@
 package e2e
 
 import (
+	"errors"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/vfs"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -84,7 +89,33 @@ func TestLateWALDisks(t *testing.T) {
 	}
 	m.awaitOutput(m.all[0], "Mount the disk", "doctor")
 	m.toggle(m.all[0], "wal")
+	m.awaitOutput(m.all[0], "There is no quorum", "doctor")
+	for _, p := range m.all[1:] {
+		m.toggle(p, "wal")
+	}
 	m.awaitKey(m.all...)
+}
+
+// TestReturnedWALIsSalvaged: the disk is mounted after a repair has started, and that repair's peer is lost.
+func TestReturnedWALIsSalvaged(t *testing.T) {
+	m := newMounts(t)
+	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].name)
+	for _, p := range m.all {
+		p.Kill()
+	}
+	m.toggle(p, "wal")
+	id, err := host.ReadIdentity(vfs.OS(), dir)
+	noError(t, err)
+	h, err := host.Open(host.Config{
+		FS: vfs.OS(), Dir: dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
+	})
+	noError(t, err)
+	noError(t, errors.Join(h.Close(), os.RemoveAll(filepath.Join(dir, "store"))))
+	m.toggle(p, "wal")
+	r := try(t, "", "data", "salvage", dir, filepath.Join(m.dir, "salvaged.db"), "-w", "json")
+	if !strings.Contains(r.out, `"keys":1,`) {
+		t.Errorf("%+v", r)
+	}
 }
 
 func TestSupersededVolume(t *testing.T) {

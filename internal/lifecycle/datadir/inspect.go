@@ -34,7 +34,7 @@ const (
 	Recovering Kind = "recovering"
 	// Unreadable has an identity file that cannot be read, or is of a later version or of a partial restore.
 	Unreadable Kind = "unreadable"
-	// Restored has no identity yet, but a committed AutoRestore, which Install.Finish completes.
+	// Restored has a committed AutoRestore, which Install.Finish completes.
 	Restored Kind = "restored"
 	// Restoring has no identity yet, and an AutoRestore that is not committed.
 	Restoring Kind = "restoring"
@@ -113,6 +113,8 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 		s.Kind = Unreadable
 	case s.Err != nil:
 		s.Kind, err = kindWithoutIdentity(fsys, dir, names)
+	case has(AutoRestore.Work) && isAlmostRestored(fsys, dir):
+		s.Kind = Restored
 	default:
 		s.Kind, err = s.kindWithIdentity(fsys, has(SummaryName))
 	}
@@ -122,6 +124,12 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 // Is reports whether two inspections have found the same directory, in the same state.
 func (s State) Is(o State) bool {
 	return s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
+}
+
+// isAlmostRestored reports whether a committed AutoRestore has moved its identity into place.
+func isAlmostRestored(fsys vfs.FS, dir string) bool {
+	left, err := fsys.List(path.Join(dir, AutoRestore.Filling))
+	return err == nil && !slices.Contains(left, IdentityName)
 }
 
 func (s *State) kindWithIdentity(fsys vfs.FS, hadWAL bool) (Kind, error) {
