@@ -62,7 +62,7 @@ func TestRollbackCommand(t *testing.T) {
 	swap(present...)
 	s.awaitKeys(t, present[1], 7, revision)
 
-	s.rollBack(t, []string{"--from", file}, s.members...)
+	s.rollBack(t, []string{"--from", file, "--bump-revision=2000000000"}, s.members...)
 	s.awaitKeys(t, absent, 2, 1000)
 }
 

@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -94,14 +92,6 @@ type Member struct {
 
 // Label returns the member's name, or its ID if it has none.
 func (m Member) Label() string { return cmp.Or(m.Name, m.ID.String()) }
-
-// URLs returns the member's peer URLs. If it has published none, its address gets the scheme of like.
-func (m Member) URLs(like []string) []string {
-	if len(m.PeerURLs) > 0 {
-		return m.PeerURLs
-	}
-	return []string{transport.URLOf(m.Address, len(like) > 0 && strings.HasPrefix(like[0], "https"))}
-}
 
 // Store describes a server's keys after all of its log.
 type Store struct {

@@ -22,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -136,14 +137,24 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 }
 
 func (r *rollback) buildFromMember(ctx context.Context, dir string, of recovery.Report, s *kv.Store) (string, error) {
+	secure := len(r.server.PeerURLs) > 0 && strings.HasPrefix(r.server.PeerURLs[0], "https")
 	var self etcdMember
 	var all []etcdMember
 	for _, m := range of.Groups[0].Members {
-		if member := (etcdMember{m.Label(), m.URLs(r.server.PeerURLs)}); m.Voter {
+		if len(m.PeerURLs) == 0 { // a member publishes them only if it has several
+			m.PeerURLs = []string{transport.URLOf(m.Address, secure)}
+		}
+		if member := (etcdMember{m.Label(), m.PeerURLs}); m.Voter {
 			if all = append(all, member); m.ID == of.Member {
 				self = member
 			}
 		}
+	}
+	// The directory has addresses, but does not say whether they have TLS.
+	if !slices.ContainsFunc(self.urls, func(u string) bool { return slices.Contains(r.server.PeerURLs, u) }) &&
+		self.name != "" {
+		return "", cli.InputError(`pass this member's flags after "--", with --initial-advertise-peer-urls %s or the `+
+			"same with https", self.urls[0])
 	}
 	return r.build(ctx, dir, s, self, all)
 }
