@@ -68,12 +68,15 @@ func (r *Raft) askWhetherMember() {
 // believesRemoval reports whether this server accepts that it is no member by the configuration at index since.
 //
 // A server whose own log does not make it a member has been removed, or is still catching up with its addition. A voter
-// may be catching up with that too, so it takes a quorum.
+// may be catching up with that too, so it takes a quorum. The same holds if the server has committed its removal, and
+// has a later addition that may never be committed.
 func (r *Raft) believesRemoval(from NodeID, since Index) bool {
+	member := r.takesPart(func(Member) bool { return true })
+	_, committed := r.members.mayBeInForce(r.commitIndex)[0].Member(r.config.ID)
 	switch {
 	case since == 0:
 		return false
-	case r.log.last == 0 || r.lacksFormer() || r.takesPart(func(Member) bool { return true }):
+	case r.log.last == 0 || r.lacksFormer() || member && (committed || since > r.commitIndex):
 		return since > r.commitIndex // otherwise this server knows of a later configuration
 	case r.role != Follower || r.votesRefused == nil: // a leader has contacted it since it asked
 		return false

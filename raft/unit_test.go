@@ -392,6 +392,35 @@ func TestRemovedWhileCatchingUp(t *testing.T) {
 	}
 }
 
+// TestAdditionThatIsNeverCommitted: a removed server has the entry that would add it again, and that entry is lost.
+func TestAdditionThatIsNeverCommitted(t *testing.T) {
+	r, err := New(Config{ID: 4, Rand: &fixedRand{}}, LogState{First: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	with := NewConfiguration(1, 2, 3)
+	with.Members = append(with.Members, Member{ID: 4, Suffrage: Learner, Target: Learner})
+	received(t, r, 1, AppendEntries{Term: 1, LeaderID: 1, LeaderCommit: 1, Entries: []Entry{
+		{Term: 1, Index: 1, Type: EntryConfiguration, Data: AppendConfiguration(nil, NewConfiguration(1, 2, 3))},
+		{Term: 1, Index: 2, Type: EntryConfiguration, Data: AppendConfiguration(nil, with)},
+	}})
+	believes := func(from NodeID) bool {
+		if err := r.Receive(from, RequestVoteReply{Term: 1, PreVote: true, Stranger: 1}); err != nil {
+			t.Fatal(err)
+		}
+		return r.Effects().Stranger != 0
+	}
+	if believes(2) || believes(3) {
+		t.Error("it believes late responses while it hears the leader")
+	}
+	for range 2 * r.ElectionTicks() {
+		r.Tick()
+	}
+	if first, second := believes(2), believes(3); first || !second {
+		t.Errorf("it believes one of three voters: %v; two: %v", first, second)
+	}
+}
+
 // TestBadSnapshotsAndVotes: snapshots and answers to candidates that no correct server sends are refused, and
 // change nothing. A snapshot of entry 0, or of a later term than its leader's, would take the log's place. And an
 // answer that grants a vote, and says that the candidate comes too late, must not count as a vote.
