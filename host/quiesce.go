@@ -3,7 +3,6 @@ package host
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -299,6 +298,10 @@ func (s *Shard) beat(timeout uint64) {
 	}
 }
 
+// bootsApart is the least difference between the Beat.Boot of two starts. It is far below datadir.EpochStep, because a
+// host that has lost its data directory takes its epoch from the clock alone, and that may be near an earlier one.
+const bootsApart = 1 << 20
+
 // heardBeat handles a beat. It drops those of hosts that are in no group here, which could exhaust the memory.
 func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	hasPeer := func(g *Group) bool { _, ok := g.onShard.raft.Configuration().Member(from); return ok }
@@ -307,7 +310,7 @@ func (s *Shard) heardBeat(from raft.NodeID, b raft.Beat) {
 	}
 	n := s.detector.peerHost(from)
 	switch {
-	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= datadir.EpochStep/2: // starts are epochStep apart
+	case n.boot == 0 || max(b.Boot, n.boot)-min(b.Boot, n.boot) >= bootsApart:
 		n.boot, n.began, n.at = b.Boot, s.ticks, 0
 	case b.Boot > n.boot:
 		n.boot, n.stopped = b.Boot, s.ticks

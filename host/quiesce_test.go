@@ -467,3 +467,12 @@ func TestEchoBeforeAPauseOfTheBeats(t *testing.T) {
 	n.echo = s.ticks
 	expect(t, "after the echo of a later one", s.watched(2), 0)
 }
+
+// TestBeatOfAStartWithALowerEpoch: a host with a new data directory may count from just below its last start.
+func TestBeatOfAStartWithALowerEpoch(t *testing.T) {
+	s := newCluster(t, 3).startAll().elect(1).host.shard
+	for _, epoch := range []uint64{1 << 50, 1<<50 - uint64(time.Second)} {
+		s.heardBeat(2, raft.Beat{Boot: epoch, At: epoch + 1})
+		expect(t, "the last beat", s.detector.peerHost(2).at, epoch+1)
+	}
+}
