@@ -89,6 +89,9 @@ func (a *Applier) pinSmall(g *Group, i raft.Index, t raft.Term) bool {
 		if !g.canSendNewest() { // a peer would wait for that command, which may need the peer for a quorum
 			return false
 		}
+		if g.onApplier.compaction.share == 1 && g.host.repairs.online.Load() != nil { // so would the repair
+			return false
+		}
 		g.onApplier.compaction.postpone()
 		return true
 	}
