@@ -233,7 +233,11 @@ func (p *replica) probe(then func(error)) {
 
 // checkElection checks that operations on some groups depose the leader of no other.
 func (r *run) checkElection(candidate *cluster.Member, id raft.GroupID, term raft.Term) {
-	if g := r.group(id); r.operated != nil && (g == nil || !g.isOperated() && len(g.leaders) > 0) {
+	g := r.group(id)
+	if g != nil && g.leaders[term] != nil {
+		return // a late candidate deposes nobody
+	}
+	if r.operated != nil && (g == nil || !g.isOperated() && len(g.leaders) > 0) {
 		r.w.Fail("Liveness", "n%d starts an election for term %d in group %d, whose leader is healthy, "+
 			"after operations on other groups", candidate.ID, term, id)
 	}

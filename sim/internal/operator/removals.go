@@ -50,7 +50,9 @@ func mayRemove(m *cluster.Member) bool {
 	}
 	others := func(id raft.NodeID) bool { return id != m.ID }
 	for _, o := range w.Members {
-		if o != m && (o.Removes || c.LacksFormer(o)) {
+		at, _ := c.ConfigurationOnDisk(o)
+		cannotCampaign := o.Joins && at == 0 && o.Disk.Durable.Last() > 0 // and rejects candidates with less
+		if o != m && (o.Removes || c.LacksFormer(o) || cannotCampaign) {
 			return false
 		}
 		for _, ch := range Requests.Of(o).Wishes {
