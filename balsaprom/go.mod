@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/balsa-raft/balsa => ../
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20261229033355-cfe92ff6edea
+	github.com/balsa-raft/balsa v0.0.0-20261229051029-8032320bdb35
 	github.com/prometheus/client_golang v1.25.0
 )
 

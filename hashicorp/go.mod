@@ -3,7 +3,7 @@ module github.com/balsa-raft/balsa/hashicorp
 go 1.26.0
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20261229033355-cfe92ff6edea
+	github.com/balsa-raft/balsa v0.0.0-20261229051029-8032320bdb35
 	github.com/hashicorp/raft v1.7.3
 )
 
