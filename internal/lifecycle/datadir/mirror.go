@@ -116,7 +116,11 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 		if err := fsys.SyncDir(dir); err != nil {
 			return err
 		}
-		return f.writeCopy(fsys, dir, content)
+		err := f.writeCopy(fsys, dir, content)
+		if err != nil && !isValid(copied) { // the next call would take a copy that is not durable for healed
+			f.DropCopy(fsys, dir)
+		}
+		return err
 	case isValid(copied):
 		if err == nil {
 			err = errorf("%s: %w", path.Join(dir, f.Name), ErrChecksum)
