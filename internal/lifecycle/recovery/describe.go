@@ -7,8 +7,9 @@ import (
 	"text/tabwriter"
 )
 
-// String describes the plan: what happens to each member, and what is lost or uncertain.
-func (p *Plan) String() string {
+// Describe says what happens to each member, and what is lost or uncertain. As a String method it would be linked into
+// the playground, which never calls it.
+func (p *Plan) Describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cluster %v is replaced by cluster %v, with the data of %s.\n\n",
 		p.Chosen().Cluster, p.NewCluster, p.label(p.Survivor))

@@ -70,13 +70,13 @@ func TestNewPlan(t *testing.T) {
 	} {
 		o := Options{Dead: strings.Fields(c.dead), Survivor: c.survivor, Bump: 1000}
 		p, err := NewPlan([]Report{c.other, n1}, o)
-		if got := fmt.Sprint(p, err); !strings.Contains(got, c.want) {
+		if got := describe(p, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: no %q in\n%s", name, c.want, got)
 		}
 	}
 	p, err := NewPlan([]Report{report(1, 1, 1, host(5, 5, 9)), report(4, 1, 1, host(6, 6, 8))},
 		Options{Dead: []string{"2", "3"}})
-	if got := fmt.Sprint(p, err); !strings.Contains(got, "Group 2: The newer entries of n1") {
+	if got := describe(p, err); !strings.Contains(got, "Group 2: The newer entries of n1") {
 		t.Errorf("hosts:\n%s", got)
 	}
 }
@@ -121,8 +121,15 @@ func FuzzDecode(f *testing.F) {
 	f.Add(File{Plan: p}.Encode())
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		if file, _ := Decode(b); file.Plan != nil { // also with a wrong checksum
-			_, _ = file.Plan.String(), file.Plan.Check(p.Chosen())
+			_, _ = file.Plan.Describe(), file.Plan.Check(p.Chosen())
 			NewPlan(file.Plan.Reports, Options{Dead: []string{"2", "3", "4"}})
 		}
 	})
+}
+
+func describe(p *Plan, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return p.Describe()
 }

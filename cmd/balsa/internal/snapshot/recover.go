@@ -139,7 +139,8 @@ including learners, must either have one or be listed in --dead.`,
 		if err := writeRecoveryFile(*out, recovery.File{Plan: p}); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.Stdout, "%v\nNothing has changed yet. Copy %s to each survivor, and run in order:\n", p, *out)
+		fmt.Fprintf(a.Stdout, "%v\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
+			p.Describe(), *out)
 		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
 		for _, r := range append(others, p.Chosen()) {
 			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s  # on %s\n",
