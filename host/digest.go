@@ -162,7 +162,7 @@ func (g *Group) sendDigests(kind byte, acked raft.Index, to ...raft.NodeID) {
 	d := &g.digests
 	d.mu.Lock()
 	d.history.Thin()
-	r := digest.Report{kind, acked, d.history}
+	r := digest.Report{Kind: kind, Acked: acked, History: d.history}
 	r.ID += g.origin // or peers could not tell the histories of two starts apart
 	m := raft.Digests{Group: g.id, Report: r.Encode()}
 	d.mu.Unlock()

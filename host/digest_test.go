@@ -75,7 +75,7 @@ func TestDigestReportsAreBounded(t *testing.T) {
 
 // Other releases compare these bytes with their own sums.
 func TestDigestReportGolden(t *testing.T) {
-	r := digest.Report{digest.Response, 3, *historyOf(2, 3, 0)}
+	r := digest.Report{Kind: digest.Response, Acked: 3, History: *historyOf(2, 3, 0)}
 	const want = "01010300000000000000010000000000000001000000" +
 		"0100000000000000000001013928f7b55c5364a601018111a8e5fbdf5825"
 	if got := hex.EncodeToString(r.Encode()); got != want {
@@ -126,7 +126,7 @@ func TestDigestMajority(t *testing.T) {
 			}
 		}
 		g.configuration.Store(at)
-		if got := g.onShard.majorityAgrees(right, digest.Range{4, 5}); got != c.want {
+		if got := g.onShard.majorityAgrees(right, digest.Range{After: 4, Last: 5}); got != c.want {
 			t.Errorf("%s: majority %v", name, got)
 		}
 	}

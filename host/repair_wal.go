@@ -200,7 +200,7 @@ func (h *Host) buildWAL(old *wal.Salvaged, o wal.Options) error {
 	if err != nil {
 		return err
 	}
-	err = directory.CopyLogs(log, directory.WithFounders{old}, logs)
+	err = directory.CopyLogs(log, directory.WithFounders{Salvaged: old}, logs)
 	for i := 0; i < len(logs) && err == nil; i++ {
 		err = log.NoteMembers(logs[i].Group, old.Group(logs[i].Group).Members)
 	}
