@@ -380,7 +380,7 @@ func TestRemovedWhileCatchingUp(t *testing.T) {
 			}
 			return r.Effects().Stranger != 0
 		}
-		if believes(2) || believes(2) {
+		if first, again := believes(2), believes(2); first || again {
 			t.Error("it believes one of three voters")
 		}
 		if led {
