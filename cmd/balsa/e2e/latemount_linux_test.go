@@ -26,7 +26,6 @@ type mounts struct {
 }
 
 func newMounts(t *testing.T, flags ...string) mounts {
-	long.Test(t)
 	t.Parallel()
 	m := mounts{T: t, dir: t.TempDir()}
 	flags = append(flags, "--heartbeat-interval=50", "--election-timeout=500")
@@ -82,6 +81,7 @@ func (m mounts) restartToggled(below string, all ...*process) {
 }
 
 func TestLateWALDisks(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t)
 	m.restartToggled("wal", m.all...)
 	for _, p := range m.all {
@@ -98,6 +98,7 @@ func TestLateWALDisks(t *testing.T) {
 
 // TestReturnedWALIsSalvaged: the disk is mounted after a repair has started, and that repair's peer is lost.
 func TestReturnedWALIsSalvaged(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t)
 	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].name)
 	for _, p := range m.all {
@@ -119,6 +120,7 @@ func TestReturnedWALIsSalvaged(t *testing.T) {
 }
 
 func TestSupersededVolume(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	p := m.all[2]
 	m.restartToggled("", p)
@@ -136,6 +138,7 @@ func TestSupersededVolume(t *testing.T) {
 }
 
 func TestSecondClusterKeepsBoth(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	m.restartToggled("", m.all...)
 	for _, p := range m.all {
@@ -151,6 +154,7 @@ func TestSecondClusterKeepsBoth(t *testing.T) {
 }
 
 func TestMountOverRunningMember(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	p := m.all[2]
 	m.restartToggled("", p)
@@ -168,6 +172,7 @@ func TestMountOverRunningMember(t *testing.T) {
 
 // TestUnmountDoesNotBootstrap: members that lose their volumes while they run wait for them.
 func TestUnmountDoesNotBootstrap(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	for _, p := range m.all {
 		m.toggle(p, "")
@@ -188,6 +193,7 @@ func TestUnmountDoesNotBootstrap(t *testing.T) {
 }
 
 func TestCloneReplacesNobody(t *testing.T) {
+	long.Test(t)
 	m := newMounts(t, "--auto-replace")
 	original, clone := m.all[0], m.all[2]
 	original.Kill()
