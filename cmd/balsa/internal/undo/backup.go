@@ -5,13 +5,14 @@ import (
 	"context"
 	"os"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/kv"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 const pageBytes = 1 << 20
@@ -46,7 +47,7 @@ func (u *undo) readBackup(ctx context.Context, now *pb.ResponseHeader) error {
 		if err := u.checkOrigin(ctx, b, now); err != nil {
 			return err
 		}
-		return b.scan(ctx, u.keys, u.old.add)
+		return b.scan(ctx, u.keys, u.addSelected(&u.old))
 	})
 }
 

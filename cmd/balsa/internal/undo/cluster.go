@@ -9,11 +9,12 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/kv"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 )
 
 const (
@@ -94,7 +95,10 @@ func (c *cluster) scan(ctx context.Context, keys keyRange, revision int64, visit
 			var part *pb.RangeStreamResponse
 			part, err = stream.Recv()
 			for _, k := range part.GetRangeResponse().GetKvs() {
-				visitErr = visit(&kv.KeyValue{Key: k.Key, Value: k.Value, ModRevision: k.ModRevision, Lease: k.Lease})
+				visitErr = visit(&kv.KeyValue{
+					Key: k.Key, Value: k.Value, Lease: k.Lease,
+					CreateRevision: k.CreateRevision, ModRevision: k.ModRevision,
+				})
 				r.Key = keyAfter(k.Key)
 				if done = visitErr != nil || len(keys.end) == 0; done {
 					return nil

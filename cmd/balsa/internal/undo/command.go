@@ -9,10 +9,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 )
 
 const usage = "undo KEY [RANGE_END] [--prefix] [--revision N | --time T]"
@@ -22,6 +23,7 @@ type options struct {
 	keys                       keyRange
 	prefix                     prefixFlag
 	fromKey                    bool
+	namespace                  string
 	revision                   int64
 	timeText                   string
 	at                         time.Time
@@ -48,9 +50,13 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
 		Example: `  balsa undo --prefix /app/
   balsa undo --prefix /app/ --revision 1041
   balsa undo --prefix /app/ --time "10m ago" --only-deleted
-  balsa undo /app/config --from backup.db`,
+  balsa undo /app/config --from backup.db
+  balsa undo --namespace shop`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args = append(o.prefix.args, args...)
+			if args = append(o.prefix.args, args...); len(args) == 0 && o.namespace != "" {
+				args = []string{registry}
+				cmd.Flags().Set("prefix", "true") // it accepts any text
+			}
 			if err := o.parse(cmd.Flags(), args); err != nil {
 				return err
 			}
@@ -74,6 +80,7 @@ Without --revision, --time or --from, it lists the recent deletes in the range.`
 func (o *options) register(fs *pflag.FlagSet) {
 	fs.VarPF(&o.prefix, "prefix", "", "select all keys with the prefix KEY").NoOptDefVal = "true"
 	fs.BoolVar(&o.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
+	fs.StringVar(&o.namespace, "namespace", "", "Kubernetes namespace to select; KEY defaults to --prefix "+registry)
 	fs.Int64Var(&o.revision, "revision", 0, "revision to revert to: the last one before the mistake")
 	fs.Int64Var(&o.revision, "rev", 0, "--revision, as get and watch spell it")
 	fs.Lookup("rev").Hidden = true
@@ -99,6 +106,8 @@ func (o *options) parse(fs *pflag.FlagSet, args []string) (err error) {
 	switch {
 	case len(o.keys.key) == 0:
 		return cli.InputError("KEY is empty: add --prefix to select all keys")
+	case fs.Changed("namespace") && !namespaceName.MatchString(o.namespace):
+		return cli.InputError("--namespace %q is not the name of a Kubernetes namespace", o.namespace)
 	case len(args) == 2 && args[1] <= args[0]:
 		return cli.InputError("the range is empty: RANGE_END must sort after KEY")
 	case hasRevision && fs.Changed("time"):

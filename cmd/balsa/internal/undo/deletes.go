@@ -1,56 +1,29 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-const (
-	// deletesMax is how many revisions are listed. Beyond it the oldest are dropped, except for the largest.
-	deletesMax       = 20
-	progressInterval = 50 * time.Millisecond
-)
+const progressInterval = 50 * time.Millisecond
 
 // errStop ends a scan or a watch early.
 var errStop = errors.New("stop")
-
-// deletion is a revision that deleted keys in the range.
-type deletion struct {
-	Revision int64     `json:"revision"`
-	Time     time.Time `json:"time,omitzero"`
-	Keys     int64     `json:"keys"`
-	FirstKey []byte    `json:"first_key"`
-}
-
-// deletions are what the cluster's history has of them, oldest first.
-type deletions struct {
-	Compacted int64      `json:"compact_revision"`
-	Omitted   int64      `json:"omitted"`
-	Deletes   []deletion `json:"deletes"`
-}
 
 func (u *undo) listDeletes(ctx context.Context) error {
 	found, err := u.findDeletes(ctx)
 	if err != nil {
 		return err
-	}
-	members, _ := u.revisionTimes(ctx) // the list is useful without times
-	for _, samples := range members {
-		for i, d := range found.Deletes {
-			if t := samples.TimeOf(d.Revision); !t.IsZero() && (d.Time.IsZero() || t.Before(d.Time)) {
-				found.Deletes[i].Time = t
-			}
-		}
 	}
 	if u.isJSON() {
 		return json.NewEncoder(u.app.Stdout).Encode(found)
@@ -63,13 +36,18 @@ func (u *undo) findDeletes(ctx context.Context) (*deletions, error) {
 	if err != nil {
 		return nil, err
 	}
+	times, _ := u.revisionTimes(ctx) // the list is useful without them
 	for compacted := int64(0); ; {
-		found := &deletions{Compacted: compacted, Deletes: []deletion{}}
+		found := &deletions{
+			Compacted: compacted, Deletes: []deletion{}, kubernetes: u.isKubernetes(), times: times,
+			terminating: map[string]int64{}, namespaces: map[string]int64{},
+		}
 		if compacted >= now.GetRevision() {
 			return found, nil
 		}
 		err := u.watchDeletes(ctx, found, now.GetRevision())
 		if errors.Is(err, errStop) {
+			found.flush()
 			return found, nil
 		}
 		var canceled *client.CanceledError
@@ -95,40 +73,21 @@ func (u *undo) watchDeletes(ctx context.Context, found *deletions, upTo int64) e
 		}
 	}()
 	w := client.Watcher{Conn: u.cluster.Failover, Progress: progress, Request: &pb.WatchCreateRequest{
-		Key: u.keys.key, RangeEnd: u.keys.end, StartRevision: found.Compacted + 1, Fragment: true,
-		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT},
+		Key: u.keys.key, RangeEnd: u.keys.end, StartRevision: found.Compacted + 1, Fragment: true, PrevKv: true,
 	}}
+	if !found.kubernetes { // there a put begins the deletion of a pod or a namespace
+		w.Request.Filters = []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}
+	}
 	return w.Run(ctx, func(r *pb.WatchResponse) error {
 		for _, e := range r.Events {
-			found.add(e.Kv.GetModRevision(), e.Kv.GetKey())
+			if u.selects(e.Kv.GetKey()) {
+				found.add(e)
+			}
 		}
 		if w.Request.StartRevision > upTo && !r.Fragment {
 			return errStop
 		}
 		return nil
-	})
-}
-
-func (d *deletions) add(revision int64, key []byte) {
-	if n := len(d.Deletes); n > 0 && d.Deletes[n-1].Revision == revision {
-		d.Deletes[n-1].Keys++
-		return
-	}
-	if len(d.Deletes) == deletesMax {
-		// Routine deletes and lease expiry would otherwise push the accident off the list.
-		drop := 0
-		if d.largest().Revision == d.Deletes[0].Revision {
-			drop = 1
-		}
-		d.Deletes = slices.Delete(d.Deletes, drop, drop+1)
-		d.Omitted++
-	}
-	d.Deletes = append(d.Deletes, deletion{Revision: revision, Keys: 1, FirstKey: key})
-}
-
-func (d *deletions) largest() deletion {
-	return slices.MaxFunc(d.Deletes, func(a, b deletion) int {
-		return cmp.Or(cmp.Compare(a.Keys, b.Keys), cmp.Compare(a.Revision, b.Revision))
 	})
 }
 
@@ -144,8 +103,12 @@ func (u *undo) printDeletes(found *deletions) error {
 		if !d.Time.IsZero() {
 			seen = d.Time.Format(time.RFC3339)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%q\t--revision %d\n", d.Revision, seen, counted(d.Keys, "key"), d.FirstKey,
-			d.Revision-1)
+		revisions := client.Itoa(d.Revision)
+		if d.LastRevision > d.Revision {
+			revisions += "-" + client.Itoa(d.LastRevision)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%q\t%s\n", revisions, seen, counted(d.Keys, "key"), d.FirstKey,
+			strings.Join(append([]string{"--revision", client.Itoa(d.UndoRevision)}, u.namespaceFlag(d)...), " "))
 	}
 	if found.Omitted > 0 {
 		fmt.Fprintf(w, "Not listed: %s. Select a smaller range, or use --time.\n",
@@ -156,8 +119,17 @@ func (u *undo) printDeletes(found *deletions) error {
 			backupAdvice)
 	}
 	if len(found.Deletes) > 0 {
+		d := found.largest()
 		fmt.Fprintf(w, "To restore the keys that existed before the largest delete, run\n  %s\n",
-			u.commandLine(found.largest().Revision-1, "--only-deleted"))
+			u.commandLine(d.UndoRevision, append(u.namespaceFlag(d), "--only-deleted")...))
 	}
 	return w.Flush()
+}
+
+// namespaceFlag keeps the undo of a namespace's deletion from restoring what others have deleted since.
+func (u *undo) namespaceFlag(d deletion) []string {
+	if d.Namespace == "" || u.namespace != "" {
+		return nil
+	}
+	return []string{"--namespace", cli.Quote(d.Namespace)}
 }

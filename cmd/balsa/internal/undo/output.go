@@ -12,10 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 )
 
 const (
@@ -189,7 +190,7 @@ func (u *undo) printJSON() error {
 
 // commandLine returns the command that reverts the same range of the same cluster. It contains no password.
 func (u *undo) commandLine(revision int64, flags ...string) string {
-	keys := u.given("prefix", "from-key")
+	keys := u.given("prefix", "from-key", "namespace")
 	flags = slices.Concat([]string{"--revision", client.Itoa(revision)}, flags,
 		u.given("endpoints", "cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"))
 	if user, _, _ := strings.Cut(u.client.Login.User, ":"); user != "" {

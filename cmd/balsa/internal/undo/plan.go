@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/kv"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/balsa-raft/balsa/kv"
 )
 
 type action string
@@ -40,6 +41,7 @@ type change struct {
 	ModRevision int64  `json:"mod_revision"` // in the preview; 0 if the key did not exist
 	Reason      string `json:"reason,omitempty"`
 	Current     string `json:"-"` // an excerpt of the value in the preview
+	Created     int64  `json:"-"` // the create revision at the target
 }
 
 // makePlan fills u.plan with the differences between u.old and the current state.
@@ -50,7 +52,8 @@ func (u *undo) makePlan(ctx context.Context) error {
 	if err := u.readCurrent(ctx, &current); err != nil {
 		return err
 	}
-	return join(&u.old, &current, func(old, now *kv.KeyValue) error {
+	var terminating int64
+	err := join(&u.old, &current, func(old, now *kv.KeyValue) error {
 		if now != nil && (u.onlyDeleted || old != nil && old.Lease == now.Lease && bytes.Equal(old.Value, now.Value)) {
 			u.report.Unchanged++
 			return ctx.Err()
@@ -63,9 +66,23 @@ func (u *undo) makePlan(ctx context.Context) error {
 		if reason != "" {
 			c.Action, c.Reason = actionSkip, reason
 		}
+		if old != nil {
+			c.Created = old.CreateRevision
+		}
+		if c.Action == actionRestore && u.isKubernetes() && isTerminating(c.Value) {
+			terminating++
+		}
 		u.report.count(c)
 		return cmp.Or(ctx.Err(), u.plan.add(c))
 	})
+	if err != nil || !u.isKubernetes() {
+		return err
+	}
+	if terminating > 0 {
+		u.warn("at that revision Kubernetes was already deleting %s, and will do so again: choose an earlier one",
+			counted(terminating, "object"))
+	}
+	return u.sortByCreation()
 }
 
 func (u *undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
@@ -75,7 +92,8 @@ func (u *undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
 			return err
 		}
 		u.report.PreviewRevision = now.GetRevision()
-		if err := u.cluster.scan(ctx, u.keys, now.GetRevision(), to.add); !rejected(err, rpctypes.ErrGRPCCompacted) {
+		err = u.cluster.scan(ctx, u.keys, now.GetRevision(), u.addSelected(to))
+		if !rejected(err, rpctypes.ErrGRPCCompacted) {
 			return err
 		}
 		to.reset()

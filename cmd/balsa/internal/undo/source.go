@@ -7,12 +7,13 @@ import (
 	"math"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/revtime"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/revtime"
 )
 
 const backupAdvice = "add --from with an archive URL (the servers' --backup-url), a snapshot file or a data directory"
@@ -33,7 +34,7 @@ func (u *undo) readSource(ctx context.Context) error {
 		}
 	}
 	u.report.Revision = revision
-	switch err = u.cluster.scan(ctx, u.keys, revision, u.old.add); {
+	switch err = u.cluster.scan(ctx, u.keys, revision, u.addSelected(&u.old)); {
 	case rejected(err, rpctypes.ErrGRPCCompacted):
 		return fmt.Errorf("revision %d has been compacted, and nothing was changed: %s", revision, backupAdvice)
 	case rejected(err, rpctypes.ErrGRPCFutureRev):

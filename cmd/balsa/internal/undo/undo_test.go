@@ -2,14 +2,17 @@ package undo
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 func TestRanges(t *testing.T) {
@@ -128,6 +131,57 @@ func TestListDeletes(t *testing.T) {
 	f.write("-p" + strings.Repeat(" pc=1 -pc", deletesMax+1) + " pd=1")
 	f.runPrinted(f.undo("--prefix p", "2 keys", "2 older deletes"))
 	f.expect("pa=1 pb=1 pd=1")
+}
+
+func TestBurstOfDeletes(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	var puts, deletes []string
+	for i := range 2 * deletesMax {
+		puts, deletes = append(puts, fmt.Sprintf("p%02d=1", i)), append(deletes, fmt.Sprintf("-p%02d px=1 -px", i))
+	}
+	f.write(strings.Join(slices.Concat(puts, deletes), " "))
+	f.runPrinted(f.undo("--prefix p", "40 keys"))
+	f.expect(strings.Join(puts, " "))
+
+	f.write("-p qa=1 qb=1 -qa qb=2 -qb") // no revision has both last values
+	f.runPrinted(f.undo("--prefix q"))
+	f.expect("qb=2")
+}
+
+func TestDeletedNamespace(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	const (
+		namespace, owner, pod = "/registry/namespaces/shop", "/registry/replicasets/shop/web", "/registry/pods/shop/web"
+		other, clusterScoped  = "/registry/pods/other/shop", "/registry/example.com/shop/a"
+		terminatingJSON       = `={"metadata":{"deletionTimestamp":"2026-01-02T15:04:05Z"}}`
+		terminatingProto      = "=k8s\x00\x12\x06\x0a\x04\x4a\x02\x08\x01"
+	)
+	f.write(strings.Join([]string{namespace + "=1", owner + "=1", pod + "=1", other + "=1", clusterScoped + "=1"}, " "))
+	must(f.kv.Put(t.Context(), &pb.PutRequest{Key: []byte(namespace), Value: []byte(terminatingProto[1:])}))
+	late := f.write(pod + terminatingJSON + " -" + other + " -" + clusterScoped)
+	f.write("-" + owner + " -" + pod + " -" + namespace)
+
+	f.undo("--namespace shop --dry-run --revision "+late, "already deleting 2 objects")
+	f.undo("--namespace shop/", "Error: --namespace")
+	list := f.undo("--prefix /registry/", "3 keys", "--revision 6 --namespace shop")
+	plan := f.undo("--namespace shop --dry-run --revision 6")
+	places := []int{0, strings.Index(plan, namespace), strings.Index(plan, owner), strings.Index(plan, pod)}
+	if !slices.IsSorted(places) {
+		t.Errorf("an object comes before its owner:\n%s", plan)
+	}
+	f.runPrinted(list)
+	f.expect(namespace + "=1 " + pod + "=1 " + owner + "=1")
+}
+
+func FuzzIsTerminating(f *testing.F) {
+	f.Add([]byte("k8s\x00\x12\x06\x0a\x04\x4a\x02\x08\x01"))
+	f.Fuzz(func(t *testing.T, value []byte) {
+		if isTerminating(value) && len(value) < 10 {
+			t.Errorf("%q is too short for a timestamp", value)
+		}
+	})
 }
 
 func TestTime(t *testing.T) {

@@ -1,0 +1,140 @@
+package undo
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/balsa-raft/balsa/internal/revtime"
+)
+
+const (
+	// deletesMax is how many bursts are listed. Beyond it the oldest are dropped, except for the largest.
+	deletesMax = 20
+	// A burst ends after such a pause or, where times are unknown, after so many revisions without a delete.
+	burstPause, burstRevisions = 10 * time.Second, 100
+	// terminatingMax bounds the objects whose deletion is known to have begun. Further ones start with their delete.
+	terminatingMax = 1 << 20
+)
+
+// deletion is a burst of deletes, all of whose keys existed at one revision. kube-apiserver deletes one key at a time.
+type deletion struct {
+	Revision     int64     `json:"revision"` // of the first delete
+	LastRevision int64     `json:"last_revision"`
+	UndoRevision int64     `json:"undo_revision"` // before the first delete, or before Kubernetes began with it
+	Time         time.Time `json:"time,omitzero"`
+	Keys         int64     `json:"keys"`
+	FirstKey     []byte    `json:"first_key"`
+	Namespace    string    `json:"namespace,omitempty"` // if the burst is the deletion of that
+
+	written int64 // the lowest revision that has all of its keys
+	began   int64 // the revision at which the last of its deletes began
+}
+
+// deletions are what the cluster's history has of them, oldest first.
+type deletions struct {
+	Compacted int64      `json:"compact_revision"`
+	Omitted   int64      `json:"omitted"`
+	Deletes   []deletion `json:"deletes"`
+
+	kubernetes  bool
+	times       []revtime.Samples
+	pending     deletion         // of one revision
+	terminating map[string]int64 // the revision at which a key got its deletionTimestamp
+	namespaces  map[string]int64 // the same, by name
+}
+
+// add takes the next event. flush must follow the last.
+func (d *deletions) add(e *mvccpb.Event) {
+	key, revision := e.Kv.GetKey(), e.Kv.GetModRevision()
+	if revision != d.pending.Revision {
+		d.flush()
+	}
+	namespace, itself := namespaceOf(key)
+	began, known := d.terminating[string(key)]
+	if e.Type == mvccpb.PUT {
+		if !known && len(d.terminating) < terminatingMax && isTerminating(e.Kv.Value) {
+			if d.terminating[string(key)] = revision; itself {
+				d.namespaces[namespace] = revision
+			}
+		}
+		return
+	}
+	delete(d.terminating, string(key))
+	p := &d.pending
+	if p.Keys++; p.Keys == 1 {
+		p.Revision, p.LastRevision, p.FirstKey, p.began = revision, revision, key, cmp.Or(began, revision)
+		if since, ok := d.namespaces[namespace]; ok {
+			p.Namespace, p.began = namespace, since
+		}
+	} else {
+		p.Namespace, p.began = "", revision
+	}
+	if itself {
+		delete(d.namespaces, namespace)
+	}
+	// Controllers update an object until it is deleted, and do so again after the undo.
+	if p.written = max(p.written, e.PrevKv.GetCreateRevision()); !d.kubernetes {
+		p.written = max(p.written, e.PrevKv.GetModRevision())
+	}
+}
+
+// flush adds the pending revision to the first burst that it fits, or starts one.
+func (d *deletions) flush() {
+	p := d.pending
+	if d.pending = (deletion{}); p.Keys == 0 {
+		return
+	}
+	p.UndoRevision, p.Time = p.began-1, d.timeOf(p.Revision)
+	if i := slices.IndexFunc(d.Deletes, func(b deletion) bool { return d.fits(p, b) }); i >= 0 {
+		b := &d.Deletes[i]
+		b.Keys, b.LastRevision, b.UndoRevision = b.Keys+p.Keys, p.Revision, min(b.UndoRevision, p.UndoRevision)
+		b.written, b.began = max(b.written, p.written), max(b.began, p.began)
+		return
+	}
+	if len(d.Deletes) == deletesMax {
+		// Routine deletes and lease expiry would otherwise push the accident off the list.
+		largest, drop := d.largest().Revision, -1
+		for i, o := range d.Deletes {
+			if o.Revision != largest && (drop < 0 || o.LastRevision < d.Deletes[drop].LastRevision) {
+				drop = i
+			}
+		}
+		d.Deletes = slices.Delete(d.Deletes, drop, drop+1)
+		d.Omitted++
+	}
+	d.Deletes = append(d.Deletes, p)
+}
+
+// fits reports whether one undo restores both p and a burst, and they are close.
+func (d *deletions) fits(p, burst deletion) bool {
+	if p.Namespace != "" || burst.Namespace != "" {
+		return p.Namespace == burst.Namespace && p.UndoRevision == burst.UndoRevision
+	}
+	if max(p.written, burst.written) > min(p.UndoRevision, burst.UndoRevision) {
+		return false
+	}
+	last, next := d.timeOf(burst.began), d.timeOf(p.began)
+	if last.IsZero() || next.IsZero() {
+		return p.began-burst.began <= burstRevisions
+	}
+	return next.Sub(last) <= max(burstPause, time.Since(last)/50) // old samples are 1% of their age apart
+}
+
+// timeOf returns when a member has first seen a revision, or zero.
+func (d *deletions) timeOf(revision int64) (first time.Time) {
+	for _, samples := range d.times {
+		if t := samples.TimeOf(revision); !t.IsZero() && (first.IsZero() || t.Before(first)) {
+			first = t
+		}
+	}
+	return first
+}
+
+func (d *deletions) largest() deletion {
+	return slices.MaxFunc(d.Deletes, func(a, b deletion) int {
+		return cmp.Or(cmp.Compare(a.Keys, b.Keys), cmp.Compare(a.Revision, b.Revision))
+	})
+}
