@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for
-// concurrent use, and return when ctx ends. Balsa retries failed requests, and verifies all data.
+// concurrent use, and return when ctx ends. Balsa verifies all data, and retries failed requests with backoff, unless
+// their error wraps fs.ErrPermission. It needs no conditional writes.
 //
 // Names consist of letters, digits, "-" and "/". An object has up to about 8 MiB, or one larger command.
 type ObjectStore interface {
@@ -52,7 +54,8 @@ type Archive struct {
 	// gap, and continues with a full backup. The default is 256 MiB.
 	LogBytesMax int64
 	// Encrypt, if set, wraps the writer of each object's compressed data, as age.Encrypt does. Decrypt reverses that,
-	// and is needed only for a restore. Indexes, times and the member list are not encrypted.
+	// and is needed only for a restore. If it is set, the leader takes a full backup when it cannot decrypt the last
+	// one. Otherwise call Node.ArchiveNow after a change of keys. Indexes, times and the member list are not encrypted.
 	Encrypt func(io.Writer) (io.WriteCloser, error)
 	Decrypt func(io.Reader) (io.Reader, error)
 }
@@ -62,13 +65,15 @@ type ArchiveStatus struct {
 	Enabled bool
 	History string // see ArchiveRange
 	Index   Index  // the newest restorable entry
-	// Newest is the newest restorable moment. It is the current time if everything is archived, and zero if this member
-	// knows no backup. Alert on its age.
+	// Newest is the newest restorable moment. It is the current time if everything is archived. It is zero if this
+	// member knows no backup, or leads and has found that a restore would fail or take another history. Alert on its
+	// age.
 	Newest   time.Time
 	LastFull time.Time // of the newest full backup
 	// Gaps, Failures and UploadedBytes count since this member started.
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string // why backups currently fail, or empty
+	Conflict                      bool   // Error is about another cluster's history: see Archive.Promote
 }
 
 // open returns the objects of a group of a Host or, for zero, those of a cluster that Open has started.
@@ -79,9 +84,7 @@ func (a *Archive) open(group GroupID) (*archive.Archive, error) {
 	case min(a.FullInterval, a.LogInterval, a.Retention) < 0 || a.LogBytesMax < 0:
 		return nil, errors.New("balsa: the intervals and limits of an Archive cannot be negative")
 	}
-	o := &archive.Archive{Store: archive.Timeouts{Store: a.Store}, Prefetch: true}
-	o.Encrypt, o.Decrypt = a.Encrypt, a.Decrypt
-	o.Zstd, _ = a.Store.(archive.Zstd)
+	o := archive.New(a.Store, a.Encrypt, a.Decrypt)
 	if group != 0 {
 		o.Prefix = fmt.Sprintf("groups/%d/", group)
 	}
@@ -140,7 +143,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	cluster := n.host.Identity().ClusterID
 	o := archive.Options{
 		Cluster: cluster, Member: n.config.ID, Former: n.host.Former(),
-		Origin:       archive.ReadOrigin(n.config.FS, n.config.Dir, cluster),
+		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
 		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
 		Logger: n.config.Logger,
@@ -153,6 +156,20 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	n.uploader.Store(r)
 	n.uploaders.Store(n.number, r)
 	r.Wake() // an election may have ended before the line above
+}
+
+// ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other
+// member fails with ErrNotLeader. It also fails if a restore would not take this cluster's history by default.
+func (n *Node[C, R]) ArchiveNow(ctx context.Context) error {
+	u := n.uploader.Load()
+	if u == nil {
+		return errors.New("balsa: this member has no archive: set Config.Archive")
+	}
+	err := u.FullNow(ctx)
+	if errors.Is(err, archive.ErrNotLeader) {
+		return ErrNotLeader
+	}
+	return archiveError(err)
 }
 
 func awaitDone(ctx context.Context, done <-chan struct{}) error {

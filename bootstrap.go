@@ -121,7 +121,7 @@ func (p *process) isForeign(m transport.Meeting) (bool, error) {
 // the check since. The current configuration cannot serve: the leader records a survivor as soon as it dials.
 type unmetFounders struct {
 	sync.Map
-	origin datadir.EtcdOrigin
+	origin datadir.Origin
 }
 
 func (p *process) listUnmet(members raft.Configuration) {
@@ -129,7 +129,7 @@ func (p *process) listUnmet(members raft.Configuration) {
 		return
 	}
 	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has done so too
-	p.unmet.origin = dir.Origin
+	p.unmet.origin = dir.Origin.OfEtcd()
 	for _, m := range members.Members {
 		if m.Suffrage == raft.Voter && m.Incarnation == 0 {
 			p.unmet.Store(m.ID, true)

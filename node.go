@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/arena"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 )
@@ -86,6 +87,10 @@ func open[C, R any](
 	}
 	n := newNode(ctx, p, id, m)
 	if id == hostsGroup {
+		config.Archive = nil
+	}
+	if config.Archive != nil && lineage.IsDrill(p.host.Identity().ClusterID) {
+		config.Logger.Info("disabled continuous backup: this cluster was restored for a drill")
 		config.Archive = nil
 	}
 	m.prepareArchive(config.Archive)
@@ -264,7 +269,8 @@ func (n *Node[C, R]) Err() error {
 //
 // A leader first transfers leadership, so that the others need no election timeout and pending proposals get their
 // outcome. That takes a few round trips, or up to three election timeouts if it fails. A second Close waits for the
-// first, and returns the same error.
+// first, and returns the same error. With Config.Archive, the member then archives what it has applied. That takes up
+// to 30 seconds, or 2 if the store is unreachable.
 //
 // Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
 // state machine get half a second, and then fail with ErrUnknownOutcome.
@@ -286,12 +292,16 @@ func (n *Node[C, R]) release() error {
 // retire ends what this member does for others and for its callers.
 func (r *replica) retire() {
 	r.leave.do(func() {
+		u := r.uploader.Load()
+		if u != nil {
+			u.Settle()
+		}
 		led := r.handOver()
 		r.group.Drain()
 		if !led {
 			r.handOver() // a leader that stops at the same time may just have chosen this member
 		}
-		if u := r.uploader.Load(); u != nil {
+		if u != nil {
 			u.Flush()
 		}
 	})

@@ -139,7 +139,8 @@ var (
 	ErrArchiveEmpty = archive.ErrEmpty
 	// ErrNotArchived reports a target that is too old, too new, or in a gap. The text names the nearest restorable one.
 	ErrNotArchived = archive.ErrNotArchived
-	// ErrAmbiguousHistory reports backups of unrelated clusters, or of two that ran at once. Set ArchiveTarget.History.
+	// ErrAmbiguousHistory reports backups of unrelated clusters, or of two that ran at once. Set ArchiveTarget.History,
+	// or call Archive.Promote.
 	ErrAmbiguousHistory = archive.ErrAmbiguous
 	// ErrArchiveEncrypted reports that Archive.Decrypt is missing, or has the wrong key.
 	ErrArchiveEncrypted = archive.ErrEncrypted
@@ -169,7 +170,7 @@ type ArchiveRange struct {
 // ArchiveTarget selects the moment to restore: by at most one of Index, Time and Revision, or else the newest.
 type ArchiveTarget struct {
 	Group    GroupID // of a Host; zero for a cluster that Open has started
-	History  string  // by default the one that has replaced all others
+	History  string  // by default the current one
 	Index    Index
 	Time     time.Time
 	Revision int64          // only for a kv.Store
@@ -205,15 +206,26 @@ func (a *Archive) Ranges(ctx context.Context, group GroupID) ([]ArchiveRange, er
 	return ranges, archiveError(err)
 }
 
-// Verify downloads all objects of a group, checks their checksums, and returns their number. It needs no key. For a
-// trial restore use ReplayArchive.
+// Verify downloads all objects of a group, checks their checksums, and returns their number. It also fails if
+// segments were deleted. It needs no key. For a trial restore use ReplayArchive.
 func (a *Archive) Verify(ctx context.Context, group GroupID) (objects int, err error) {
 	o, err := a.open(group)
 	if err != nil {
 		return 0, err
 	}
-	objects, err = o.Verify(ctx)
+	objects, err = o.Verify(ctx, nil)
 	return objects, archiveError(err)
+}
+
+// Promote makes a history of a group the current one, which a restore takes by default. history may be a prefix of its
+// ID. Clusters that write other histories keep running, and report that theirs is not current.
+func (a *Archive) Promote(ctx context.Context, group GroupID, history string) error {
+	o, err := a.open(group)
+	if err != nil {
+		return err
+	}
+	_, err = o.Promote(ctx, history, time.Now())
+	return archiveError(err)
 }
 
 func archiveError(err error) error {
@@ -271,6 +283,15 @@ func RestoreArchive[C, R any](
 	if _, err := config.beginning(State{Write: func(io.Writer) error { return nil }}); err != nil {
 		return r, err
 	}
+	objects, err := a.open(t.Group)
+	if err != nil {
+		return r, err
+	}
+	restorer := archive.Restorer{History: t.History, Addresses: archive.Addresses(config.configuration())}
+	chosen, err := objects.Choose(ctx, restorer)
+	if t.History = chosen.History; err != nil {
+		return r, archiveError(err)
+	}
 	err = pipe(ctx, func(w io.Writer) (err error) {
 		r, err = ReplayArchive(ctx, a, t, scratch, w)
 		return err
@@ -285,7 +306,8 @@ func RestoreArchive[C, R any](
 	if err != nil {
 		return Replayed{}, err
 	}
-	return r, archiveError(archive.WriteOrigin(files, config.Dir, id.ClusterID, r.History))
+	origin := archive.OriginAt(r.History, archive.Point(r.ArchivePoint))
+	return r, archiveError(origin.Write(files, config.Dir, id.ClusterID))
 }
 
 // pipe connects write to read, and returns the error of the one that fails first.

@@ -1,13 +1,12 @@
 package backup
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
-	"reflect"
-	"slices"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -39,15 +38,13 @@ type RestoreOptions struct {
 //
 // config says which member of which cluster it is: see balsa.RestoreFolder, and server/bootstrap for a server's.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
-	if !o.KeepRevisions {
-		if o.Raise == 0 {
-			o.Raise = RaiseDefault
-		}
-		if err := store.Raise(o.Raise); err != nil {
-			return Info{}, err
-		}
+	if o.Raise = cmp.Or(o.Raise, RaiseDefault); o.KeepRevisions {
+		o.Raise = 0
 	}
-	store.Detach()
+	summary, err := detach.Store(store, o.Raise)
+	if err != nil {
+		return Info{}, err
+	}
 	want := Info{Kind: BalsaFolder}
 	if err := want.describe(store); err != nil {
 		return Info{}, err
@@ -61,7 +58,7 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 		Write: func(w io.Writer) error { return write(io.MultiWriter(w, &p)) },
 		Check: func(r io.Reader) error {
 			p.total, p.done = p.done, 0
-			return o.verify(io.TeeReader(r, &p), store, want)
+			return o.verify(io.TeeReader(r, &p), store.Size(), summary, want)
 		},
 	})
 	if err != nil {
@@ -71,9 +68,9 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 	return want, nil
 }
 
-// verify reads a snapshot, and compares it with the store that wrote it.
-func (o *RestoreOptions) verify(snapshot io.Reader, store *kv.Store, want Info) error {
-	copied, _, err := o.OpenDisk.store("", store.Size())
+// verify reads a snapshot, and compares it with what the store that wrote it had.
+func (o *RestoreOptions) verify(snapshot io.Reader, size int64, summary detach.Summary, want Info) error {
+	copied, _, err := o.OpenDisk.store("", size)
 	if err != nil {
 		return fmt.Errorf("backup: read back what was written: %w", err)
 	}
@@ -88,16 +85,7 @@ func (o *RestoreOptions) verify(snapshot io.Reader, store *kv.Store, want Info) 
 	if got != want {
 		return fmt.Errorf("backup: verification failed: wrote %+v instead of %+v", got, want)
 	}
-	a, b := store.Revisions(), copied.Revisions()
-	defer a.Close()
-	defer b.Close()
-	if !slices.Equal(a.Leases(), b.Leases()) {
-		return errors.New("backup: verification failed: the restored leases differ from the source")
-	}
-	if !reflect.DeepEqual(store.Auth().Parts(), copied.Auth().Parts()) {
-		return errors.New("backup: verification failed: the restored users differ from the source")
-	}
-	return nil
+	return summary.Compare(copied)
 }
 
 // progress counts the bytes that pass, and reports them after every progressBytes.

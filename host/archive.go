@@ -44,10 +44,10 @@ func (g *applierSide) markRestored(i raft.Index, t raft.Term) {
 	}
 }
 
-// markDelayed records that the entries up to last may have been committed while this member was down or cut off.
-func (g *Group) markDelayed(last raft.Index) {
-	if g.timeline != nil {
-		g.timeline.Delayed(g.Executed(), last)
+// markCommit tells the timeline when the leader commits. It must come before any message says so.
+func (g *shardSide) markCommit() {
+	if g.timeline != nil && g.raft.Leader() == g.host.config.ID {
+		g.timeline.Leads(g.raft.Term(), g.raft.Status().CommitIndex)
 	}
 }
 
@@ -95,6 +95,17 @@ func (s archiveSource) Leads() raft.Term {
 		return raft.Term(g.term.Load())
 	}
 	return 0
+}
+
+func (s archiveSource) Term() raft.Term {
+	if s.group.leader.Load() == 0 {
+		return 0
+	}
+	return raft.Term(s.group.term.Load())
+}
+
+func (s archiveSource) Addresses() []string {
+	return archive.Addresses(s.group.Configuration().Configuration)
 }
 
 func (s archiveSource) Incarnations() []uint64 {

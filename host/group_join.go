@@ -110,7 +110,6 @@ func (h *Host) open(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 	}
 	g.onShard.startReports()
 	g.onApplier.taken = state.Applied
-	g.markDelayed(state.Last)
 	g.onApplier.awaitExecution(state)
 	if !g.refill.lacks.Load() { // otherwise a read would be served from an empty state machine
 		g.onShard.applied = state.Applied

@@ -221,7 +221,8 @@ func Open(config Config) (_ *Host, err error) {
 // checkComplete rejects a directory that has only a part of a member's files, or those of several.
 func checkComplete(s datadir.State) error {
 	switch s.Kind {
-	case datadir.Unreadable, datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack:
+	case datadir.Unreadable, datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack,
+		datadir.Restoring, datadir.Restored:
 		return s.Condition()
 	}
 	return nil

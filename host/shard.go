@@ -375,8 +375,8 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	err := g.onShard.raft.Receive(from, m)
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
-		if g.leader.Load() == 0 {
-			g.markDelayed(m.LeaderCommit)
+		if g.timeline != nil && g.onShard.raft.Leader() == from {
+			g.timeline.Heard(m.LeaderCommit)
 		}
 	}
 	var bad *raft.BadMessageError
@@ -435,6 +435,7 @@ func (s *Shard) carryOut(g *Group) {
 		g.changeAnswered(a)
 	}
 	g.onShard.noteQuiescence(e.Messages)
+	g.onShard.markCommit()
 	for _, m := range e.Messages {
 		s.send(g, m)
 	}

@@ -25,6 +25,15 @@ func (c Config) backupInterval() time.Duration {
 	return cmp.Or(c.Archive.FullInterval, 6*time.Hour)
 }
 
+func (c Config) backupURL() string {
+	if c.Archive != nil {
+		if s, ok := c.Archive.Store.(interface{ ArchiveURL() string }); ok {
+			return s.ArchiveURL()
+		}
+	}
+	return ""
+}
+
 // ConcurrentSnapshots tells the node that several snapshots may be open at once. Otherwise a slow upload would block
 // log compaction.
 func (memoryStore) ConcurrentSnapshots() {}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
@@ -28,7 +30,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
-	"golang.org/x/crypto/bcrypt"
 )
 
 // These are the limits of etcd and of its gRPC server.
@@ -442,6 +443,7 @@ func (c Config) memberConfig() member.Config {
 		CorruptCheckInterval:     c.CorruptCheckInterval,
 		CompactHashCheckInterval: c.CompactHashCheckInterval,
 		BackupInterval:           c.backupInterval(),
+		BackupURL:                c.backupURL(),
 		SlowRequest:              c.SlowRequest,
 		WatchProgressInterval:    c.WatchProgressInterval,
 		AuthTokenTTL:             c.AuthTokenTTL,

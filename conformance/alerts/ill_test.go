@@ -158,6 +158,12 @@ var faults = []fault{
 		fires:  []string{"BalsaBackupStale critical"},
 	},
 	{
+		name:   "the archive fails",
+		flags:  []string{backupFlag},
+		change: setTo(map[string]float64{"balsa_backup_failing": 1}),
+		fires:  []string{"BalsaBackupFailing warning"},
+	},
+	{
 		name:  "the archive has no recent full backup",
 		flags: []string{backupFlag, "--backup-interval=1h"},
 		change: setTo(map[string]float64{

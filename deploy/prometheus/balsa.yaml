@@ -139,6 +139,17 @@ groups:
             Cluster {{ $labels.job }}: the newest restorable moment is {{ $value | humanizeDuration }} old.
             "balsa status" and the members' logs have the error. Check the archive's availability, free space and
             credentials.
+      - alert: BalsaBackupFailing
+        expr: |
+          max by (job) (balsa_backup_failing) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup archive needs attention.
+          description: >-
+            Cluster {{ $labels.job }}: uploads or pruning fail, a restore would fail, or another cluster uses the
+            archive. "balsa doctor" has the error and the remedy.
       - alert: BalsaFullBackupOverdue
         expr: |
           time() - max by (job) (balsa_backup_last_full_timestamp_seconds > 0)

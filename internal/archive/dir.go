@@ -140,6 +140,23 @@ func (d *Dir) List(ctx context.Context, prefix, after string) ([]string, error) 
 	})
 }
 
+// ListVersions uses the size and the modification time of each file.
+func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
+	names, err := d.List(ctx, prefix, after)
+	if err != nil {
+		return nil, err
+	}
+	return interruptible(ctx, d, "", func(root string) (map[string]string, error) {
+		versions := make(map[string]string, len(names))
+		for _, name := range names {
+			if info, err := os.Stat(filepath.Join(root, name)); err == nil { // otherwise a Get finds out why
+				versions[name] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+			}
+		}
+		return versions, nil
+	})
+}
+
 // Delete implements Store.
 func (d *Dir) Delete(ctx context.Context, name string) error {
 	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, os.Remove(path) })

@@ -5,8 +5,9 @@
 // to the store. On other members it follows the archive's progress, so that they keep the entries that a next leader
 // must upload. Archive.Replay reads it all back.
 //
-// Only committed entries are archived, and no object ever changes. So two uploaders can overlap without a lock.
+// Only committed entries are archived, and no object ever changes. So two uploaders of one cluster can overlap without
+// a lock. Ownership records (record.go) keep other clusters out of a history, and say which one is current.
 //
-// The simulator runs this package. Goroutines and timers are in run.go and dir.go; everything else blocks only in a
-// Store or a Source.
+// The simulator runs this package. Goroutines and timers are in run.go, remote.go and dir.go; everything else blocks
+// only in a Store or a Source.
 package archive

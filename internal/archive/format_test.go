@@ -2,7 +2,10 @@ package archive
 
 import (
 	"encoding/hex"
+	"fmt"
 	"reflect"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,4 +72,53 @@ func TestTimelineIsBoundedAndNeverEarly(t *testing.T) {
 			t.Fatalf("the mark of entry %d is %d ms late", i, late)
 		}
 	}
+}
+
+// TestLateEntries plays what a member observes. Each step takes 100 ms, or as many as it says.
+func TestLateEntries(t *testing.T) {
+	for name, c := range map[string]struct{ script, want string }{
+		"a follower":           {"hear 1, hear 2, apply 2, hear 2, hear 3, apply 3", ""},
+		"a paused follower":    {"hear 1, wait 60, hear 1, hear 3, apply 3, hear 3, hear 4, apply 4", "2-4 since 100"},
+		"after the backlog":    {"hear 1, wait 3, hear 1, hear 1, hear 1, hear 1, hear 1, hear 2, apply 2", ""},
+		"a slow applier":       {"hear 1, hear 2, hear 2, hear 2, hear 3, apply 3", "2-2 since 100"},
+		"a restart":            {"hear 5, apply 5, hear 5, hear 6, apply 6", "2-5 since 0"},
+		"an idle leader":       {"lead 1, lead 2, apply 2, wait 60, lead 3, apply 3", "2-2 since 0"},
+		"a predecessor's tail": {"hear 1, wait 10, lead 1, lead 4, apply 4, lead 5, apply 5", "2-4 since 100"},
+	} {
+		now := time.UnixMilli(0)
+		line := Timeline{Now: func() time.Time { return now }}
+		line.Skipped(1, 1)
+		for step := range strings.SplitSeq(c.script, ", ") {
+			verb, number, _ := strings.Cut(step, " ")
+			n, _ := strconv.Atoi(number)
+			switch now = now.Add(100 * time.Millisecond); verb {
+			case "wait":
+				now = now.Add(time.Duration(n-1) * 100 * time.Millisecond)
+			case "hear":
+				line.Heard(raft.Index(n))
+			case "lead":
+				line.Leads(2, raft.Index(n))
+			case "apply":
+				line.Skipped(raft.Index(n), 1)
+			}
+		}
+		var got []string
+		for _, r := range line.late {
+			got = append(got, fmt.Sprintf("%d-%d since %d", r.After+1, r.Last, max(r.Since.UnixMilli(), 0)))
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func FuzzName(f *testing.F) {
+	f.Add("owner/" + strings.Repeat("0123456789abcdef-", 4) + checksum(nil))
+	f.Fuzz(func(t *testing.T, name string) {
+		n, ok := parseName(recordDir, name, 4)
+		want := fmt.Sprintf("owner/%016x-%016x-%016x-%016x-", n[0], n[1], n[2], n[3])
+		if ok && !strings.HasPrefix(name, want) {
+			t.Errorf("%q is parsed as %s", name, want)
+		}
+	})
 }

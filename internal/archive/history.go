@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -22,15 +21,20 @@ type history struct {
 	segments   []segmentName // see loadLog
 }
 
-// fullDir has the manifests, full/HISTORY-INDEX-TIME-CHECKSUM.
-const fullDir = "full/"
+const (
+	fullDir  = "full/" // has the manifests, full/HISTORY-INDEX-TIME-CHECKSUM
+	partsDir = "data/"
+	logsDir  = "log/"
+)
+
+func hexID(n uint64) string { return fmt.Sprintf("%016x", n) }
 
 // backupID starts the names of the objects of one full backup.
 func backupID(p Point) string {
 	return fmt.Sprintf("%016x-%016x", uint64(p.Index), uint64(p.Time.UnixMicro()))
 }
 
-func dataDir(history string) string { return "data/" + history + "/" }
+func dataDir(history string) string { return partsDir + history + "/" }
 
 // histories reads all manifests.
 func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
@@ -39,12 +43,12 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
-		_, ok := parseName(fullDir, name)
+		_, ok := parseName(fullDir, name, 3)
 		return !ok
 	})
 	for name, got := range prefetch(ctx, a.Prefetch, smallAhead, names, a.get) {
-		n, _ := parseName(fullDir, name)
-		if id := fmt.Sprintf("%016x", n[0]); len(all) == 0 || all[len(all)-1].id != id {
+		n, _ := parseName(fullDir, name, 3)
+		if id := hexID(n[0]); len(all) == 0 || all[len(all)-1].id != id {
 			all = append(all, &history{id: id})
 		}
 		h := all[len(all)-1]
@@ -112,107 +116,37 @@ func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, of f
 	return full.header, nil
 }
 
-// pick returns the history whose ID starts with id. Without an id it is the one that has replaced all others.
-func (a *Archive) pick(ctx context.Context, all []*history, id string) (*history, error) {
-	if len(all) == 0 {
-		return nil, ErrEmpty
+// end is head for a history whose log is not loaded.
+func (a *Archive) end(ctx context.Context, h *history) (header, error) {
+	if err := a.loadLog(ctx, h, h.newest()); err != nil {
+		return header{}, err
 	}
-	var ids []string
-	all = slices.DeleteFunc(slices.Clone(all), func(h *history) bool {
-		ids = append(ids, h.id)
-		return !strings.HasPrefix(h.id, strings.ToLower(id))
-	})
-	if len(all) == 0 {
-		return nil, fmt.Errorf("%w: the archive has no history %q, only %s",
-			ErrNotArchived, id, strings.Join(ids, ", "))
-	}
-	all, err := a.withoutAbandoned(ctx, all)
-	if err != nil {
-		return nil, err
-	}
-	if len(all) == 1 {
-		return all[0], nil
-	}
-	return a.current(ctx, all)
+	return a.head(ctx, &history{fulls: h.fulls, segments: slices.Clone(h.segments)})
 }
 
-// withoutAbandoned leaves out the histories whose uploader stopped before it had stored an intact manifest, and which
-// another history has outlasted. Any other history without an intact manifest is an error: it may be the newest one.
-func (a *Archive) withoutAbandoned(ctx context.Context, all []*history) ([]*history, error) {
-	intact := slices.DeleteFunc(slices.Clone(all), func(h *history) bool { return len(h.fulls) == 0 })
-	if len(intact) == len(all) {
-		return all, nil
+// addresses returns the peer addresses that the history's cluster had at its full backups.
+func (h *history) addresses() (all []string) {
+	for _, m := range h.fulls {
+		c, _ := raft.DecodeConfiguration(m.Configuration) // without members it is at no address
+		all = append(all, Addresses(c)...)
 	}
-	spans, err := a.spans(ctx, intact)
-	if err != nil {
-		return nil, err
-	}
-	for _, h := range all {
-		if len(h.fulls) > 0 {
-			continue
-		}
-		log, err := a.listSegments(ctx, h.id, 0)
-		if err != nil {
-			return nil, err
-		}
-		if len(log) > 0 || !slices.ContainsFunc(spans, func(s span) bool { return s.end.Time.After(h.lastFullAt) }) {
-			return nil, h.corrupt
-		}
-	}
-	return intact, nil
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
-// span is a history and its last point.
-type span struct {
-	*history
-	end Point
-}
-
-func (a *Archive) spans(ctx context.Context, all []*history) (spans []span, _ error) {
-	for _, h := range all {
-		if err := a.loadLog(ctx, h, h.newest()); err != nil {
-			return nil, err
-		}
-		head, err := a.head(ctx, h)
-		if err != nil {
-			return nil, err
-		}
-		spans = append(spans, span{h, head.Last.Point})
-	}
-	return spans, nil
-}
-
-func (a *Archive) current(ctx context.Context, all []*history) (*history, error) {
-	spans, err := a.spans(ctx, all)
-	if err != nil {
-		return nil, err
-	}
-	var left []span
-	var texts []string
-	for _, s := range spans {
-		if !slices.ContainsFunc(spans, s.isReplacedBy) {
-			left, texts = append(left, s), append(texts, fmt.Sprintf("%s (up to %v)", s.id, s.end))
+// Addresses returns those of a configuration's members that have one.
+func Addresses(c raft.Configuration) (all []string) {
+	for _, m := range c.Members {
+		if m.Address != "" {
+			all = append(all, m.Address)
 		}
 	}
-	if len(left) != 1 {
-		return nil, fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", "))
-	}
-	return left[0].history, nil
+	return all
 }
 
-// overlapMax is how long a history can seem to continue after its successor has started, because clocks differ. Beyond
-// it both clusters ran at once, such as a test restore beside the original, and only an operator can choose.
-const overlapMax = 10 * time.Second
-
-func (s span) isReplacedBy(o span) bool {
-	old, next := s.newest(), o.newest()
-	switch {
-	case slices.Contains(next.Replaces, s.id):
-		return !o.end.Time.Before(s.end.Time) && s.end.Time.Sub(next.Started) <= overlapMax
-	case slices.Contains(old.Replaces, o.id):
-		return false
-	}
-	// Two leaders of one cluster have each started a history, because the store did not list the other's yet.
-	return old.Cluster == next.Cluster && old.hasMemberOf(next.Incarnations) &&
-		cmp.Or(cmp.Compare(s.end.Index, o.end.Index), cmp.Compare(s.id, o.id)) < 0
+// isAt reports whether the history's cluster had one of some addresses. On a transport without any, all clusters have.
+func (h *history) isAt(addresses []string) bool {
+	own := h.addresses()
+	isShared := func(a string) bool { return slices.Contains(addresses, a) }
+	return len(own)+len(addresses) == 0 || slices.ContainsFunc(own, isShared)
 }

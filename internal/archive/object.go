@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// An object is a manifest, a part of a full backup, or a log segment:
+// An object is a manifest, a part of a full backup, a log segment, or an ownership record:
 //
 //	"BLSa" | format u8 | header length u32 | header (JSON) | payload, compressed and then encrypted
 //
@@ -62,13 +62,14 @@ func (p position) matches(o position) bool {
 type header struct {
 	Compression string `json:"compression,omitzero"`
 	Encrypted   bool   `json:"encrypted,omitzero"`
-	Bytes       int64  `json:"bytes"` // of the plain payload; in a manifest, of all parts
+	Key         string `json:"key,omitzero"` // Archive.KeyID
+	Bytes       int64  `json:"bytes"`        // of the plain payload; in a manifest, of all parts
 
 	History      string       `json:"history,omitzero"`
 	Incarnations []uint64     `json:"incarnations,omitzero"` // the random IDs of the members' data directories
 	After        position     `json:"after,omitzero"`        // the entry before a segment
 	Last         position     `json:"last,omitzero"`
-	Late         []indexRange `json:"late,omitzero"` // see Timeline.Delayed
+	Late         []indexRange `json:"late,omitzero"` // see lateAfter
 
 	// Only in a manifest.
 	Cluster       uint64      `json:"cluster,omitzero"`
@@ -78,6 +79,11 @@ type header struct {
 	Started       time.Time   `json:"started,omitzero"`  // the history
 	Replaces      []string    `json:"replaces,omitzero"` // earlier histories
 	Parts         []string    `json:"parts,omitzero"`
+	Recorded      bool        `json:"recorded,omitzero"` // its uploader records ownership and gaps, unlike 0.3.0
+	Archived      raft.Index  `json:"archived,omitzero"` // how far the log was archived when the backup was complete
+	Named         bool        `json:"named,omitzero"`    // see datadir.RestoredByName
+
+	Others []standing `json:"others,omitzero"` // only in a claim
 }
 
 // hasMemberOf reports whether the object was written by a cluster that had one of these data directories.
@@ -129,7 +135,7 @@ var gzipWriters = sync.Pool{New: func() any {
 // encode returns the bytes of an object with a payload.
 func (a *Archive) encode(h header, plain []byte) ([]byte, error) {
 	h.Compression, h.Encrypted, h.Bytes = "gzip", a.Encrypt != nil, int64(len(plain))
-	if a.Zstd != nil {
+	if h.Key = a.KeyID; a.Zstd != nil {
 		h.Compression = "zstd"
 	}
 	data, err := h.appendTo(make([]byte, 0, len(plain)+len(plain)/256+1024))

@@ -35,7 +35,14 @@ type Replayed struct {
 
 // Replay restores the state at a target into sink. After an error the sink's state is undefined.
 func (a *Archive) Replay(ctx context.Context, t Target, sink Sink) (Replayed, error) {
-	p, err := a.plan(ctx, t)
+	if err := t.validate(); err != nil {
+		return Replayed{}, err
+	}
+	c, err := a.read(ctx, "")
+	if err != nil {
+		return Replayed{}, err
+	}
+	p, err := c.plan(ctx, t)
 	if err != nil {
 		return Replayed{}, err
 	}

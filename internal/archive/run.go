@@ -1,54 +1,85 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Runner is the goroutines of an Uploader.
 type Runner struct {
 	*Uploader
-	wake    chan struct{}
-	flushes chan chan struct{}
-	cancel  context.CancelFunc
-	done    chan struct{}
+	wake   chan struct{}
+	calls  chan func(context.Context) // run between two steps
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	interrupt   context.CancelFunc // ends the current step, and all later ones
+	unreachable atomic.Bool        // the store has not responded during the shutdown
+	fullStep    sync.WaitGroup
 }
 
 // Start runs an uploader until Stop, or until ctx ends. fulls is a semaphore for the full backups of all groups.
 func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
-	ctx, cancel := context.WithCancel(ctx)
-	r := &Runner{u, make(chan struct{}, 1), make(chan chan struct{}), cancel, make(chan struct{})}
-	go r.run(ctx, fulls)
+	r := &Runner{
+		Uploader: u, wake: make(chan struct{}, 1), calls: make(chan func(context.Context)), done: make(chan struct{}),
+	}
+	ctx, r.cancel = context.WithCancel(ctx)
+	var steps context.Context
+	steps, r.interrupt = context.WithCancel(ctx)
+	go r.run(ctx, steps, fulls)
 	return r
 }
 
-func (r *Runner) run(ctx context.Context, fulls chan struct{}) {
+func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	defer close(r.done)
-	var running sync.WaitGroup
-	defer running.Wait()
+	defer r.fullStep.Wait()
 	busy := make(chan struct{}, 1)
 	ticker := time.NewTicker(r.options.LogInterval)
 	defer ticker.Stop()
-	for {
-		r.StepLog(ctx)
-		if len(busy) == 0 && r.fullReason() != "" {
+	var polls <-chan time.Time
+	if r.options.LogInterval > pollMax {
+		polls = time.Tick(pollMax)
+	}
+	for step := r.StepLog; ; {
+		if steps.Err() == nil {
+			step(steps)
+		}
+		if reason, audit := r.due(); len(busy) == 0 && (reason != "" || audit) && steps.Err() == nil {
 			busy <- struct{}{}
-			running.Go(func() { r.runFull(ctx, fulls); <-busy })
+			r.fullStep.Go(func() { r.runFull(ctx, fulls); <-busy })
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
+			step = r.StepLog
 		case <-r.wake:
-		case done := <-r.flushes:
-			if c, _ := r.snapshot(); !c.isRestorable() {
-				running.Wait()
-			}
-			r.report(ctx, "archive the log", &r.logErr, r.ship(ctx))
-			close(done)
+			step = r.StepLog
+		case <-polls:
+			step = r.stepPoll
+		case call := <-r.calls:
+			call(ctx)
+			step = func(context.Context) {}
 		}
+	}
+}
+
+// stepPoll keeps a long LogInterval from delaying objections, and the end of the wait for them.
+func (r *Runner) stepPoll(ctx context.Context) {
+	switch c, _ := r.snapshot(); r.observeTerm() {
+	case 0:
+	case c.term:
+		if !r.options.Quiet {
+			r.poll(ctx) // the next StepLog reports an error
+		}
+	default:
+		r.StepLog(ctx)
 	}
 }
 
@@ -72,26 +103,106 @@ func (r *Runner) Wake() {
 	}
 }
 
-// flushTimeMax bounds how long an unreachable store delays a shutdown.
-const flushTimeMax = 2 * time.Second
+// ErrNotLeader is the error of FullNow on any other member.
+var ErrNotLeader = errors.New("this member is not the leader, which takes the backups")
 
-// Flush archives what is applied, if this member is or just was the leader.
-func (r *Runner) Flush() {
-	if c, _ := r.snapshot(); c.term == 0 && r.source.Leads() == 0 {
-		return
+// checkInterval is how often a caller checks whether the uploader has done what it waits for.
+const checkInterval = 100 * time.Millisecond
+
+// FullNow takes a full backup that has all that is committed. It fails if a restore would not take it by default.
+func (r *Runner) FullNow(ctx context.Context) error {
+	term := r.source.Leads()
+	if term == 0 || !r.confirm(ctx, term) {
+		return cmp.Or(ctx.Err(), ErrNotLeader)
 	}
-	flushes, done, timeout := r.flushes, make(chan struct{}), time.After(flushTimeMax)
+	var request, failures uint64
+	r.update(func() { r.requested++; request, failures = r.requested, r.status.Failures })
+	r.Wake()
 	for {
 		select {
-		case flushes <- done:
-			flushes = nil
-			continue
-		case <-timeout:
-			r.options.Logger.Warn("timed out archiving the last entries before the shutdown")
-		case <-done:
+		case <-time.After(checkInterval):
+		case <-ctx.Done():
+			return ctx.Err()
 		case <-r.done:
+			return ErrNotLeader
 		}
-		return
+		if done, err := r.outcome(request, failures); r.source.Leads() != term {
+			return ErrNotLeader
+		} else if done {
+			return err
+		}
+	}
+}
+
+// outcome returns the result of a request for a full backup, which was made after so many failures.
+func (u *Uploader) outcome(request, failures uint64) (done bool, _ error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case u.served < request:
+		return !u.backingUp && u.logErr != nil && u.status.Failures > failures, u.logErr
+	case u.fullErr == nil && u.conflict.displaced:
+		return true, fmt.Errorf("the backup is complete, but %w", u.conflict.err)
+	}
+	return true, u.fullErr
+}
+
+// How long a shutdown waits for the store's first response, for a later one, and in all.
+const firstResponseMax, nextResponseMax, flushTimeMax = 2 * time.Second, 5 * time.Second, 20 * time.Second
+
+// Settle waits while the cluster's leader starts to archive. A member calls it before it leaves the quorum.
+func (r *Runner) Settle() {
+	for start, starting := time.Now(), true; starting && time.Since(start) < flushTimeMax/2; {
+		result := make(chan bool, 1)
+		if !r.await(flushTimeMax/2, func(ctx context.Context) { result <- r.isStarting(ctx) }) {
+			return
+		}
+		if starting = <-result; starting {
+			r.Wake()
+			time.Sleep(checkInterval)
+		}
+	}
+}
+
+// Flush archives what this member has applied, and ends its uploads.
+func (r *Runner) Flush() {
+	r.interrupt() // a step may be waiting for a quorum that has left
+	finished := !r.unreachable.Load() && r.await(flushTimeMax, func(ctx context.Context) {
+		if c, _ := r.snapshot(); !c.isRestorable() {
+			r.fullStep.Wait()
+		}
+		if err := r.Finish(ctx); err != nil && ctx.Err() == nil {
+			r.options.Logger.Warn("failed to archive the last entries before the shutdown", "error", err)
+		}
+	})
+	if !finished {
+		r.options.Logger.Warn("timed out archiving the last entries before the shutdown")
+	}
+}
+
+// await runs call on the goroutine of StepLog, and reports whether it has returned. It gives up on a silent store.
+func (r *Runner) await(limit time.Duration, call func(context.Context)) bool {
+	calls, done, end := r.calls, make(chan struct{}), time.After(limit)
+	responses, silence := r.archive.responses(), time.NewTimer(firstResponseMax)
+	defer silence.Stop()
+	for {
+		select {
+		case calls <- func(ctx context.Context) { call(ctx); close(done) }:
+			calls = nil
+		case <-silence.C:
+			if r.archive.responses() == responses {
+				r.unreachable.Store(!r.confirming.Load())
+				return false
+			}
+			responses = r.archive.responses()
+			silence.Reset(nextResponseMax)
+		case <-done:
+			return true
+		case <-end:
+			return false
+		case <-r.done:
+			return false
+		}
 	}
 }
 
@@ -141,41 +252,4 @@ func prefetch[K, V any](
 			queue = queue[1:]
 		}
 	}
-}
-
-// Timeouts is a Store whose requests have deadlines. Without them one lost response would stop the backups.
-type Timeouts struct{ Store }
-
-const (
-	requestTimeMax = 10 * time.Second // then a Put or Delete is retried
-	transferRate   = 128 << 10        // bytes per second that an upload is allowed on top
-	downloadMax    = 2 * time.Minute  // then a Get is retried
-)
-
-// Put implements Store.
-func (t Timeouts) Put(ctx context.Context, name string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeMax+time.Duration(len(data)/transferRate)*time.Second)
-	defer cancel()
-	return t.Store.Put(ctx, name, data)
-}
-
-// Get implements Store.
-func (t Timeouts) Get(ctx context.Context, name string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, downloadMax)
-	defer cancel()
-	return t.Store.Get(ctx, name)
-}
-
-// List implements Store. A listing can take hundreds of requests.
-func (t Timeouts) List(ctx context.Context, prefix, after string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*downloadMax)
-	defer cancel()
-	return t.Store.List(ctx, prefix, after)
-}
-
-// Delete implements Store.
-func (t Timeouts) Delete(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeMax)
-	defer cancel()
-	return t.Store.Delete(ctx, name)
 }

@@ -25,14 +25,14 @@ type segmentName struct {
 	micros      int64 // of its first mark
 }
 
-func logDir(history string) string { return "log/" + history + "/" }
+func logDir(history string) string { return logsDir + history + "/" }
 
-// parseName returns the numbers in the name of a manifest or segment: three of 16 hexadecimal digits, then a checksum.
+// parseName returns the numbers in a name that has so many of 16 hexadecimal digits after dir, and then a checksum.
 // It avoids package regexp, which would be linked into the playground.
-func parseName(dir, name string) (numbers [3]uint64, ok bool) {
+func parseName(dir, name string, count int) (numbers [4]uint64, ok bool) {
 	isHex := func(s string, digits int) bool { return len(s) == digits && strings.Trim(s, "0123456789abcdef") == "" }
 	rest, ok := strings.CutPrefix(name, dir)
-	for i := range numbers {
+	for i := range count {
 		var field string
 		field, rest, _ = strings.Cut(rest, "-")
 		ok = ok && isHex(field, 16)
@@ -41,11 +41,16 @@ func parseName(dir, name string) (numbers [3]uint64, ok bool) {
 	return numbers, ok && isHex(rest, 32)
 }
 
+// gapName is the name of the object that records that the entries in (after, last] were never archived.
+func gapName(history string, after, last raft.Index) string {
+	return fmt.Sprintf("%s%016x-%016x-gap", logDir(history), uint64(last), uint64(after+1))
+}
+
 // listSegments lists the segments of a history that have entries after an index, by ascending first index.
 func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) (all []segmentName, err error) {
-	names, err := a.list(ctx, logDir(history), fmt.Sprintf("%016x", uint64(after+1)))
+	names, err := a.list(ctx, logDir(history), hexID(uint64(after+1)))
 	for _, name := range names {
-		if n, ok := parseName(logDir(history), name); ok && n[0] <= math.MaxInt64 {
+		if n, ok := parseName(logDir(history), name, 3); ok && n[0] <= math.MaxInt64 {
 			all = append(all, segmentName{name, raft.Index(n[1]), raft.Index(n[0]), int64(n[2])})
 		}
 	}

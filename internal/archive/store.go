@@ -19,6 +19,22 @@ type Store interface {
 	Delete(ctx context.Context, name string) error
 }
 
+// ListVersions is Store.List, with a text for each name that changes whenever its object does, such as an ETag. The
+// texts are empty unless the store has a method of this name.
+func ListVersions(ctx context.Context, s Store, prefix, after string) (map[string]string, error) {
+	if v, ok := s.(interface {
+		ListVersions(ctx context.Context, prefix, after string) (map[string]string, error)
+	}); ok {
+		return v.ListVersions(ctx, prefix, after)
+	}
+	names, err := s.List(ctx, prefix, after)
+	versions := make(map[string]string, len(names))
+	for _, name := range names {
+		versions[name] = ""
+	}
+	return versions, err
+}
+
 // Zstd is the server's compression. The standard library has none, so the library uses gzip.
 type Zstd interface {
 	CompressZstd(dst, src []byte) []byte
@@ -33,7 +49,8 @@ type Archive struct {
 	Zstd     Zstd   // nil: gzip
 	Encrypt  func(io.Writer) (io.WriteCloser, error)
 	Decrypt  func(io.Reader) (io.Reader, error)
-	Prefetch bool // read ahead, on other goroutines
+	KeyID    string // identifies the keys of Encrypt, if they are known
+	Prefetch bool   // read ahead, on other goroutines
 }
 
 // The errors of reading an archive. Package balsa documents them.
@@ -41,9 +58,9 @@ var (
 	ErrCorrupt     = errors.New("invalid backup")
 	ErrEmpty       = errors.New("the archive has no full backup")
 	ErrNotArchived = errors.New("the target is not restorable")
-	ErrAmbiguous   = errors.New("the archive has several histories, and none replaces the others")
+	ErrAmbiguous   = errors.New("the archive has several histories, and it is not clear which one is current")
 	ErrTimeUnknown = errors.New("the writes around that time were archived without their times, by a member that " +
-		"had restarted or was catching up")
+		"had restarted or was behind")
 	ErrEncrypted = errors.New("the archive is encrypted")
 )
 
@@ -51,17 +68,21 @@ func corrupt(name string, why any) error {
 	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, why)
 }
 
+// isMissing reports a directory that does not exist. The first upload creates it.
+func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+
 // attemptsMax is how often a request is made before its error is returned.
 const attemptsMax = 3
 
 // retry reports corruption only if every attempt has. Callers give up on a corrupt object, but not after a timeout.
-func retry(ctx context.Context, request func() error) (err error) {
+func (a *Archive) retry(ctx context.Context, request func() error) (err error) {
+	_, hasRetried := a.Store.(*remote)
 	for range attemptsMax {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		failed := request()
-		if failed == nil || errors.Is(failed, errVanished) { // a retry would succeed, and hide it
+		if failed == nil || hasRetried && !errors.Is(failed, ErrCorrupt) {
 			return failed
 		}
 		if err == nil || !errors.Is(failed, ErrCorrupt) {
@@ -73,7 +94,7 @@ func retry(ctx context.Context, request func() error) (err error) {
 
 // put stores an object, and reads it back.
 func (a *Archive) put(ctx context.Context, name string, data []byte) error {
-	return retry(ctx, func() error {
+	return a.retry(ctx, func() error {
 		if err := a.Store.Put(ctx, a.Prefix+name, data); err != nil {
 			return fmt.Errorf("upload %s: %w", name, err)
 		}
@@ -92,7 +113,7 @@ func (a *Archive) put(ctx context.Context, name string, data []byte) error {
 // get reads an object, and verifies it against the checksum in its name. A missing object counts as corrupt.
 func (a *Archive) get(ctx context.Context, name string) (object, error) {
 	var data []byte
-	err := retry(ctx, func() (err error) {
+	err := a.retry(ctx, func() (err error) {
 		switch data, err = a.Store.Get(ctx, a.Prefix+name); {
 		case errors.Is(err, fs.ErrNotExist):
 			return corrupt(name, "it is missing, or was pruned meanwhile")
@@ -113,7 +134,7 @@ func (a *Archive) get(ctx context.Context, name string) (object, error) {
 // list returns the sorted names in dir that come after dir+after.
 func (a *Archive) list(ctx context.Context, dir, after string) (names []string, err error) {
 	var all []string
-	err = retry(ctx, func() (err error) {
+	err = a.retry(ctx, func() (err error) {
 		all, err = a.Store.List(ctx, a.Prefix+dir, a.Prefix+dir+after)
 		return err
 	})
@@ -129,9 +150,26 @@ func (a *Archive) list(ctx context.Context, dir, after string) (names []string, 
 	return names, nil
 }
 
+// versions returns the version of each object in dir that may come after dir+after.
+func (a *Archive) versions(ctx context.Context, dir, after string) (map[string]string, error) {
+	var all map[string]string
+	err := a.retry(ctx, func() (err error) {
+		all, err = ListVersions(ctx, a.Store, a.Prefix+dir, a.Prefix+dir+after)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the archive: %w", err)
+	}
+	versions := make(map[string]string, len(all))
+	for name, version := range all {
+		versions[strings.TrimPrefix(name, a.Prefix)] = version
+	}
+	return versions, nil
+}
+
 func (a *Archive) delete(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		if err := retry(ctx, func() error { return a.Store.Delete(ctx, a.Prefix+name) }); err != nil {
+		if err := a.retry(ctx, func() error { return a.Store.Delete(ctx, a.Prefix+name) }); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}
 	}

@@ -44,25 +44,18 @@ type plan struct {
 	revision int64      // or at this revision, if it is not zero
 }
 
-func (a *Archive) plan(ctx context.Context, t Target) (p plan, err error) {
-	if err := t.validate(); err != nil {
-		return p, err
-	}
-	all, err := a.histories(ctx)
-	if err != nil {
-		return p, err
-	}
-	if p.history, err = a.pick(ctx, all, t.History); err != nil {
+func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
+	if p.history, err = c.pick(ctx, t.History); err != nil {
 		return p, err
 	}
 	if p.base, p.revision = p.baseFor(t), t.Revision; p.base < 0 {
 		err = fmt.Errorf("%w: history %s starts later, with %v", ErrNotArchived, p.id, p.fulls[0].Last)
-		if len(all) > 1 {
+		if len(c.all) > 1 {
 			err = fmt.Errorf("%w; another history of the archive may have it", err)
 		}
 		return p, errors.Join(err, p.corrupt)
 	}
-	return p, a.resolve(ctx, &p, t)
+	return p, c.resolve(ctx, &p, t)
 }
 
 // baseFor returns the last full backup that is not after the target, or -1.
@@ -130,7 +123,8 @@ func (a *Archive) checkTimed(ctx context.Context, p *plan, at time.Time) error {
 	if errors.Is(err, ErrCorrupt) { // the restore does not need it
 		return nil
 	}
-	if !slices.ContainsFunc(o.Late, func(r indexRange) bool { return r.After <= p.last && p.last < r.Last }) {
+	isLate := func(r indexRange) bool { return r.After <= p.last && p.last < r.Last && !at.Before(r.Since) }
+	if !slices.ContainsFunc(o.Late, isLate) {
 		return err
 	}
 	return fmt.Errorf("%w: %w: choose a revision or an index instead, between %v and %v",

@@ -52,12 +52,21 @@ type Timeline struct {
 	marks    []mark // ascending; never empty again after the first
 	coarse   uint   // there is at most one mark for each 2^coarse milliseconds
 	archived raft.Index
-	late     []indexRange // ascending and disjoint: see Delayed
+	late     []indexRange // ascending and disjoint: see lateAfter
+
+	bounds              []bound // ascending; the first may be at or before the last mark
+	heardAt, staleUntil time.Time
+	led                 struct {
+		term   raft.Term
+		commit raft.Index
+		own    bool // it has committed an entry of its term
+	}
 }
 
 // Applied records a batch of entries that ends at i. The applier calls it.
 func (t *Timeline) Applied(first, i raft.Index, term raft.Term, d Digest) {
-	m := mark{index: i, term: term, micros: t.Now().UnixMicro(), since: i}
+	now := t.Now()
+	m := mark{index: i, term: term, micros: now.UnixMicro(), since: i}
 	if t.Revision != nil {
 		m.revision = t.Revision()
 	}
@@ -68,7 +77,7 @@ func (t *Timeline) Applied(first, i raft.Index, term raft.Term, d Digest) {
 		if i <= previous.index {
 			return
 		}
-		if first == previous.index+1 {
+		if t.checkLate(previous.index, i, now); first == previous.index+1 {
 			m.since, m.digest = previous.since, previous.digest.plus(d)
 		}
 	}
@@ -85,34 +94,99 @@ func (t *Timeline) Applied(first, i raft.Index, term raft.Term, d Digest) {
 // Skipped records that the state jumped to entry i, without the digests of the entries before it.
 func (t *Timeline) Skipped(i raft.Index, term raft.Term) { t.Applied(0, i, term, Digest{}) }
 
-// indexRange is the entries in (After, Last].
+// indexRange is the entries in (After, Last]. None of them was committed before Since, which may be zero.
 type indexRange struct {
 	After raft.Index `json:"after"`
 	Last  raft.Index `json:"last"`
+	Since time.Time  `json:"since,omitzero"`
 }
 
-// lateMax bounds the ranges of delayed entries. Further ones extend the last.
-const lateMax = 256
+// bound records that no entry after an index was committed before some time.
+type bound struct {
+	index raft.Index
+	at    time.Time
+}
 
-// Delayed records that the entries in (after, last] may have been committed long before this member applies them, as
-// after a restart. Their marks cannot tell what the state was at an earlier time.
-func (t *Timeline) Delayed(after, last raft.Index) {
+const (
+	// lateAfter is the precision of a restore to a time. An entry that may have been committed longer before its mark
+	// is late, whatever the cause: a restart, a partition, a paused process, a slow disk or state machine.
+	lateAfter = 250 * time.Millisecond
+	// lateMax bounds the ranges of late entries. Further ones extend the last.
+	lateMax = 256
+	// boundsMax bounds the bounds. Further ones are dropped, which makes entries late.
+	boundsMax = 4096
+	// backlogMax is the longest time for which messages count as stale after a silence.
+	backlogMax = 2 * time.Second
+)
+
+// Leads records the commit index of the leader, before anybody else learns of it. The entries up to the first that it
+// commits may have been committed by its predecessor.
+func (t *Timeline) Leads(term raft.Term, commit raft.Index) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch n := len(t.late); {
-	case after >= last:
-	case n == lateMax || n > 0 && after <= t.late[n-1].Last:
-		t.late[n-1].Last = max(t.late[n-1].Last, last)
-	default:
-		t.late = append(t.late, indexRange{after, last})
+	if l := &t.led; term != l.term {
+		l.term, l.commit, l.own = term, commit, false
+	} else if commit > l.commit {
+		if l.own {
+			t.addBound(l.commit, t.Now())
+		}
+		l.commit, l.own = commit, true
 	}
 }
 
-// lateIn returns the delayed parts of a segment that can change the state. Entries before the first mark count too.
+// Heard records the commit index in a message from the leader. After a silence, messages may have waited in a buffer
+// for as long, and say nothing about the present.
+func (t *Timeline) Heard(i raft.Index) {
+	now := t.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if silence := now.Sub(t.heardAt).Abs(); silence > lateAfter && !t.heardAt.IsZero() {
+		t.staleUntil = now.Add(min(silence, backlogMax))
+	}
+	//mutant:false archive-stale-heartbeat-trusted
+	if t.heardAt = now; !now.Before(t.staleUntil) {
+		t.addBound(i, now)
+	}
+}
+
+func (t *Timeline) addBound(i raft.Index, at time.Time) {
+	if n := len(t.bounds); n > 0 && t.bounds[n-1].index == i {
+		t.bounds[n-1].at = at
+	} else if n == 0 || n < boundsMax && t.bounds[n-1].index < i {
+		t.bounds = append(t.bounds, bound{i, at})
+	}
+}
+
+// checkLate records the entries in (after, last] as late, unless they were committed just before now.
+func (t *Timeline) checkLate(after, last raft.Index, now time.Time) {
+	for after < last {
+		for len(t.bounds) > 1 && t.bounds[1].index <= after {
+			t.bounds = t.bounds[1:]
+		}
+		r, next := indexRange{After: after, Last: last}, t.bounds
+		if len(next) > 0 && next[0].index <= after {
+			r.Since, next = next[0].at, next[1:]
+		}
+		if !r.Since.IsZero() && now.Sub(r.Since) <= lateAfter {
+			return
+		}
+		if len(next) > 0 {
+			r.Last = min(last, next[0].index)
+		}
+		if n := len(t.late); n == lateMax || n > 0 && after <= t.late[n-1].Last && t.late[n-1].Since.Equal(r.Since) {
+			t.late[n-1].Last = r.Last
+		} else {
+			t.late = append(t.late, r)
+		}
+		after = r.Last
+	}
+}
+
+// lateIn returns the late parts of a segment that can change the state. Entries before the first mark count too.
 func (t *Timeline) lateIn(s *segment) (late []indexRange) {
 	isCommand := func(e raft.Entry) bool { return e.Type == raft.EntryCommand }
-	for _, r := range append([]indexRange{{0, t.marks[0].index}}, t.late...) {
-		r = indexRange{max(r.After, s.After.Index), min(r.Last, s.Last.Index)}
+	for _, r := range append([]indexRange{{Last: t.marks[0].index}}, t.late...) {
+		r = indexRange{max(r.After, s.After.Index), min(r.Last, s.Last.Index), r.Since.UTC()}
 		if r.After < r.Last && slices.ContainsFunc(s.entries[r.After-s.After.Index:r.Last-s.After.Index], isCommand) {
 			late = append(late, r)
 		}

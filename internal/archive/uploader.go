@@ -6,8 +6,10 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -15,6 +17,10 @@ import (
 type Source interface {
 	// Leads returns the term in which this member is the leader, or zero.
 	Leads() raft.Term
+	// Term returns the term of the leader that this member knows, or zero.
+	Term() raft.Term
+	// Addresses returns the members' peer addresses.
+	Addresses() []string
 	// Incarnations returns the IDs of the members' data directories.
 	Incarnations() []uint64
 	// Barrier waits until this member has applied everything that was committed before the call.
@@ -40,7 +46,9 @@ type Options struct {
 	Cluster uint64
 	Member  raft.NodeID
 	Former  []uint64 // the cluster's IDs before a restore or a recovery
-	Origin  string   // the history from which it was restored, if any
+	Origin  datadir.Origin
+	// Quiet is for one of many groups. While it is idle it does not poll, and so does not object to a copy.
+	Quiet bool
 
 	FullInterval, LogInterval, Retention time.Duration
 	// PartBytes is the size of a part of a full backup. A segment has up to half as much.
@@ -53,33 +61,43 @@ type Options struct {
 // so that the log is archived during a full backup.
 type Uploader struct {
 	archive  *Archive
+	patient  *Archive // for full backups, which would have to start over
+	id       uint64   // see record.writer
 	source   Source
 	timeline *Timeline
 	options  Options
 
 	// Owned by StepLog.
-	locatedAt time.Time
-	stale     bool       // the cursor must be checked against the store
-	rounds    int        // as a follower
-	lastGap   raft.Index // the cursor's index when the last gap was reported
+	locatedAt           time.Time
+	stale               bool       // the cursor must be checked against the store
+	rounds              int        // as a follower
+	lastGap             raft.Index // the cursor's index when the last gap was reported
+	firstTerm, lastTerm raft.Term  // with a leader, as this process has seen them
+	recordedAt          int64      // the time of its last record
+	tenure              tenure
+
+	confirming atomic.Bool // a step waits for a quorum, not for the store
+	auditor    auditor     // owned by StepFull
 
 	mu sync.Mutex
 	cursor
-	backingUp       bool
-	logBytes        int64     // archived since the last full backup
-	failedAt        time.Time // of the last full backup that failed
-	backoff         time.Duration
-	status          Status
-	logErr, fullErr error
+	backingUp                           bool
+	logBytes                            int64     // archived since the last full backup
+	failedAt                            time.Time // of the last full backup that failed
+	backoff                             time.Duration
+	status                              Status
+	conflict                            conflict
+	audited                             auditResult
+	requested, served                   uint64 // counts of full backups on request
+	logErr, fullErr, auditErr, pruneErr error
 }
 
 // cursor is where a history continues.
 type cursor struct {
-	term      raft.Term // in which this member has located it as the leader
-	full      header    // the newest manifest; a template with index zero before the first
-	shipped   position  // the log is archived up to here
-	gapEnd    raft.Index
-	contested bool // a full backup must show that this history continues
+	term    raft.Term // in which this member has located it as the leader
+	full    header    // the newest manifest; a template with index zero before the first
+	shipped position  // the log is archived up to here
+	gapEnd  raft.Index
 }
 
 // isRestorable reports whether the archived log continues a full backup.
@@ -93,11 +111,15 @@ type Status struct {
 	Newest, LastFull              time.Time
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string
+	Conflict                      bool
 }
 
 // NewUploader returns an uploader. It makes no request before its first step.
 func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
-	return &Uploader{archive: a, source: source, timeline: t, options: o, stale: true}
+	return &Uploader{
+		archive: a.impatient(), patient: a, id: o.Rand() | 1, source: source, timeline: t, options: o, stale: true,
+		auditor: auditor{verified: map[string]string{}, decrypts: a.DecryptsOwn()},
+	}
 }
 
 // Status returns what this member knows about the archive.
@@ -109,7 +131,13 @@ func (u *Uploader) Status() Status {
 	if until, ok := u.timeline.currentUntil(s.Index); ok && until.After(s.Newest) {
 		s.Newest = until
 	}
-	if err := errors.Join(u.logErr, u.fullErr); err != nil {
+	if u.audited.damage != nil {
+		s.Index, s.Newest = 0, time.Time{}
+	}
+	if s.Conflict = u.conflict.err != nil; u.conflict.displaced {
+		s.Newest = time.Time{}
+	}
+	if err := errors.Join(u.conflict.err, u.audited.damage, u.logErr, u.fullErr, u.auditErr, u.pruneErr); err != nil {
 		s.Error = err.Error()
 	}
 	return s
@@ -155,8 +183,8 @@ func (u *Uploader) report(ctx context.Context, operation string, last *error, er
 	}
 }
 
-func (u *Uploader) put(ctx context.Context, name string, data []byte) error {
-	err := u.archive.put(ctx, name, data)
+func (u *Uploader) put(ctx context.Context, to *Archive, name string, data []byte) error {
+	err := to.put(ctx, name, data)
 	if err == nil {
 		u.update(func() { u.status.UploadedBytes += uint64(len(data)) })
 	}

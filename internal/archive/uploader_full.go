@@ -3,9 +3,12 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 const (
@@ -16,51 +19,69 @@ const (
 	backoffRoundsMax = 32
 )
 
-// StepFull takes a full backup if one is due, and then prunes the archive.
+// The reasons for a full backup that readers interpret.
+const reasonFirst, reasonGap, reasonRepair = "first", "gap", "repair"
+
+// StepFull audits and prunes the archive, and takes a full backup, if these are due.
 func (u *Uploader) StepFull(ctx context.Context) {
-	reason := u.fullReason()
+	reason, audit := u.due()
+	if reason == "" && audit {
+		u.audit(ctx)
+		reason, _ = u.due()
+	}
 	if reason == "" {
 		return
 	}
 	var previous header
-	u.update(func() { previous, u.backingUp = u.full, true })
+	var requested uint64
+	u.update(func() { previous, requested, u.backingUp = u.full, u.requested, true })
 	err := u.takeFull(ctx, previous, reason)
-	u.update(func() { u.endFull(err) })
 	u.report(ctx, "take a full backup", &u.fullErr, err)
-	if err != nil {
-		return
-	}
-	if err := u.prune(ctx, previous.History); err != nil && ctx.Err() == nil {
-		u.update(func() { u.status.Failures++ })
-		u.options.Logger.Warn("failed to prune the archive; will retry after the next full backup", "error", err)
+	u.update(func() { u.endFull(requested, err) })
+	if _, audit := u.due(); audit {
+		u.audit(ctx)
 	}
 }
 
 // endFull sets the pause before the next attempt. The caller holds mu.
-func (u *Uploader) endFull(err error) {
-	u.backingUp = false
-	if err == nil {
-		u.backoff = 0
+func (u *Uploader) endFull(requested uint64, err error) {
+	u.backingUp, u.served = false, requested
+	if err != nil {
+		u.failedAt = u.timeline.Now()
+		u.backoff = min(max(2*u.backoff, u.options.LogInterval), backoffRoundsMax*u.options.LogInterval)
 		return
 	}
-	u.failedAt = u.timeline.Now()
-	u.backoff = min(max(2*u.backoff, u.options.LogInterval), backoffRoundsMax*u.options.LogInterval)
+	a := &u.audited
+	if a.damage != nil || a.rekey {
+		a.repairedAt = u.timeline.Now()
+		a.repairPause = min(max(2*a.repairPause, rivalRounds*u.options.LogInterval), u.options.FullInterval)
+	}
+	u.backoff, a.term, a.damage, a.rekey = 0, 0, nil, false
 }
 
-// fullReason returns why a full backup is due, or nothing.
-func (u *Uploader) fullReason() string {
+// due returns why a full backup is due, or nothing, and whether an audit is.
+func (u *Uploader) due() (reason string, audit bool) {
 	term := u.source.Leads()
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	return u.fullReason(term), u.isAuditDue(term)
+}
+
+func (u *Uploader) fullReason(term raft.Term) string {
+	mayRepair := u.since(u.audited.repairedAt) >= u.audited.repairPause
 	switch {
-	case term == 0 || term != u.term || u.since(u.failedAt) < u.backoff:
+	case term == 0 || term != u.term || u.since(u.failedAt) < u.backoff && u.requested == u.served:
 	case u.full.Last.Index == 0:
-		return "first"
+		return reasonFirst
 	case !u.isRestorable():
-		return "gap"
+		return reasonGap
 	case u.logErr != nil:
-	case u.contested:
-		return "copy"
+	case u.audited.damage != nil && (mayRepair || u.requested > u.served):
+		return reasonRepair
+	case u.requested > u.served:
+		return "request"
+	case u.audited.rekey && mayRepair:
+		return "keys"
 	case u.since(u.full.Last.Time) >= u.options.FullInterval:
 		return "schedule"
 	case u.logBytes >= max(replayParts*int64(u.options.PartBytes), 2*u.full.Bytes):
@@ -74,7 +95,7 @@ func (u *Uploader) fullReason() string {
 // takeFull streams the state to the store, so it needs no disk space. The manifest comes last, and makes it count.
 func (u *Uploader) takeFull(ctx context.Context, previous header, reason string) error {
 	if previous.History == "" { // the cursor was reset since the backup became due
-		return nil
+		return errors.New("leadership has changed")
 	}
 	pinned, err := u.source.Pin(ctx)
 	if err != nil {
@@ -85,7 +106,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 		History: previous.History, Started: previous.Started, Replaces: previous.Replaces, Reason: reason,
 		Cluster: u.options.Cluster, Member: u.options.Member, Incarnations: u.source.Incarnations(),
 		Last: position{pinned.Point, local.Hash}, Configuration: pinned.Configuration,
-		Encrypted: u.archive.Encrypt != nil,
+		Encrypted: u.archive.Encrypt != nil, Recorded: true, Named: previous.Named,
 	}}}
 	m := &w.manifest
 	if err = pinned.Write(&w); err == nil {
@@ -95,9 +116,12 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 		u.archive.delete(ctx, m.partNames()...) // or retries would fill the store; prune deletes what is left
 		return err
 	}
+	if c, _ := u.snapshot(); c.isRestorable() {
+		m.Archived = c.shipped.Index
+	}
 	data, err := m.appendTo(nil)
 	if err == nil {
-		err = u.put(ctx, fullDir+m.History+"-"+backupID(pinned.Point)+"-"+checksum(data), data)
+		err = u.put(ctx, u.patient, fullDir+m.History+"-"+backupID(pinned.Point)+"-"+checksum(data), data)
 	}
 	if err != nil {
 		return err
@@ -116,7 +140,7 @@ func (u *Uploader) completed(m header) {
 	if u.full.Last.Index == 0 {
 		u.shipped = m.Last
 	}
-	u.full, u.logBytes, u.contested = m, 0, false
+	u.full, u.logBytes = m, 0
 }
 
 // partWriter uploads a stream in parts, and lists them in a manifest.
@@ -151,23 +175,18 @@ func (w *partWriter) flush() {
 		return
 	}
 	sum := checksum(data)
-	w.err = w.uploader.put(w.ctx, m.partName(len(m.Parts), sum), data)
+	w.err = w.uploader.put(w.ctx, w.uploader.patient, m.partName(len(m.Parts), sum), data)
 	m.Parts, m.Bytes, w.buffer = append(m.Parts, sum), m.Bytes+int64(len(w.buffer)), w.buffer[:0]
 }
 
 // prune deletes what no restore within the retention needs. It never touches another history.
-func (u *Uploader) prune(ctx context.Context, id string) error {
-	all, err := u.archive.histories(ctx)
-	i := slices.IndexFunc(all, func(h *history) bool { return h.id == id && len(h.fulls) > 0 })
-	if i < 0 {
-		return err
-	}
+func (u *Uploader) prune(ctx context.Context, h *history) error {
 	// The count keeps a clock that jumps ahead from deleting the whole retention window.
-	fulls, least := all[i].fulls, max(2, int64(u.options.Retention/u.options.FullInterval))
+	id, fulls, least := h.id, h.fulls, max(2, int64(u.options.Retention/u.options.FullInterval))
 	for int64(len(fulls)) > least && u.timeline.Now().Sub(fulls[1].Last.Time) >= u.options.Retention {
 		fulls = fulls[1:]
 	}
-	if len(fulls) == len(all[i].fulls) { // the listing may lack an older manifest, whose objects must stay
+	if len(fulls) == len(h.fulls) { // the listing may lack an older manifest, whose objects must stay
 		return nil
 	}
 	// Manifests first, so that none is left without its parts.
@@ -175,7 +194,7 @@ func (u *Uploader) prune(ctx context.Context, id string) error {
 	for _, r := range []struct{ dir, after, before string }{
 		{fullDir, id, id + "-" + backupID(oldest)},
 		{dataDir(id), "", backupID(oldest)},
-		{logDir(id), "", fmt.Sprintf("%016x", uint64(oldest.Index+1))},
+		{logDir(id), "", hexID(uint64(oldest.Index + 1))},
 	} {
 		names, err := u.archive.list(ctx, r.dir, r.after)
 		if err != nil {
@@ -183,7 +202,7 @@ func (u *Uploader) prune(ctx context.Context, id string) error {
 		}
 		n, _ := slices.BinarySearch(names, r.dir+r.before)
 		if err := u.archive.delete(ctx, names[:n]...); err != nil {
-			return err
+			return fmt.Errorf("old backups are not pruned, so the archive keeps growing: %w", err)
 		}
 	}
 	return nil

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -18,63 +17,110 @@ var errNoQuorum = errors.New("leadership is not confirmed")
 type candidate struct {
 	*history
 	head       position
-	replacedBy int // other candidates
+	replacedBy int  // other candidates
+	passedOver bool // another candidate is the current history
 	encrypted  bool
-}
-
-// seemsReplacedBy reports whether a restore would take o, a copy of this cluster, because this one has been idle since.
-func (c candidate) seemsReplacedBy(o *history) bool {
-	last := max(c.head.Time.Sub(o.newest().Started), c.newest().Last.Time.Sub(o.newest().Started))
-	return slices.Contains(o.newest().Replaces, c.id) && last <= overlapMax
 }
 
 var errNoRecipients = errors.New("the archive is encrypted, and this member has no encryption key: configure the " +
 	"recipients on every member, or use a new location for unencrypted backups")
 
-// locate sets the cursor to where this cluster's history ends. If there is none, the leader of term starts one.
+// confirm reports whether this member is still the leader of term, and has applied all that is committed.
+func (u *Uploader) confirm(ctx context.Context, term raft.Term) bool {
+	u.confirming.Store(true)
+	defer u.confirming.Store(false)
+	return u.source.Barrier(ctx) == nil && u.source.Leads() == term
+}
+
+// locate sets the cursor to where this cluster's history ends. The leader of term acquires that, or starts one.
 func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
-	all, err := u.archive.histories(ctx)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the first upload creates a directory
+	was, backingUp := u.snapshot()
+	readAt := u.timeline.Now()
+	cat, err := u.archive.read(ctx, u.tenure.holds)
+	if err != nil && !isMissing(err) {
 		return err
 	}
-	all = slices.DeleteFunc(all, func(h *history) bool { return len(h.fulls) == 0 })
-	own, err := u.candidates(ctx, all)
+	own, err := u.candidates(ctx, &cat)
 	if err != nil {
 		return err
 	}
 	// After the listing. Otherwise a deposed leader would take its successor's uploads for a revert.
-	if term != 0 && (u.source.Barrier(ctx) != nil || u.source.Leads() != term) {
+	if term != 0 && !u.confirm(ctx, term) {
 		return errNoQuorum
 	}
-	var c cursor
-	if i := slices.IndexFunc(own, func(h candidate) bool { return term == 0 || u.continues(h) }); i >= 0 {
-		if c, err = u.resume(ctx, own[i].history); err != nil {
-			return err
-		}
-		if own[i].encrypted && u.archive.Encrypt == nil {
-			return errNoRecipients
-		}
-		c.contested = slices.ContainsFunc(all, own[i].seemsReplacedBy)
-	} else if term != 0 {
-		c.full = u.newHistory(all, own)
+	c, err := u.cursorIn(ctx, &cat, own, term)
+	var found conflict
+	if err == nil && term != 0 {
+		found, err = u.acquire(ctx, &cat, readAt, c.full)
 	}
-	c.term, u.stale, u.locatedAt = term, false, u.timeline.Now()
-	u.update(func() { u.cursor = c })
+	if err != nil && !errors.Is(err, errWaiting) {
+		return err
+	}
+	if err == nil {
+		c.term = term
+	}
+	u.stale, u.locatedAt, u.tenure.seen = false, u.timeline.Now(), cat.records
+	u.update(func() {
+		// During a full backup the store still shows the gap that it is about to close.
+		if !backingUp || c.term != was.term || c.full.History != was.full.History {
+			u.cursor = c
+		}
+		u.setConflict(found)
+	})
 	return nil
 }
 
-// candidates returns this cluster's histories, the most recent one first. The cluster ID does not tell them: a cluster
-// that is bootstrapped or restored again has the same one, but other data directories.
-func (u *Uploader) candidates(ctx context.Context, all []*history) (own []candidate, err error) {
-	members := u.source.Incarnations()
-	for _, h := range all {
+// setConflict logs when a conflict starts and ends. The caller holds mu.
+func (u *Uploader) setConflict(c conflict) {
+	if was := u.conflict; c.err != nil && (was.err == nil || was.displaced != c.displaced) {
+		u.options.Logger.Warn("found another history in the backup archive", "error", c.err)
+	} else if c.err == nil && was.err != nil && u.term != 0 {
+		u.options.Logger.Info("the conflict in the backup archive has ended", "history", u.full.History)
+	}
+	u.conflict = c
+}
+
+// cursorIn returns the end of the candidate that this member continues, or the start of a new history.
+func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
+	i := slices.IndexFunc(own, func(h candidate) bool {
+		return term == 0 || u.continues(h) && !u.isTaken(cat.records, h.id)
+	})
+	encrypted := false
+	if i >= 0 {
+		c, err = u.resume(ctx, own[i].history, term)
+		encrypted = own[i].encrypted
+	} else if term != 0 {
+		encrypted, err = cat.hasEncrypted(ctx)
+	}
+	switch {
+	case err != nil:
+	//mutant:false archive-encryption-not-inherited
+	case encrypted && u.archive.Encrypt == nil:
+		err = errNoRecipients
+	case i < 0 && term != 0:
+		c.full = u.newHistory(cat, own)
+	}
+	return c, err
+}
+
+func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
+	for _, h := range c.intact() {
+		if end, err := c.end(ctx, h); err != nil || end.Encrypted {
+			return end.Encrypted, err
+		}
+	}
+	return c.claim.Encrypted, nil
+}
+
+// candidates returns this cluster's histories, the most likely one first. The cluster ID does not tell them: a cluster
+// that is bootstrapped or restored again has the same one, but other data directories. A clone has those too.
+func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
+	members, here := u.source.Incarnations(), u.source.Addresses()
+	for _, h := range c.intact() {
 		if h.newest().Cluster != u.options.Cluster {
 			continue
 		}
-		if err := u.archive.loadLog(ctx, h, h.newest()); err != nil {
-			return nil, err
-		}
-		head, err := u.archive.head(ctx, h)
+		head, err := c.end(ctx, h)
 		if err != nil {
 			return nil, err
 		}
@@ -87,12 +133,26 @@ func (u *Uploader) candidates(ctx context.Context, all []*history) (own []candid
 			if slices.Contains(o.newest().Replaces, own[i].id) {
 				own[i].replacedBy++
 			}
+			own[i].passedOver = own[i].passedOver || o.id != own[i].id && c.isClaimed(o.id)
 		}
 	}
 	slices.SortStableFunc(own, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.replacedBy, b.replacedBy), cmp.Compare(b.head.Index, a.head.Index))
+		return cmp.Or(prefer(a.isAt(here), b.isAt(here)), prefer(u.hasEntry(a.head), u.hasEntry(b.head)),
+			cmp.Compare(a.replacedBy, b.replacedBy), prefer(c.isClaimed(a.id), c.isClaimed(b.id)),
+			cmp.Compare(b.head.Index, a.head.Index))
 	})
 	return own, nil
+}
+
+// prefer sorts true before false.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
 }
 
 // continues reports whether the leader's log continues a history. It does not if the cluster's disks were reverted.
@@ -106,7 +166,7 @@ func (u *Uploader) continues(h candidate) bool {
 	}
 	// A gap and a full backup keep the entries of two logs apart, but only if there is an entry to skip.
 	c, _ := u.snapshot()
-	return h.replacedBy == 0 && (h.head.Index < applied.Index || c.term != 0 && c.full.History == h.id)
+	return c.term != 0 && c.full.History == h.id || h.replacedBy == 0 && !h.passedOver && h.head.Index < applied.Index
 }
 
 func (u *Uploader) localPosition(i raft.Index) (_ position, ok bool) {
@@ -127,7 +187,7 @@ func (u *Uploader) hasEntry(p position) bool {
 }
 
 // resume returns the cursor at the end of what is restorable in a history.
-func (u *Uploader) resume(ctx context.Context, h *history) (cursor, error) {
+func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (cursor, error) {
 	full := h.newest()
 	end, err := u.archive.reach(ctx, h, full)
 	if err != nil {
@@ -148,29 +208,36 @@ func (u *Uploader) resume(ctx context.Context, h *history) (cursor, error) {
 	end, err = u.archive.reach(ctx, h, previous)
 	if local, ok := u.localPosition(end.Last.Index); ok && local.matches(end.Last) {
 		c.shipped = end.Last
+	} else if err == nil && term != 0 && end.Last.Index < full.Last.Index {
+		err = u.recordGap(ctx, h.id, end.Last.Index, full.Last.Index)
 	}
 	return c, err
 }
 
 // newHistory returns the template for the manifests of a new history.
-func (u *Uploader) newHistory(all []*history, reverted []candidate) header {
-	c, _ := u.snapshot()
-	h := header{History: c.full.History, Started: c.full.Started, Replaces: c.full.Replaces}
-	if h.History != "" && c.term != 0 && !slices.ContainsFunc(all, func(o *history) bool { return o.id == h.History }) {
-		return h // its manifests are not written or not listed yet, or were deleted
+func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
+	all, t := c.intact(), &u.tenure
+	earlier := []header{t.proposed}
+	if was, _ := u.snapshot(); was.term != 0 {
+		earlier = append(earlier, was.full)
 	}
-	h = header{History: fmt.Sprintf("%016x", u.options.Rand()), Started: u.timeline.Now().UTC()}
-	h.Replaces = u.predecessors(all, reverted)
-	switch log := u.options.Logger.With("history", h.History); {
-	case len(reverted) > 0:
-		log.Warn("the archive has entries that this cluster lacks, so its disks were reverted; starting a new history",
+	for _, h := range earlier {
+		// Its manifests are not written or not listed yet, or were deleted.
+		if h.History != "" && !slices.Contains(all, c.find(h.History)) && !u.isTaken(c.records, h.History) {
+			return header{History: h.History, Started: h.Started, Replaces: h.Replaces, Named: h.Named}
+		}
+	}
+	h := header{
+		History: hexID(u.options.Rand()), Started: u.timeline.Now().UTC(), Replaces: u.predecessors(all, reverted),
+		Named: u.options.Origin.Kind == datadir.RestoredByName,
+	}
+	if log := u.options.Logger.With("history", h.History); len(reverted) > 0 {
+		log.Warn("this cluster does not continue its history, so its disks were reverted or copied; starting a new one",
 			"kept-history", reverted[0].id, "archived-index", uint64(reverted[0].head.Index))
-	case len(h.Replaces) < len(all):
-		log.Warn("the archive has backups of another cluster; starting a new history beside them",
-			"advice", "give each cluster its own archive, or name the history in each restore")
-	default:
+	} else {
 		log.Info("starting a new history in the archive", "replaces", h.Replaces)
 	}
+	t.proposed = h
 	return h
 }
 
@@ -180,12 +247,16 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
+	former := u.options.Former
+	if u.options.Origin.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
+		former = append(slices.Clone(former), u.options.Cluster)
+	}
 	isKnown := func(id string) bool { return slices.Contains(ids, id) }
 	for n := -1; n < len(ids); {
 		n = len(ids)
 		for _, h := range all {
-			if m := h.newest(); !isKnown(h.id) && (h.id == u.options.Origin ||
-				slices.Contains(u.options.Former, m.Cluster) || slices.ContainsFunc(m.Replaces, isKnown)) {
+			if m := h.newest(); !isKnown(h.id) && (h.id == hexID(u.options.Origin.History) ||
+				slices.Contains(former, m.Cluster) || slices.ContainsFunc(m.Replaces, isKnown)) {
 				ids = append(ids, h.id)
 			}
 		}

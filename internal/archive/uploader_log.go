@@ -1,23 +1,30 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
 
-const (
-	// relocateRounds is how many LogIntervals a leader trusts its cursor. Then it notices deleted objects.
-	relocateRounds = 150
-	// followRounds is how many LogIntervals pass between two requests of a follower.
-	followRounds = 4
-)
+// followRounds is how many LogIntervals pass between two requests of a follower.
+const followRounds = 4
+
+// relocateRounds is for how many LogIntervals a member trusts its cursor, and a leader its last audit.
+func (u *Uploader) relocateRounds() time.Duration {
+	if u.options.Quiet {
+		return 150
+	}
+	return 60
+}
 
 // StepLog archives what the leader has applied. On a follower it checks how far the leader has come.
 func (u *Uploader) StepLog(ctx context.Context) {
 	var err error
-	if term := u.source.Leads(); term != 0 {
+	if term := u.observeTerm(); term != 0 {
 		err = u.lead(ctx, term)
 	} else if u.rounds++; u.rounds%followRounds == 1 {
 		err = u.follow(ctx)
@@ -32,18 +39,53 @@ func (u *Uploader) StepLog(ctx context.Context) {
 	}
 }
 
-func (u *Uploader) isStale() bool {
-	return u.stale || u.since(u.locatedAt)/relocateRounds >= u.options.LogInterval
+// observeTerm returns the term in which this member is the leader, or zero.
+func (u *Uploader) observeTerm() raft.Term {
+	leads := u.source.Leads()
+	u.lastTerm = max(u.lastTerm, leads, u.source.Term())
+	u.firstTerm = cmp.Or(u.firstTerm, u.lastTerm)
+	if leads != 0 && leads != u.tenure.term {
+		u.tenure = tenure{term: leads, asked: map[string]question{}}
+	}
+	return leads
 }
 
-func (u *Uploader) lead(ctx context.Context, term raft.Term) error {
-	// During a full backup the store still shows the gap that it is about to close.
-	if c, backingUp := u.snapshot(); c.term != term || u.isStale() && !backingUp {
-		if err := u.locate(ctx, term); err != nil {
-			return err
+func (u *Uploader) isStale() bool {
+	rounds := u.relocateRounds()
+	if u.Status().Conflict {
+		rounds = rivalRounds
+	}
+	return u.stale || u.since(u.locatedAt)/rounds >= u.options.LogInterval
+}
+
+func (u *Uploader) lead(ctx context.Context, term raft.Term) (err error) {
+	c, _ := u.snapshot()
+	relocate := c.term != term || u.isStale()
+	if c.term == term && (!u.options.Quiet || c.shipped.Index < u.timeline.Last().Index) {
+		var news bool
+		if news, err = u.poll(ctx); news {
+			relocate = true
 		}
 	}
+	if err == nil && relocate {
+		err = u.locate(ctx, term)
+	}
+	if c, _ := u.snapshot(); err != nil || c.term != term {
+		return err
+	}
 	return u.ship(ctx)
+}
+
+// poll responds to questions, and reports whether another process has written a record since the last locate.
+func (u *Uploader) poll(ctx context.Context) (news bool, _ error) {
+	all, err := u.archive.listRecords(ctx)
+	if err != nil && !isMissing(err) {
+		return false, err
+	}
+	return slices.ContainsFunc(all, func(r record) bool {
+		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection &&
+			!slices.Contains(u.tenure.seen, r)
+	}), u.object(ctx, all)
 }
 
 // ship uploads the entries that were applied before the call.
@@ -52,15 +94,13 @@ func (u *Uploader) ship(ctx context.Context) error {
 	for {
 		c, _ := u.snapshot()
 		// Nothing would ever prune the segments of a history without a manifest.
-		if c.term == 0 || c.full.Last.Index == 0 || c.shipped.Index >= applied.Index {
+		if c.full.Last.Index == 0 || c.shipped.Index >= applied.Index {
 			return nil
 		}
 		entries, err := u.source.Entries(c.shipped.Index+1, applied.Index, uint64(u.options.PartBytes/2))
 		if errors.Is(err, ErrCompacted) || c.gapEnd > c.shipped.Index { // see resume
-			u.skip(c, applied)
-			continue
-		}
-		if err == nil {
+			err = u.skip(ctx, c, applied)
+		} else if err == nil {
 			err = u.putSegment(ctx, c, entries)
 		}
 		if err != nil {
@@ -77,7 +117,7 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 	plain := s.encode()
 	data, err := u.archive.encode(s.header, plain)
 	if err == nil {
-		err = u.put(ctx, s.name(data), data)
+		err = u.put(ctx, u.archive, s.name(data), data)
 	}
 	if err == nil {
 		u.update(func() { u.shipped, u.logBytes = s.Last, u.logBytes+int64(len(plain)) })
@@ -86,25 +126,38 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 }
 
 // skip moves the cursor past entries that were compacted before they were archived.
-func (u *Uploader) skip(c cursor, applied Point) {
+func (u *Uploader) skip(ctx context.Context, c cursor, applied Point) error {
 	to := position{Point: applied}
 	if c.full.Last.Index > c.shipped.Index {
 		to = c.full.Last
 	}
+	if err := u.recordGap(ctx, c.full.History, c.shipped.Index, to.Index); err != nil {
+		return err
+	}
 	u.update(func() { u.shipped, u.gapEnd = to, to.Index })
 	if u.lastGap == c.shipped.Index {
-		return
+		return nil
 	}
 	u.lastGap = c.shipped.Index
 	u.update(func() { u.status.Gaps++ })
 	u.options.Logger.Warn("log entries were compacted before they were archived; the archive has a gap, and continues "+
 		"with a full backup", "after-index", uint64(c.shipped.Index), "until-index", uint64(to.Index))
+	return nil
+}
+
+// recordGap lets Verify tell an outage from deleted segments.
+func (u *Uploader) recordGap(ctx context.Context, history string, after, last raft.Index) error {
+	return u.archive.put(ctx, gapName(history, after, last), []byte(objectMagic))
 }
 
 // follow advances a follower's cursor, which releases its log. It costs two requests while the leader makes progress,
 // and none while there is nothing to archive.
 func (u *Uploader) follow(ctx context.Context) error {
-	u.update(func() { u.term, u.fullErr = 0, nil })
+	u.tenure = tenure{}
+	u.update(func() {
+		u.term, u.conflict, u.audited, u.served = 0, conflict{}, auditResult{}, u.requested
+		u.fullErr, u.auditErr, u.pruneErr = nil, nil, nil
+	})
 	c, _ := u.snapshot()
 	if c.full.Last.Index == 0 || u.isStale() {
 		return u.locate(ctx, 0)

@@ -2,10 +2,13 @@ package archiveurl
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -16,23 +19,29 @@ func HasPrivateKey(text string) bool {
 	return strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-")
 }
 
-// encrypter returns nil if there are no recipients.
-func encrypter(keysOrFiles []string) (func(io.Writer) (io.WriteCloser, error), error) {
+// encrypter returns nil if there are no recipients. keyID is a hash of their set.
+func encrypter(keysOrFiles []string) (_ func(io.Writer) (io.WriteCloser, error), keyID string, _ error) {
 	if len(keysOrFiles) == 0 {
-		return nil, nil
+		return nil, "", nil
 	}
 	var all []age.Recipient
 	for _, item := range keysOrFiles {
 		recipients, err := readRecipients(item)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		all = append(all, recipients...)
 	}
 	if _, err := age.Encrypt(io.Discard, all...); err != nil { // post-quantum and classic keys cannot be mixed
-		return nil, fmt.Errorf("invalid age recipients: %w", err)
+		return nil, "", fmt.Errorf("invalid age recipients: %w", err)
 	}
-	return func(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, all...) }, nil
+	var keys []string
+	for _, r := range all {
+		keys = append(keys, fmt.Sprint(r)) // the public key
+	}
+	slices.Sort(keys)
+	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(keys), "\n")))
+	return func(w io.Writer) (io.WriteCloser, error) { return age.Encrypt(w, all...) }, hex.EncodeToString(sum[:8]), nil
 }
 
 func readRecipients(item string) ([]age.Recipient, error) {

@@ -2,6 +2,7 @@ package archiveurl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/pem"
 	"errors"
@@ -19,6 +20,8 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"github.com/balsa-raft/balsa/internal/archive"
 )
 
 var validURLs = map[string]location{
@@ -148,12 +151,56 @@ func TestS3(t *testing.T) {
 	}
 }
 
+// TestS3Responses: only S3's own word makes an archive empty or an object missing, and only some failures are retried.
+func TestS3Responses(t *testing.T) {
+	setCredentialsFile(t, credentialsFile)
+	const page = "<html><body>Back soon.</body></html>"
+	for _, c := range []struct {
+		status     int
+		kind, body string
+		want       error // of a listing, beside the kinds; errNotS3 for none of them
+	}{
+		{200, "application/xml", "<ListBucketResult><Name>bucket</Name></ListBucketResult>", nil},
+		{200, "application/xml", "<ListBucketResult><Name>other</Name></ListBucketResult>", errNotS3},
+		{200, "application/xml", "<ListBucketResult/>", errNotS3},
+		{200, "application/xml", "<ListBucketResult><Name>bucket</Name>", errNotS3},
+		{200, "application/xml", "<Error><Code>InternalError</Code></Error>", errNotS3},
+		{200, "text/plain", page, errNotS3},
+		{200, "text/plain", "", errNotS3},
+		{404, "text/html", page, errNotS3},
+		{502, "text/html", page, archive.ErrBusy},
+		{503, "application/xml", "<Error><Code>SlowDown</Code></Error>", archive.ErrBusy},
+		{429, "text/plain", "", archive.ErrBusy},
+		{403, "application/xml", "<Error><Code>AccessDenied</Code></Error>", fs.ErrPermission},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", c.kind)
+			w.WriteHeader(c.status)
+			io.WriteString(w, c.body)
+		}))
+		a, err := Open("s3://bucket/p?region=r&endpoint="+server.URL, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = a.Store.List(t.Context(), "full/", "")
+		if got := errors.Unwrap(err); err != nil && cmp.Or(got, errNotS3) != c.want || err == nil && c.want != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if _, err := a.Store.Get(t.Context(), "a"); errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%+v: the object counts as missing", c)
+		}
+		server.Close()
+	}
+}
+
+var errNotS3 = errors.New("not from S3")
+
 func TestEndpointFromEnvironment(t *testing.T) {
 	setCredentialsFile(t, credentialsFile)
 	for i, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
 		want := fmt.Sprintf("http://127.0.0.1:%d", i+1)
 		t.Setenv(name, want)
-		if s, err := openS3(s3Location{bucket: "bucket"}); err != nil || s.client.EndpointURL().String() != want {
+		if s, err := openS3(s3Location{bucket: "bucket"}, nil); err != nil || s.client.EndpointURL().String() != want {
 			t.Errorf("%s is not used: %v", name, err)
 		}
 	}
@@ -164,7 +211,7 @@ func TestAge(t *testing.T) {
 	second, _ := age.GenerateX25519Identity()
 	recipients := []string{first.Recipient().String(), writeFile(t, "# ops\n"+second.Recipient().String()+"\n")}
 	for _, identity := range []*age.X25519Identity{first, second} {
-		a, err := Open(t.TempDir(), Options{recipients, writeFile(t, identity.String())})
+		a, err := Open(t.TempDir(), Options{Recipients: recipients, IdentityFile: writeFile(t, identity.String())})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -187,7 +234,7 @@ func TestAge(t *testing.T) {
 }
 
 func TestZstd(t *testing.T) {
-	var z zstdStore
+	var z store
 	for _, n := range []int{1, 100, 1 << 20} {
 		data := bytes.Repeat([]byte("abc"), n)
 		packed := z.CompressZstd(nil, data)

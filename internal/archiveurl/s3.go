@@ -7,15 +7,19 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/balsa-raft/balsa/internal/archive"
 )
 
 // objectBytesMax is well above a full object plus the server's largest command. Get fails for a larger object.
@@ -27,6 +31,7 @@ var errTooLarge = errors.New("the object is too large to belong to an archive")
 type s3Store struct {
 	client         *minio.Core
 	bucket, prefix string
+	failed         func(error) // see Options.Failed
 }
 
 func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
@@ -66,7 +71,14 @@ func (s *s3Store) get(ctx context.Context, name string) ([]byte, error) {
 	return data.Bytes(), nil
 }
 
-func (s *s3Store) List(ctx context.Context, prefix, after string) (names []string, err error) {
+func (s *s3Store) List(ctx context.Context, prefix, after string) ([]string, error) {
+	versions, err := s.ListVersions(ctx, prefix, after)
+	return slices.Sorted(maps.Keys(versions)), err
+}
+
+// ListVersions returns the ETag of each object.
+func (s *s3Store) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
+	versions := map[string]string{}
 	options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, FetchOwner: new(false)}
 	if after != "" {
 		options.StartAfter = s.prefix + after
@@ -77,14 +89,13 @@ func (s *s3Store) List(ctx context.Context, prefix, after string) (names []strin
 		}
 		// Some servers and copy tools add an object for each directory.
 		if name := strings.TrimPrefix(object.Key, s.prefix); name > after && !strings.HasSuffix(name, "/") {
-			names = append(names, name)
+			versions[name] = object.ETag
 		}
 	}
 	if err := ctx.Err(); err != nil { // the iterator then ends without an error, which would look like "empty"
 		return nil, s.wrap(ctx, "list", prefix, err)
 	}
-	slices.Sort(names)
-	return names, nil
+	return versions, nil
 }
 
 func (s *s3Store) Delete(ctx context.Context, name string) error {
@@ -99,21 +110,90 @@ func isNoSuchKey(err error) bool { return minio.ToErrorResponse(err).Code == min
 
 func (s *s3Store) url(name string) string { return "s3://" + s.bucket + "/" + s.prefix + name }
 
-// wrap wraps only the context's error: a missing token file must not pass for a missing object.
+// requestError has the kind of a failure, which decides whether package archive retries. It hides the cause: a missing
+// token file must not pass for a missing object.
+type requestError struct {
+	text string
+	kind error
+}
+
+func (e requestError) Error() string { return e.text }
+func (e requestError) Unwrap() error { return e.kind }
+
 func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) error {
-	switch response := minio.ToErrorResponse(err); {
-	case err == nil:
+	if err == nil {
 		return nil
-	case ctx.Err() != nil:
+	}
+	if ctx.Err() != nil {
 		return fmt.Errorf("%s %s: %w", operation, s.url(name), ctx.Err())
+	}
+	response := minio.ToErrorResponse(err)
+	e := requestError{fmt.Sprintf("%s %s: %v", operation, s.url(name), err), kindOf(response)}
+	if response.Code != "" {
+		e.text = fmt.Sprintf("%s %s: %s: %v", operation, s.url(name), response.Code, err)
+	}
+	switch {
 	case response.Code == minio.NoSuchBucket:
-		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct the URL", s.bucket,
+		e.text = fmt.Sprintf("bucket %s does not exist at %s: create it, or correct the URL", s.bucket,
 			s.client.EndpointURL())
 	case response.StatusCode == http.StatusForbidden || response.Code == "AuthorizationHeaderMalformed":
-		return fmt.Errorf("%s %s: %s: %v: check the credentials, their permissions and the region",
-			operation, s.url(name), response.Code, err)
-	case response.Code != "":
-		return fmt.Errorf("%s %s: %s: %v", operation, s.url(name), response.Code, err)
+		e.text += ": check the credentials, their permissions and the region"
 	}
-	return fmt.Errorf("%s %s: %v", operation, s.url(name), err)
+	if s.failed != nil && e.kind != fs.ErrPermission {
+		s.failed(e)
+	}
+	return e
+}
+
+// kindOf returns nil for a failure without a response, or with one that is not S3's.
+func kindOf(r minio.ErrorResponse) error {
+	switch status := r.StatusCode; {
+	case status >= 500 && status != http.StatusNotImplemented, status == http.StatusTooManyRequests,
+		status == http.StatusRequestTimeout, status == http.StatusConflict, r.Code == "RequestTimeout":
+		return archive.ErrBusy
+	case r.Code == "BadDigest", r.Code == "IncompleteBody", r.Code == "ExpiredToken": // the next attempt differs
+	case status >= 400:
+		return fs.ErrPermission
+	}
+	return nil
+}
+
+// listingBytesMax is well above a page of 1,000 names.
+const listingBytesMax = 16 << 20
+
+// validating rejects responses that are not S3's, such as a proxy's maintenance page. The client would decode any
+// well-formed document as an empty listing, and take any 404 for a missing object.
+type validating struct {
+	http.RoundTripper
+	bucket string
+}
+
+func (v validating) RoundTrip(request *http.Request) (*http.Response, error) {
+	r, err := v.RoundTripper.RoundTrip(request)
+	if err != nil || r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests {
+		return r, err
+	}
+	valid := !strings.HasPrefix(r.Header.Get("Content-Type"), "text/html")
+	if query := request.URL.Query(); valid && r.StatusCode < 300 && query.Has("list-type") {
+		var page struct {
+			XMLName  xml.Name `xml:"ListBucketResult"`
+			Name     string
+			Contents []struct{}
+		}
+		body, err := io.ReadAll(io.LimitReader(r.Body, listingBytesMax))
+		if r.Body.Close(); err != nil {
+			return nil, err
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		// An access point's listing has the name of the bucket behind it.
+		isAlias := strings.HasSuffix(v.bucket, "-s3alias")
+		valid = xml.Unmarshal(body, &page) == nil &&
+			(len(page.Contents) > 0 || page.Name == v.bucket || isAlias && page.Name != "")
+	}
+	if !valid {
+		r.Body.Close()
+		return nil, fmt.Errorf("the response (%s) is not from an S3 server: check the endpoint, and any proxy",
+			r.Status)
+	}
+	return r, nil
 }

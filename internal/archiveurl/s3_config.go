@@ -84,7 +84,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 	return u, nil
 }
 
-func openS3(l s3Location) (*s3Store, error) {
+func openS3(l s3Location, failed func(error)) (*s3Store, error) {
 	endpoint, err := parseEndpoint(cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
 		"s3.amazonaws.com"))
 	if err != nil {
@@ -104,14 +104,15 @@ func openS3(l s3Location) (*s3Store, error) {
 		return nil, err
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, BucketLookup: l.lookup,
+		Creds: creds, Secure: endpoint.Scheme == "https", BucketLookup: l.lookup,
+		Transport:  validating{transport, l.bucket},
 		Region:     cmp.Or(l.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
-		MaxRetries: 1, // one attempt: the library retries
+		MaxRetries: 1, // one attempt: package archive retries, with backoff
 	})
 	if err != nil {
 		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
 	}
-	return &s3Store{client, l.bucket, l.prefix}, nil
+	return &s3Store{client, l.bucket, l.prefix, failed}, nil
 }
 
 func readCABundle(file string) (*x509.CertPool, error) {

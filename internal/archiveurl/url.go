@@ -3,6 +3,8 @@
 package archiveurl
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -11,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archive"
 )
 
 // Options has the keys of an encrypted archive.
@@ -19,7 +22,25 @@ type Options struct {
 	Recipients []string
 	// IdentityFile is a file of age private keys, for reading encrypted objects.
 	IdentityFile string
+	// Failed, if set, sees the error of each S3 request that may be retried.
+	Failed func(error)
 }
+
+// store adds the optional methods that package archive and the server look for.
+type store struct {
+	balsa.ObjectStore
+	url, keyID string
+}
+
+func (s store) ArchiveURL() string { return s.url }
+func (s store) KeyID() string      { return s.keyID }
+
+func (s store) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
+	return archive.ListVersions(ctx, s.ObjectStore, prefix, after)
+}
+
+// Objects returns what package balsa does not export of an archive.
+func Objects(a *balsa.Archive) *archive.Archive { return archive.New(a.Store, a.Encrypt, a.Decrypt) }
 
 // Open returns the archive at file:///path, a plain path, or s3://bucket/prefix?option=value. It reads keys and
 // credentials, but does not access the archive. Its errors contain no secrets.
@@ -28,16 +49,16 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	var store balsa.ObjectStore
+	a, s := &balsa.Archive{}, store{url: cmp.Or(l.dir, strings.TrimSpace(url))}
 	if l.dir != "" {
-		store = balsa.DirStore(l.dir)
-	} else if store, err = openS3(l.s3); err != nil {
+		s.ObjectStore = balsa.DirStore(l.dir)
+	} else if s.ObjectStore, err = openS3(l.s3, o.Failed); err != nil {
 		return nil, err
 	}
-	a := &balsa.Archive{Store: zstdStore{store}}
-	if a.Encrypt, err = encrypter(o.Recipients); err != nil {
+	if a.Encrypt, s.keyID, err = encrypter(o.Recipients); err != nil {
 		return nil, err
 	}
+	a.Store = s
 	if a.Decrypt, err = decrypter(o.IdentityFile); err != nil {
 		return nil, err
 	}
@@ -48,6 +69,12 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 func Dir(url string) (string, error) {
 	l, err := parse(url)
 	return l.dir, err
+}
+
+// IsRelative reports whether a valid URL is a relative path.
+func IsRelative(url string) bool {
+	url = strings.TrimSpace(url)
+	return !hasScheme.MatchString(url) && !filepath.IsAbs(url)
 }
 
 // Redact returns a URL for display. A valid one has no secrets, but an invalid one may.

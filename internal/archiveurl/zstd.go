@@ -5,12 +5,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/must"
 )
-
-// zstdStore implements archive.Zstd, so that objects are compressed with zstd instead of gzip.
-type zstdStore struct{ balsa.ObjectStore }
 
 // The encoder's concurrency lets the log be compressed during a full backup. Objects have their own checksums.
 var encoder = sync.OnceValue(func() *zstd.Encoder {
@@ -26,8 +22,9 @@ var decoder = sync.OnceValue(func() *zstd.Decoder {
 	return d
 })
 
-func (zstdStore) CompressZstd(dst, src []byte) []byte { return encoder().EncodeAll(src, dst) }
+// CompressZstd and DecompressZstd implement archive.Zstd, so that objects are not compressed with gzip.
+func (store) CompressZstd(dst, src []byte) []byte { return encoder().EncodeAll(src, dst) }
 
-func (zstdStore) DecompressZstd(dst, src []byte) ([]byte, error) {
+func (store) DecompressZstd(dst, src []byte) ([]byte, error) {
 	return decoder().DecodeAll(src, dst)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
-// The checks of the data: corruption, space, compaction and backups.
+// The checks of the data: corruption, space and compaction.
 
 func checkCorruption(c *cluster) (found []Finding) {
 	for _, id := range c.alarms("CORRUPT") {
@@ -267,67 +267,4 @@ func checkCompaction(c *cluster) []Finding {
 			"--auto-compaction-retention 1h.",
 		Commands: c.freeSpaceCommands(),
 	}}
-}
-
-// backupAgeMax is that of the alert BalsaBackupStale.
-const backupAgeMax = 5 * time.Minute
-
-func checkBackup(c *cluster) (found []Finding) {
-	with := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup != nil })
-	if len(with) == 0 {
-		return nil
-	}
-	uploader := with[0]
-	if slices.Contains(with, c.leader) {
-		uploader = c.leader
-	}
-	if f := c.failingBackup(with, uploader); f.Problem != "" {
-		found = append(found, f)
-	}
-	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
-	if len(without) > 0 {
-		found = append(found, Finding{
-			Severity: Warning, Members: titles(without),
-			Problem: sprintf("%s %s no --backup-url, so backups stop while %s the leader.", list(titles(without)),
-				pick(len(without), "has", "have"), pick(len(without), "it is", "one of them is")),
-			Evidence: []string{"continuous backup is enabled on " + list(titles(with))},
-			Advice:   "Give all members the same backup settings, and restart them one at a time.",
-			Commands: []string{onHost("systemctl restart balsa", titles(without)...)},
-		})
-	}
-	return found
-}
-
-// failingBackup includes the errors of followers, because backups would stop if one of them became the leader.
-func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
-	r := uploader.seen.Report
-	b := r.Backup
-	f := Finding{
-		Severity: Warning, Evidence: []string{"no restorable moment is known"},
-		Advice: "Make the archive available again: check its server or mount, its free space, and each member's " +
-			"credentials. Backups resume by themselves. Until then, take one by hand.",
-		Commands: []string{c.command("snapshot", "save", "backup.db")},
-	}
-	since := func(t time.Time) time.Duration { return r.Time.Sub(cmp.Or(t, r.Started)) }
-	if !b.Newest.IsZero() {
-		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.Newest),
-			duration(max(since(b.Newest), 0)))
-	}
-	for _, m := range with {
-		if text := m.seen.Report.Backup.Error; text != "" {
-			f.Members, f.Evidence = append(f.Members, m.title), append(f.Evidence, m.title+": "+trim(text))
-		}
-	}
-	switch {
-	case len(f.Members) > 0:
-		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
-	case c.leader == nil: // nobody uploads
-	case since(b.Newest) > backupAgeMax:
-		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(since(b.Newest)))
-	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:
-		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
-			duration(b.Interval))
-		f.Advice = "Read the leader's log. If a full backup takes longer than --backup-interval, raise that."
-	}
-	return f
 }

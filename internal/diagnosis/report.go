@@ -179,10 +179,13 @@ type Disk struct {
 
 // Backup is the state of continuous backup.
 type Backup struct {
+	URL      string        `json:"url,omitzero"`
+	History  string        `json:"history,omitzero"`
 	Newest   time.Time     `json:"newest,omitzero"` // the newest restorable moment
 	LastFull time.Time     `json:"lastFull,omitzero"`
 	Interval time.Duration `json:"interval"`
 	Error    string        `json:"error,omitzero"`
+	Conflict bool          `json:"conflict,omitzero"` // Error is about another cluster's history
 }
 
 // Listener is a TCP port that other hosts may be able to reach.

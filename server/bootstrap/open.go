@@ -117,7 +117,7 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 	s.wasMember = s.wasMember || r.peers == startup.Known
 	switch d.Action {
 	case startup.Install:
-		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Server.Dir, Layout: datadir.AutoRestore}.Finish()
+		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Server.Dir, Layout: datadir.Restore}.Finish()
 	case startup.Fence:
 		return nil, cmp.Or(host.Fence(vfs.OS(), s.Server.Dir, r.cluster),
 			datadir.FencedError(s.Server.Dir, s.state.ClusterID, r.cluster))
@@ -208,7 +208,8 @@ func (s *starter) enter(ctx context.Context, r response) (*server.Server, error)
 	origin, migrated := s.askOrigin(ctx, r)
 	running, err := s.open(ctx)
 	if running != nil && migrated {
-		err := errors.Join(datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir))
+		cluster, _, err := balsa.FolderOwner(s.Server.Dir)
+		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir, cluster))
 		if err != nil {
 			s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
 		}

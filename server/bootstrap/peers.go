@@ -89,7 +89,7 @@ func (s *starter) seek(ctx context.Context) []string {
 }
 
 // askOrigin reports whether the cluster was migrated from etcd, as far as its members know.
-func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.EtcdOrigin, migrated bool) {
+func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, migrated bool) {
 	if len(r.responded) == 0 {
 		r.responded = s.seek(ctx)
 	}

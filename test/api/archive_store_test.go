@@ -13,8 +13,9 @@ import (
 
 // bucket is an ObjectStore in memory.
 type bucket struct {
-	objects    sync.Map
-	down, hung atomic.Bool
+	objects     sync.Map
+	down, hung  atomic.Bool
+	keeps, full atomic.Bool // it denies deletes, or the parts of full backups
 }
 
 var errBucketDown = errors.New("connection refused")
@@ -31,6 +32,9 @@ func (b *bucket) request(ctx context.Context) error {
 
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	err := b.request(ctx)
+	if b.full.Load() && strings.HasPrefix(name, "data/") {
+		return fs.ErrPermission
+	}
 	if err == nil {
 		b.objects.Store(name, bytes.Clone(data))
 	}
@@ -49,8 +53,16 @@ func (b *bucket) List(ctx context.Context, prefix, _ string) ([]string, error) {
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
+	if b.keeps.Load() {
+		return fs.ErrPermission
+	}
 	b.objects.Delete(name)
 	return b.request(ctx)
+}
+
+// backups returns the names of all objects but the ownership records.
+func (b *bucket) backups() []string {
+	return slices.Concat(b.names("full/"), b.names("data/"), b.names("log/"))
 }
 
 func (b *bucket) names(prefix string) (names []string) {

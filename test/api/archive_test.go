@@ -90,6 +90,15 @@ func expectRejected(t *testing.T, a *balsa.Archive, target balsa.ArchiveTarget, 
 	}
 }
 
+// expectHealthy checks that the leader reports a current backup, and that it is one.
+func (a *archived) expectHealthy(sum int) {
+	a.t.Helper()
+	if s := a.Leader().Node().Status().Archive; s.Error != "" || time.Since(s.Newest) > 2*time.Second {
+		a.t.Fatalf("the status is %+v", s)
+	}
+	expectArchived(a.t, a.archive, newestMoment, sum)
+}
+
 var newestMoment balsa.ArchiveTarget
 
 func TestArchiveSurvivesOutageAndFailover(t *testing.T) {
@@ -137,6 +146,9 @@ func TestArchiveGap(t *testing.T) {
 		if s := a.Leader().Node().Status().Archive; len(ranges) != 2 || s.Gaps != 1 {
 			t.Errorf("ranges %+v, error %v, status %+v", ranges, err, s)
 		}
+		if _, err := a.archive.Verify(t.Context(), 0); err != nil {
+			t.Errorf("a recorded gap fails the verification: %v", err)
+		}
 	})
 }
 
@@ -158,19 +170,6 @@ func TestArchiveRejectsUnknownTimes(t *testing.T) {
 			expectRejected(t, a.archive, balsa.ArchiveTarget{Time: w.Time}, balsa.ErrNotArchived, "without their times")
 		}
 		expectArchived(t, a.archive, balsa.ArchiveTarget{Time: a.writes[11].Time}, 12)
-	})
-}
-
-func TestArchiveOfIdleClusterBesideItsCopy(t *testing.T) {
-	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
-		a.write(5)
-		time.Sleep(time.Minute)
-		balsatest.NewDurableCluster(t, 1, func(c balsa.Config) (*adder, error) {
-			_, err := balsa.RestoreArchive(t.Context(), c, a.archive, newestMoment, &adder{})
-			return &adder{}, err
-		}, func(c *balsa.Config) { c.Archive = a.archive }).Leader().Propose(100)
-		time.Sleep(5 * time.Minute)
-		expectRejected(t, a.archive, newestMoment, balsa.ErrAmbiguousHistory, "")
 	})
 }
 
@@ -197,8 +196,8 @@ func TestArchiveRetention(t *testing.T) {
 		a.write(120)
 		expectArchived(t, a.archive, balsa.ArchiveTarget{Time: a.writes[80].Time}, 81)
 		expectRejected(t, a.archive, balsa.ArchiveTarget{Index: a.writes[50].Index}, balsa.ErrNotArchived, "starts")
-		if n, err := a.archive.Verify(t.Context(), 0); err != nil || n != len(a.bucket.names("")) {
-			t.Errorf("%d of %d objects are in use: %v", n, len(a.bucket.names("")), err)
+		if n, err := a.archive.Verify(t.Context(), 0); err != nil || n != len(a.bucket.backups()) {
+			t.Errorf("%d of %d objects are in use: %v", n, len(a.bucket.backups()), err)
 		}
 	})
 }
@@ -214,7 +213,7 @@ func TestArchiveCorruption(t *testing.T) {
 		if !errors.Is(err, balsa.ErrBadBackup) {
 			t.Errorf("restore into a state machine that diverges: %v", err)
 		}
-		for _, name := range a.bucket.names("") {
+		for _, name := range a.bucket.backups() {
 			intact, _ := a.bucket.objects.Swap(name, []byte("garbage"))
 			if _, err := a.archive.Verify(t.Context(), 0); !errors.Is(err, balsa.ErrBadBackup) {
 				t.Errorf("verify with corrupt %s: %v", name, err)
@@ -268,6 +267,15 @@ func TestArchiveOfAnotherCluster(t *testing.T) {
 		a.write(20)
 		expectRejected(t, a.archive, newestMoment, balsa.ErrAmbiguousHistory, first)
 		expectArchived(t, a.archive, balsa.ArchiveTarget{History: first}, 5)
+		s := a.Leader().Node().Status().Archive
+		if err := a.Leader().Node().ArchiveNow(t.Context()); !s.Conflict || !s.Newest.IsZero() || err == nil {
+			t.Errorf("the status is %+v, and a full backup returns %v", s, err)
+		}
+		if err := a.archive.Promote(t.Context(), 0, s.History[:6]); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		a.expectHealthy(20)
 	})
 }
 

@@ -272,3 +272,71 @@ func TestAutoRestoreLateMember(t *testing.T) {
 		n.put("the late member votes")
 	}
 }
+
+// TestAutoRestoreWithSeparateArchives: one member's archive has the backup, and those of a quorum are empty.
+func TestAutoRestoreWithSeparateArchives(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	archive := t.TempDir()
+	n := newBackedUpCluster(t, 3, nil, "--backup-url", archive)
+	all := n.c.processes
+	n.put("kept")
+	n.awaitArchived()
+	n.wipe(all...)
+	for _, p := range all[:2] {
+		p.args = append(p.args, "--backup-url", t.TempDir())
+	}
+	n.restart(all[:2]...)
+	n.awaitLog("has yet to confirm", all[:2]...)
+	n.restart(all[2])
+	n.awaitLog("reads another archive", all...)
+	for _, p := range all[:2] {
+		p.args = append(p.args, "--backup-url", archive)
+	}
+	n.restart(all[:2]...)
+	n.expect("kept")
+}
+
+// TestBackupOwnership follows the advice of doctor after an empty start, and runs a drill beside the result.
+func TestBackupOwnership(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	archive := t.TempDir()
+	n := newBackedUpCluster(t, 2, nil, "--backup-url", archive)
+	all := n.c.processes
+	for _, p := range all {
+		p.args = append(p.args, "--backup-auto-restore=false")
+		n.awaitOutput("Took a full backup", "backup", "now") // through either member
+	}
+	n.wipe(all...)
+	n.restart(all...)
+	n.put("second")
+	_, advice, _ := strings.Cut(n.awaitOutput("backup promote", "doctor"), "balsa backup promote")
+	advice, _, _ = strings.Cut(advice, "\n")
+	await(t, "the second history", func() bool {
+		return try(t, "", append([]string{"backup", "promote"}, strings.Fields(advice)...)...).code == cli.ExitOK
+	})
+	n.awaitOutput("The running cluster has the same HashKV", "backup", "verify", archive)
+
+	drill := n.make("--backup-url", archive)
+	drill.args = append(drill.args, "--initial-advertise-peer-urls", drill.peer)
+	restore := append([]string{"backup", "restore", archive, "--drill"}, drill.args[1:]...)
+	if got := try(t, "", restore...); got.code != cli.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	n.start(drill)
+	n.awaitLog("restored for a drill", drill)
+	drill.awaitReady(t)
+	for args, want := range map[string]string{
+		"get key": "second", "backup now": "takes no backups",
+	} {
+		await(t, want, func() bool {
+			got := try(t, "", append(strings.Fields(args), "--endpoints", drill.client)...)
+			return strings.Contains(got.out+got.err, want)
+		})
+	}
+	await(t, "a stale archive", func() bool {
+		got := try(t, "", "backup", "verify", archive, "--max-age", "1ms")
+		return got.code == cli.ExitFailure && strings.Contains(got.err, "exceeds --max-age")
+	})
+}

@@ -67,6 +67,13 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if err := check(f); err != nil {
 		return false, err
 	}
+	origin := datadir.Origin{Kind: datadir.Recovered}
+	if len(f.Groups) == 1 {
+		origin.Index = uint64(f.Groups[0].Log.Last)
+	}
+	if err := origin.Write(fsys, dir, clusterID); err != nil {
+		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
+	}
 	o.Former, o.ClusterID = o.Clusters(), clusterID
 	o.Unfinished, o.Forced = true, true
 	if err := o.Write(fsys, dir); err != nil {

@@ -5,8 +5,8 @@
 // cluster. A member that is down may be such a survivor. So a restore needs every member, not a quorum, and is a
 // two-phase commit without a coordinator:
 //
-//  1. A member with an empty directory queries all others. If one has a log, it joins that cluster as usual. If the
-//     archive is empty, it bootstraps as usual. Otherwise it waits until all report an empty directory.
+//  1. A member with an empty directory queries all others. If one has a log, it joins that cluster as usual. If all
+//     report an empty archive, it bootstraps as usual. Otherwise it waits until all report an empty directory.
 //  2. Prepare: it restores the newest moment into a staging directory, and then reports the resulting cluster ID. That
 //     is a hash of the state and the member list (ADR 12).
 //  3. Commit: once all report this ID, or one already runs with it, it moves the staged files into place and starts.

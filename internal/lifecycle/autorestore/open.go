@@ -19,7 +19,7 @@ import (
 type Config struct {
 	// Start needs Server.Archive and Server.Logger. Its InitialCluster lists all members, even with Join or Existing.
 	Start bootstrap.Config
-	// History limits the choice to one history and its successors.
+	// History is the one to restore: see archive.Restorer.
 	History string
 }
 

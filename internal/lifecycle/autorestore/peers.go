@@ -13,8 +13,11 @@ import (
 )
 
 // restoreQuery is the address in the peer query that asks whether a member's directory is empty. Such a member responds
-// with its ID, and with the cluster ID that it has prepared, or 0. Any other responds with member 0.
+// with its ID, with the cluster ID that it has prepared or 0, and with a sight. Any other responds with member 0.
 const restoreQuery = "+restore"
+
+// A sight is what a member has found in the archive. It is zero before it has looked, and from 0.3.0.
+const seesNothing, seesBackup balsa.Index = 1, 2
 
 type peerState int
 
@@ -35,6 +38,16 @@ type peer struct {
 func (p peer) mayHaveData() bool { return p.state != empty }
 func (p peer) hasLog() bool      { return p.state == running && p.Version > 0 }
 
+// mayHaveBackup reports whether a peer has yet to confirm that the archive is empty. One that runs has bootstrapped.
+func (p peer) mayHaveBackup() bool {
+	return p.state == unreachable || p.state == empty && p.Version != seesNothing
+}
+
+func (p peer) otherArchive() string {
+	return p.address + " reads another archive than this member, and only one of them has a backup: give all members " +
+		"the same --backup-url and, for a directory, the same mount"
+}
+
 // obstacle says why a peer that is not empty prevents a restore.
 func (p peer) obstacle() string {
 	if p.state == running {
@@ -47,6 +60,7 @@ func (p peer) obstacle() string {
 func (r *restorer) serve(conn net.Conn) {
 	if r.standby.Greet(conn) == restoreQuery {
 		a := wire.Answer{Verdict: wire.Told, Member: r.founder.ID, ClusterID: r.prepared.Load()}
+		a.At = balsa.Index(r.sight.Load())
 		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
 	}
 }

@@ -49,50 +49,46 @@ func (r *restorer) prepare(ctx context.Context) error {
 }
 
 // plan identifies the inputs of a restore, so that files that were staged from others are not used.
-func (r *restorer) plan(from balsa.ArchiveRange) string {
-	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.To.Index, r.founder.ID, r.founder.Cluster(),
-		r.Start.Server.OpenStore == nil, r.Start.Server.Version))
+func (r *restorer) plan(from archive.Choice) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.Newest.Index, r.founder.ID, r.founder.Cluster(),
+		r.Start.Server.OpenStore == nil, r.Start.Server.Version, restore.Bump(from.Newest.Revision, from.RevisionMax)))
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// newest returns the range that ends at the moment to restore.
-func (r *restorer) newest(ctx context.Context) (newest balsa.ArchiveRange, err error) {
+// newest returns the moment to restore.
+func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	a := r.Start.Server.Archive
 	r.archiveReadAt = time.Now()
-	objects := &archive.Archive{Store: archive.Timeouts{Store: a.Store}, Prefetch: true}
-	// The successor, or a flag that was left in place would discard all writes since the first restore.
-	history, err := objects.Successor(ctx, r.History)
+	newest, err := archive.New(a.Store, nil, nil).Choose(ctx, archive.Restorer{
+		History: r.History, Addresses: restore.Addresses(r.founder), Automatic: true,
+	})
 	switch {
+	case err == nil:
+		r.sight.Store(uint64(seesBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
-		return newest, fmt.Errorf("%w, with --backup-history", err)
+		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote"`, err)
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
-		return newest, errors.New("--backup-history is set, but the archive is empty")
+		err = errors.New("--backup-history is set, but the archive is empty")
+	case errors.Is(err, balsa.ErrArchiveEmpty) && r.sight.Load() == uint64(seesBackup):
+		err = errors.New("the archive had a backup, and is empty now: check its mount")
+	case errors.Is(err, balsa.ErrArchiveEmpty):
+		r.sight.Store(uint64(seesNothing))
 	case errors.Is(err, fs.ErrNotExist):
-		return newest, fmt.Errorf("%w: mount the archive's directory, or create it", err)
-	case err != nil:
-		return newest, err
+		err = fmt.Errorf("%w: mount the archive's directory, or create it", err)
 	}
-	ranges, err := a.Ranges(ctx, 0)
-	if err != nil {
-		return newest, err
-	}
-	ranges = slices.DeleteFunc(ranges, func(r balsa.ArchiveRange) bool { return r.History != history })
-	if len(ranges) == 0 {
-		return newest, fmt.Errorf("history %s is no longer in the archive", history)
-	}
-	return ranges[len(ranges)-1], nil
+	return newest, err
 }
 
-func (r *restorer) restore(ctx context.Context, dir string, from balsa.ArchiveRange) error {
+func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice) error {
 	r.log.Warn("all members have empty data directories; restoring from the backup archive", "history", from.History,
-		"revision", from.To.Revision, "archived-at", from.To.Time)
+		"revision", from.Newest.Revision, "archived-at", from.Newest.Time)
 	r.standby.Wait(condition.Restoring, "restoring from the backup archive")
 	config, s := r.founder, r.Start.Server
 	config.Dir = dir
 	target := balsa.ArchiveTarget{History: from.History, Progress: s.Progress}
 	_, err := restore.FromArchive(ctx, config, s.Archive, target, restore.Options{
-		Memory: s.OpenStore == nil,
-		Check:  func(store *kv.Store) error { return checkListed(store.Members(), r.members) },
+		Memory: s.OpenStore == nil, Above: from.RevisionMax, Named: r.History != "", Staged: true,
+		Check: func(store *kv.Store) error { return checkListed(store.Members(), r.members) },
 	})
 	if errors.Is(err, balsa.ErrNotArchived) || errors.Is(err, balsa.ErrBadBackup) {
 		return fmt.Errorf(`%w: to accept the loss of later writes, run "balsa backup restore" with --revision`, err)

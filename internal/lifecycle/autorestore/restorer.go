@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
@@ -22,7 +23,8 @@ const (
 	pollInterval = 200 * time.Millisecond
 	// listenTime is longer than a peer's backoff between two dials, and than the interval between two uploads.
 	listenTime = 2500 * time.Millisecond
-	// recheckInterval is how often the archive is read again while members have prepared different states.
+	// recheckInterval is how often the archive is read again while it is empty, or members have prepared
+	// different states.
 	recheckInterval = 5 * time.Second
 )
 
@@ -35,6 +37,7 @@ type restorer struct {
 	staging  staging
 	standby  *standby.Standby
 	prepared atomic.Uint64 // the cluster ID to report
+	sight    atomic.Uint64
 
 	archiveReadAt time.Time
 }
@@ -63,6 +66,9 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		if s, err := datadir.Inspect(vfs.OS(), r.founder.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
 			return nil, cmp.Or(err, datadir.ErrChanged)
 		}
+		if err := restore.CheckNoManual(r.founder.Dir); err != nil {
+			return nil, err
+		}
 		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
 			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
 			return &peers[i], r.staging.discard()
@@ -71,11 +77,16 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, r.commit(staged)
 		}
 		err := r.step(ctx, peers)
-		if errors.Is(err, balsa.ErrArchiveEmpty) && staged == 0 {
-			r.log.Info("skipped the automatic restore: the archive is empty")
-			return nil, r.staging.discard()
-		}
-		if err != nil {
+		switch {
+		case errors.Is(err, balsa.ErrArchiveEmpty) && staged == 0:
+			if r.isEmptyForAll(peers) {
+				r.log.Info("skipped the automatic restore: the archive is empty")
+				return nil, r.staging.discard()
+			}
+		// A cluster that has just bootstrapped is in the middle of its first backup.
+		case err != nil && ctx.Err() == nil && !slices.ContainsFunc(peers, peer.hasLog) &&
+			slices.ContainsFunc(r.queryAll(ctx), peer.hasLog):
+		case err != nil:
 			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
 				"cluster, start without --backup-auto-restore", err)
 		}
@@ -83,6 +94,23 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, err
 		}
 	}
+}
+
+// isEmptyForAll reports whether no member has a backup, and otherwise what it waits for. Members whose directory is not
+// mounted see an empty archive, and a quorum of them would start an empty cluster.
+func (r *restorer) isEmptyForAll(peers []peer) bool {
+	i := slices.IndexFunc(peers, peer.mayHaveBackup)
+	switch {
+	//mutant:true autorestore-empty-for-one
+	case i < 0:
+		return true
+	case peers[i].state == empty && peers[i].Version == seesBackup:
+		r.wait(peers[i].otherArchive(), nil)
+	default:
+		r.wait("the archive is empty, and "+peers[i].address+" has yet to confirm that: start all members, or start "+
+			"without --backup-auto-restore", peers[i].err)
+	}
+	return false
 }
 
 // mayCommit reports whether all members have prepared the staged cluster. A member that runs in it has seen that.
@@ -104,14 +132,21 @@ func (r *restorer) commit(cluster uint64) error {
 
 // step prepares the restore if all peers are empty, and otherwise reports what it waits for.
 func (r *restorer) step(ctx context.Context, peers []peer) error {
-	prepared := r.prepared.Load()
-	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
-		if r.archiveReadAt.IsZero() { // an empty or unusable archive must not wait for the peers
-			if _, err := r.newest(ctx); err != nil {
-				return err
-			}
+	prepared, sight := r.prepared.Load(), balsa.Index(r.sight.Load())
+	if sight == seesNothing && time.Since(r.archiveReadAt) < recheckInterval {
+		return balsa.ErrArchiveEmpty
+	}
+	if sight != seesBackup { // an unusable archive must not wait for the peers
+		if _, err := r.newest(ctx); err != nil {
+			return err
 		}
+	}
+	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
 		r.wait(peers[i].obstacle(), peers[i].err)
+		return nil
+	}
+	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == seesNothing }); i >= 0 {
+		r.wait(peers[i].otherArchive(), nil)
 		return nil
 	}
 	if prepared == 0 {

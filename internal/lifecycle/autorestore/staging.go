@@ -27,7 +27,7 @@ const (
 )
 
 func (s staging) path(name string) string {
-	return filepath.Join(string(s), datadir.AutoRestore.Work, name)
+	return filepath.Join(string(s), datadir.Restore.Work, name)
 }
 
 // prepared returns the name of the prepared directory, or "".
@@ -85,7 +85,7 @@ func (s staging) discard() error {
 }
 
 func (s staging) install() datadir.Install {
-	return datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.AutoRestore}
+	return datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}
 }
 
 func (s staging) commit() error {

@@ -33,9 +33,9 @@ func (s State) Condition() error {
 			fmt.Sprintf("Complete it with\n  balsa recover apply %s %s", s.Plan, s.Dir))
 	case RollingBack:
 		return invalid(`the rollback of %s to etcd was interrupted: run "balsa migrate rollback" again`, s.Dir)
-	case Restoring:
-		return invalid("an automatic restore into %s was interrupted: start with --backup-auto-restore to complete "+
-			"it, or delete %[1]s/%s to start without that data", s.Dir, AutoRestore.Work)
+	case Restoring, Restored:
+		return invalid("a restore into %s was interrupted: run it again, which for an automatic one is a start with "+
+			"--backup-auto-restore, or delete %[1]s/%s to start without that data", s.Dir, Restore.Work)
 	case Mixed:
 		return invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
 			"away; to convert etcd's, move everything else out of the directory", s.Dir)

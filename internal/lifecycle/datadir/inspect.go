@@ -34,9 +34,9 @@ const (
 	Recovering Kind = "recovering"
 	// Unreadable has an identity file that cannot be read, or is of a later version or of a partial restore.
 	Unreadable Kind = "unreadable"
-	// Restored has a committed AutoRestore, which Install.Finish completes.
+	// Restored has a committed Restore, which Install.Finish completes.
 	Restored Kind = "restored"
-	// Restoring has no identity yet, and an AutoRestore that is not committed.
+	// Restoring has no identity yet, and a Restore that is not committed.
 	Restoring Kind = "restoring"
 	// Unidentified has a corrupt identity, or a WAL or snapshots without one.
 	Unidentified Kind = "unidentified"
@@ -75,10 +75,10 @@ type State struct {
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
-	Origin       EtcdOrigin
-	BlocksEtcd   bool // see BlockEtcd
-	HasEtcdDir   bool // etcd has its data in EtcdDir
-	HasEtcdFiles bool // in EtcdFilesDir
+	Origin       Origin   // of the cluster that it belongs to
+	BlocksEtcd   bool     // see BlockEtcd
+	HasEtcdDir   bool     // etcd has its data in EtcdDir
+	HasEtcdFiles bool     // in EtcdFilesDir
 }
 
 // Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only for an I/O
@@ -95,8 +95,11 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 			return s, err
 		}
 	}
-	if has(StoreDir) || has(EtcdDir) || has(originFile.Name) {
+	if has(StoreDir) || has(EtcdDir) {
 		s.readServerFiles(fsys)
+	}
+	if has(originFile.Name) || has(archiveOriginName) {
+		s.Origin = ReadOrigin(fsys, dir, s.ClusterID)
 	}
 	switch {
 	case has(Rollback.Clearing):
@@ -113,7 +116,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 		s.Kind = Unreadable
 	case s.Err != nil:
 		s.Kind, err = kindWithoutIdentity(fsys, dir, names)
-	case has(AutoRestore.Work) && isAlmostRestored(fsys, dir):
+	case has(Restore.Work) && isAlmostRestored(fsys, dir):
 		s.Kind = Restored
 	default:
 		s.Kind, err = s.kindWithIdentity(fsys, has(SummaryName))
@@ -126,9 +129,9 @@ func (s State) Is(o State) bool {
 	return s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
 }
 
-// isAlmostRestored reports whether a committed AutoRestore has moved its identity into place.
+// isAlmostRestored reports whether a committed Restore has moved its identity into place.
 func isAlmostRestored(fsys vfs.FS, dir string) bool {
-	left, err := fsys.List(path.Join(dir, AutoRestore.Filling))
+	left, err := fsys.List(path.Join(dir, Restore.Filling))
 	return err == nil && !slices.Contains(left, IdentityName)
 }
 
@@ -199,9 +202,9 @@ func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) (failed err
 }
 
 func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) {
-	if slices.Contains(names, AutoRestore.Work) {
-		staged, err := List(fsys, path.Join(dir, AutoRestore.Work))
-		if slices.Contains(staged, path.Base(AutoRestore.Filling)) {
+	if slices.Contains(names, Restore.Work) {
+		staged, err := List(fsys, path.Join(dir, Restore.Work))
+		if slices.Contains(staged, path.Base(Restore.Filling)) {
 			return Restored, nil
 		} else if err != nil || len(staged) > 0 {
 			return Restoring, err

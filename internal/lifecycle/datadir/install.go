@@ -29,8 +29,9 @@ type Layout struct {
 var (
 	// Replacement has no new files: the member gets its state from its peers.
 	Replacement = Layout{Clearing: "discarding", Old: EvidenceDir + "/replaced"}
-	// AutoRestore installs a directory that was restored from the backup archive.
-	AutoRestore = Layout{Filling: "auto-restore/committed", Work: "auto-restore"}
+	// Restore installs a directory that was restored from a backup, automatically or not. Old is for what an
+	// interrupted restore by 0.3.0 has left.
+	Restore = Layout{Filling: "auto-restore/committed", Work: "auto-restore", Old: "auto-restore/old"}
 	// Migration installs a directory that was converted from etcd's.
 	Migration = Layout{Filling: "migration/committed", Work: "migration"}
 	// EtcdRestore makes way for the migration of files that etcdutl has restored beside a member's.

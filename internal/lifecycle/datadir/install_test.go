@@ -80,7 +80,7 @@ func (c clusterName) String() string { return string(c) }
 func TestInstallCrashes(t *testing.T) {
 	old, next := Identity{1, 1, 1}, Identity{1, 1, 2}
 	layouts := map[string]Layout{
-		"replacement": Replacement, "restore": AutoRestore, "migration": Migration,
+		"replacement": Replacement, "restore": Restore, "migration": Migration,
 		"recovery": Recovery(clusterName("a")),
 	}
 	for name, layout := range layouts {
@@ -112,7 +112,7 @@ func TestInstallCrashes(t *testing.T) {
 			check(t, install(nosyncfs.OS(), whole))
 			want := contents(whole)
 			if want["peer.key"] != "operator" || want["audit/log"] != "operator" ||
-				layout.Old != "" && want[layout.Old+"/wal/wal-1"] != "old" || want["wal/wal-1"] == "old" {
+				layout.Clearing != "" && want[layout.Old+"/wal/wal-1"] != "old" || want["wal/wal-1"] == "old" {
 				t.Fatalf("the result is %q", want)
 			}
 			for n := 0; ; n++ {

@@ -14,7 +14,7 @@ const (
 	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
 	SingleName, HostName = "single", "host"
 	ProxiedName          = "proxied"
-	ArchiveOriginName    = "archive-origin"
+	archiveOriginName    = "archive-origin" // of 0.3.0
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
@@ -62,8 +62,8 @@ var entries = []struct {
 	{MirrorDir, data}, {IdentityName, data | checksummed}, // first: once they have moved, no member starts on the rest
 	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {StoreDir, data}, {Replacement.Clearing, data},
 	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
-	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {"etcd-origin", checksummed},
-	{ArchiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
+	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {"origin", checksummed},
+	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
 	{TimelineName, 0},
 }

@@ -37,3 +37,13 @@ func Replaces(newer, older uint64) bool {
 	first, high := next(older), newer>>nonceBits
 	return high>>generationBits == first>>generationBits && high >= first
 }
+
+// drillMarker is the upper half of the ID of a cluster that was restored for a drill.
+const drillMarker = 0xd7111d71
+
+// Drill returns the ID that a restored cluster gets for a drill. Members that join it later know from it too that they
+// must not upload.
+func Drill(cluster uint64) uint64 { return drillMarker<<32 | uint64(uint32(cluster)) }
+
+// IsDrill reports whether an ID is a result of Drill.
+func IsDrill(cluster uint64) bool { return cluster>>32 == drillMarker }

@@ -271,7 +271,9 @@ func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 func (m *member) found(start etcddata.Log) error {
 	m.Logger.Info("starting the Balsa cluster with etcd's data", "index", start.LastIndex, "term", start.Term)
 	revision, _ := m.preparation.store.Revision()
-	origin := datadir.EtcdOrigin{Index: start.LastIndex, Term: start.Term, Revision: uint64(revision)}
+	origin := datadir.Origin{
+		Kind: datadir.Migrated, Index: start.LastIndex, Term: start.Term, Revision: uint64(revision),
+	}
 	if err := m.preparation.close(); err != nil {
 		return err
 	}
@@ -292,7 +294,7 @@ func (m *member) join(via peer) error {
 	return errors.Join(m.files.fence(), m.adopt(host.Beginning{Members: m.configuration(members)}, via.origin))
 }
 
-func (m *member) adopt(b host.Beginning, origin datadir.EtcdOrigin) error {
+func (m *member) adopt(b host.Beginning, origin datadir.Origin) error {
 	const group = 1 // of balsa.Open
 	b.Group, b.ID, b.ClusterID = group, raft.NodeID(m.log.Member), m.log.Cluster
 	b.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
@@ -302,7 +304,7 @@ func (m *member) adopt(b host.Beginning, origin datadir.EtcdOrigin) error {
 	if err := host.Adopt(vfs.OS(), m.files.work("new"), b); err != nil {
 		return err
 	}
-	return origin.Write(vfs.OS(), m.files.work("new"))
+	return origin.Write(vfs.OS(), m.files.work("new"), m.log.Cluster)
 }
 
 func (m *member) removed() error {

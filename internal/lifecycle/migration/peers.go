@@ -36,7 +36,7 @@ type peer struct {
 type poll struct {
 	swapped *status      // it waits as this member does
 	running *balsa.Place // it is a Balsa member already, and knows this about this member
-	origin  datadir.EtcdOrigin
+	origin  datadir.Origin
 	at      string // the address at which it is either
 	err     error  // why it is neither
 }

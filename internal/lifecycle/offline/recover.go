@@ -2,18 +2,17 @@ package offline
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
@@ -150,15 +149,13 @@ func (d *Dir) build(p *recovery.Plan, s *Salvaged) error {
 	id := balsa.NodeID(self.ID)
 	config := balsa.Config{Dir: dir, ID: id, Members: []balsa.Member{{ID: id, Address: self.Address}}}
 	revision, _ := s.Store.Revision()
-	_, err = backup.Restore(config, s.Store, backup.RestoreOptions{
-		Raise:    p.Revision - revision,
-		OpenDisk: func(string, int64) (kv.Disk, error) { return disk.Open(d.diskOptions()) },
-		Progress: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
+	former = append(former, uint64(p.Chosen().Cluster))
+	from := restore.Survivor{Store: s.Store, Cluster: uint64(p.NewCluster), Former: former}
+	_, err = restore.FromSurvivor(context.Background(), config, from, restore.Options{
+		Raise: p.Revision - revision, Memory: true, // the server may start with either store
+		Verifying: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
 	})
-	if err != nil {
-		return err
-	}
-	return host.Succeed(writable, dir, append(former, uint64(p.Chosen().Cluster)), uint64(p.NewCluster))
+	return err
 }
 
 // checkNotApplying rejects a directory that has some old and some new files.

@@ -3,12 +3,11 @@ package restore
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // FromArchive creates the data directory config.Dir from a point in an archive. If it cannot reach that point, it
@@ -19,16 +18,19 @@ func FromArchive(
 	var from balsa.Replayed
 	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
 		store, from, err = w.replay(a, t)
+		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))
 		return store, err
 	})
-	if err != nil {
-		return Result{}, err
-	}
-	if err := archive.WriteOrigin(vfs.OS(), config.Dir, result.Cluster, from.History); err != nil {
-		return Result{}, fmt.Errorf("record the restored history: %w: delete %s, and restore again", err, config.Dir)
-	}
 	result.From = from
-	return result, nil
+	return result, err
+}
+
+// Addresses returns those of the members of a new cluster, for archive.Restorer.
+func Addresses(config balsa.Config) (all []string) {
+	for _, m := range config.Members {
+		all = append(all, m.Address)
+	}
+	return all
 }
 
 func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableStore, balsa.Replayed, error) {
@@ -47,16 +49,16 @@ func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableS
 type Trial struct {
 	Store kv.DurableStore
 	From  balsa.Replayed
-	Content
+	detach.Content
 }
 
 // Try restores a point of an archive into the empty directory dir.
 func Try(ctx context.Context, dir string, a *balsa.Archive, t balsa.ArchiveTarget) (*Trial, error) {
-	store, from, err := (&workspace{ctx, dir}).replay(a, t)
+	store, from, err := (&workspace{ctx: ctx, dir: dir}).replay(a, t)
 	if err != nil {
 		return nil, err
 	}
-	s, err := summarize(store.Store)
+	s, err := detach.Summarize(store.Store)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}

@@ -13,7 +13,7 @@ import (
 // ForMemory converts a data directory that was restored without Options.Memory, and has not been started yet. It leaves
 // any other directory alone.
 func ForMemory(ctx context.Context, dir string) error {
-	w := &workspace{ctx, dir}
+	w := &workspace{ctx: ctx, dir: dir}
 	if _, err := os.Stat(w.path(storeDir)); err != nil {
 		return nil
 	}
@@ -29,7 +29,7 @@ func ForMemory(ctx context.Context, dir string) error {
 		if i, _, _ := store.Applied(); i != 1 {
 			return balsa.ErrStateLost
 		}
-		r := w.snapshot(store, nil)
+		r := w.snapshot(store.Store, nil)
 		defer r.Close()
 		_, err = io.Copy(to, r)
 		return err

@@ -12,7 +12,7 @@ import (
 const pipeBytes = 1 << 20
 
 // snapshot returns the store's snapshot, which another goroutine writes. The caller closes it before the store.
-func (w *workspace) snapshot(store kv.DurableStore, report func(done, total int64)) io.ReadCloser {
+func (w *workspace) snapshot(store *kv.Store, report func(done, total int64)) io.ReadCloser {
 	r, pipe := io.Pipe()
 	write, err := store.Snapshot()
 	go func() {

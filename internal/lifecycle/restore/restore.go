@@ -1,32 +1,37 @@
-// Package restore creates a server's data directory from a snapshot file, another data directory or a backup archive.
+// Package restore creates a server's data directory from a snapshot file, another data directory, a backup archive or
+// the survivor of a recovery.
 //
-// It builds the disk store once, where the server will open it:
+// It builds the disk store once, in a subdirectory that keeps any server from starting:
 //
-//  1. balsa.RestoreFolder locks the directory and marks it as restoring, so that no server starts in it.
-//  2. The source is loaded into the store. The revision is bumped, and the store is synced and closed.
-//  3. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
+//  1. The source is loaded into the store. The revision is bumped, and the store is synced and closed.
+//  2. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
 //     every block's checksum. The snapshot's bytes depend only on the state, and determine the cluster ID.
-//  4. The mark is removed.
+//  3. The origin is recorded, and datadir.Install moves the files into place.
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Options configure a restore. The zero value suits a server with default settings and clients of the old cluster.
 type Options struct {
-	// Raise is added to the revision, and all earlier revisions are compacted. Zero means backup.RaiseDefault.
+	// Raise is added to the revision, and all earlier revisions are compacted. Zero means Bump.
 	Raise int64
+	// Above is the highest revision that clients may have seen, if an archive tells.
+	Above int64
 	// KeepRevisions keeps the revisions and the history instead.
 	KeepRevisions bool
 	// WithoutUsers drops the users and roles, and disables authentication.
@@ -38,6 +43,12 @@ type Options struct {
 	Check func(*kv.Store) error
 	// Verifying, if set, reports how many bytes have been read back, and an estimate of the total.
 	Verifying func(done, total int64)
+	// Drill gives the cluster an ID with which it never uploads to an archive.
+	Drill bool
+	// Named: see datadir.RestoredByName.
+	Named bool
+	// Staged means that config.Dir is the caller's own temporary directory, which the caller installs.
+	Staged bool
 
 	soleCopy bool // ignore portableBytesMax, for tests
 }
@@ -45,8 +56,9 @@ type Options struct {
 // Result describes a restored data directory.
 type Result struct {
 	Cluster uint64
-	Content
-	From balsa.Replayed // set by FromArchive
+	detach.Content
+	Raised int64          // by how much
+	From   balsa.Replayed // set by FromArchive
 }
 
 // portableBytesMax is the size up to which the directory gets a full snapshot even without Options.Memory. That takes
@@ -60,42 +72,55 @@ type source func(w *workspace) (kv.DurableStore, error)
 type job struct {
 	Options
 	workspace
-	content  Content
-	store    kv.DurableStore // reopened by install, and closed by readBack
+	result   Result
+	store    kv.DurableStore // reopened by fill, and closed by readBack
 	soleCopy bool
 }
 
-func run(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
-	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
-	undo := prepareUndo(config.Dir)
-	var rejected error
-	err := balsa.RestoreFolder(config, balsa.State{Write: j.readBack, Install: func() (bool, error) {
-		if rejected = j.install(load); rejected == nil {
-			return j.soleCopy, nil
-		}
-		// After an interruption the mark stays, or a service manager could start an empty cluster here.
-		if j.clear() == nil && ctx.Err() == nil {
-			undo()
-		}
-		return false, rejected
-	}})
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return Result{}, context.Cause(ctx)
-	case rejected != nil:
-		return Result{}, rejected
-	case err != nil:
-		return Result{}, err
-	}
-	cluster, _, err := balsa.FolderOwner(config.Dir)
-	return Result{Cluster: cluster, Content: j.content}, errors.Join(err, datadir.BlockEtcd(vfs.OS(), config.Dir))
+// Bump returns the least multiple of backup.RaiseDefault that takes a revision well above another. So members that are
+// restored one after the other get the same result, although the archive grows.
+func Bump(revision, above int64) int64 {
+	const step = backup.RaiseDefault
+	return (max(above-revision+step/2, 0)/step + 1) * step
 }
 
-// install builds the store, and reopens it.
-func (j *job) install(load source) error {
-	if err := j.clear(); err != nil {
+// build creates a complete data directory in config.Dir, which is temporary.
+func build(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
+	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
+	var rejected error
+	err := balsa.RestoreFolder(config, balsa.State{Write: j.readBack, Install: func() (bool, error) {
+		rejected = j.fill(load)
+		return j.soleCopy, rejected
+	}})
+	if err != nil {
+		return Result{}, cmp.Or(context.Cause(ctx), rejected, err)
+	}
+	return j.result, j.identify()
+}
+
+// identify records what the new cluster is, and where it is from.
+func (j *job) identify() (err error) {
+	r := &j.result
+	if r.Cluster, _, err = balsa.FolderOwner(j.dir); err != nil {
 		return err
 	}
+	if j.Drill {
+		j.former, j.cluster = []uint64{r.Cluster}, lineage.Drill(r.Cluster)
+	}
+	if j.cluster != 0 {
+		r.Cluster, err = j.cluster, host.Succeed(vfs.OS(), j.dir, j.former, j.cluster)
+	}
+	if j.Named {
+		j.origin.Kind = datadir.RestoredByName
+	}
+	if j.origin.Kind != datadir.Recovered { // a survivor keeps what it has
+		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), j.dir))
+	}
+	return errors.Join(err, j.origin.Write(vfs.OS(), j.dir, r.Cluster))
+}
+
+// fill builds the store, and reopens it.
+func (j *job) fill(load source) error {
 	store, err := load(&j.workspace)
 	if err != nil {
 		return err
@@ -107,34 +132,30 @@ func (j *job) install(load source) error {
 	if store, err = j.reopen(); err != nil {
 		return err
 	}
-	if err := want.compare(store.Store); err != nil {
+	if err := want.Compare(store.Store); err != nil {
 		return errors.Join(err, store.Close())
 	}
-	j.store, j.content = store, want.Content
+	j.store, j.result.Content = store, want.Content
 	j.soleCopy = !j.Memory && (j.Options.soleCopy || store.Size() > portableBytesMax)
 	return nil
 }
 
 // detach turns the source's state into that of a new cluster.
-func (j *job) detach(store kv.DurableStore) (summary, error) {
+func (j *job) detach(store kv.DurableStore) (detach.Summary, error) {
 	if j.Check != nil {
 		if err := j.Check(store.Store); err != nil {
-			return summary{}, err
+			return detach.Summary{}, err
 		}
 	}
 	if j.WithoutUsers {
 		store.ForgetUsers()
 	}
-	if j.Raise == 0 {
-		j.Raise = backup.RaiseDefault
-	}
+	revision, _ := store.Revision()
+	j.origin.Kind, j.origin.Revision = cmp.Or(j.origin.Kind, datadir.FromBackup), uint64(revision)
 	if !j.KeepRevisions {
-		if err := store.Raise(j.Raise); err != nil {
-			return summary{}, err
-		}
+		j.result.Raised = cmp.Or(j.Raise, Bump(revision, j.Above))
 	}
-	store.Detach()
-	return summarize(store.Store)
+	return detach.Store(store.Store, j.result.Raised)
 }
 
 // readBack writes the store as a snapshot, and closes it.
@@ -142,37 +163,11 @@ func (j *job) readBack(w io.Writer) error {
 	if j.store.Store == nil { // RestoreFolder also calls it after an error
 		return nil
 	}
-	r := j.snapshot(j.store, j.Verifying)
+	r := j.snapshot(j.store.Store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
 	if err = errors.Join(err, j.store.Close()); err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
 	return nil
-}
-
-// prepareUndo returns a function that removes what RestoreFolder creates before it calls Install. It keeps what exists
-// now, such as the mark of an earlier attempt.
-func prepareUndo(dir string) (undo func()) {
-	missing := func(path string) bool {
-		_, err := os.Lstat(path)
-		return errors.Is(err, os.ErrNotExist)
-	}
-	var created []string
-	for _, name := range []string{
-		filepath.Join(datadir.MirrorDir, datadir.IdentityName), datadir.MirrorDir,
-		datadir.IdentityName, datadir.LockName,
-	} {
-		if path := filepath.Join(dir, name); missing(path) {
-			created = append(created, path)
-		}
-	}
-	for dir = filepath.Clean(dir); missing(dir) && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		created = append(created, dir)
-	}
-	return func() {
-		for _, path := range created {
-			_ = os.Remove(path) // the next restore accepts what is left
-		}
-	}
 }

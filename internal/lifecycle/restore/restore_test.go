@@ -4,16 +4,17 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 func check(t *testing.T, errs ...error) {
@@ -116,15 +117,20 @@ func TestInterruptedRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	rejected()
-	if _, _, err := balsa.FolderOwner(config.Dir); !strings.Contains(fmt.Sprint(err), "partially restored") {
-		t.Errorf("the directory is not marked: %v", err)
+	s, err := datadir.Inspect(vfs.OS(), config.Dir)
+	if s.Kind != datadir.Restoring || CheckNoManual(config.Dir) == nil {
+		t.Errorf("the directory is not marked: %v, %v", s.Kind, err)
 	}
-	// A kill before the last step leaves everything but the final identity.
+	// 0.3.0 restores in place. A kill before its last step leaves everything but the final identity.
 	killed := member(t, 1)
-	_, err := run(t.Context(), killed, o, applying(put("a"), put("a")))
+	_, err = run(t.Context(), killed, o, applying(put("a"), put("a")))
 	for _, name := range []string{storeDir, "wal", "snapshots"} {
 		check(t, err, os.Rename(filepath.Join(killed.Dir, name), filepath.Join(config.Dir, name)))
 	}
+	partial := datadir.Manifest{
+		Identity: datadir.Identity{ClusterID: 1, Member: 1}, Former: []uint64{1}, Restoring: true,
+	}
+	check(t, partial.Write(vfs.OS(), config.Dir))
 	r, err := run(t.Context(), config, o, applying(put("b")))
 	if err != nil || r.Revision != 2+backup.RaiseDefault {
 		t.Fatalf("the rerun: %+v, %v", r, err)
@@ -134,6 +140,32 @@ func TestInterruptedRestore(t *testing.T) {
 	}
 	_, err = FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: config.Dir}, o)
 	check(t, err)
+}
+
+func TestBump(t *testing.T) {
+	const step = backup.RaiseDefault
+	for _, c := range []struct{ revision, above, want int64 }{
+		{4, 0, step}, {4, 7, step}, {4, step + 7, 2 * step}, {step + 4, step + 7, step}, {4, step - 1, 2 * step},
+	} {
+		if got := Bump(c.revision, c.above); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+func TestOriginAndDrill(t *testing.T) {
+	t.Parallel()
+	for _, drill := range []bool{false, true} {
+		config := member(t, 1)
+		r, err := run(t.Context(), config, Options{Drill: drill, soleCopy: true}, applying(put("a")))
+		check(t, err)
+		s, err := datadir.Inspect(vfs.OS(), config.Dir)
+		want := datadir.Origin{Kind: datadir.FromBackup, Revision: 2}
+		if s.Origin != want || s.ClusterID != r.Cluster ||
+			lineage.IsDrill(s.ClusterID) != drill || s.Kind != datadir.Usable {
+			t.Errorf("drill %v: %+v, %v", drill, s, err)
+		}
+	}
 }
 
 func TestCorruptStoreFailsVerification(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 )
@@ -54,16 +55,31 @@ func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 		return store, nil
 	}
 	defer store.Close()
-	return s.copy(w, store)
+	return w.copy(store.Store, s.Progress)
+}
+
+// Survivor is the state that a recovery keeps.
+type Survivor struct {
+	Store   *kv.Store
+	Cluster uint64   // the new one
+	Former  []uint64 // the clusters that it replaces
+}
+
+// FromSurvivor creates the data directory of a recovered cluster in config.Dir, which the caller installs.
+func FromSurvivor(ctx context.Context, config balsa.Config, s Survivor, o Options) (Result, error) {
+	return build(ctx, config, o, func(w *workspace) (kv.DurableStore, error) {
+		w.origin.Kind, w.cluster, w.former = datadir.Recovered, s.Cluster, s.Former
+		return w.copy(s.Store, o.Verifying)
+	})
 }
 
 // copy loads a store whose files belong to the source.
-func (s Snapshot) copy(w *workspace, from kv.DurableStore) (kv.DurableStore, error) {
+func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (kv.DurableStore, error) {
 	to, err := w.open()
 	if err != nil {
 		return to, err
 	}
-	r := w.snapshot(from, s.Progress)
+	r := w.snapshot(from, progress)
 	defer r.Close()
 	if err := to.Restore(r); err != nil {
 		return kv.DurableStore{}, errors.Join(err, to.Close())

@@ -28,6 +28,11 @@ const (
 type workspace struct {
 	ctx context.Context
 	dir string
+
+	// What the source knows about the new cluster.
+	origin  datadir.Origin
+	cluster uint64 // if its ID is not derived from the state
+	former  []uint64
 }
 
 func (w *workspace) path(name string) string { return filepath.Join(w.dir, name) }

@@ -2,14 +2,21 @@ package member
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 var processStart = time.Now()
@@ -49,4 +56,49 @@ func SetBackupHeader(ctx context.Context, a balsa.ArchiveStatus) {
 		md.Set(etcdapi.MetadataBackupError, strings.Map(printable, a.Error[:min(len(a.Error), backupErrorBytesMax)]))
 	}
 	grpc.SetHeader(ctx, md) // it fails only outside of a call
+}
+
+// BackupService takes a full backup on request, and responds with the state of the archive. With forward, a follower
+// passes the request on to the leader.
+func BackupService(m *Member, forward bool) *grpc.ServiceDesc {
+	const service = "balsa.Backup"
+	now := func(ctx context.Context, request *struct{}) (*diagnosis.Backup, error) {
+		if err := m.AwaitReadable(ctx, false); err != nil {
+			return nil, err
+		}
+		if s := m.Node.Status(); forward && s.Leader != s.ID {
+			response := new(diagnosis.Backup)
+			conn, err := m.Peers.Conn(s.Leader)
+			if err == nil {
+				err = grpcjson.Call(ctx, conn, "/"+service+"/Now", request, response)
+			}
+			return response, err
+		}
+		return m.backUpNow(ctx)
+	}
+	return &grpc.ServiceDesc{ServiceName: service, Methods: []grpc.MethodDesc{etcdapi.JSONMethod(service, "Now", now)}}
+}
+
+func (s *Member) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
+	if !s.Node.Status().Archive.Enabled {
+		return nil, status.Error(codes.FailedPrecondition,
+			"balsa: the leader takes no backups: it has no --backup-url, "+
+				"or the cluster was restored for a drill")
+	}
+	switch err := s.Node.ArchiveNow(ctx); {
+	case ctx.Err() != nil:
+		return nil, etcdapi.ContextError(ctx)
+	case errors.Is(err, balsa.ErrNotLeader):
+		return nil, rpctypes.ErrGRPCLeaderChanged
+	case err != nil:
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return s.backupReport(s.Node.Status().Archive), nil
+}
+
+func (s *Member) backupReport(a balsa.ArchiveStatus) *diagnosis.Backup {
+	return &diagnosis.Backup{
+		URL: s.Config.BackupURL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
+		Interval: s.Config.BackupInterval, Error: a.Error, Conflict: a.Conflict,
+	}
 }

@@ -56,6 +56,7 @@ type Config struct {
 	Audit   *auditing.Auditor // nil without an audit log
 
 	BackupInterval time.Duration // between full backups
+	BackupURL      string        // if the store tells
 
 	// These are for reports.
 	ClusterName  string

@@ -50,9 +50,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		r.Disk = diagnosis.Disk{Dir: d.Dir, Total: d.Total, Free: d.Free, Needed: d.Needs, Surplus: d.Surplus()}
 	}
 	if a := n.Archive; a.Enabled {
-		r.Backup = &diagnosis.Backup{
-			Newest: a.Newest, LastFull: a.LastFull, Interval: s.Config.BackupInterval, Error: a.Error,
-		}
+		r.Backup = s.backupReport(a)
 	}
 	s.Config.earliestExpiries(func(side string, c *x509.Certificate) {
 		r.Certificates = append(r.Certificates, diagnosis.Certificate{

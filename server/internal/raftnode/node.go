@@ -24,6 +24,7 @@ type Node interface {
 	Transfer(ctx context.Context, to balsa.NodeID) error
 	Status() balsa.Status
 	CompactSoon()
+	ArchiveNow(ctx context.Context) error
 	Record(ctx context.Context, w io.Writer, o recording.Options) error
 	Connections() []balsa.Connection
 	Done() <-chan struct{}

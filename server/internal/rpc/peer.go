@@ -3,10 +3,11 @@ package rpc
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/server/internal/diagnostics"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
+	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
 // RegisterPeerServices registers the services that other members call. They are served in any state, also by a learner.
@@ -14,6 +15,7 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(member.LevelsService(m), nil)
 	g.RegisterService(member.TokensService(m), nil)
 	g.RegisterService(member.StateService(m), nil)
+	g.RegisterService(member.BackupService(m, false), nil)
 	g.RegisterService(diagnostics.PeerService(m), nil)
 	g.RegisterService(peerHistoryService(m), nil)
 	g.RegisterService(only(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"), &peerLeaseService{Member: m})

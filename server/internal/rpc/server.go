@@ -5,9 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/diagnostics"
-	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,6 +13,10 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
+	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
 // Options are the transport settings of the gRPC server. server.Config documents them.
@@ -62,6 +63,7 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 	g.RegisterService(NewUsage(m).description(), nil)
 	g.RegisterService(recorderService{m}.description(), nil)
 	g.RegisterService(member.RevisionsService(m), nil)
+	g.RegisterService(member.BackupService(m, true), nil)
 	g.RegisterService(diagnostics.Service(m), nil)
 	g.RegisterService(clientHistoryService(m), nil)
 	grpc_health_v1.RegisterHealthServer(g, h)

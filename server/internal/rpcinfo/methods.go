@@ -3,8 +3,9 @@
 package rpcinfo
 
 import (
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 )
 
 // Method describes a gRPC method for clients: which members serve it, what it requires and changes, and who may call
@@ -157,6 +158,7 @@ var Methods = map[string]*Method{
 	"/balsa.History/Get":        {AnyMember, NeedsNothing, Reads, AnyUser, ""},
 
 	"/balsa.Revisions/Times": {voters, NeedsQuorum, Reads, AnyUser, ""},
+	"/balsa.Backup/Now":      {voters, NeedsQuorum, Reads, Admin, ""},
 
 	"/grpc.health.v1.Health/Check": {AnyMember, NeedsNothing, Reads, Anyone, ""},
 	"/grpc.health.v1.Health/List":  {AnyMember, NeedsNothing, Reads, Anyone, ""},

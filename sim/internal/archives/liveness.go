@@ -3,7 +3,6 @@ package archives
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -47,16 +46,16 @@ func (r *run) lag() string {
 	if leader := r.w.Leader(); leader == nil || leader.Timeline.Archived() != last {
 		return fmt.Sprintf("no leader has archived the log up to entry %d", last)
 	}
+	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && r.hasReplacedAllMembers() {
+		_, err := archiveIn(r.store.bucket).Promote(context.Background(), s.History, wallTime(r.w.Now))
+		r.w.Tell("an operator promotes history %s: %v", s.History, err)
+	}
 	for _, m := range check.Cluster(r.w) {
 		if s := processes.Of(m).Status(); s.Index != last || s.Error != "" {
 			return fmt.Sprintf("entry %d is committed, and n%d reports %+v", last, m.ID, s)
 		}
 	}
 	i, err := r.restore(context.Background(), r.store.bucket, archive.Target{})
-	if errors.Is(err, archive.ErrAmbiguous) && r.hasReplacedAllMembers() {
-		history := processes.Of(r.w.Leader()).Status().History
-		i, err = r.restore(context.Background(), r.store.bucket, archive.Target{History: history})
-	}
 	if i != last {
 		return fmt.Sprintf("the default restore reaches entry %d of %d: %v", i, last, err)
 	}

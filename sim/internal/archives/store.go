@@ -62,7 +62,9 @@ type place struct {
 	index   raft.Index
 }
 
-// placeOf returns the last index of an object.
+func isRecord(name string) bool { return strings.HasPrefix(name, "owner/") }
+
+// placeOf returns the last index of an object that is no ownership record.
 func placeOf(name string) place {
 	_, rest, _ := strings.Cut(name, "/")
 	i, _ := strconv.ParseUint(rest[17:33], 16, 64)
@@ -145,7 +147,7 @@ func (s *store) Put(ctx context.Context, name string, data []byte) error {
 		if o.corrupt = s.chance(s.corruptPut); o.corrupt {
 			s.w.Tell("store: corrupts %s", name)
 			o.data = corrupted(s.rand, o.data)
-		} else if strings.HasPrefix(name, "log/") {
+		} else if strings.HasPrefix(name, "log/") && !strings.HasSuffix(name, "-gap") {
 			s.logged = max(s.logged, placeOf(name).index)
 		}
 		if o.listedAt = s.w.Now; s.chance(500) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
@@ -21,15 +22,19 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// successor is a single-member cluster that uses the store after the run's cluster. It has no faults.
-type successor struct {
+// successors are single-member clusters that use the store after the run's cluster. They have no faults.
+type successors struct {
 	*run
-	id     raft.NodeID
-	forced bool // recovered from a member's disk; otherwise bootstrapped empty, with the same cluster ID
-	now    time.Duration
-	hashes map[uint64]bool // of all states that its register has had
+	now     time.Duration
+	running []*successor
+	hashes  map[uint64]bool // of all states that their registers have had
+}
 
-	// Of the running process.
+// successor is one process.
+type successor struct {
+	*successors
+	id       raft.NodeID
+	disk     *memfs.FS
 	started  time.Duration
 	host     *host.Host
 	group    *host.Group
@@ -37,33 +42,84 @@ type successor struct {
 	uploader *archive.Uploader
 }
 
-// playSuccessors runs a successor. Then it reverts its disk, so that other commands get the same indexes and terms.
+// playSuccessors recovers the cluster from the leader's disk, or bootstraps an empty one with the same cluster ID. Then
+// it restarts, reverts and clones that.
 func (r *run) playSuccessors() error {
 	leader, disk, old := r.w.Leader(), memfs.New(), r.store.bucket.names("")
-	s := &successor{run: r, id: leader.ID, now: r.w.Now, hashes: map[uint64]bool{}}
-	if s.forced = r.rand.IntN(3) > 0 && !cluster.KeepAlone(r.w) && !leader.Disk.MayReport; s.forced {
+	all := &successors{run: r, now: r.w.Now, hashes: map[uint64]bool{}}
+	defer func() {
+		for _, s := range all.running {
+			s.host.Close()
+		}
+	}()
+	forced := r.rand.IntN(3) > 0 && !cluster.KeepAlone(r.w) && !leader.Disk.MayReport
+	if forced {
 		disk = leader.Disk.FS.KillClone()
 		_, err := host.ForceNewCluster(disk, cluster.DataDir, r.rand.Uint64(), func(host.Folder) error { return nil })
 		if err != nil {
 			return err
 		}
 	}
-	r.w.Tell("a new cluster uses the archive (forced: %v)", s.forced)
-	for _, phase := range []string{"start", "restart", "revert"} {
-		used := disk
-		if phase == "restart" {
-			used = disk.KillClone()
+	r.w.Tell("a new cluster uses the archive (forced: %v)", forced)
+	s, err := all.start(leader.ID, disk)
+	if err == nil && !forced {
+		err = s.checkUnrelated()
+	}
+	step := "start"
+	for i := 0; ; i++ {
+		if err == nil {
+			err = errors.Join(s.checkCurrent(), all.checkHistories(old))
 		}
-		if err := s.live(used, old); err != nil {
-			return fmt.Errorf("after the %s of a new cluster (forced: %v): %w", phase, s.forced, err)
+		if err != nil || i == 4 {
+			break
 		}
+		step = loop.Pick(r.rand, "restart", "revert", "clone", "clone")
+		r.w.Tell("the new cluster has a %s", step)
+		s, err = s.undergo(step)
+	}
+	if err != nil {
+		return fmt.Errorf("after the %s of a new cluster (forced: %v): %w", step, forced, err)
 	}
 	return nil
 }
 
-// live runs one process. old are the objects of the run's cluster.
-func (s *successor) live(disk *memfs.FS, old []string) (err error) {
-	s.started = s.now
+// undergo returns the process whose history must be current after a step.
+func (s *successor) undergo(step string) (*successor, error) {
+	disk := s.disk.KillClone()
+	switch step {
+	case "revert": // other commands will get the same indexes and terms
+		if err := s.work(1); err != nil {
+			return nil, err
+		}
+		fallthrough
+	case "restart":
+		if err := s.stop(); err != nil {
+			return nil, err
+		}
+		return s.start(s.id, disk)
+	}
+	if err := s.work(s.rand.IntN(2)); err != nil {
+		return nil, err
+	}
+	history := s.uploader.Status().History
+	clone, err := s.start(s.id, disk)
+	if err != nil {
+		return nil, err
+	}
+	if own, its := s.uploader.Status(), clone.uploader.Status(); own.History != history || its.History == history ||
+		!own.Conflict || !its.Conflict || !its.Newest.IsZero() {
+		return nil, fmt.Errorf("the original reports %+v, and its clone %+v", own, its)
+	}
+	if err := clone.stop(); err != nil {
+		return nil, err
+	}
+	s.now += 50 * s.options.LogInterval // a clone that was killed counts as running for a while
+	return s, s.work(s.rand.IntN(2))
+}
+
+// start runs a process until it has had the time to acquire a history.
+func (all *successors) start(id raft.NodeID, disk *memfs.FS) (_ *successor, err error) {
+	s := &successor{successors: all, id: id, disk: disk, started: all.now}
 	s.host, err = host.Open(host.Config{
 		FS: disk, Dir: cluster.DataDir, ID: s.id, ClusterID: cluster.ClusterID, Tick: plan.Tick,
 		Epoch: uint64(wallTime(s.now).UnixNano()), Rand: rand.New(rand.NewPCG(s.rand.Uint64(), 0)),
@@ -71,23 +127,41 @@ func (s *successor) live(disk *memfs.FS, old []string) (err error) {
 		Compaction: host.CompactionOptions{LogBytes: 100, TailBytes: 1},
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer s.host.Close()
+	all.running = append(all.running, s)
 	if err := s.join(); err != nil {
-		return err
+		return nil, err
 	}
+	return s, s.work(1 + s.rand.IntN(4))
+}
+
+// stop ends a process, cleanly or not.
+func (s *successor) stop() (err error) {
+	if s.rand.IntN(2) == 0 {
+		err = s.uploader.Finish(context.Background())
+	}
+	s.host.Close()
+	s.running = slices.DeleteFunc(s.running, func(o *successor) bool { return o == s })
+	return err
+}
+
+// work makes some writes, and then steps the uploaders of all processes.
+func (s *successor) work(writes int) error {
 	ctx := context.Background()
-	for range 1 + s.rand.IntN(2) {
-		for range 1 + s.rand.IntN(4) {
-			if err := s.write(ctx); err != nil {
-				return err
-			}
+	for range writes {
+		if err := s.write(ctx); err != nil {
+			return err
 		}
-		s.uploader.StepLog(ctx)
-		s.uploader.StepFull(ctx)
 	}
-	return errors.Join(s.checkNewest(ctx), s.checkHistories(ctx, old))
+	for range 6 {
+		for _, o := range s.running {
+			o.uploader.StepLog(ctx)
+			o.uploader.StepFull(ctx)
+		}
+		s.now += s.options.LogInterval
+	}
+	return nil
 }
 
 func (s *successor) join() (err error) {
@@ -104,6 +178,7 @@ func (s *successor) join() (err error) {
 	s.host.Connect(noPeers{})
 	o := s.options
 	o.Cluster, o.Member, o.Former = s.host.Identity().ClusterID, s.id, s.host.Former()
+	o.Origin = datadir.ReadOrigin(s.disk, cluster.DataDir, o.Cluster)
 	o.Logger = slog.New(slog.DiscardHandler)
 	s.uploader = archive.NewUploader(archiveIn(s.store.bucket), s.group.ArchiveSource(s.await), t, o)
 	return nil
@@ -125,8 +200,8 @@ func (s *successor) write(ctx context.Context) error {
 
 // await steps the host until done is closed.
 func (s *successor) await(_ context.Context, done <-chan struct{}) error {
-	for ; !cluster.IsClosed(done); s.now += plan.Tick {
-		if s.now-s.started > cluster.RecoveryMax {
+	for start := s.now; !cluster.IsClosed(done); s.now += plan.Tick {
+		if s.now-start > cluster.RecoveryMax {
 			return fmt.Errorf("a call does not complete: %v", s.group.Status())
 		}
 		cluster.StepUntilIdle(s.host, s.now-s.started)
@@ -134,28 +209,35 @@ func (s *successor) await(_ context.Context, done <-chan struct{}) error {
 	return nil
 }
 
-// checkNewest checks the default restore. An empty cluster must not hide the backups of the one before it.
-func (s *successor) checkNewest(ctx context.Context) error {
-	a, into := archiveIn(s.store.bucket), newReplica()
-	_, err := a.Replay(ctx, archive.Target{}, into)
-	if errors.Is(err, archive.ErrAmbiguous) && (!s.forced || s.clockJump > 0) {
-		_, err = a.Replay(ctx, archive.Target{History: s.uploader.Status().History}, into)
-	} else if !s.forced {
-		return fmt.Errorf("the default restore does not ask for a history: %v", err)
+// checkUnrelated checks that an empty cluster does not hide the backups of the one before it, and then promotes it.
+func (s *successor) checkUnrelated() error {
+	ctx, a, status := context.Background(), archiveIn(s.store.bucket), s.uploader.Status()
+	_, err := a.Replay(ctx, archive.Target{}, newReplica())
+	if !errors.Is(err, archive.ErrAmbiguous) || !status.Conflict {
+		return fmt.Errorf("the default restore does not ask for a history: %v; the status is %+v", err, status)
 	}
-	if err != nil || into.register.State != s.register.State {
-		return fmt.Errorf("the newest state is not restored: %v", err)
+	_, err = a.Promote(ctx, status.History, wallTime(s.now))
+	return errors.Join(err, s.work(0))
+}
+
+// checkCurrent checks that the process reports no problem, and that the default restore has its state.
+func (s *successor) checkCurrent() error {
+	into := newReplica()
+	_, err := archiveIn(s.store.bucket).Replay(context.Background(), archive.Target{}, into)
+	if status := s.uploader.Status(); err != nil || into.register.State != s.register.State || status.Error != "" {
+		return fmt.Errorf("the newest state is not restored: %v; the status is %+v", err, status)
 	}
 	return nil
 }
 
 // checkHistories checks that the old histories are unchanged, and that no new one mixes the entries of two logs.
-func (s *successor) checkHistories(ctx context.Context, old []string) error {
-	isOld := map[string]bool{}
+func (s *successors) checkHistories(old []string) error {
+	ctx, isOld := context.Background(), map[string]bool{}
+	old = slices.DeleteFunc(slices.Clone(old), isRecord)
 	for _, name := range old {
 		isOld[placeOf(name).history] = true
 	}
-	isNew := func(name string) bool { return !isOld[placeOf(name).history] }
+	isNew := func(name string) bool { return isRecord(name) || !isOld[placeOf(name).history] }
 	if !slices.Equal(old, slices.DeleteFunc(s.store.bucket.names(""), isNew)) {
 		return errors.New("the history of the old cluster has changed")
 	}

@@ -53,7 +53,7 @@ func (s *starter) step(ctx context.Context) (*bootstrap.Member, error) {
 		s.force = err != nil
 		return nil, s.advise(err)
 	case startup.Install:
-		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Config.Dir, Layout: datadir.AutoRestore}.Finish()
+		return nil, datadir.Install{FS: vfs.OS(), Dir: s.Config.Dir, Layout: datadir.Restore}.Finish()
 	case startup.Restore:
 		return autorestore.Open(ctx, autorestore.Config{Start: start, History: s.Backup.History})
 	}

@@ -1,15 +1,14 @@
 package settings
 
 import (
-	"bytes"
 	"errors"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
 )
@@ -42,7 +41,7 @@ var continuousBackup = group{"Continuous backup", []Setting{
 		func(c *Server) *bool { return &c.Backup.AutoRestore }),
 	textSetting("backup-identity-file", "", "file with an age private key, for --backup-auto-restore",
 		func(c *Server) *string { return &c.Backup.Keys.IdentityFile }),
-	textSetting("backup-history", "", "history for --backup-auto-restore, if the archive has several candidates",
+	textSetting("backup-history", "", "history for --backup-auto-restore (default: the current one)",
 		func(c *Server) *string { return &c.Backup.History }),
 }}
 
@@ -83,9 +82,15 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	switch dir, err := archiveurl.Dir(b.URL); {
 	case err != nil:
 		return cli.InputError("%s: %w", values["backup-url"].where, err)
+	case archiveurl.IsRelative(b.URL) && !isMeantAsPath(b.URL):
+		return cli.InputError("%s %s is neither a URL nor an absolute path: use s3://bucket/prefix, or the absolute "+
+			"path of a mounted directory", values["backup-url"].where, b.URL)
 	case dir != "" && isWithin(dir, c.Config.Dir):
 		return cli.InputError("%s %s is inside the data directory, and would be lost with it: use a directory on "+
 			"another disk", values["backup-url"].where, b.URL)
+	}
+	if archiveurl.IsRelative(b.URL) {
+		c.notes = append(c.notes, "--backup-url "+b.URL+" depends on the working directory: use an absolute path")
 	}
 	if b.Keys.IdentityFile != "" && len(b.Keys.Recipients) == 0 {
 		c.notes = append(c.notes, "--backup-identity-file only decrypts: to encrypt backups, set --backup-recipients")
@@ -95,6 +100,13 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 			"--initial-cluster")
 	}
 	return nil
+}
+
+// isMeantAsPath reports whether a relative path starts with a dot, or exists. Otherwise an NFS export, a bucket without
+// its scheme or an unexpanded variable would become a directory on this host.
+func isMeantAsPath(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir() || strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
 }
 
 func isWithin(path, dir string) bool {
@@ -121,21 +133,11 @@ func (c *Server) ConfigureBackup() error {
 	if err != nil {
 		return cli.InputError("invalid backup settings: %w", err)
 	}
-	if b.AutoRestore && a.Encrypt != nil && !decryptsOwn(a) {
+	if b.AutoRestore && a.Encrypt != nil && !archiveurl.Objects(a).DecryptsOwn() {
 		return cli.InputError("--backup-auto-restore could not decrypt this cluster's backups: set " +
 			"--backup-identity-file to the private key of one of --backup-recipients")
 	}
 	a.FullInterval, a.Retention = b.interval, b.retention
 	c.Config.Archive = a
 	return nil
-}
-
-func decryptsOwn(a *balsa.Archive) bool {
-	var sealed bytes.Buffer
-	w, err := a.Encrypt(&sealed)
-	if err != nil || w.Close() != nil || a.Decrypt == nil {
-		return false
-	}
-	_, err = a.Decrypt(&sealed)
-	return err == nil
 }

@@ -5,25 +5,27 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"sync"
 	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // BackupCommand returns "balsa backup".
 func BackupCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "List, verify and restore continuous backups",
+		Short: "Take, list, verify and restore continuous backups",
 		Long: `Work with the archive that a cluster with --backup-url writes. URL is that
 setting: file:///path, a path, or s3://bucket/prefix. S3 credentials come from
-the AWS_ variables and files. These commands do not modify the archive.
+the AWS_ variables and files. Only "now" and "promote" modify the archive.
 
 To save a single file, use "balsa snapshot save".`,
 		Args: cli.UnknownCommand,
@@ -33,7 +35,8 @@ To save a single file, use "balsa snapshot save".`,
 	// In 0.2.0, "backup" is an alias of "snapshot".
 	save, status := snapshotSaveCommand(a), snapshotStatusCommand(a)
 	save.Hidden, status.Hidden = true, true
-	cmd.AddCommand(backupListCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), save, status)
+	cmd.AddCommand(backupListCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), backupNowCommand(a),
+		backupPromoteCommand(a), save, status)
 	return cmd
 }
 
@@ -95,21 +98,31 @@ func (f *archiveFlags) target() (t balsa.ArchiveTarget, err error) {
 	return t, nil
 }
 
-func (f *archiveFlags) open(url string) (*balsa.Archive, balsa.ArchiveTarget, error) {
+func (f *archiveFlags) open(a *cli.App, url string) (*balsa.Archive, balsa.ArchiveTarget, error) {
 	t, err := f.target()
 	if err != nil {
 		return nil, t, err
 	}
-	archive, err := openArchive(url, f.identity)
+	archive, err := openArchive(a, url, f.identity)
 	return archive, t, err
 }
 
-func openArchive(url, identity string) (*balsa.Archive, error) {
+// openArchive reports failed requests, because a command keeps retrying them for minutes.
+func openArchive(a *cli.App, url, identity string) (*balsa.Archive, error) {
 	if info, err := os.Stat(url); err == nil && !info.IsDir() {
 		return nil, cli.InputError(`%s is a file, not an archive: pass the --backup-url of the servers, or check a `+
 			`snapshot with "snapshot status"`, url)
 	}
-	archive, err := archiveurl.Open(url, archiveurl.Options{IdentityFile: identity})
+	var mu sync.Mutex
+	var warnedAt time.Time
+	archive, err := archiveurl.Open(url, archiveurl.Options{IdentityFile: identity, Failed: func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(warnedAt) >= logInterval {
+			warnedAt = time.Now()
+			fmt.Fprintf(a.Stderr, "Warning: %v; retrying\n", err)
+		}
+	}})
 	if err != nil {
 		return nil, cli.InputError("%w", err)
 	}
@@ -122,7 +135,8 @@ func ExplainArchive(a *cli.App, err error) error {
 	case errors.Is(err, balsa.ErrArchiveEncrypted):
 		return cli.InputError("%w: set --identity to a file with the private key of one of --backup-recipients", err)
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
-		return cli.InputError("%w, and pass its ID as --history", err)
+		return cli.InputError(`%w; pass its ID as --history, or make it current with "%s backup promote"`, err,
+			a.Program)
 	case errors.Is(err, balsa.ErrNotArchived):
 		return fmt.Errorf(`%w; "%s backup list" shows the restorable ranges`, err, a.Program)
 	case errors.Is(err, balsa.ErrArchiveEmpty):

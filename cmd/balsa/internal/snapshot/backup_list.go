@@ -3,13 +3,15 @@ package snapshot
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/dustin/go-humanize"
-	"github.com/spf13/cobra"
 )
 
 func backupListCommand(a *cli.App) *cobra.Command {
@@ -23,7 +25,7 @@ current one, unless --history names another. Listing needs no decryption key.`,
 	}
 	isJSON := addFormatFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		archive, err := openArchive(args[0], "")
+		archive, err := openArchive(a, args[0], "")
 		if err != nil {
 			return err
 		}
@@ -40,6 +42,10 @@ current one, unless --history names another. Listing needs no decryption key.`,
 		}
 		for _, h := range histories {
 			h.print(a.Stdout)
+		}
+		if !slices.ContainsFunc(histories, func(h *historyJSON) bool { return h.Current }) {
+			fmt.Fprintf(a.Stdout, "No history is current, so a restore needs --history. To choose one, run\n"+
+				"  %s backup promote %s ID\n", a.Program, cli.Quote(args[0]))
 		}
 		return nil
 	}

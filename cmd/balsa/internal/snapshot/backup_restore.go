@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
@@ -24,13 +26,14 @@ func backupRestoreCommand(a *cli.App) *cobra.Command {
 --revision, at --time, or by default at the newest point.
 
 For several members, run the command on each host with the same
---initial-cluster, and with the --history and --index that the first one prints.
-Or restore one member and let the others join it. The command reads the flags,
-variables and configuration file of "balsa server": pass the ones that the
-server will start with.
+--initial-cluster, and with the flags that the first one prints. Or restore one
+member and let the others join it. The command reads the flags, variables and
+configuration file of "balsa server": pass the ones that the server will start
+with. For a test, add --drill.
 
-The revision is bumped and older revisions are compacted, so that clients of the
-old cluster reload their caches. --bump-revision 0 keeps the revisions.`,
+The revision is bumped above all that the archive has, and older revisions are
+compacted, so that clients of the old cluster reload their caches.
+--bump-revision 0 keeps the revisions.`,
 		Args: cli.ArgCount(1, 1, "backup restore URL --data-dir DIR [flags]"),
 	}
 	r := &restoreFlags{}
@@ -71,21 +74,31 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 		return err
 	}
 	f.identity = cmp.Or(f.identity, m.server.Backup.Keys.IdentityFile)
-	archive, target, err := f.open(url)
+	from, target, err := f.open(a, url)
 	if err != nil {
 		return err
 	}
+	restorer := archive.Restorer{History: target.History}
+	if !r.drill {
+		restorer.Addresses = restore.Addresses(m.config)
+	}
+	chosen, err := archiveurl.Objects(from).Choose(cmd.Context(), restorer)
+	if err != nil {
+		return err
+	}
+	target.History, m.options.Above = chosen.History, chosen.RevisionMax
 	progress := newByteProgress(a, "")
 	target.Progress = replayProgress(progress)
 	result, err := m.create(cmd.Context(), a, progress, func(o restore.Options) (restore.Result, error) {
-		return restore.FromArchive(cmd.Context(), m.config, archive, target, o)
+		return restore.FromArchive(cmd.Context(), m.config, from, target, o)
 	})
 	if err != nil {
 		return err
 	}
-	from := result.From
-	fmt.Fprintf(a.Stdout, "That is the state of %s.\n", describePoint(from))
+	at := result.From
+	fmt.Fprintf(a.Stdout, "That is the state of %s.\n", describePoint(at))
 	// A revision or a time is not enough: leases and users change without a revision, and the archive may grow.
-	m.printNextSteps(a, cmd, result.Cluster, fmt.Sprintf("with --history %s --index %d", from.History, from.Index))
+	m.printNextSteps(a, cmd, result.Cluster, fmt.Sprintf("with --history %s --index %d --bump-revision %d",
+		at.History, at.Index, result.Raised))
 	return nil
 }

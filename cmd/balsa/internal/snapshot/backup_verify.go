@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 )
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {
@@ -25,8 +29,9 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 or the one that the flags select, into a temporary directory in TMPDIR, and
 compare the applied entries with the digests that the cluster recorded.
 
-With --endpoints, also compare HashKV with the running cluster. An encrypted
-archive needs --identity for everything but the checksums.`,
+With --endpoints, also check that the archive keeps up with the running cluster,
+and compare HashKV. An encrypted archive needs --identity for the trial restore
+and HashKV.`,
 		Args: cli.ArgCount(1, 1, "backup verify URL [flags]"),
 		// An endpoint in the environment may be another cluster's, and RunE cannot tell it from the flag.
 		PreRun: func(cmd *cobra.Command, _ []string) { v.live = cmd.Flags().Changed("endpoints") },
@@ -38,6 +43,8 @@ archive needs --identity for everything but the checksums.`,
 		},
 	}
 	v.flags = addArchiveFlags(cmd.Flags())
+	cmd.Flags().DurationVar(&v.ageMax, "max-age", 0,
+		"fail if the newest restorable moment is older (default: no limit)")
 	client.AddFlags(a, cmd, v.client)
 	endpoints := cmd.Flags().Lookup("endpoints")
 	endpoints.Usage, endpoints.DefValue = "compare with the cluster at these endpoints", "[]"
@@ -50,6 +57,7 @@ type verifier struct {
 	flags  *archiveFlags
 	client *client.Client
 	live   bool
+	ageMax time.Duration
 
 	text   io.Writer
 	result struct {
@@ -70,14 +78,21 @@ type trialJSON struct {
 }
 
 func (v *verifier) run(ctx context.Context, url string) error {
-	archive, target, err := v.flags.open(url)
+	archive, target, err := v.flags.open(v.a, url)
 	if err != nil {
 		return err
 	}
 	if v.text = v.a.Stdout; v.client.Format == "json" {
 		v.text = io.Discard
 	}
-	if v.result.Objects, err = archive.Verify(ctx, 0); err != nil {
+	objects, progress := archiveurl.Objects(archive), newByteProgress(v.a, "")
+	if err := v.checkLag(ctx, objects, target); err != nil {
+		return err
+	}
+	v.result.Objects, err = objects.Verify(ctx, func(n int) {
+		progress.show(func() string { return "verifying checksums: " + counted(int64(n), "object") })
+	})
+	if progress.Clear(); err != nil {
 		return err
 	}
 	fmt.Fprintf(v.text, "Checksums: %s verified.\n", counted(int64(v.result.Objects), "object"))
@@ -102,7 +117,45 @@ func (v *verifier) run(ctx context.Context, url string) error {
 	return (&client.Printer{W: v.a.Stdout}).JSON(v.result)
 }
 
-// warnOfGaps reports missing log segments before the last full backup, which neither checksums nor the trial detect.
+// lagMax is how long the archive may take to reach the revision that the cluster has now. That takes one upload, or a
+// few seconds more after an election.
+const lagMax = 15 * time.Second
+
+// checkLag fails if the newest point is too old, or does not catch up with the cluster.
+func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t balsa.ArchiveTarget) error {
+	var want int64
+	if v.live && len(v.flags.points()) == 0 {
+		if err := v.client.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+			s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+			want = s.GetHeader().GetRevision()
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	for end := time.Now().Add(lagMax); ; {
+		chosen, err := objects.Choose(ctx, archive.Restorer{History: t.History})
+		newest, age := chosen.Newest, time.Since(chosen.Newest.Time).Round(time.Second)
+		switch {
+		case err != nil:
+			return err
+		case newest.Revision < want && time.Now().After(end):
+			return fmt.Errorf(`the archive is behind: history %s ends at revision %d, %v ago, and the cluster is at `+
+				`revision %d: run "%s doctor"`, chosen.History, newest.Revision, age, want, v.a.Program)
+		case newest.Revision < want && !cli.Sleep(ctx, time.Second):
+			return cli.ErrInterrupted
+		case newest.Revision < want:
+		case v.ageMax > 0 && age > v.ageMax:
+			return fmt.Errorf(`the archive is stale: history %s ends at revision %d, %v ago, which exceeds --max-age: `+
+				`run "%s doctor"`, chosen.History, newest.Revision, age, v.a.Program)
+		default:
+			fmt.Fprintf(v.text, "Newest point: revision %d, %v ago.\n", newest.Revision, max(age, 0))
+			return nil
+		}
+	}
+}
+
+// warnOfGaps reports the gaps that uploaders have recorded, and those of 0.3.0, which records none.
 func warnOfGaps(w io.Writer, ranges []balsa.ArchiveRange) {
 	for _, h := range historiesOf(ranges) {
 		for i, next := range h.Ranges[1:] {

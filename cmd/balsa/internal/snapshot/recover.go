@@ -14,13 +14,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/transport"
-	"github.com/spf13/cobra"
 )
 
 // RecoverCommand returns "balsa recover".
@@ -124,6 +125,7 @@ including learners, must either have one or be listed in --dead.`,
 	fs.BoolVar(&o.Force, "force", false, "make a plan even if the survivors are a quorum")
 	fs.Int64Var(&o.Bump, "bump-revision", backup.RaiseDefault, "amount to add to the revision")
 	out := fs.StringP("out", "o", "plan.json", "file to write the plan to")
+	url := fs.String("backup-url", "", "the servers' archive, which may have lost writes (default: BALSA_BACKUP_URL)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Bump < 1 || o.Bump > 1<<60 {
 			return cli.InputError("--bump-revision %d must be between 1 and 2^60", o.Bump)
@@ -136,11 +138,12 @@ including learners, must either have one or be listed in --dead.`,
 		if err != nil {
 			return cli.InputError("%w", err)
 		}
+		advice := compareArchive(cmd, a, p, cmp.Or(*url, a.Getenv("BALSA_BACKUP_URL")))
 		if err := writeRecoveryFile(*out, recovery.File{Plan: p}); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.Stdout, "%v\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
-			p.Describe(), *out)
+		fmt.Fprintf(a.Stdout, "%v%s\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
+			p.Describe(), advice, *out)
 		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
 		for _, r := range append(others, p.Chosen()) {
 			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s  # on %s\n",
@@ -149,6 +152,30 @@ including learners, must either have one or be listed in --dead.`,
 		return nil
 	}
 	return cmd
+}
+
+// compareArchive raises the plan's revision above those in the archive, and says whether that has newer writes.
+func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string) (advice string) {
+	store := p.Chosen().Store
+	if store == nil {
+		return ""
+	}
+	if url == "" {
+		return "\nIf the cluster has continuous backup, the archive may have newer writes: pass --backup-url to " +
+			"compare.\n"
+	}
+	switch archived := archivedRevision(cmd.Context(), a, url); {
+	case archived == 0:
+		return "\nThe archive was not compared: it is empty, or could not be read.\n"
+	case archived <= store.Revision:
+		return fmt.Sprintf("\nThe archive ends at revision %d, so it has no newer writes.\n", archived)
+	default:
+		if !cmd.Flags().Changed("bump-revision") {
+			p.Revision = max(p.Revision, archived+backup.RaiseDefault)
+		}
+		return fmt.Sprintf("\nThe archive has revision %d, and the survivor only %d. This plan loses the writes in "+
+			"between.\nTo keep them, run \"%s backup restore\" instead.\n", archived, store.Revision, a.Program)
+	}
 }
 
 func readReports(ctx context.Context, a *cli.App, paths []string) (reports []recovery.Report, _ error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,7 +16,9 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
@@ -24,8 +27,8 @@ var restoreSettings = []string{"name", "data-dir", "initial-cluster", "initial-c
 
 // restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {
-	skipHashCheck, withoutUsers bool
-	etcdWAL                     string
+	skipHashCheck, withoutUsers, drill bool
+	etcdWAL                            string
 }
 
 func snapshotRestoreCommand(a *cli.App) *cobra.Command {
@@ -64,6 +67,7 @@ func (r *restoreFlags) register(cmd *cobra.Command) {
 		"accept a file without a checksum, such as a copy of etcd's db file")
 	fs.BoolVar(&r.withoutUsers, "without-users", false,
 		"drop the users and roles; anyone who can reach the cluster then has full access")
+	fs.BoolVar(&r.drill, "drill", false, "create a cluster that never uploads to an archive, whatever its settings")
 	fs.StringVar(&r.etcdWAL, "etcd-wal-dir", "", "WAL directory of the etcd in DIR, if it used --wal-dir")
 	fs.Uint64("initial-memory-map-size", 0, "") // etcdutl has it for its own database
 	for _, name := range []string{"mark-compacted", "initial-memory-map-size"} {
@@ -77,7 +81,7 @@ func (r *restoreFlags) options(fs *pflag.FlagSet) (o restore.Options, err error)
 	if o.Raise, err = strconv.ParseInt(text, 10, 64); err != nil || o.Raise < 0 {
 		return o, cli.InputError("--bump-revision %q must be a number, 0 or greater", text)
 	}
-	o.KeepRevisions, o.WithoutUsers = o.Raise == 0, r.withoutUsers
+	o.KeepRevisions, o.WithoutUsers, o.Drill = o.Raise == 0, r.withoutUsers, r.drill
 	if f := fs.Lookup("mark-compacted"); f.Changed {
 		mark, err := settings.ParseBool(f.Value.String())
 		if err != nil {
@@ -87,6 +91,9 @@ func (r *restoreFlags) options(fs *pflag.FlagSet) (o restore.Options, err error)
 			return o, cli.InputError("--mark-compacted=%s conflicts with --bump-revision %d: the history is "+
 				"compacted exactly when the revision is bumped; omit --mark-compacted", mark, o.Raise)
 		}
+	}
+	if !fs.Changed("bump-revision") {
+		o.Raise = 0 // restore.Bump may need more than the default
 	}
 	return o, nil
 }
@@ -141,6 +148,9 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if err != nil {
 		return err
 	}
+	if url := m.server.Backup.URL; url != "" && !m.options.KeepRevisions {
+		m.options.Above = archivedRevision(cmd.Context(), a, url)
+	}
 	progress := newByteProgress(a, "reading "+source)
 	from := restore.Snapshot{
 		Path: source, EtcdWAL: r.etcdWAL, SkipHashCheck: r.skipHashCheck, Progress: progress.update,
@@ -153,9 +163,27 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 			"was saved as a snapshot, it is truncated: use another copy", source)
 	}
 	if err == nil {
-		m.printNextSteps(a, cmd, result.Cluster, "from the same backup")
+		same := fmt.Sprintf("from the same backup, with --bump-revision %d,", result.Raised)
+		m.printNextSteps(a, cmd, result.Cluster, same)
 	}
 	return err
+}
+
+// archiveCheckMax bounds the wait for an archive that is only consulted. It may have been lost with the cluster.
+const archiveCheckMax = 30 * time.Second
+
+// archivedRevision returns the highest revision in an archive, or warns and returns zero.
+func archivedRevision(ctx context.Context, a *cli.App, url string) (revision int64) {
+	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
+	defer cancel()
+	archive, err := archiveurl.Open(url, archiveurl.Options{})
+	if err == nil {
+		revision, err = archiveurl.Objects(archive).RevisionMax(ctx)
+	}
+	if err != nil {
+		fmt.Fprintf(a.Stderr, "Warning: cannot read the archive, which may have higher revisions: %v\n", err)
+	}
+	return revision
 }
 
 // create runs a restore, and prints its result.
@@ -177,10 +205,17 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 		return restore.Result{}, err
 	}
 	fmt.Fprintf(a.Stdout, "%s has %s, restored and verified.\n", m.config.Dir, describeContent(result.Content))
+	if !o.KeepRevisions && result.Revision <= o.Above {
+		fmt.Fprintf(a.Stderr, "Warning: the archive has revision %d, which clients may have seen. Unless this member "+
+			"belongs to that cluster, restore again without --bump-revision.\n", o.Above)
+	}
+	if o.Drill {
+		fmt.Fprintln(a.Stdout, "This cluster is for a drill: it never uploads to an archive.")
+	}
 	return result, nil
 }
 
-func describeContent(c restore.Content) string {
+func describeContent(c detach.Content) string {
 	return contentOf(backup.Info{Keys: c.Keys, Leases: c.Leases, Revision: c.Revision})
 }
 

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/dustin/go-humanize"
-	"github.com/spf13/cobra"
 )
 
 // Command returns "balsa snapshot".
@@ -169,10 +170,11 @@ type byteProgress struct {
 }
 
 func newByteProgress(a *cli.App, what string) *byteProgress {
-	return &byteProgress{ProgressLine: cli.ProgressLine{W: a.Stderr}, what: what, terminal: a.IsTerminal(a.Stderr)}
+	return &byteProgress{cli.ProgressLine{W: a.Stderr}, what, a.IsTerminal(a.Stderr), time.Now()}
 }
 
-const progressInterval = 100 * time.Millisecond
+// How often progress is shown on a terminal, and written to a log.
+const progressInterval, logInterval = 100 * time.Millisecond, 10 * time.Second
 
 // phase returns an update function that also changes the label.
 func (p *byteProgress) phase(what string) func(done, total int64) {
@@ -183,13 +185,22 @@ func (p *byteProgress) phase(what string) func(done, total int64) {
 }
 
 func (p *byteProgress) update(done, total int64) {
-	if !p.terminal || time.Since(p.shown) < progressInterval {
+	p.show(func() string {
+		if total > 0 {
+			return fmt.Sprintf("%s: %d%%", p.what, 100*done/total)
+		}
+		return fmt.Sprintf("%s: %s", p.what, humanize.Bytes(uint64(done)))
+	})
+}
+
+func (p *byteProgress) show(text func() string) {
+	switch since := time.Since(p.shown); {
+	case p.terminal && since >= progressInterval:
+		p.Show(text())
+	case since >= logInterval:
+		fmt.Fprintln(p.W, text())
+	default:
 		return
 	}
 	p.shown = time.Now()
-	if total > 0 {
-		p.Show(fmt.Sprintf("%s: %d%%", p.what, 100*done/total))
-		return
-	}
-	p.Show(fmt.Sprintf("%s: %s", p.what, humanize.Bytes(uint64(done))))
 }

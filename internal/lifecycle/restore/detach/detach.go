@@ -1,4 +1,6 @@
-package restore
+// Package detach turns the state of an old cluster into that of a new one, and verifies what was written of it. Every
+// restore and recovery does so. It is apart from package restore because package backup must not link the disk store.
+package detach
 
 import (
 	"errors"
@@ -16,17 +18,29 @@ type Content struct {
 	Leases, Users             int
 }
 
-// summary is a state without its keys and values.
-type summary struct {
+// Summary is a state without its keys and values.
+type Summary struct {
 	Content
 	leases []kv.Lease
 	auth   auth.Parts
 }
 
-func summarize(store *kv.Store) (summary, error) {
+// Store adds raise to the revision and compacts the history, unless raise is zero, and forgets the old members.
+func Store(store *kv.Store, raise int64) (Summary, error) {
+	if raise != 0 {
+		if err := store.Raise(raise); err != nil {
+			return Summary{}, err
+		}
+	}
+	store.Detach()
+	return Summarize(store)
+}
+
+// Summarize describes a store.
+func Summarize(store *kv.Store) (Summary, error) {
 	r := store.Revisions()
 	defer r.Close()
-	s := summary{leases: r.Leases(), auth: store.Auth().Parts()}
+	s := Summary{leases: r.Leases(), auth: store.Auth().Parts()}
 	all, err := store.Range(kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
 	s.Content = Content{
 		Revision: r.Current, Compacted: r.Compacted, Keys: all.Count, Leases: len(s.leases), Users: len(s.auth.Users),
@@ -34,9 +48,9 @@ func summarize(store *kv.Store) (summary, error) {
 	return s, err
 }
 
-// compare returns an error if the store has another summary.
-func (s summary) compare(store *kv.Store) error {
-	switch got, err := summarize(store); {
+// Compare returns an error if the store has another summary.
+func (s Summary) Compare(store *kv.Store) error {
+	switch got, err := Summarize(store); {
 	case err != nil:
 		return err
 	case got.Content != s.Content:

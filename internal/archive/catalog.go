@@ -1,0 +1,202 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// catalog is one reading of an archive's manifests and ownership records.
+type catalog struct {
+	*Archive
+	all     []*history
+	records records
+	claimed []string // the histories of the claims that count; several if they were made at once
+	claim   header   // one of these claims; empty if it is corrupt
+}
+
+// read returns the catalog. pending is a history that counts although it has no manifest yet, or empty.
+func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
+	c.Archive = a
+	// Manifests first: a history is claimed before it has one.
+	if c.all, err = a.histories(ctx); err != nil {
+		return c, err
+	}
+	if c.records, err = a.listRecords(ctx); err != nil {
+		return c, err
+	}
+	return c, c.readClaim(ctx, pending)
+}
+
+// readClaim skips the claim of a history without objects. Its cluster has not completed a first full backup, and until
+// then the previous history is all there is.
+func (c *catalog) readClaim(ctx context.Context, pending string) error {
+	var last record
+	for _, r := range slices.Backward(c.records) {
+		if r.kind != kindClaim || r.number < last.number || slices.Contains(c.claimed, r.history) {
+			continue
+		}
+		if c.find(r.history) == nil && r.history != pending {
+			if log, err := c.listSegments(ctx, r.history, 0); err != nil {
+				return err
+			} else if len(log) == 0 {
+				continue
+			}
+			c.all = append(c.all, &history{id: r.history, corrupt: corrupt(fullDir+r.history+"-*",
+				"the history has a log, but its manifests are missing")})
+		}
+		last, c.claimed = r, append(c.claimed, r.history)
+	}
+	if last.name == "" {
+		return nil
+	}
+	o, err := c.get(ctx, last.name)
+	if c.claim = o.header; errors.Is(err, ErrCorrupt) { // its name still says which history is current
+		return nil
+	}
+	return err
+}
+
+func (c *catalog) find(id string) *history {
+	if i := slices.IndexFunc(c.all, func(h *history) bool { return h.id == id }); i >= 0 {
+		return c.all[i]
+	}
+	return nil
+}
+
+func (c *catalog) intact() []*history {
+	return slices.DeleteFunc(slices.Clone(c.all), func(h *history) bool { return len(h.fulls) == 0 })
+}
+
+func (c *catalog) isClaimed(id string) bool { return slices.Equal(c.claimed, []string{id}) }
+
+// pick returns the history whose ID starts with id, or the current one if id is empty. It has an intact manifest.
+func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
+	if len(c.all) == 0 {
+		return nil, c.whyEmpty(ctx)
+	}
+	found := slices.DeleteFunc(slices.Clone(c.all), func(h *history) bool {
+		return !strings.HasPrefix(h.id, strings.ToLower(id))
+	})
+	var err error
+	if id == "" {
+		found, err = c.contenders(ctx)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, fmt.Errorf("%w: the archive has no history %q, only %s", ErrNotArchived, id, joinIDs(c.all))
+	case len(found) > 1:
+		return nil, c.ambiguous(ctx, found)
+	case len(found[0].fulls) == 0:
+		return nil, found[0].corrupt
+	}
+	return found[0], nil
+}
+
+// whyEmpty returns ErrEmpty only if nothing shows that the archive has had a backup.
+func (c *catalog) whyEmpty(ctx context.Context) error {
+	for _, dir := range []string{logsDir, partsDir} {
+		if names, err := c.list(ctx, dir, ""); err != nil {
+			return err
+		} else if len(names) > 0 {
+			return fmt.Errorf("%w: the archive has objects in %s, but no manifest in %s: its first full backup has "+
+				"not "+
+				"completed, or its manifests were deleted", ErrCorrupt, dir, fullDir)
+		}
+	}
+	return ErrEmpty
+}
+
+// contenders returns the current history, or all between which an operator has to choose.
+func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
+	if len(c.claimed) == 0 {
+		return c.infer(ctx, c.all)
+	}
+	for _, h := range c.all {
+		s, listed := c.claim.standingOf(h.id)
+		contends := slices.Contains(c.claimed, h.id) || !listed && len(h.fulls) > 0
+		if !contends && (!listed || s.End.Index != 0) {
+			log, err := c.listSegments(ctx, h.id, s.End.Index)
+			if err != nil {
+				return nil, err
+			}
+			contends = len(log) > 0 || listed && (h.lastFull > s.End.Index || h.lastFullAt.After(s.End.Time))
+		}
+		if contends {
+			found = append(found, h)
+		}
+	}
+	return found, nil
+}
+
+func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
+	var texts []string
+	for _, h := range among {
+		if len(h.fulls) == 0 {
+			texts = append(texts, h.id+" (no intact full backup)")
+			continue
+		}
+		end, err := c.end(ctx, h)
+		if err != nil {
+			return err
+		}
+		texts = append(texts, fmt.Sprintf("%s (%s, up to %v)", h.id, strings.Join(h.addresses(), " "), end.Last))
+	}
+	return fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", "))
+}
+
+func joinIDs(all []*history) string {
+	var ids []string
+	for _, h := range all {
+		ids = append(ids, h.id)
+	}
+	return strings.Join(ids, ", ")
+}
+
+// others returns what the claim says about every history but one, including those that it does not list.
+func (c *catalog) others(except string) (all []standing) {
+	var ids []string
+	for _, h := range c.all {
+		ids = append(ids, h.id)
+	}
+	for _, r := range c.records {
+		if r.kind == kindRival { // it may have no manifest yet
+			ids = append(ids, r.history)
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if s, _ := c.claim.standingOf(id); id != except {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// Promote makes the history whose ID starts with id the current one, and returns its full ID.
+func (a *Archive) Promote(ctx context.Context, id string, now time.Time) (string, error) {
+	if id == "" {
+		return "", errors.New("no history is named: pass its ID")
+	}
+	c, err := a.read(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	h, err := c.pick(ctx, id)
+	if err != nil {
+		return "", err
+	}
+	m := h.newest()
+	claim := header{Cluster: m.Cluster, Incarnations: m.Incarnations, Encrypted: m.Encrypted, Reason: "promotion"}
+	for _, s := range c.others(h.id) {
+		claim.Others = append(claim.Others, standing{History: s.History, Retired: true})
+	}
+	// One generation is skipped, so that a claim that a leader makes from the same listing loses.
+	r := record{kind: kindClaim, history: h.id, number: c.records.nextGeneration() + 1, micros: now.UnixMicro()}
+	return h.id, a.putRecord(ctx, r, claim)
+}

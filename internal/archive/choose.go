@@ -1,0 +1,118 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// Restorer is the cluster that a restore creates.
+type Restorer struct {
+	History   string   // a prefix of the ID; empty for the current one
+	Addresses []string // of its members; none for a drill
+	// Automatic means that History is a setting, which may have been left in place since an earlier restore.
+	Automatic bool
+}
+
+// Choice is the result of Choose.
+type Choice struct {
+	History     string
+	Newest      Point
+	RevisionMax int64 // of all histories
+}
+
+// Choose returns the history from which a cluster is restored.
+func (a *Archive) Choose(ctx context.Context, r Restorer) (Choice, error) {
+	c, err := a.read(ctx, "")
+	if err != nil {
+		return Choice{}, err
+	}
+	h, err := c.pick(ctx, r.History)
+	switch {
+	case err != nil:
+	case r.History == "":
+		err = c.checkAddresses(ctx, h, r.Addresses)
+	case r.Automatic:
+		h, err = c.ownSuccessor(ctx, h, r.Addresses)
+	}
+	if err != nil {
+		return Choice{}, err
+	}
+	end, err := a.end(ctx, h)
+	if err != nil {
+		return Choice{}, err
+	}
+	highest, err := c.revisionMax(ctx)
+	return Choice{h.id, end.Last.Point, highest}, err
+}
+
+// RevisionMax returns the highest revision in any history.
+func (a *Archive) RevisionMax(ctx context.Context) (int64, error) {
+	c, err := a.read(ctx, "")
+	if err != nil {
+		return 0, err
+	}
+	return c.revisionMax(ctx)
+}
+
+func (c *catalog) revisionMax(ctx context.Context) (highest int64, _ error) {
+	for _, h := range c.intact() {
+		end, err := c.end(ctx, h)
+		if err != nil {
+			return 0, err
+		}
+		highest = max(highest, end.Last.Revision)
+	}
+	return highest, nil
+}
+
+// checkAddresses rejects the current history if another one was written at the restorer's addresses, and the current
+// one was not. A drill that starts while production is down looks just like its restore on other hosts.
+func (c *catalog) checkAddresses(ctx context.Context, current *history, addresses []string) error {
+	among := []*history{current}
+	for _, h := range c.intact() {
+		if s, _ := c.claim.standingOf(h.id); !s.Retired && h.isAt(addresses) {
+			among = append(among, h)
+		}
+	}
+	if len(among) == 1 || current.isAt(addresses) {
+		return nil
+	}
+	return c.ambiguous(ctx, among)
+}
+
+// ownSuccessor returns the named history, unless this very setting has restored the cluster from it before. Taking it
+// again would then discard all writes since.
+func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []string) (*history, error) {
+	contenders, err := c.contenders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range contenders {
+		if len(h.fulls) == 0 {
+			return nil, h.corrupt // it may be that successor
+		}
+		bySetting := h.isInferred() || slices.ContainsFunc(h.fulls, func(m object) bool { return m.Named })
+		switch here := h.isAt(addresses); {
+		case !slices.Contains(h.newest().Replaces, named.id), !here && (!bySetting || h.isInferred()):
+		case here && bySetting && len(contenders) == 1:
+			return h, nil
+		default:
+			return nil, fmt.Errorf("%w: history %s has replaced %s, and may be this cluster's: name that one, or "+
+				"promote %[3]s to discard its writes", ErrAmbiguous, h.id, named.id)
+		}
+	}
+	return named, nil
+}
+
+// OriginAt returns the origin of a cluster that is restored from a point of a history.
+func OriginAt(history string, p Point) datadir.Origin {
+	id, _ := strconv.ParseUint(history, 16, 64) // it is from an object's name
+	return datadir.Origin{
+		Kind: datadir.FromBackup, History: id,
+		Index: uint64(p.Index), Term: uint64(p.Term), Revision: uint64(p.Revision),
+	}
+}

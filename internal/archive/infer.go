@@ -1,0 +1,83 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+// An archive of 0.3.0 has no claims, so its current history is inferred from times. A leader records the result.
+
+// overlapMax is how long a history can seem to continue after its successor has started, because clocks differ. Beyond
+// it both clusters ran at once, such as a test restore beside the original, and only an operator can choose.
+const overlapMax = 10 * time.Second
+
+// span is a history and its last point.
+type span struct {
+	*history
+	end Point
+}
+
+// infer returns the histories that no other one has replaced.
+func (a *Archive) infer(ctx context.Context, all []*history) (left []*history, _ error) {
+	if len(all) <= 1 {
+		return all, nil
+	}
+	var spans []span
+	for _, h := range all {
+		if len(h.fulls) > 0 {
+			end, err := a.end(ctx, h)
+			if err != nil {
+				return nil, err
+			}
+			spans = append(spans, span{h, end.Last.Point})
+		}
+	}
+	for _, h := range all {
+		if err := a.checkAbandoned(ctx, h, spans); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range spans {
+		if !slices.ContainsFunc(spans, s.isReplacedBy) {
+			left = append(left, s.history)
+		}
+	}
+	if len(left) == 0 {
+		return all, nil
+	}
+	return left, nil
+}
+
+// checkAbandoned accepts a history without an intact manifest only if its uploader stopped before it had stored one,
+// and another history has outlasted it. Otherwise it may be the newest one.
+func (a *Archive) checkAbandoned(ctx context.Context, h *history, intact []span) error {
+	if len(h.fulls) > 0 {
+		return nil
+	}
+	log, err := a.listSegments(ctx, h.id, 0)
+	outlasted := slices.ContainsFunc(intact, func(s span) bool { return s.end.Time.After(h.lastFullAt) })
+	if err == nil && (len(log) > 0 || !outlasted) {
+		return h.corrupt
+	}
+	return err
+}
+
+func (s span) isReplacedBy(o span) bool {
+	old, next := s.newest(), o.newest()
+	if slices.Contains(next.Replaces, s.id) { // a later release would have made a claim
+		return o.isInferred() && !o.end.Time.Before(s.end.Time) && s.end.Time.Sub(next.Started) <= overlapMax
+	}
+	return old.isTwinOf(&next.header) && cmp.Or(cmp.Compare(s.end.Index, o.end.Index), cmp.Compare(s.id, o.id)) < 0
+}
+
+// isInferred reports whether 0.3.0 has started a history.
+func (h *history) isInferred() bool { return !h.fulls[0].Recorded }
+
+// isTwinOf reports whether two leaders of one cluster have each started a history, because the store did not list the
+// other's yet.
+func (h *header) isTwinOf(o *header) bool {
+	return h.Cluster == o.Cluster && h.hasMemberOf(o.Incarnations) &&
+		!slices.Contains(h.Replaces, o.History) && !slices.Contains(o.Replaces, h.History)
+}

@@ -1,0 +1,114 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// recordDir has the ownership records, owner/KIND-HISTORY-NUMBER-WRITER-TIME-CHECKSUM. All that a leader needs is in
+// their names, so one listing shows it whether another cluster uses the archive.
+const recordDir = "owner/"
+
+type recordKind string
+
+const (
+	// A claim makes a history the current one. Its number is a generation, and the highest one counts.
+	kindClaim recordKind = "current"
+
+	// The number of all other kinds is a Raft term. The last of the next three says who holds a history.
+	kindWriting  recordKind = "writing"
+	kindRival    recordKind = "rival"    // writing, but the history is not the current one; it is renewed
+	kindReleased recordKind = "released" // at a clean stop, so nobody has to ask
+
+	// A leader asks before it continues or replaces a history whose holder may still run. If it does, it objects. An
+	// objection has the term and the writer of the question.
+	kindQuestion  recordKind = "asking"
+	kindObjection recordKind = "objection"
+)
+
+// record is the parsed name of an ownership record.
+type record struct {
+	name    string
+	kind    recordKind
+	history string
+	number  uint64
+	writer  uint64 // a random ID of the process
+	micros  int64
+}
+
+// records are sorted by number, and then by time.
+type records []record
+
+func (a *Archive) listRecords(ctx context.Context) (all records, _ error) {
+	names, err := a.list(ctx, recordDir, "")
+	for _, name := range names {
+		kind, _, _ := strings.Cut(strings.TrimPrefix(name, recordDir), "-")
+		if n, ok := parseName(recordDir+kind+"-", name, 4); ok {
+			all = append(all, record{name, recordKind(kind), hexID(n[0]), n[1], n[2], int64(n[3])})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b record) int {
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(a.micros, b.micros))
+	})
+	return all, err
+}
+
+func (a *Archive) putRecord(ctx context.Context, r record, h header) error {
+	h.History = r.history
+	data, err := h.appendTo(nil)
+	if err != nil {
+		return err
+	}
+	return a.put(ctx, fmt.Sprintf("%s%s-%s-%016x-%016x-%016x-%s",
+		recordDir, r.kind, r.history, r.number, r.writer, uint64(r.micros), checksum(data)), data)
+}
+
+func (r record) time() time.Time { return time.UnixMicro(r.micros) }
+
+// holder returns the record of the last leader that has written a history, or zero.
+func (all records) holder(history string) record {
+	for _, r := range slices.Backward(all) {
+		if r.history == history && (r.kind == kindWriting || r.kind == kindRival || r.kind == kindReleased) {
+			return r
+		}
+	}
+	return record{}
+}
+
+// hasObjection reports whether the holder of a history has objected to a writer in a term.
+func (all records) hasObjection(history string, term, writer uint64) bool {
+	return slices.ContainsFunc(all, func(r record) bool {
+		return r.kind == kindObjection && r.history == history && r.number == term && r.writer == writer
+	})
+}
+
+// nextGeneration returns the number of a new claim.
+func (all records) nextGeneration() uint64 {
+	for _, r := range slices.Backward(all) {
+		if r.kind == kindClaim {
+			return r.number + 1
+		}
+	}
+	return 1
+}
+
+// standing is what a claim says about another history. One that it does not list makes the archive ambiguous.
+type standing struct {
+	History string `json:"history"`
+	// End is set if the history was current before. If it grows beyond that, its cluster was not lost after all.
+	End Point `json:"end,omitzero"`
+	// Retired means that an operator has chosen another history over it.
+	Retired bool `json:"retired,omitzero"`
+}
+
+func (h *header) standingOf(history string) (_ standing, listed bool) {
+	i := slices.IndexFunc(h.Others, func(s standing) bool { return s.History == history })
+	if i < 0 {
+		return standing{History: history}, false
+	}
+	return h.Others[i], true
+}

@@ -1,0 +1,200 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// A leader audits its history: it plans a restore of the newest point, and reads what that would read. It downloads
+// each object when it first sees it, whenever the store lists another version, and again in turn.
+
+// scrubObjectsMax bounds the objects that an audit reads in turn. It reads at most PartBytes that way.
+const scrubObjectsMax = 256
+
+// auditor is the state between audits. StepFull owns it.
+type auditor struct {
+	verified map[string]string // the version of each object
+	scrubbed string            // the last name that was read in turn
+	doubted  bool              // the last plan has failed
+	decrypts bool              // Decrypt is the inverse of Encrypt
+}
+
+// auditResult is guarded by Uploader.mu.
+type auditResult struct {
+	term   raft.Term
+	at     time.Time
+	retry  bool  // soon
+	damage error // why a restore would fail
+	rekey  bool  // some objects are not encrypted as new ones are
+
+	repairedAt  time.Time
+	repairPause time.Duration // damage that a full backup does not repair must not cause one after the other
+}
+
+// errOtherKey is damage: the key may be lost, which is a common reason for a change.
+var errOtherKey = errors.New("it was encrypted for other keys")
+
+// isAuditDue reports whether StepFull would audit. The caller holds mu.
+func (u *Uploader) isAuditDue(term raft.Term) bool {
+	rounds := u.relocateRounds()
+	if u.audited.retry {
+		rounds = followRounds
+	}
+	return term != 0 && term == u.term && u.isRestorable() && u.logErr == nil &&
+		(u.audited.term != term || u.since(u.audited.at)/rounds >= u.options.LogInterval)
+}
+
+// audit also prunes. So a new leader reports a failure of that as soon as the last one did.
+func (u *Uploader) audit(ctx context.Context) {
+	cursor, _ := u.snapshot()
+	c, err := u.archive.read(ctx, "")
+	h := c.find(cursor.full.History)
+	var found auditResult
+	switch {
+	case err != nil:
+	case h == nil || len(h.fulls) == 0 || h.newest().Last.Index < cursor.full.Last.Index:
+		u.auditor.doubted = true // the listing is late, or locate is about to find that the manifest is gone
+	default:
+		found, err = u.inspect(ctx, &c, h)
+	}
+	if err == nil && h != nil && found.damage == nil && !u.auditor.doubted { // older backups may be all that is left
+		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
+	}
+	u.report(ctx, "audit the archive", &u.auditErr, err)
+	u.update(func() { u.endAudit(cursor.term, found, err) })
+}
+
+// endAudit stores a result. The caller holds mu.
+func (u *Uploader) endAudit(term raft.Term, found auditResult, err error) {
+	a := &u.audited
+	a.term, a.at, a.retry = term, u.timeline.Now(), err != nil || u.pruneErr != nil || u.auditor.doubted
+	if err != nil {
+		return
+	}
+	if found.damage != nil && a.damage == nil {
+		u.status.Failures++
+		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.damage)
+	}
+	if a.damage, a.rekey = found.damage, found.rekey; a.damage == nil && !a.rekey && !a.retry {
+		a.repairPause = 0
+	}
+}
+
+// inspect returns an error only if it could not find out.
+func (u *Uploader) inspect(ctx context.Context, c *catalog, h *history) (found auditResult, _ error) {
+	p, err := c.plan(ctx, Target{History: h.id})
+	if errors.Is(err, ErrNotArchived) && !u.auditor.doubted { // a listing can miss a segment that is being uploaded
+		u.auditor.doubted = true
+		return found, nil
+	}
+	if u.auditor.doubted = errors.Is(err, ErrNotArchived); err == nil {
+		found.rekey, err = u.readPlan(ctx, p)
+	}
+	if errors.Is(err, ErrNotArchived) || errors.Is(err, ErrCorrupt) || errors.Is(err, errOtherKey) {
+		found.damage, err = fmt.Errorf("a restore would fail until a new full backup is complete: %w", err), nil
+	}
+	return found, err
+}
+
+// readPlan verifies the objects of a plan. Like a replay, it does without a corrupt segment that others overlap.
+func (u *Uploader) readPlan(ctx context.Context, p plan) (rekey bool, _ error) {
+	full := &p.fulls[p.base]
+	versions, err := u.archive.versions(ctx, dataDir(p.id), backupID(full.Last.Point))
+	if err != nil {
+		return false, err
+	}
+	log, err := u.archive.versions(ctx, logDir(p.id), hexID(uint64(full.Last.Index+1)))
+	if err != nil {
+		return false, err
+	}
+	maps.Copy(versions, log)
+	for {
+		linked, _ := chain(p.segments, full.Last.Index)
+		names := full.partNames()
+		for _, s := range linked {
+			names = append(names, s.name)
+		}
+		rekey, failed, err := u.readObjects(ctx, names, versions)
+		i := slices.IndexFunc(linked, func(s segmentName) bool { return s.name == failed })
+		if i < 0 || !errors.Is(err, ErrCorrupt) {
+			return rekey, err
+		}
+		p.drop(linked[i])
+		if _, end := chain(p.segments, full.Last.Index); end < p.last {
+			return rekey, err
+		}
+	}
+}
+
+// readObjects returns the first of some ascending names that fails.
+func (u *Uploader) readObjects(
+	ctx context.Context, names []string, versions map[string]string,
+) (rekey bool, failed string, _ error) {
+	a := &u.auditor
+	maps.DeleteFunc(a.verified, func(name, version string) bool {
+		listed, ok := versions[name]
+		return !ok || listed != version
+	})
+	objects, budget := scrubObjectsMax, u.options.PartBytes
+	for _, name := range names {
+		_, verified := a.verified[name]
+		inTurn := name > a.scrubbed && objects > 0 && budget > 0
+		if verified && !inTurn {
+			continue
+		}
+		delete(a.verified, name)
+		o, err := u.archive.get(ctx, name)
+		if err == nil {
+			err = u.checkKey(o)
+		}
+		if err != nil {
+			return rekey, name, err
+		}
+		if inTurn {
+			a.scrubbed, objects, budget = name, objects-1, budget-len(o.payload)
+		}
+		if u.archive.Encrypt != nil && (!o.Encrypted || o.Key != u.archive.KeyID) {
+			return true, "", nil // the full backup that follows makes the rest irrelevant
+		}
+		a.verified[name] = versions[name]
+	}
+	if objects > 0 && budget > 0 {
+		a.scrubbed = ""
+	}
+	return false, "", nil
+}
+
+// checkKey returns errOtherKey if the configured keys may not decrypt an object.
+func (u *Uploader) checkKey(o object) error {
+	other := o.Key != "" && u.archive.KeyID != "" && o.Key != u.archive.KeyID
+	if u.auditor.decrypts {
+		_, err := u.archive.decrypt(o)
+		other = err != nil
+	}
+	if other {
+		return fmt.Errorf("object %s: %w", o.name, errOtherKey)
+	}
+	return nil
+}
+
+// DecryptsOwn reports whether the archive has keys, and can read what it writes.
+func (a *Archive) DecryptsOwn() bool {
+	if a.Encrypt == nil || a.Decrypt == nil {
+		return false
+	}
+	probe := []byte("balsa")
+	data, err := a.encode(header{}, probe)
+	if err != nil {
+		return false
+	}
+	o, _ := decodeObject("", data) // it was just encoded
+	plain, err := a.plain(o)
+	return err == nil && bytes.Equal(plain, probe)
+}

@@ -1,0 +1,297 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Nothing in a data directory tells a copy from its original, or a drill from the restore of a lost cluster. The one
+// difference is whether the original still runs. So a leader asks, and the holder of a history objects.
+
+const (
+	// pollMax is the longest time between two listings of the records by a leader.
+	pollMax = 2 * time.Second
+	// rivalRounds is after how many LogIntervals a rival renews its record. It counts as running for thrice as long.
+	rivalRounds = 15
+)
+
+// tenure is what a leader has done about ownership in one term. StepLog owns it.
+type tenure struct {
+	term     raft.Term
+	proposed header              // a new history, while its leader waits for an objection
+	asked    map[string]question // by history
+	holds    string              // the history for which it has written a record
+	seen     records             // at the last locate
+}
+
+type question struct {
+	at   time.Time
+	last raft.Index // of the history
+}
+
+// conflict is why the archive is not this cluster's alone.
+type conflict struct {
+	err       error
+	displaced bool // a restore does not take this cluster's history by default
+}
+
+// errWaiting is no failure: the holder of a history has time to object.
+var errWaiting = errors.New("waiting for an objection")
+
+func (u *Uploader) pollInterval() time.Duration { return min(u.options.LogInterval, pollMax) }
+
+// grace ends just before the second poll after a question.
+func (u *Uploader) grace() time.Duration { return u.pollInterval() * 7 / 4 }
+
+// write stores a record of this process. Its times ascend, even if the clock does not.
+func (u *Uploader) write(ctx context.Context, r record, h header) error {
+	if r.writer == 0 {
+		r.writer = u.id
+	}
+	u.recordedAt = max(u.recordedAt+1, u.timeline.Now().UnixMicro())
+	r.micros, h.Cluster, h.Member = u.recordedAt, u.options.Cluster, u.options.Member
+	return u.archive.putRecord(ctx, r, h)
+}
+
+// isTaken reports whether another cluster has a history. This member's leadership was confirmed after the listing, so
+// no leader of its own cluster has written in the same or a later term.
+func (u *Uploader) isTaken(all records, history string) bool {
+	holder, term := all.holder(history), uint64(u.tenure.term)
+	//mutant:false archive-clone-continues
+	return holder.number >= term && holder.writer != u.id || all.hasObjection(history, term, u.id)
+}
+
+// mayBeForeign reports whether the holder of one of this cluster's histories may be a running copy of it. It is not if
+// this process has been in the cluster since that holder's term.
+func (u *Uploader) mayBeForeign(holder record) bool {
+	return holder.kind != "" && holder.kind != kindReleased && holder.number < uint64(u.firstTerm)
+}
+
+// object responds to the questions about the history that this leader holds.
+func (u *Uploader) object(ctx context.Context, all records) error {
+	t := &u.tenure
+	for _, r := range all {
+		if r.kind != kindQuestion || r.history != t.holds || r.writer == u.id || u.isTaken(all, t.holds) ||
+			all.hasObjection(r.history, r.number, r.writer) {
+			continue
+		}
+		// After the listing. Otherwise a deposed leader would object to its successor.
+		if !u.confirm(ctx, t.term) {
+			return errNoQuorum
+		}
+		r.kind = kindObjection
+		if err := u.write(ctx, r, header{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ask returns nil once the holders of some histories have had time to object. readAt is from before the catalog.
+func (u *Uploader) ask(ctx context.Context, readAt time.Time, about ...*history) (waiting error) {
+	t := &u.tenure
+	for _, h := range about {
+		q, asked := t.asked[h.id]
+		if !asked {
+			r := record{kind: kindQuestion, history: h.id, number: uint64(t.term)}
+			if err := u.write(ctx, r, header{}); err != nil {
+				return err
+			}
+			t.asked[h.id] = question{u.timeline.Now(), h.lastIndex()}
+		}
+		if !asked || readAt.Sub(q.at).Abs() < u.grace() {
+			waiting = errWaiting
+		}
+	}
+	return waiting
+}
+
+// acquire records that this leader writes the history of m, and makes that the current one if it may.
+func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m header) (conflict, error) {
+	id, t := m.History, &u.tenure
+	if h := c.find(id); h != nil && t.holds != id && u.mayBeForeign(c.records.holder(id)) {
+		if err := u.ask(ctx, readAt, h); err != nil {
+			return conflict{}, err
+		}
+	}
+	others, claims := c.others(id), false
+	if c.isClaimed(id) { // it runs, so no history that has appeared beside it can have replaced it
+		claims = slices.ContainsFunc(others, func(s standing) bool { return !slices.Contains(c.claim.Others, s) })
+	} else {
+		var err error
+		if claims, err = u.mayTakeOver(ctx, c, readAt, m, others); err != nil {
+			return conflict{}, err
+		}
+	}
+	if claims {
+		claim := header{Incarnations: u.source.Incarnations(), Encrypted: u.archive.Encrypt != nil, Others: others}
+		r := record{kind: kindClaim, history: id, number: c.records.nextGeneration()}
+		if err := u.write(ctx, r, claim); err != nil {
+			return conflict{}, err
+		}
+		c.claimed, c.claim = []string{id}, claim
+	}
+	found, err := u.conflictIn(ctx, c, id)
+	if err != nil {
+		return found, err
+	}
+	return found, u.hold(ctx, c.records, id, found.displaced)
+}
+
+// mayTakeOver reports whether the history of m replaces the current one. It then sets the end of that in others.
+func (u *Uploader) mayTakeOver(
+	ctx context.Context, c *catalog, readAt time.Time, m header, others []standing,
+) (bool, error) {
+	previous, err := u.previous(ctx, c, m.History)
+	if err != nil {
+		return false, err
+	}
+	m.Cluster, m.Incarnations = u.options.Cluster, u.source.Incarnations()
+	var running []*history
+	ends := map[string]Point{}
+	for _, h := range previous {
+		if c.records.hasObjection(h.id, uint64(u.tenure.term), u.id) {
+			return false, nil
+		}
+		if !c.isOwn(h, &m) {
+			if ok, err := u.mayReplace(ctx, c, h, m); !ok {
+				return false, err
+			}
+			ends[h.id] = Point{Index: h.lastIndex(), Time: h.lastFullAt.UTC()}
+		}
+		if c.records.holder(h.id).kind != kindReleased {
+			running = append(running, h)
+		}
+	}
+	//mutant:false archive-takeover-without-asking
+	if err := u.ask(ctx, readAt, running...); err != nil {
+		return false, err
+	}
+	for i, s := range others {
+		if end, ok := ends[s.History]; ok {
+			others[i] = standing{History: s.History, End: end}
+		}
+	}
+	return true, nil
+}
+
+// previous returns the histories that have to give way for id to be the current one.
+func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found []*history, err error) {
+	for _, claimed := range c.claimed {
+		found = append(found, c.find(claimed))
+	}
+	if len(found) == 0 {
+		found, err = c.infer(ctx, c.intact())
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h == nil || h.id == id }), err
+}
+
+// isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
+func (c *catalog) isOwn(h *history, m *header) bool {
+	if len(h.fulls) > 0 {
+		return h.newest().isTwinOf(m)
+	}
+	return c.claim.History != h.id || c.claim.isTwinOf(m) // without an intact claim it has nothing to restore either
+}
+
+// mayReplace reports whether the new history of m may take the place of h, if the holder of that is gone. A history
+// that has started without doing so is left to an operator: a drill must not take over when production fails.
+func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m header) (bool, error) {
+	if u.tenure.holds == m.History || m.Last.Index != 0 || len(h.fulls) == 0 || !slices.Contains(m.Replaces, h.id) {
+		return false, nil
+	}
+	end, err := c.end(ctx, h)
+	// 0.3.0 never objects, but it may write.
+	if q, asked := u.tenure.asked[h.id]; err != nil || asked && h.lastIndex() > q.last {
+		return false, err
+	}
+	here, o := u.source.Addresses(), u.options.Origin
+	switch source := c.find(hexID(o.History)); {
+	case h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations): // reverted, or cloned
+		return h.isAt(here), nil
+	case !lacks(o, h.id, end.Last.Point):
+		return true, nil
+	case o.Kind == datadir.Recovered: // the operator wanted the newest data, and the archive has newer
+		return false, nil
+	default: // a rollback, unless it is at other addresses
+		return h.isAt(here) || source != nil && source.isAt(here), nil
+	}
+}
+
+// lacks reports whether a cluster is known to have started without some entries of a history.
+func lacks(o datadir.Origin, history string, end Point) bool {
+	switch {
+	case o.History != 0:
+		return hexID(o.History) != history || o.Index != 0 && o.Index < uint64(end.Index)
+	case o.Revision != 0:
+		return o.Revision < uint64(end.Revision)
+	}
+	return o.Index != 0 && o.Index < uint64(end.Index)
+}
+
+// conflictIn asks the restore's own planning whether it would take this cluster's history.
+func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (conflict, error) {
+	found, err := c.contenders(ctx)
+	if err != nil && !errors.Is(err, ErrCorrupt) {
+		return conflict{}, err
+	}
+	found = slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h.id == id })
+	if len(found) > 0 || !c.isClaimed(id) {
+		return conflict{fmt.Errorf("a restore would not take this cluster's history %s by default, because of "+
+			"history %s%s: promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found)), true}, nil
+	}
+	for _, r := range c.records {
+		if r.kind == kindRival && r.history != id && r == c.records.holder(r.history) &&
+			u.since(r.time()) < 3*rivalRounds*u.options.LogInterval {
+			return conflict{err: fmt.Errorf("another cluster writes history %s to this archive, in which this "+
+				"cluster's history %s stays current: stop it, or give it another archive", r.history, id)}, nil
+		}
+	}
+	return conflict{}, nil
+}
+
+// lostIn says what a recovered cluster could get back from other histories.
+func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) string {
+	for _, h := range others {
+		if o := u.options.Origin; o.Kind == datadir.Recovered && len(h.fulls) > 0 &&
+			slices.Contains(u.options.Former, h.newest().Cluster) {
+			if end, err := c.end(ctx, h); err == nil && lacks(o, h.id, end.Last.Point) {
+				return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end.Last)
+			}
+		}
+	}
+	return ""
+}
+
+// hold writes this leader's record if the archive lacks it, and deletes those that it makes obsolete.
+func (u *Uploader) hold(ctx context.Context, all records, id string, displaced bool) error {
+	r := record{kind: kindWriting, history: id, number: uint64(u.tenure.term)}
+	if displaced {
+		r.kind = kindRival
+	}
+	last := all.holder(id)
+	due := displaced && u.since(last.time()) >= rivalRounds*u.options.LogInterval/2
+	if last.kind == r.kind && last.number == r.number && !due {
+		u.tenure.holds = id
+		return nil
+	}
+	if err := u.write(ctx, r, header{}); err != nil {
+		return err
+	}
+	u.tenure.holds = id
+	for _, old := range all {
+		obsolete := old.history == id && old.number < r.number || old.writer == u.id && old.history == id ||
+			old.writer == u.id && old.kind == kindQuestion
+		// A failure is harmless here, and pruning reports it.
+		if obsolete && old.kind != kindClaim && u.archive.delete(ctx, old.name) != nil {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+)
+
+// backupAgeMax is that of the alert BalsaBackupStale.
+const backupAgeMax = 5 * time.Minute
+
+func checkBackup(c *cluster) (found []Finding) {
+	with := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup != nil })
+	if len(with) == 0 {
+		return nil
+	}
+	uploader := with[0]
+	if slices.Contains(with, c.leader) {
+		uploader = c.leader
+	}
+	if f := c.failingBackup(with, uploader); f.Problem != "" {
+		found = append(found, f)
+	}
+	if f := c.splitBackup(with); f.Problem != "" {
+		found = append(found, f)
+	}
+	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
+	if len(without) > 0 {
+		found = append(found, Finding{
+			Severity: Warning, Members: titles(without),
+			Problem: sprintf("%s %s no --backup-url, so backups stop while %s the leader.", list(titles(without)),
+				pick(len(without), "has", "have"), pick(len(without), "it is", "one of them is")),
+			Evidence: []string{"continuous backup is enabled on " + list(titles(with))},
+			Advice:   "Give all members the same backup settings, and restart them one at a time.",
+			Commands: []string{onHost("systemctl restart balsa", titles(without)...)},
+		})
+	}
+	return found
+}
+
+// failingBackup includes the errors of followers, because backups would stop if one of them became the leader.
+func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
+	r := uploader.seen.Report
+	b := r.Backup
+	f := Finding{
+		Severity: Warning, Evidence: []string{"no restorable moment is known"},
+		Advice: "Make the archive available again: check its server or mount, its free space, and each member's " +
+			"credentials and recipients. Backups resume by themselves. Until then, take one by hand.",
+		Commands: []string{c.command("snapshot", "save", "backup.db")},
+	}
+	since := func(t time.Time) time.Duration { return r.Time.Sub(cmp.Or(t, r.Started)) }
+	if !b.Newest.IsZero() {
+		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.Newest),
+			duration(max(since(b.Newest), 0)))
+	}
+	for _, m := range with {
+		if text := m.seen.Report.Backup.Error; text != "" {
+			f.Members, f.Evidence = append(f.Members, m.title), append(f.Evidence, m.title+": "+trim(text))
+		}
+	}
+	switch {
+	case b.Conflict:
+		url := shell.Quote(cmp.Or(b.URL, "BACKUP-URL"))
+		f.Problem = "The backup archive has the history of another cluster."
+		f.Advice = "Stop the other cluster, or give it its own --backup-url. If this cluster has the data that a " +
+			"restore should give, promote its history."
+		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
+	case len(f.Members) > 0:
+		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
+	case c.leader == nil: // nobody uploads
+	case since(b.Newest) > backupAgeMax:
+		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(since(b.Newest)))
+	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:
+		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
+			duration(b.Interval))
+		f.Advice = "Read the leader's log. If a full backup takes longer than --backup-interval, raise that."
+	}
+	return f
+}
+
+// backupFollowMax is how long a follower may take to notice a history: several of its polls.
+const backupFollowMax = 20 * time.Second
+
+// splitBackup finds the members that do not see what the leader uploads, as with a directory on each member's own disk.
+func (c *cluster) splitBackup(with []*member) Finding {
+	if !slices.Contains(with, c.leader) || c.leader.seen.Report.Backup.Newest.IsZero() {
+		return Finding{}
+	}
+	leader := c.leader.seen.Report
+	blind := slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
+		r := m.seen.Report
+		b, age := r.Backup, r.Time.Sub(r.Backup.Newest)
+		if b.Newest.IsZero() { // the leader's last full backup may be its first
+			return b.Error != "" ||
+				min(r.Time.Sub(r.Started), leader.Time.Sub(leader.Backup.LastFull)) < backupFollowMax
+		}
+		return b.Error != "" || age < backupAgeMax || leader.Time.Sub(leader.Backup.Newest) > backupFollowMax
+	})
+	if len(blind) == 0 {
+		return Finding{}
+	}
+	return Finding{
+		Severity: Warning, Members: titles(blind),
+		Problem: sprintf("%s %s not see the backups that %s uploads.", list(titles(blind)),
+			pick(len(blind), "does", "do"), c.leader.title),
+		Evidence: []string{sprintf("%s has archived history %s up to %s", c.leader.title, leader.Backup.History,
+			moment(leader.Backup.Newest))},
+		Advice: "Give all members the same --backup-url. A directory must be the same shared storage on all of them: " +
+			"check that it is mounted.",
+	}
+}

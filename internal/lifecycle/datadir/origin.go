@@ -1,0 +1,103 @@
+package datadir
+
+import (
+	"encoding/binary"
+	"strconv"
+	"strings"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Origin is the old data from which a cluster has started. Numbers that are not known are zero.
+//
+// After a migration it is where etcd's history ends: etcd cannot have committed an entry after Index, elected a leader
+// after Term, or passed Revision. An uploader finds out from it whether the cluster lacks writes that are archived.
+type Origin struct {
+	Kind                  OriginKind
+	History               uint64 // of the backup archive
+	Index, Term, Revision uint64 // before the revision was bumped
+}
+
+// OriginKind is how a cluster was made from old data.
+type OriginKind uint64
+
+// The values are stored.
+const (
+	Migrated       OriginKind = iota + 1 // from etcd's files, which etcdutl may have restored
+	FromBackup                           // a snapshot file, a data directory or an archive
+	RestoredByName                       // automatically, from the history that a setting names
+	Recovered                            // from a survivor
+)
+
+// originFile has a cluster ID and the fields of an Origin, u64 each.
+var originFile = File{Name: "origin", Noun: "an origin", Magic: "BALSAOR1", BodyBytes: 48}
+
+// Write records the origin of a cluster in dir, unless it is unknown.
+func (o Origin) Write(fsys vfs.FS, dir string, cluster uint64) error {
+	if o.Kind == 0 {
+		return nil
+	}
+	var body []byte
+	for _, n := range []uint64{cluster, uint64(o.Kind), o.History, o.Index, o.Term, o.Revision} {
+		body = binary.LittleEndian.AppendUint64(body, n)
+	}
+	return originFile.Write(fsys, dir, body)
+}
+
+// ReadOrigin returns what Write has recorded for a cluster, or zero.
+func ReadOrigin(fsys vfs.FS, dir string, cluster uint64) Origin {
+	body, err := originFile.Read(fsys, dir)
+	field := func(i int) uint64 { return binary.LittleEndian.Uint64(body[8*i:]) }
+	if err == nil && field(0) == cluster {
+		return Origin{OriginKind(field(1)), field(2), field(3), field(4), field(5)}
+	}
+	// The file of 0.3.0 is a line with the cluster ID and the history.
+	text, _ := (&File{Name: archiveOriginName, BodyBytes: 64}).readIn(fsys, dir)
+	of, rest, _ := strings.Cut(string(text), " ")
+	was, _ := strconv.ParseUint(of, 16, 64)
+	if history, err := strconv.ParseUint(strings.TrimSpace(rest), 16, 64); err == nil && was == cluster {
+		return Origin{Kind: FromBackup, History: history}
+	}
+	return Origin{}
+}
+
+// OfEtcd returns the origin of a migrated cluster, and zero for any other.
+func (o Origin) OfEtcd() Origin {
+	if o.Kind != Migrated {
+		return Origin{}
+	}
+	return o
+}
+
+// A response has room for two numbers, so an Origin takes two queries.
+const termQuery, revisionQuery = "+origin", "+origin.revision"
+
+// AskOrigin queries a peer for its OfEtcd. migrated is false unless its directory blocks etcd, and for 0.3.0.
+func AskOrigin(ask func(query string) (wire.Answer, error)) (o Origin, migrated bool, _ error) {
+	a, err := ask(termQuery)
+	if err != nil || a.Member == 0 || a.At == 0 {
+		return o, err == nil && a.Member != 0, err
+	}
+	b, err := ask(revisionQuery)
+	if err != nil {
+		return o, false, err
+	}
+	return Origin{Kind: Migrated, Index: uint64(a.At), Term: a.Incarnation, Revision: b.Incarnation}, true, nil
+}
+
+// AnswerOrigin responds to a query of AskOrigin. ok is false for any other.
+func AnswerOrigin(fsys vfs.FS, dir, query string) (a wire.Answer, ok bool) {
+	if query != termQuery && query != revisionQuery {
+		return a, false
+	}
+	if s, _ := Inspect(fsys, dir); s.BlocksEtcd {
+		o := s.Origin.OfEtcd()
+		a = wire.Answer{Member: s.Member, At: raft.Index(o.Index), Incarnation: o.Term}
+		if query == revisionQuery {
+			a.Incarnation = o.Revision
+		}
+	}
+	return a, true
+}

@@ -1,0 +1,124 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// manualDir exists from the start of a restore by a command until its end.
+func manualDir(dir string) string { return filepath.Join(dir, datadir.Restore.Work, "manual") }
+
+// CheckNoManual returns an error if a command is restoring into a data directory, or was interrupted.
+func CheckNoManual(dir string) error {
+	if isMissing(manualDir(dir)) {
+		return nil
+	}
+	return fmt.Errorf("a restore by a command into %s has not completed: run it again, or delete %s", dir,
+		manualDir(dir))
+}
+
+// run creates the data directory config.Dir. If the source is rejected, it leaves the directory as it was.
+func run(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
+	if o.Staged {
+		return build(ctx, config, o, load)
+	}
+	in := datadir.Install{FS: vfs.OS(), Dir: config.Dir, Layout: datadir.Restore}
+	undo := prepareUndo(in.Dir)
+	if err := checkEmpty(in); err != nil { // locking would create a file
+		return Result{}, err
+	}
+	if err := in.FS.MkdirAll(in.Dir); err != nil {
+		return Result{}, fmt.Errorf("create the data directory: %w", err)
+	}
+	lock, err := datadir.Lock(in.FS, in.Dir)
+	if err != nil {
+		return Result{}, err
+	}
+	defer lock.Close()
+	config.Dir = filepath.Join(manualDir(in.Dir), "new")
+	if err := begin(in, config.Dir); err != nil {
+		return Result{}, err
+	}
+	result, err := build(ctx, config, o, load)
+	if err != nil {
+		// After an interruption the directory stays marked, or a service manager could start an empty cluster here.
+		if os.RemoveAll(config.Dir) == nil && ctx.Err() == nil {
+			undo()
+		}
+		return Result{}, err
+	}
+	if err := in.Commit(config.Dir); err != nil {
+		return Result{}, err
+	}
+	return result, in.Finish()
+}
+
+// begin marks the directory, and removes what an earlier attempt has left.
+func begin(in datadir.Install, built string) error {
+	if err := in.Finish(); err != nil { // the earlier attempt was complete
+		return err
+	}
+	if err := checkEmpty(in); err != nil {
+		return err
+	}
+	if err := errors.Join(in.FS.MkdirAll(manualDir(in.Dir)), os.RemoveAll(built)); err != nil {
+		return err
+	}
+	if !hasPartial(in) {
+		return nil
+	}
+	return in.Clear(scratchDir)
+}
+
+// hasPartial reports whether 0.3.0 was interrupted. It restores in place.
+func hasPartial(in datadir.Install) bool {
+	m, err := datadir.ReadManifest(in.FS, in.Dir)
+	return errors.Is(err, datadir.ErrPartialRestore) || m.Member == 0 && !isMissing(filepath.Join(in.Dir, in.Old))
+}
+
+func checkEmpty(in datadir.Install) error {
+	if committed, err := in.IsCommitted(); err != nil || committed || hasPartial(in) {
+		return err
+	}
+	if cluster, member, err := balsa.FolderOwner(in.Dir); err == nil {
+		return fmt.Errorf("%s is the data directory of member %s of cluster %x, and was not changed: %w",
+			in.Dir, member.Hex(), cluster, balsa.ErrFolderInUse)
+	}
+	names, err := datadir.List(in.FS, in.Dir)
+	allowed := []string{datadir.LockName, datadir.LostAndFound, datadir.IdentityName + ".new", in.Work}
+	for _, name := range names {
+		if !slices.Contains(allowed, name) {
+			return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrFolderInUse)
+		}
+	}
+	return err
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// prepareUndo returns a function that removes what run creates. It keeps what exists now, such as an earlier mark.
+func prepareUndo(dir string) (undo func()) {
+	var created []string
+	if lock := filepath.Join(dir, datadir.LockName); isMissing(lock) {
+		created = append(created, lock)
+	}
+	for dir = manualDir(dir); isMissing(dir) && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		created = append(created, dir)
+	}
+	return func() {
+		for _, path := range created {
+			_ = os.Remove(path) // the next restore accepts what is left
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package api_test
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/transport/memnet"
+)
+
+// site runs sole members at any address, with one archive, on a simulated clock.
+type site struct {
+	t       *testing.T
+	archive *balsa.Archive
+}
+
+type sole struct {
+	*balsa.Node[int, int]
+	config balsa.Config
+}
+
+func withSite(t *testing.T, test func(*testing.T, site)) {
+	synctest.Test(t, func(t *testing.T) { test(t, site{t, &balsa.Archive{Store: &bucket{}}}) })
+}
+
+// at returns the settings of a member with an empty directory, on a network of its own.
+func (s site) at(host string) balsa.Config {
+	address := host + ":1"
+	return balsa.Config{
+		ID: 1, Dir: s.t.TempDir(), Members: []balsa.Member{{ID: 1, Address: address}}, Archive: s.archive,
+		Network: memnet.New().Host(host), Logger: slog.New(slog.DiscardHandler),
+	}
+}
+
+// start adds to the sum, and waits for longer than the uploader needs.
+func (s site) start(config balsa.Config, add int) sole {
+	s.t.Helper()
+	n, err := balsa.Open(s.t.Context(), config, &adder{})
+	s.must(err)
+	s.t.Cleanup(func() { n.Abort() })
+	m := sole{n, config}
+	s.add(m, add)
+	return m
+}
+
+func (s site) add(m sole, n int) {
+	s.t.Helper()
+	_, err := m.Propose(s.t.Context(), n)
+	s.must(err)
+	time.Sleep(15 * time.Second)
+}
+
+func (s site) restore(host string, target balsa.ArchiveTarget) balsa.Config {
+	s.t.Helper()
+	config := s.at(host)
+	_, err := balsa.RestoreArchive(s.t.Context(), config, s.archive, target, &adder{})
+	s.must(err)
+	return config
+}
+
+func (s site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// expect checks the default restore, and what each member reports: "current", "disturbed" or "displaced". A sum of zero
+// is for an ambiguous archive.
+func (s site) expect(sum int, want string, members ...sole) {
+	s.t.Helper()
+	var got []string
+	for _, m := range members {
+		switch a := m.Status().Archive; {
+		case a.Conflict && a.Newest.IsZero():
+			got = append(got, "displaced")
+		case a.Conflict:
+			got = append(got, "disturbed")
+		case a.Error == "" && time.Since(a.Newest) == 0:
+			got = append(got, "current")
+		default:
+			got = append(got, fmt.Sprintf("%+v", a))
+		}
+	}
+	if fmt.Sprint(got) != "["+want+"]" {
+		s.t.Fatalf("the members are %v, want %s", got, want)
+	}
+	if sum == 0 {
+		expectRejected(s.t, s.archive, newestMoment, balsa.ErrAmbiguousHistory, "")
+	} else {
+		expectArchived(s.t, s.archive, newestMoment, sum)
+	}
+}
+
+func (m sole) history() balsa.ArchiveTarget {
+	return balsa.ArchiveTarget{History: m.Status().Archive.History}
+}
+
+func TestDrillBesideIdleProduction(t *testing.T) {
+	for _, host := range []string{"production", "drill"} {
+		withSite(t, func(t *testing.T, s site) {
+			production := s.start(s.at("production"), 1)
+			drill := s.start(s.restore(host, newestMoment), 100)
+			s.expect(1, "disturbed displaced", production, drill)
+			time.Sleep(10 * time.Minute)
+			s.expect(1, "disturbed displaced", production, drill)
+
+			production.Abort() // the drill does not take over, not even at a restart
+			s.must(drill.Close())
+			drill = s.start(drill.config, 100)
+			s.expect(1, "displaced", drill)
+			production = s.start(s.restore("production", newestMoment), 1)
+			s.expect(2, "disturbed displaced", production, drill)
+			s.must(drill.Close())
+			time.Sleep(3 * time.Second)
+			s.expect(2, "current", production)
+		})
+	}
+}
+
+func TestDrillWhileProductionIsDown(t *testing.T) {
+	t.Run("of an old point", func(t *testing.T) {
+		withSite(t, func(t *testing.T, s site) {
+			production := s.start(s.at("production"), 1)
+			old := balsa.ArchiveTarget{Index: production.Status().Archive.Index}
+			s.add(production, 1)
+			production.Abort()
+			drill := s.start(s.restore("drill", old), 100)
+			s.expect(0, "displaced", drill)
+			s.must(drill.Close())
+			s.expect(3, "current", s.start(production.config, 1))
+		})
+	})
+	t.Run("of the newest point", func(t *testing.T) {
+		withSite(t, func(t *testing.T, s site) {
+			production := s.start(s.at("production"), 1)
+			first := production.history()
+			production.Abort()
+			drill := s.start(s.restore("drill", newestMoment), 100)
+			s.expect(101, "current", drill) // so far it is a restore on other hosts
+			_, err := balsa.RestoreArchive(t.Context(), s.at("production"), s.archive, newestMoment, &adder{})
+			if err == nil {
+				t.Fatal("production was restored from the drill's history")
+			}
+			production = s.start(production.config, 1)
+			s.expect(0, "displaced displaced", production, drill)
+			s.must(s.archive.Promote(t.Context(), 0, first.History))
+			time.Sleep(5 * time.Second)
+			s.expect(2, "disturbed displaced", production, drill)
+		})
+	})
+}
+
+func TestRollbackContinuesTheArchive(t *testing.T) {
+	withSite(t, func(t *testing.T, s site) {
+		m := s.start(s.at("production"), 1)
+		old := m.history()
+		old.Index = m.Status().Archive.Index
+		for _, add := range []int{10, 20} {
+			s.add(m, 100)
+			m.Abort()
+			m = s.start(s.restore("production", old), add)
+			s.expect(1+add, "current", m)
+		}
+	})
+}
+
+func TestCloneKeepsOutOfTheHistory(t *testing.T) {
+	for _, host := range []string{"production", "clone"} {
+		withSite(t, func(t *testing.T, s site) {
+			production := s.start(s.at("production"), 1)
+			history, config := production.history(), s.at(host)
+			s.must(os.CopyFS(config.Dir, os.DirFS(production.config.Dir)))
+			config.Members, config.Listen, config.Advertise = production.config.Members, host+":1", host+":1"
+			clone := s.start(config, 100)
+			s.expect(1, "disturbed displaced", production, clone)
+			for sum := 2; sum < 4; sum++ { // each finds its own history again
+				production.Abort()
+				production = s.start(production.config, 1)
+				clone.Abort()
+				clone = s.start(config, 100)
+				s.expect(sum, "disturbed displaced", production, clone)
+				expectArchived(t, s.archive, history, sum)
+			}
+		})
+	}
+}
+
+func TestRecoveryThatLosesArchivedWrites(t *testing.T) {
+	for lost, want := range map[int]string{0: "current", 10: "displaced"} {
+		withSite(t, func(t *testing.T, s site) {
+			m, survivor := s.start(s.at("production"), 1), s.at("production")
+			s.must(os.CopyFS(survivor.Dir, os.DirFS(m.config.Dir)))
+			if lost > 0 {
+				s.add(m, lost)
+			}
+			m.Abort()
+			_, err := balsa.ForceNewCluster(t.Context(), survivor, true)
+			s.must(err)
+			s.expect(max(2-lost, 0), want, s.start(survivor, 1))
+		})
+	}
+}
