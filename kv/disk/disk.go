@@ -228,8 +228,9 @@ func (s *store) awaitWriting() error {
 func (s *store) options() *pebble.Options {
 	o := &s.folder.Options
 	files := checkingFS{s.folder.pebbleFS(), s.report}
+	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.rests, &s.manifestSynced, o.SortDir != ""}
 	p := &pebble.Options{
-		FS:                          &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.rests, &s.manifestSynced},
+		FS:                          guarded,
 		Cache:                       s.folder.cache,
 		Comparer:                    comparer,
 		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one

@@ -21,6 +21,7 @@ type guard struct {
 	await   func() error // see store.awaitWriting
 	rests   *rests
 	synced  *atomic.Pointer[manifestEnd]
+	bulk    bool // see Options.SortDir
 }
 
 // do runs an operation that changes files, unless the store has stopped.
@@ -49,6 +50,9 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	f := &guardedFile{g: g, category: category}
 	if strings.HasPrefix(g.PathBase(name), manifestPrefix) {
 		f.manifest = name
+	}
+	if g.bulk && isTable(name) {
+		f.buffer = make([]byte, 0, bulkWriteBytes)
 	}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
@@ -114,15 +118,37 @@ type guardedFile struct {
 	category vfs.DiskWriteCategory
 	manifest string // its path, if it is a MANIFEST
 	written  int64
+	buffer   []byte // only for the tables of a bulk load
+}
+
+// bulkWriteBytes is the size of a bulk load's writes. Pebble's own 4 KiB would take half of its time.
+const bulkWriteBytes = 256 << 10
+
+func (f *guardedFile) write(b []byte) {
+	f.g.do(func() error {
+		_, err := f.File.Write(b)
+		return err
+	})
+}
+
+func (f *guardedFile) flush() {
+	if len(f.buffer) > 0 {
+		f.write(f.buffer)
+		f.buffer = f.buffer[:0]
+	}
 }
 
 // Write lets other goroutines go first. A compaction would keep a processor for ten milliseconds at a time, and the
 // steps of a write wait for one several times. It may also rest: see rest.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
-	f.g.do(func() error {
-		_, err := f.File.Write(b)
-		return err
-	})
+	if f.buffer != nil {
+		if len(f.buffer)+len(b) > bulkWriteBytes {
+			f.flush()
+		}
+		f.buffer = append(f.buffer, b...)
+		return len(b), nil
+	}
+	f.write(b)
 	f.written += int64(len(b))
 	runtime.Gosched()
 	f.g.rests.after(f.category, len(b))
@@ -130,6 +156,7 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 }
 
 func (f *guardedFile) Sync() error {
+	f.flush()
 	//mutant:skip disk-file-not-synced
 	f.g.do(func() error { return f.File.Sync() })
 	if f.manifest != "" && f.g.stopped() == nil {
@@ -139,12 +166,14 @@ func (f *guardedFile) Sync() error {
 }
 
 func (f *guardedFile) SyncData() error {
+	f.flush()
 	//mutant:skip disk-table-not-synced
 	f.g.do(func() error { return f.File.SyncData() })
 	return nil
 }
 
 func (f *guardedFile) SyncTo(length int64) (full bool, err error) {
+	f.flush()
 	f.g.do(func() (err error) {
 		full, err = f.File.SyncTo(length)
 		return err
@@ -161,6 +190,7 @@ func (f *guardedFile) Close() error {
 	if f.File == nil {
 		return nil
 	}
+	f.flush()
 	err := f.File.Close()
 	f.g.do(func() error { return err })
 	return nil

@@ -13,7 +13,7 @@ import (
 // ForMemory converts a data directory that was restored without Options.Memory, and has not been started yet. It leaves
 // any other directory alone.
 func ForMemory(ctx context.Context, dir string) error {
-	w := &workspace{ctx: ctx, dir: dir}
+	w := &workspace{ctx: ctx, dir: dir, inPlace: true}
 	if _, err := os.Stat(w.path(storeDir)); err != nil {
 		return nil
 	}

@@ -3,10 +3,10 @@
 //
 // It builds the disk store once, in a subdirectory that keeps any server from starting:
 //
-//  1. The source is loaded into the store. The revision is bumped, and the store is synced and closed.
+//  1. The source is loaded into the store. The revision is bumped, and the store is closed.
 //  2. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
 //     every block's checksum. The snapshot's bytes depend only on the state, and determine the cluster ID.
-//  3. The origin is recorded, and datadir.Install moves the files into place.
+//  3. The store is synced, the origin is recorded, and datadir.Install moves the files into place.
 package restore
 
 import (
@@ -163,11 +163,17 @@ func (j *job) readBack(w io.Writer) error {
 	if j.store.Store == nil { // RestoreFolder also calls it after an error
 		return nil
 	}
+	synced := make(chan error, 1)
+	if j.soleCopy {
+		go func() { synced <- j.syncStore() }() // meanwhile, so that little is left to wait for
+	} else {
+		close(synced)
+	}
 	r := j.snapshot(j.store.Store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
-	if err = errors.Join(err, j.store.Close()); err != nil || !j.soleCopy {
+	if err = errors.Join(err, <-synced, j.store.Close()); err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
-	return nil
+	return j.syncStore()
 }

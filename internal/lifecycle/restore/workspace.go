@@ -3,12 +3,14 @@ package restore
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Subdirectories of the data directory.
@@ -26,8 +28,9 @@ const (
 
 // workspace opens the store that a restore builds.
 type workspace struct {
-	ctx context.Context
-	dir string
+	ctx     context.Context
+	dir     string
+	inPlace bool // dir is a member's, and its store the only copy
 
 	// What the source knows about the new cluster.
 	origin  datadir.Origin
@@ -42,7 +45,28 @@ func (w *workspace) clear() error {
 }
 
 func (w *workspace) options(name string) disk.Options {
-	return disk.Options{Dir: w.path(name), SortDir: w.dir, CacheBytes: blockCacheBytes, MemtableBytes: memtableBytes}
+	return disk.Options{
+		Dir: w.path(name), SortDir: w.dir, CacheBytes: blockCacheBytes, MemtableBytes: memtableBytes,
+		UnsafeNoFsync: !w.inPlace, // a restore that is interrupted starts over; see syncStore
+	}
+}
+
+// syncStore makes the store's files durable. One fsync for each flush would leave the disk and the CPU idle in turn.
+func (w *workspace) syncStore() error {
+	return errors.Join(filepath.WalkDir(w.path(storeDir), func(path string, e fs.DirEntry, err error) error {
+		var f vfs.File
+		if err == nil && e.IsDir() {
+			err = vfs.OS().SyncDir(path)
+		} else if err == nil {
+			if f, err = vfs.OS().Open(path); err == nil {
+				err = errors.Join(f.Sync(), f.Close())
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // an open store has deleted it
+			return nil
+		}
+		return err
+	}), vfs.OS().SyncDir(w.dir))
 }
 
 func (w *workspace) openDisk() (kv.Disk, error) { return disk.Open(w.options(storeDir)) }
