@@ -122,7 +122,12 @@ func (m *machine[C, R]) prepareArchive(a *Archive) {
 }
 
 // Timeline tells the host whether the group is archived.
-func (m *machine[C, R]) Timeline() *archive.Timeline { return m.timeline }
+func (m *machine[C, R]) Timeline() archive.Recorder {
+	if m.timeline == nil {
+		return nil
+	}
+	return m.timeline
+}
 
 // SnapshotForArchive bypasses Config.MaySnapshot: a full disk must not prevent a backup.
 func (m *machine[C, R]) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
@@ -144,6 +149,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	o := archive.Options{
 		Cluster: cluster, Member: n.config.ID, Former: n.host.Former(),
 		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
+		Advertise:    n.config.Advertise,
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
 		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
 		Logger: n.config.Logger,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/digest"
 	"github.com/balsa-raft/balsa/host/internal/directory"
@@ -19,7 +18,7 @@ import (
 // archived is a Machine whose group may be archived.
 type archived interface {
 	// Timeline returns nil if the group is not archived.
-	Timeline() *archive.Timeline
+	Timeline() archive.Recorder
 	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
 	// other snapshots can be taken before write returns.
 	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
@@ -74,10 +73,10 @@ func (g *Group) holdForArchive(i raft.Index, s spare) raft.Index {
 		trigger = 0
 	}
 	usual := max(trigger, c.snapshotSize.Load(), s.upTo) + c.options.TailBytes
-	if g.host.log.GroupBytes(g.id)-usual > g.timeline.LogBytesMax {
-		return i
+	if from, ok := g.timeline.Needed(g.host.log.GroupBytes(g.id) - usual); ok {
+		return min(i, max(from, 1)-1)
 	}
-	return min(i, max(g.timeline.Archived(), 1)-1)
+	return i
 }
 
 // ArchiveSource returns the group as an uploader reads it. wait blocks until done is closed, or fails.
@@ -169,11 +168,7 @@ func (a *Applier) pinStream(g *Group, t *Taking, m snapshot.Meta) {
 		return
 	}
 	write = directory.WithSessions(g.onApplier.sessions.Pin(), write)
-	p := &archive.Pinned{Configuration: m.Configuration, Write: write}
-	p.Index, p.Term, p.Time = m.Index, m.Term, g.timeline.Now().UTC().Truncate(time.Microsecond)
-	if g.timeline.Revision != nil {
-		p.Revision = g.timeline.Revision()
-	}
+	p := &archive.Pinned{Point: g.timeline.PointAt(m.Index, m.Term), Configuration: m.Configuration, Write: write}
 	if !concurrent {
 		g.onApplier.compaction.busy.Store(true)
 		p.Write = func(w io.Writer) error {

@@ -34,8 +34,8 @@ type Group struct {
 	began   bool          // this member is one of those that the cluster began with
 	resumed snapshot.Meta // from which the machine was restored by Join; zero: from none
 
-	files    checkpoint.Store  // of machine, if it sends and restores checkpoints
-	timeline *archive.Timeline // nil unless the group is archived
+	files    checkpoint.Store // of machine, if it sends and restores checkpoints
+	timeline archive.Recorder // nil unless the group is archived
 
 	cameBack   bool // after a removal from this host: its log may be far behind what this directory once had
 	mayBeAhead bool // the log is being repaired, and may lack entries that the state machine has applied

@@ -376,7 +376,7 @@ func (s *Shard) deliver(g *Group, from raft.NodeID, m raft.Message) {
 	if m, ok := m.(raft.AppendEntries); ok && err == nil {
 		g.lag.committed = max(g.lag.committed, m.LeaderCommit)
 		if g.timeline != nil && g.onShard.raft.Leader() == from {
-			g.timeline.Heard(m.LeaderCommit)
+			g.timeline.Heard(m.Term, m.LeaderCommit)
 		}
 	}
 	var bad *raft.BadMessageError

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archive"
 )
 
 // archive returns Config.Archive with the server's defaults.
@@ -25,13 +26,11 @@ func (c Config) backupInterval() time.Duration {
 	return cmp.Or(c.Archive.FullInterval, 6*time.Hour)
 }
 
-func (c Config) backupURL() string {
-	if c.Archive != nil {
-		if s, ok := c.Archive.Store.(interface{ ArchiveURL() string }); ok {
-			return s.ArchiveURL()
-		}
+func (c Config) backupSettings() archive.Settings {
+	if c.Archive == nil {
+		return archive.Settings{}
 	}
-	return ""
+	return archive.SettingsOf(c.Archive.Store)
 }
 
 // ConcurrentSnapshots tells the node that several snapshots may be open at once. Otherwise a slow upload would block

@@ -443,7 +443,7 @@ func (c Config) memberConfig() member.Config {
 		CorruptCheckInterval:     c.CorruptCheckInterval,
 		CompactHashCheckInterval: c.CompactHashCheckInterval,
 		BackupInterval:           c.backupInterval(),
-		BackupURL:                c.backupURL(),
+		Backup:                   c.backupSettings(),
 		SlowRequest:              c.SlowRequest,
 		WatchProgressInterval:    c.WatchProgressInterval,
 		AuthTokenTTL:             c.AuthTokenTTL,

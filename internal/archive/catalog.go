@@ -31,8 +31,8 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 	return c, c.readClaim(ctx, pending)
 }
 
-// readClaim skips the claim of a history without objects. Its cluster has not completed a first full backup, and until
-// then the previous history is all there is.
+// readClaim skips the claim of a history that has never had a full backup. Until it has, the previous history is all
+// there is.
 func (c *catalog) readClaim(ctx context.Context, pending string) error {
 	var last record
 	for _, r := range slices.Backward(c.records) {
@@ -42,11 +42,11 @@ func (c *catalog) readClaim(ctx context.Context, pending string) error {
 		if c.find(r.history) == nil && r.history != pending {
 			if log, err := c.listSegments(ctx, r.history, 0); err != nil {
 				return err
-			} else if len(log) == 0 {
+			} else if len(log) == 0 && c.records.reached(r.history).kind == "" {
 				continue
 			}
 			c.all = append(c.all, &history{id: r.history, corrupt: corrupt(fullDir+r.history+"-*",
-				"the history has a log, but its manifests are missing")})
+				"the current history has lost its manifests: to restore another one, name or promote it")})
 		}
 		last, c.claimed = r, append(c.claimed, r.history)
 	}
@@ -109,6 +109,10 @@ func (c *catalog) whyEmpty(ctx context.Context) error {
 				"completed, or its manifests were deleted", ErrCorrupt, dir, fullDir)
 		}
 	}
+	if c.records.nextGeneration() > 1 {
+		return fmt.Errorf("%w: the archive has no objects but the records in %s: its first full backup has not "+
+			"completed, or was deleted", ErrCorrupt, recordDir)
+	}
 	return ErrEmpty
 }
 
@@ -165,7 +169,7 @@ func (c *catalog) others(except string) (all []standing) {
 		ids = append(ids, h.id)
 	}
 	for _, r := range c.records {
-		if r.kind == kindRival { // it may have no manifest yet
+		if r.kind == kindRival || r.kind == kindWriting { // it may have no manifest yet
 			ids = append(ids, r.history)
 		}
 	}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -30,14 +31,7 @@ func (a *Archive) Choose(ctx context.Context, r Restorer) (Choice, error) {
 	if err != nil {
 		return Choice{}, err
 	}
-	h, err := c.pick(ctx, r.History)
-	switch {
-	case err != nil:
-	case r.History == "":
-		err = c.checkAddresses(ctx, h, r.Addresses)
-	case r.Automatic:
-		h, err = c.ownSuccessor(ctx, h, r.Addresses)
-	}
+	h, err := c.choose(ctx, r)
 	if err != nil {
 		return Choice{}, err
 	}
@@ -47,6 +41,19 @@ func (a *Archive) Choose(ctx context.Context, r Restorer) (Choice, error) {
 	}
 	highest, err := c.revisionMax(ctx)
 	return Choice{h.id, end.Last.Point, highest}, err
+}
+
+func (c *catalog) choose(ctx context.Context, r Restorer) (*history, error) {
+	switch h, err := c.pick(ctx, r.History); {
+	case err != nil:
+		return nil, err
+	case r.History == "":
+		return h, c.checkAddresses(ctx, h, r.Addresses)
+	case r.Automatic:
+		return c.ownSuccessor(ctx, h, r.Addresses)
+	default:
+		return h, nil
+	}
 }
 
 // RevisionMax returns the highest revision in any history.
@@ -66,6 +73,15 @@ func (c *catalog) revisionMax(ctx context.Context) (highest int64, _ error) {
 		}
 		highest = max(highest, end.Last.Revision)
 	}
+	for _, r := range c.records {
+		if r.kind != kindReached {
+			continue
+		}
+		o, err := c.get(ctx, r.name) // the objects of its history may have been deleted
+		if highest = max(highest, o.Last.Revision); err != nil && !errors.Is(err, ErrCorrupt) {
+			return 0, err
+		}
+	}
 	return highest, nil
 }
 
@@ -81,7 +97,8 @@ func (c *catalog) checkAddresses(ctx context.Context, current *history, addresse
 	if len(among) == 1 || current.isAt(addresses) {
 		return nil
 	}
-	return c.ambiguous(ctx, among)
+	return fmt.Errorf("the current history %s was written at other peer addresses, and another one at these: %w",
+		current.id, c.ambiguous(ctx, among))
 }
 
 // ownSuccessor returns the named history, unless this very setting has restored the cluster from it before. Taking it
@@ -97,7 +114,7 @@ func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []
 		}
 		bySetting := h.isInferred() || slices.ContainsFunc(h.fulls, func(m object) bool { return m.Named })
 		switch here := h.isAt(addresses); {
-		case !slices.Contains(h.newest().Replaces, named.id), !here && (!bySetting || h.isInferred()):
+		case !c.descends(h, named.id), !here && (!bySetting || h.isInferred()):
 		case here && bySetting && len(contenders) == 1:
 			return h, nil
 		default:
@@ -106,6 +123,23 @@ func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []
 		}
 	}
 	return named, nil
+}
+
+// descends reports whether a history has replaced another, directly or not.
+func (c *catalog) descends(h *history, ancestor string) bool {
+	for ids := slices.Clone(h.newest().Replaces); len(ids) > 0 && h.id != ancestor; {
+		n := len(ids)
+		for _, o := range c.intact() {
+			if slices.Contains(ids, o.id) {
+				ids = append(ids, o.newest().Replaces...)
+			}
+		}
+		slices.Sort(ids)
+		if ids = slices.Compact(ids); len(ids) == n || slices.Contains(ids, ancestor) {
+			return slices.Contains(ids, ancestor)
+		}
+	}
+	return false
 }
 
 // OriginAt returns the origin of a cluster that is restored from a point of a history.

@@ -77,13 +77,14 @@ func TestTimelineIsBoundedAndNeverEarly(t *testing.T) {
 // TestLateEntries plays what a member observes. Each step takes 100 ms, or as many as it says.
 func TestLateEntries(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
-		"a follower":           {"hear 1, hear 2, apply 2, hear 2, hear 3, apply 3", ""},
-		"a paused follower":    {"hear 1, wait 60, hear 1, hear 3, apply 3, hear 3, hear 4, apply 4", "2-4 since 100"},
-		"after the backlog":    {"hear 1, wait 3, hear 1, hear 1, hear 1, hear 1, hear 1, hear 2, apply 2", ""},
-		"a slow applier":       {"hear 1, hear 2, hear 2, hear 2, hear 3, apply 3", "2-2 since 100"},
-		"a restart":            {"hear 5, apply 5, hear 5, hear 6, apply 6", "2-5 since 0"},
-		"an idle leader":       {"lead 1, lead 2, apply 2, wait 60, lead 3, apply 3", "2-2 since 0"},
-		"a predecessor's tail": {"hear 1, wait 10, lead 1, lead 4, apply 4, lead 5, apply 5", "2-4 since 100"},
+		"a follower":        {"hear 1, hear 2, apply 2, hear 2, hear 3, apply 3", ""},
+		"a paused follower": {"hear 1, wait 60, hear 1, hear 3, apply 3, hear 3, hear 4, apply 4", "2-4 since 100"},
+		"after the backlog": {"hear 1, wait 3, hear 1, hear 1, hear 1, hear 1, hear 1, hear 2, apply 2", ""},
+		"a slow applier":    {"hear 1, hear 2, hear 2, hear 2, hear 3, apply 3", "2-2 since 100"},
+		"a restart":         {"hear 5, apply 5, hear 5, hear 6, apply 6", "2-5 since 0"},
+		"an idle leader":    {"lead 1, lead 2, apply 2, wait 60, lead 3, apply 3", "2-2 since 0"},
+		"a predecessor's tail": {"wait 30, hear 1, wait 10, lead 1, lead 4, apply 4, lead 5, apply 5",
+			"2-4 since 1100"},
 	} {
 		now := time.UnixMilli(0)
 		line := Timeline{Now: func() time.Time { return now }}
@@ -95,7 +96,7 @@ func TestLateEntries(t *testing.T) {
 			case "wait":
 				now = now.Add(time.Duration(n-1) * 100 * time.Millisecond)
 			case "hear":
-				line.Heard(raft.Index(n))
+				line.Heard(1, raft.Index(n))
 			case "lead":
 				line.Leads(2, raft.Index(n))
 			case "apply":

@@ -96,6 +96,17 @@ func (a *Archive) reach(ctx context.Context, h *history, full *object) (header, 
 	})
 }
 
+// reachFrom returns the last entry that continues a position without a gap. A name is not enough: the object may be
+// corrupt, and then its entries are still needed.
+func (a *Archive) reachFrom(ctx context.Context, id string, from position) (position, error) {
+	all, err := a.listSegments(ctx, id, from.Index)
+	if err != nil {
+		return from, err
+	}
+	end, err := a.reach(ctx, &history{segments: all}, &object{header: header{Last: from}})
+	return end.Last, err
+}
+
 // head returns the header of the object with the highest index.
 func (a *Archive) head(ctx context.Context, h *history) (header, error) {
 	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })

@@ -20,13 +20,11 @@ type Range struct {
 // Ranges returns the restorable ranges, oldest first.
 func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 	c, err := a.read(ctx, "")
-	if err != nil {
+	if err != nil || len(c.all) == 0 {
 		return nil, err
 	}
 	current, unusable := c.pick(ctx, "")
-	if errors.Is(unusable, ErrEmpty) {
-		return nil, nil
-	} else if unusable != nil && !errors.Is(unusable, ErrAmbiguous) && !errors.Is(unusable, ErrCorrupt) {
+	if unusable != nil && !errors.Is(unusable, ErrAmbiguous) && !errors.Is(unusable, ErrCorrupt) {
 		return nil, unusable
 	}
 	all := c.intact()

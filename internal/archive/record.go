@@ -19,6 +19,10 @@ const (
 	// A claim makes a history the current one. Its number is a generation, and the highest one counts.
 	kindClaim recordKind = "current"
 
+	// This one has an index up to which a history was restorable. Without it, objects that were deleted from the end
+	// would go unnoticed.
+	kindReached recordKind = "reached"
+
 	// The number of all other kinds is a Raft term. The last of the next three says who holds a history.
 	kindWriting  recordKind = "writing"
 	kindRival    recordKind = "rival"    // writing, but the history is not the current one; it is renewed
@@ -73,6 +77,16 @@ func (r record) time() time.Time { return time.UnixMicro(r.micros) }
 func (all records) holder(history string) record {
 	for _, r := range slices.Backward(all) {
 		if r.history == history && (r.kind == kindWriting || r.kind == kindRival || r.kind == kindReleased) {
+			return r
+		}
+	}
+	return record{}
+}
+
+// reached returns the last record of that kind, or zero.
+func (all records) reached(history string) record {
+	for _, r := range slices.Backward(all) {
+		if r.history == history && r.kind == kindReached {
 			return r
 		}
 	}

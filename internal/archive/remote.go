@@ -16,17 +16,15 @@ func New(
 ) *Archive {
 	a := &Archive{Store: &remote{s, outageMax, new(atomic.Uint64)}, Encrypt: encrypt, Decrypt: decrypt, Prefetch: true}
 	a.Zstd, _ = s.(Zstd)
-	if k, ok := s.(interface{ KeyID() string }); ok {
-		a.KeyID = k.KeyID()
-	}
+	a.Settings = SettingsOf(s)
 	return a
 }
 
 // remote is a Store with deadlines and backoff. Without deadlines one lost response would stop the backups.
 type remote struct {
 	store     Store
-	patience  time.Duration // for how long a failed request is retried
-	responses *atomic.Uint64
+	patience  time.Duration  // for how long a failed request is retried
+	responses *atomic.Uint64 // successes, and requests to back off
 }
 
 const (
@@ -56,7 +54,7 @@ func (a *Archive) impatient() *Archive {
 	return &b
 }
 
-// responses returns how many requests have succeeded.
+// responses returns how often the store has responded.
 func (a *Archive) responses() uint64 {
 	if r, ok := a.Store.(*remote); ok {
 		return r.responses.Load()
@@ -74,11 +72,14 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 			r.responses.Add(1)
 			return value, err
 		}
+		if errors.Is(err, ErrBusy) {
+			r.responses.Add(1)
+		}
 		if attempt == 1 {
 			failedAt = time.Now()
 		}
 		patience := r.patience
-		if r.responses.Load() == 0 && !errors.Is(err, ErrBusy) {
+		if r.responses.Load() == 0 {
 			patience = glitchMax
 		}
 		// After errVanished a retry would succeed, and hide it.

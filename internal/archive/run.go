@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -15,19 +15,17 @@ import (
 type Runner struct {
 	*Uploader
 	wake   chan struct{}
-	calls  chan func(context.Context) // run between two steps
+	calls  chan func() // run between two steps
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	interrupt   context.CancelFunc // ends the current step, and all later ones
-	unreachable atomic.Bool        // the store has not responded during the shutdown
-	fullStep    sync.WaitGroup
+	interrupt context.CancelFunc // ends the current step, and all later ones
 }
 
 // Start runs an uploader until Stop, or until ctx ends. fulls is a semaphore for the full backups of all groups.
 func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 	r := &Runner{
-		Uploader: u, wake: make(chan struct{}, 1), calls: make(chan func(context.Context)), done: make(chan struct{}),
+		Uploader: u, wake: make(chan struct{}, 1), calls: make(chan func()), done: make(chan struct{}),
 	}
 	ctx, r.cancel = context.WithCancel(ctx)
 	var steps context.Context
@@ -38,7 +36,8 @@ func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 
 func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	defer close(r.done)
-	defer r.fullStep.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	busy := make(chan struct{}, 1)
 	ticker := time.NewTicker(r.options.LogInterval)
 	defer ticker.Stop()
@@ -52,7 +51,7 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 		}
 		if reason, audit := r.due(); len(busy) == 0 && (reason != "" || audit) && steps.Err() == nil {
 			busy <- struct{}{}
-			r.fullStep.Go(func() { r.runFull(ctx, fulls); <-busy })
+			running.Go(func() { r.runFull(ctx, fulls); <-busy })
 		}
 		select {
 		case <-ctx.Done():
@@ -64,7 +63,7 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 		case <-polls:
 			step = r.stepPoll
 		case call := <-r.calls:
-			call(ctx)
+			call()
 			step = func(context.Context) {}
 		}
 	}
@@ -118,20 +117,12 @@ func (r *Runner) FullNow(ctx context.Context) error {
 	var request, failures uint64
 	r.update(func() { r.requested++; request, failures = r.requested, r.status.Failures })
 	r.Wake()
-	for {
-		select {
-		case <-time.After(checkInterval):
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-r.done:
-			return ErrNotLeader
-		}
-		if done, err := r.outcome(request, failures); r.source.Leads() != term {
-			return ErrNotLeader
-		} else if done {
+	for r.pause(ctx) && r.source.Leads() == term {
+		if done, err := r.outcome(request, failures); done && r.source.Leads() == term {
 			return err
 		}
 	}
+	return cmp.Or(ctx.Err(), ErrNotLeader)
 }
 
 // outcome returns the result of a request for a full backup, which was made after so many failures.
@@ -147,63 +138,78 @@ func (u *Uploader) outcome(request, failures uint64) (done bool, _ error) {
 	return true, u.fullErr
 }
 
-// How long a shutdown waits for the store's first response, for a later one, and in all.
-const firstResponseMax, nextResponseMax, flushTimeMax = 2 * time.Second, 5 * time.Second, 20 * time.Second
+// How long a shutdown waits for a store that does not respond, for the leader to start, and for the last uploads.
+const silenceMax, settleTimeMax, flushTimeMax = 2 * time.Second, 10 * time.Second, 20 * time.Second
 
 // Settle waits while the cluster's leader starts to archive. A member calls it before it leaves the quorum.
 func (r *Runner) Settle() {
-	for start, starting := time.Now(), true; starting && time.Since(start) < flushTimeMax/2; {
-		result := make(chan bool, 1)
-		if !r.await(flushTimeMax/2, func(ctx context.Context) { result <- r.isStarting(ctx) }) {
-			return
-		}
-		if starting = <-result; starting {
-			r.Wake()
-			time.Sleep(checkInterval)
-		}
+	ctx, cancel := r.whileResponsive(silenceMax/2, settleTimeMax)
+	defer cancel()
+	for r.isStarting(ctx) && r.pause(ctx) {
+		r.Wake()
 	}
 }
 
 // Flush archives what this member has applied, and ends its uploads.
 func (r *Runner) Flush() {
 	r.interrupt() // a step may be waiting for a quorum that has left
-	finished := !r.unreachable.Load() && r.await(flushTimeMax, func(ctx context.Context) {
-		if c, _ := r.snapshot(); !c.isRestorable() {
-			r.fullStep.Wait()
+	ctx, cancel := r.whileResponsive(silenceMax, flushTimeMax)
+	defer cancel()
+	result := make(chan error, 1)
+	err, calls := context.DeadlineExceeded, r.calls
+	for waiting := true; waiting; {
+		select {
+		case calls <- func() { result <- r.finishWithRetries(ctx) }:
+			calls = nil
+			continue
+		case err = <-result:
+		case <-ctx.Done():
+		case <-r.done:
+			return
 		}
-		if err := r.Finish(ctx); err != nil && ctx.Err() == nil {
-			r.options.Logger.Warn("failed to archive the last entries before the shutdown", "error", err)
-		}
-	})
-	if !finished {
+		waiting = false
+	}
+	if errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 		r.options.Logger.Warn("timed out archiving the last entries before the shutdown")
+	} else if err != nil {
+		r.options.Logger.Warn("failed to archive the last entries before the shutdown", "error", err)
 	}
 }
 
-// await runs call on the goroutine of StepLog, and reports whether it has returned. It gives up on a silent store.
-func (r *Runner) await(limit time.Duration, call func(context.Context)) bool {
-	calls, done, end := r.calls, make(chan struct{}), time.After(limit)
-	responses, silence := r.archive.responses(), time.NewTimer(firstResponseMax)
-	defer silence.Stop()
+func (r *Runner) finishWithRetries(ctx context.Context) error {
+	for c, backingUp := r.snapshot(); backingUp && !c.isRestorable() && r.pause(ctx); {
+		c, backingUp = r.snapshot()
+	}
 	for {
-		select {
-		case calls <- func(ctx context.Context) { call(ctx); close(done) }:
-			calls = nil
-		case <-silence.C:
-			if r.archive.responses() == responses {
-				r.unreachable.Store(!r.confirming.Load())
-				return false
-			}
-			responses = r.archive.responses()
-			silence.Reset(nextResponseMax)
-		case <-done:
-			return true
-		case <-end:
-			return false
-		case <-r.done:
-			return false
+		switch err := r.Finish(ctx); {
+		case err == nil, err == errNotContinued, err == errOtherKeys, err == errNoRecipients,
+			errors.Is(err, fs.ErrPermission), !r.pause(ctx):
+			return err
 		}
 	}
+}
+
+// pause reports whether the caller may check again.
+func (r *Runner) pause(ctx context.Context) bool {
+	select {
+	case <-time.After(checkInterval):
+		return true
+	case <-ctx.Done():
+	case <-r.done:
+	}
+	return false
+}
+
+// whileResponsive returns a context that ends after limit, or earlier if the store has not responded after silence.
+func (r *Runner) whileResponsive(silence, limit time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	responses := r.archive.responses()
+	check := time.AfterFunc(silence, func() {
+		if r.archive.responses() == responses {
+			cancel()
+		}
+	})
+	return ctx, func() { check.Stop(); cancel() }
 }
 
 // Stop interrupts the uploads, and waits until the state machine and the store are no longer in use.

@@ -49,8 +49,25 @@ type Archive struct {
 	Zstd     Zstd   // nil: gzip
 	Encrypt  func(io.Writer) (io.WriteCloser, error)
 	Decrypt  func(io.Reader) (io.Reader, error)
-	KeyID    string // identifies the keys of Encrypt, if they are known
-	Prefetch bool   // read ahead, on other goroutines
+	Prefetch bool // read ahead, on other goroutines
+	Settings
+}
+
+// Settings are what the server knows about its archive beyond the fields of balsa.Archive. Its Store carries them.
+type Settings struct {
+	URL   string
+	KeyID string // identifies the keys of Encrypt
+	// With an automatic restore: the history that it names, if any, and the names of the members that it lists.
+	History string
+	Listed  []string
+}
+
+// SettingsOf returns zero for an application's store.
+func SettingsOf(s Store) Settings {
+	if with, ok := s.(interface{ ArchiveSettings() Settings }); ok {
+		return with.ArchiveSettings()
+	}
+	return Settings{}
 }
 
 // The errors of reading an archive. Package balsa documents them.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,15 @@ func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 		}
 		return p, errors.Join(err, p.corrupt)
 	}
-	return p, c.resolve(ctx, &p, t)
+	if err := c.resolve(ctx, &p, t); err != nil {
+		return p, err
+	}
+	//mutant:false archive-lost-end-ignored
+	if t.isNewest() && uint64(p.last) < c.records.reached(p.id).number {
+		end, err := c.reach(ctx, p.history, &p.fulls[p.base])
+		return p, cmp.Or(err, p.gapAfter(end.Last.Point))
+	}
+	return p, nil
 }
 
 // baseFor returns the last full backup that is not after the target, or -1.

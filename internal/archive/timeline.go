@@ -54,13 +54,39 @@ type Timeline struct {
 	archived raft.Index
 	late     []indexRange // ascending and disjoint: see lateAfter
 
-	bounds              []bound // ascending; the first may be at or before the last mark
+	bounds              []bound   // ascending; the first may be at or before the last mark
+	term                raft.Term // of the last bound
 	heardAt, staleUntil time.Time
 	led                 struct {
 		term   raft.Term
 		commit raft.Index
 		own    bool // it has committed an entry of its term
 	}
+}
+
+// Recorder is a Timeline as the host uses it. An interface keeps its code out of the playground.
+type Recorder interface {
+	Applied(first, i raft.Index, term raft.Term, d Digest)
+	Skipped(i raft.Index, term raft.Term)
+	Leads(term raft.Term, commit raft.Index)
+	Heard(term raft.Term, commit raft.Index)
+	Last() Point
+	PointAt(i raft.Index, term raft.Term) Point
+	Needed(extraBytes int64) (from raft.Index, ok bool)
+}
+
+// PointAt returns the state machine's present, which is after entry i. The applier calls it.
+func (t *Timeline) PointAt(i raft.Index, term raft.Term) Point {
+	p := Point{Index: i, Term: term, Time: t.Now().UTC().Truncate(time.Microsecond)}
+	if t.Revision != nil {
+		p.Revision = t.Revision()
+	}
+	return p
+}
+
+// Needed is Archived for a member that keeps so much additional log. Beyond LogBytesMax nothing is needed.
+func (t *Timeline) Needed(extraBytes int64) (from raft.Index, ok bool) {
+	return t.Archived(), extraBytes <= t.LogBytesMax
 }
 
 // Applied records a batch of entries that ends at i. The applier calls it.
@@ -124,6 +150,7 @@ const (
 func (t *Timeline) Leads(term raft.Term, commit raft.Index) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.enterTerm(term)
 	if l := &t.led; term != l.term {
 		l.term, l.commit, l.own = term, commit, false
 	} else if commit > l.commit {
@@ -136,10 +163,11 @@ func (t *Timeline) Leads(term raft.Term, commit raft.Index) {
 
 // Heard records the commit index in a message from the leader. After a silence, messages may have waited in a buffer
 // for as long, and say nothing about the present.
-func (t *Timeline) Heard(i raft.Index) {
+func (t *Timeline) Heard(term raft.Term, i raft.Index) {
 	now := t.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.enterTerm(term)
 	if silence := now.Sub(t.heardAt).Abs(); silence > lateAfter && !t.heardAt.IsZero() {
 		t.staleUntil = now.Add(min(silence, backlogMax))
 	}
@@ -147,6 +175,14 @@ func (t *Timeline) Heard(i raft.Index) {
 	if t.heardAt = now; !now.Before(t.staleUntil) {
 		t.addBound(i, now)
 	}
+}
+
+// enterTerm weakens the last bound: its leader may have been deposed for a while without knowing.
+func (t *Timeline) enterTerm(term raft.Term) {
+	if n := len(t.bounds); n > 0 && term != t.term {
+		t.bounds[n-1].at = t.bounds[n-1].at.Add(-backlogMax)
+	}
+	t.term = term
 }
 
 func (t *Timeline) addBound(i raft.Index, at time.Time) {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -43,10 +42,11 @@ type Pinned struct {
 
 // Options are the settings of an Uploader. balsa.Archive has the meaning and the defaults of the durations.
 type Options struct {
-	Cluster uint64
-	Member  raft.NodeID
-	Former  []uint64 // the cluster's IDs before a restore or a recovery
-	Origin  datadir.Origin
+	Cluster   uint64
+	Member    raft.NodeID
+	Advertise string   // the member's own address, if it is set
+	Former    []uint64 // the cluster's IDs before a restore or a recovery
+	Origin    datadir.Origin
 	// Quiet is for one of many groups. While it is idle it does not poll, and so does not object to a copy.
 	Quiet bool
 
@@ -76,8 +76,7 @@ type Uploader struct {
 	recordedAt          int64      // the time of its last record
 	tenure              tenure
 
-	confirming atomic.Bool // a step waits for a quorum, not for the store
-	auditor    auditor     // owned by StepFull
+	auditor auditor // owned by StepFull
 
 	mu sync.Mutex
 	cursor
@@ -97,6 +96,7 @@ type cursor struct {
 	term    raft.Term // in which this member has located it as the leader
 	full    header    // the newest manifest; a template with index zero before the first
 	shipped position  // the log is archived up to here
+	key     string    // of the last object that locate has read
 	gapEnd  raft.Index
 }
 
@@ -134,10 +134,11 @@ func (u *Uploader) Status() Status {
 	if u.audited.damage != nil {
 		s.Index, s.Newest = 0, time.Time{}
 	}
-	if s.Conflict = u.conflict.err != nil; u.conflict.displaced {
+	if s.Conflict = u.conflict.err != nil; u.conflict.displaced || u.audited.setting != nil {
 		s.Newest = time.Time{}
 	}
-	if err := errors.Join(u.conflict.err, u.audited.damage, u.logErr, u.fullErr, u.auditErr, u.pruneErr); err != nil {
+	err := errors.Join(u.conflict.err, u.audited.setting, u.audited.damage, u.logErr, u.fullErr, u.auditErr, u.pruneErr)
+	if err != nil {
 		s.Error = err.Error()
 	}
 	return s

@@ -18,21 +18,26 @@ import (
 // scrubObjectsMax bounds the objects that an audit reads in turn. It reads at most PartBytes that way.
 const scrubObjectsMax = 256
 
+// auditAhead is how many objects an audit downloads ahead.
+const auditAhead = 3
+
 // auditor is the state between audits. StepFull owns it.
 type auditor struct {
 	verified map[string]string // the version of each object
 	scrubbed string            // the last name that was read in turn
+	pruning  string            // the backupID before which a pruning has failed to delete
 	doubted  bool              // the last plan has failed
 	decrypts bool              // Decrypt is the inverse of Encrypt
 }
 
 // auditResult is guarded by Uploader.mu.
 type auditResult struct {
-	term   raft.Term
-	at     time.Time
-	retry  bool  // soon
-	damage error // why a restore would fail
-	rekey  bool  // some objects are not encrypted as new ones are
+	term    raft.Term
+	at      time.Time
+	retry   bool  // soon
+	damage  error // why a restore would fail
+	setting error // why the automatic restore would not take this history
+	rekey   bool  // some objects are not encrypted as new ones are
 
 	repairedAt  time.Time
 	repairPause time.Duration // damage that a full backup does not repair must not cause one after the other
@@ -40,6 +45,9 @@ type auditResult struct {
 
 // errOtherKey is damage: the key may be lost, which is a common reason for a change.
 var errOtherKey = errors.New("it was encrypted for other keys")
+
+// errYielded ends an audit in favor of a full backup. The next one continues where it has stopped.
+var errYielded = errors.New("a full backup is due")
 
 // isAuditDue reports whether StepFull would audit. The caller holds mu.
 func (u *Uploader) isAuditDue(term raft.Term) bool {
@@ -63,6 +71,10 @@ func (u *Uploader) audit(ctx context.Context) {
 		u.auditor.doubted = true // the listing is late, or locate is about to find that the manifest is gone
 	default:
 		found, err = u.inspect(ctx, &c, h)
+		found.setting = u.checkSetting(ctx, &c, h)
+	}
+	if errors.Is(err, errYielded) {
+		return
 	}
 	if err == nil && h != nil && found.damage == nil && !u.auditor.doubted { // older backups may be all that is left
 		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
@@ -82,9 +94,23 @@ func (u *Uploader) endAudit(term raft.Term, found auditResult, err error) {
 		u.status.Failures++
 		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.damage)
 	}
+	a.setting = found.setting
 	if a.damage, a.rekey = found.damage, found.rekey; a.damage == nil && !a.rekey && !a.retry {
 		a.repairPause = 0
 	}
+}
+
+// checkSetting makes the choice of an automatic restore that names a history.
+func (u *Uploader) checkSetting(ctx context.Context, c *catalog, own *history) error {
+	if u.archive.History == "" {
+		return nil
+	}
+	h, err := c.choose(ctx, Restorer{History: u.archive.History, Addresses: u.source.Addresses(), Automatic: true})
+	if err == nil && h != own || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrNotArchived) {
+		return fmt.Errorf("with --backup-history %s, the automatic restore would not take this cluster's history %s: "+
+			"remove that setting", u.archive.History, own.id)
+	}
+	return nil
 }
 
 // inspect returns an error only if it could not find out.
@@ -142,31 +168,39 @@ func (u *Uploader) readObjects(
 		listed, ok := versions[name]
 		return !ok || listed != version
 	})
-	objects, budget := scrubObjectsMax, u.options.PartBytes
+	due := slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, ok := a.verified[name]; return ok })
+	unverified, budget := len(due), u.options.PartBytes
 	for _, name := range names {
-		_, verified := a.verified[name]
-		inTurn := name > a.scrubbed && objects > 0 && budget > 0
-		if verified && !inTurn {
-			continue
+		if _, ok := a.verified[name]; ok && name > a.scrubbed && len(due) < unverified+scrubObjectsMax {
+			due = append(due, name)
 		}
+	}
+	if len(due) < unverified+scrubObjectsMax {
+		a.scrubbed = "" // unless the budget ends the turn early
+	}
+	for name, got := range prefetch(ctx, u.archive.Prefetch, auditAhead, due, u.archive.get) {
+		_, inTurn := a.verified[name]
 		delete(a.verified, name)
-		o, err := u.archive.get(ctx, name)
+		o, err := got.value, got.err
 		if err == nil {
 			err = u.checkKey(o)
 		}
 		if err != nil {
-			return rekey, name, err
-		}
-		if inTurn {
-			a.scrubbed, objects, budget = name, objects-1, budget-len(o.payload)
+			return false, name, err
 		}
 		if u.archive.Encrypt != nil && (!o.Encrypted || o.Key != u.archive.KeyID) {
 			return true, "", nil // the full backup that follows makes the rest irrelevant
 		}
-		a.verified[name] = versions[name]
-	}
-	if objects > 0 && budget > 0 {
-		a.scrubbed = ""
+		if a.verified[name] = versions[name]; inTurn {
+			if budget -= len(o.payload); budget <= 0 || len(due) == unverified+scrubObjectsMax {
+				a.scrubbed = name
+			}
+		}
+		if reason, _ := u.due(); reason != "" {
+			return false, "", errYielded
+		} else if budget <= 0 {
+			break
+		}
 	}
 	return false, "", nil
 }

@@ -186,11 +186,13 @@ func (u *Uploader) prune(ctx context.Context, h *history) error {
 	for int64(len(fulls)) > least && u.timeline.Now().Sub(fulls[1].Last.Time) >= u.options.Retention {
 		fulls = fulls[1:]
 	}
-	if len(fulls) == len(h.fulls) { // the listing may lack an older manifest, whose objects must stay
+	oldest := fulls[0].Last.Point
+	// The listing may lack an older manifest, whose objects must stay.
+	if len(fulls) == len(h.fulls) && u.auditor.pruning != backupID(oldest) {
 		return nil
 	}
+	u.auditor.pruning = backupID(oldest)
 	// Manifests first, so that none is left without its parts.
-	oldest := fulls[0].Last.Point
 	for _, r := range []struct{ dir, after, before string }{
 		{fullDir, id, id + "-" + backupID(oldest)},
 		{dataDir(id), "", backupID(oldest)},
@@ -205,5 +207,6 @@ func (u *Uploader) prune(ctx context.Context, h *history) error {
 			return fmt.Errorf("old backups are not pruned, so the archive keeps growing: %w", err)
 		}
 	}
+	u.auditor.pruning = ""
 	return nil
 }

@@ -27,8 +27,6 @@ var errNoRecipients = errors.New("the archive is encrypted, and this member has 
 
 // confirm reports whether this member is still the leader of term, and has applied all that is committed.
 func (u *Uploader) confirm(ctx context.Context, term raft.Term) bool {
-	u.confirming.Store(true)
-	defer u.confirming.Store(false)
 	return u.source.Barrier(ctx) == nil && u.source.Leads() == term
 }
 
@@ -59,7 +57,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	if err == nil {
 		c.term = term
 	}
-	u.stale, u.locatedAt, u.tenure.seen = false, u.timeline.Now(), cat.records
+	u.stale, u.locatedAt, u.tenure.seen, u.tenure.reached = false, u.timeline.Now(), cat.records, ""
 	u.update(func() {
 		// During a full backup the store still shows the gap that it is about to close.
 		if !backingUp || c.term != was.term || c.full.History != was.full.History {
@@ -83,7 +81,7 @@ func (u *Uploader) setConflict(c conflict) {
 // cursorIn returns the end of the candidate that this member continues, or the start of a new history.
 func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
 	i := slices.IndexFunc(own, func(h candidate) bool {
-		return term == 0 || u.continues(h) && !u.isTaken(cat.records, h.id)
+		return term == 0 || u.continues(h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
 	})
 	encrypted := false
 	if i >= 0 {
@@ -193,23 +191,29 @@ func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (curs
 	if err != nil {
 		return cursor{}, err
 	}
-	c := cursor{full: full.header, shipped: end.Last}
+	c := cursor{full: full.header, shipped: end.Last, key: end.Key}
 	if !u.hasEntry(end.Last) && end.Last.Index < u.timeline.Last().Index {
 		c.gapEnd = end.Last.Index + 1 // nothing proves that this log continues the archived one
 	}
-	if end.Last.Index > full.Last.Index || len(h.fulls) == 1 {
+	// Full backups may have overtaken the log, on this leader or on the last one.
+	var from position
+	was, _ := u.snapshot()
+	switch {
+	case term != 0 && was.term == term && was.full.History == h.id && was.shipped.Index != 0 &&
+		was.shipped.Index < full.Last.Index:
+		from = was.shipped
+	case end.Last.Index == full.Last.Index && len(h.fulls) > 1:
+		from = h.fulls[len(h.fulls)-2].Last
+	default:
 		return c, nil
 	}
-	// The last leader may have completed the full backup before the log up to it.
-	previous := &h.fulls[len(h.fulls)-2]
-	if err := u.archive.loadLog(ctx, h, previous); err != nil {
-		return cursor{}, err
-	}
-	end, err = u.archive.reach(ctx, h, previous)
-	if local, ok := u.localPosition(end.Last.Index); ok && local.matches(end.Last) {
-		c.shipped = end.Last
-	} else if err == nil && term != 0 && end.Last.Index < full.Last.Index {
-		err = u.recordGap(ctx, h.id, end.Last.Index, full.Last.Index)
+	last, err := u.archive.reachFrom(ctx, h.id, from)
+	switch local, ok := u.localPosition(last.Index); {
+	case err != nil, last.Index >= c.shipped.Index:
+	case ok && local.matches(last):
+		c.shipped = last
+	case term != 0 && last.Index >= full.Archived && last.Index < full.Last.Index: // otherwise segments were deleted
+		err = u.recordGap(ctx, h.id, last.Index, full.Last.Index)
 	}
 	return c, err
 }
@@ -232,7 +236,7 @@ func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
 		Named: u.options.Origin.Kind == datadir.RestoredByName,
 	}
 	if log := u.options.Logger.With("history", h.History); len(reverted) > 0 {
-		log.Warn("this cluster does not continue its history, so its disks were reverted or copied; starting a new one",
+		log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one",
 			"kept-history", reverted[0].id, "archived-index", uint64(reverted[0].head.Index))
 	} else {
 		log.Info("starting a new history in the archive", "replaces", h.Replaces)
@@ -242,24 +246,28 @@ func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
 }
 
 // predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or
-// reverted, and their other successors. A cluster that was bootstrapped empty replaces none.
+// reverted, and all that have replaced those or were replaced by them. A cluster that was bootstrapped empty has none.
 func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []string) {
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
-	former := u.options.Former
-	if u.options.Origin.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
+	o, former, here := u.options.Origin, u.options.Former, u.source.Addresses()
+	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
 		former = append(slices.Clone(former), u.options.Cluster)
 	}
+	// A snapshot file does not say which cluster it is from, so the addresses have to tell.
+	fromFile := o.History == 0 && (o.Kind == datadir.FromBackup || o.Kind == datadir.Migrated)
 	isKnown := func(id string) bool { return slices.Contains(ids, id) }
 	for n := -1; n < len(ids); {
 		n = len(ids)
 		for _, h := range all {
-			if m := h.newest(); !isKnown(h.id) && (h.id == hexID(u.options.Origin.History) ||
-				slices.Contains(former, m.Cluster) || slices.ContainsFunc(m.Replaces, isKnown)) {
-				ids = append(ids, h.id)
+			if m := h.newest(); isKnown(h.id) || h.id == hexID(o.History) || slices.Contains(former, m.Cluster) ||
+				fromFile && h.isAt(here) || slices.ContainsFunc(m.Replaces, isKnown) {
+				ids = append(append(ids, h.id), m.Replaces...)
 			}
 		}
+		slices.Sort(ids)
+		ids = slices.Compact(ids)
 	}
 	return ids
 }

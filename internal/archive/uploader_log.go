@@ -73,7 +73,15 @@ func (u *Uploader) lead(ctx context.Context, term raft.Term) (err error) {
 	if c, _ := u.snapshot(); err != nil || c.term != term {
 		return err
 	}
-	return u.ship(ctx)
+	if err := u.ship(ctx); err != nil {
+		return err
+	}
+	if c, _ = u.snapshot(); c.isRestorable() && u.tenure.reached != c.full.History {
+		if err = u.recordEnd(ctx, u.tenure.seen); err == nil {
+			u.tenure.reached = c.full.History
+		}
+	}
+	return err
 }
 
 // poll responds to questions, and reports whether another process has written a record since the last locate.
@@ -83,7 +91,7 @@ func (u *Uploader) poll(ctx context.Context) (news bool, _ error) {
 		return false, err
 	}
 	return slices.ContainsFunc(all, func(r record) bool {
-		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection &&
+		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached &&
 			!slices.Contains(u.tenure.seen, r)
 	}), u.object(ctx, all)
 }
@@ -165,18 +173,13 @@ func (u *Uploader) follow(ctx context.Context) error {
 	if c.shipped.Index >= u.timeline.Last().Index {
 		return nil
 	}
-	all, err := u.archive.listSegments(ctx, c.full.History, c.shipped.Index)
+	end, err := u.archive.reachFrom(ctx, c.full.History, c.shipped)
 	if err != nil {
 		return err
 	}
-	// A name is not enough: the object may be corrupt, and then the next leader needs its entries.
-	end, err := u.archive.reach(ctx, &history{segments: all}, &object{header: header{Last: c.shipped}})
-	if err != nil {
-		return err
-	}
-	if end.Last.Index == c.shipped.Index || !c.isRestorable() {
+	if end.Index == c.shipped.Index || !c.isRestorable() {
 		return u.locate(ctx, 0)
 	}
-	u.update(func() { u.shipped = end.Last })
+	u.update(func() { u.shipped = end })
 	return nil
 }

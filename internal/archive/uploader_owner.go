@@ -28,6 +28,7 @@ type tenure struct {
 	asked    map[string]question // by history
 	holds    string              // the history for which it has written a record
 	seen     records             // at the last locate
+	reached  string              // the history whose end it has recorded since then
 }
 
 type question struct {
@@ -73,6 +74,21 @@ func (u *Uploader) mayBeForeign(holder record) bool {
 	return holder.kind != "" && holder.kind != kindReleased && holder.number < uint64(u.firstTerm)
 }
 
+// hasMoved reports whether this cluster has started at other addresses than a history's. It may be a clone whose
+// original is down, so it gets its own history.
+func (u *Uploader) hasMoved(all records, h *history) bool {
+	holder := all.holder(h.id)
+	return holder.kind != "" && holder.number < uint64(u.firstTerm) && u.tenure.holds != h.id &&
+		!h.isAt(u.source.Addresses())
+}
+
+// isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
+func (u *Uploader) isMoving(holder record) bool {
+	listed := u.source.Addresses()
+	return holder.kind != "" && holder.number < uint64(u.firstTerm) && len(listed) == 1 &&
+		u.options.Advertise != "" && listed[0] != u.options.Advertise
+}
+
 // object responds to the questions about the history that this leader holds.
 func (u *Uploader) object(ctx context.Context, all records) error {
 	t := &u.tenure
@@ -115,7 +131,8 @@ func (u *Uploader) ask(ctx context.Context, readAt time.Time, about ...*history)
 // acquire records that this leader writes the history of m, and makes that the current one if it may.
 func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m header) (conflict, error) {
 	id, t := m.History, &u.tenure
-	if h := c.find(id); h != nil && t.holds != id && u.mayBeForeign(c.records.holder(id)) {
+	h, holder := c.find(id), c.records.holder(id)
+	if h != nil && t.holds != id && (u.mayBeForeign(holder) || u.isMoving(holder)) {
 		if err := u.ask(ctx, readAt, h); err != nil {
 			return conflict{}, err
 		}
@@ -159,7 +176,11 @@ func (u *Uploader) mayTakeOver(
 		if c.records.hasObjection(h.id, uint64(u.tenure.term), u.id) {
 			return false, nil
 		}
-		if !c.isOwn(h, &m) {
+		own, err := c.isOwn(ctx, h, &m)
+		if err != nil {
+			return false, err
+		}
+		if !own {
 			if ok, err := u.mayReplace(ctx, c, h, m); !ok {
 				return false, err
 			}
@@ -193,11 +214,12 @@ func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found [
 }
 
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
-func (c *catalog) isOwn(h *history, m *header) bool {
-	if len(h.fulls) > 0 {
-		return h.newest().isTwinOf(m)
+func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
+	if len(h.fulls) == 0 { // without an intact claim either, nothing is known against it
+		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
 	}
-	return c.claim.History != h.id || c.claim.isTwinOf(m) // without an intact claim it has nothing to restore either
+	end, err := c.end(ctx, h) // the members may all have been replaced since the manifest
+	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
 // mayReplace reports whether the new history of m may take the place of h, if the holder of that is gone. A history
@@ -213,8 +235,8 @@ func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m hea
 	}
 	here, o := u.source.Addresses(), u.options.Origin
 	switch source := c.find(hexID(o.History)); {
-	case h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations): // reverted, or cloned
-		return h.isAt(here), nil
+	case h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations): // reverted, cloned or moved
+		return h.isAt(here) || u.hasEntry(end.Last), nil
 	case !lacks(o, h.id, end.Last.Point):
 		return true, nil
 	case o.Kind == datadir.Recovered: // the operator wanted the newest data, and the archive has newer
@@ -289,9 +311,28 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 		obsolete := old.history == id && old.number < r.number || old.writer == u.id && old.history == id ||
 			old.writer == u.id && old.kind == kindQuestion
 		// A failure is harmless here, and pruning reports it.
-		if obsolete && old.kind != kindClaim && u.archive.delete(ctx, old.name) != nil {
+		if obsolete && old.kind != kindClaim && old.kind != kindReached && u.archive.delete(ctx, old.name) != nil {
 			break
 		}
 	}
 	return nil
+}
+
+// recordEnd records how far the history is restorable, if that has changed.
+func (u *Uploader) recordEnd(ctx context.Context, all records) error {
+	c, _ := u.snapshot()
+	id, end := c.full.History, c.full.Last
+	if c.shipped.Index > end.Index {
+		end = c.shipped
+	}
+	if !c.isRestorable() || uint64(end.Index) <= all.reached(id).number {
+		return nil
+	}
+	err := u.write(ctx, record{kind: kindReached, history: id, number: uint64(end.Index)}, header{Last: end})
+	for _, old := range all {
+		if err != nil || old.kind == kindReached && old.history == id && u.archive.delete(ctx, old.name) != nil {
+			break
+		}
+	}
+	return err
 }

@@ -21,7 +21,10 @@ func (u *Uploader) isStarting(ctx context.Context) bool {
 	})
 }
 
-var errNotContinued = errors.New("this member's log does not continue a history that its cluster is known to hold")
+var (
+	errNotContinued = errors.New("this member's log does not continue a history that its cluster is known to hold")
+	errOtherKeys    = errors.New("the leader encrypts for other recipients than this member")
+)
 
 // Finish archives what this member has applied, whatever its role. If all members stop at once, the last leader may
 // have no quorum to locate the history, or not be the one that has acknowledged the last write.
@@ -29,6 +32,7 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	u.observeTerm()
 	c, _ := u.snapshot()
 	if c.term == 0 {
+		u.stale = u.stale || c.shipped.Index < u.timeline.Last().Index // only locate checks the encryption
 		if err := u.follow(ctx); err != nil {
 			return err
 		}
@@ -36,6 +40,9 @@ func (u *Uploader) Finish(ctx context.Context) error {
 		if c.full.Last.Index == 0 && u.lastTerm == 0 || c.shipped.Index >= u.timeline.Last().Index {
 			return nil
 		}
+	}
+	if c.term == 0 && c.key != "" && c.key != u.archive.KeyID {
+		return errOtherKeys
 	}
 	all, err := u.archive.listRecords(ctx)
 	if err != nil && !isMissing(err) {
@@ -46,7 +53,10 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	if c.term == 0 && (foreign || !c.isRestorable() || !u.hasEntry(c.shipped)) {
 		return errNotContinued
 	}
-	if err := u.ship(ctx); err != nil || holder.writer != u.id {
+	if err := u.ship(ctx); err != nil {
+		return err
+	}
+	if err := u.recordEnd(ctx, all); err != nil || holder.writer != u.id {
 		return err
 	}
 	return u.write(ctx, record{kind: kindReleased, history: holder.history, number: holder.number}, header{})

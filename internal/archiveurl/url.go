@@ -24,16 +24,18 @@ type Options struct {
 	IdentityFile string
 	// Failed, if set, sees the error of each S3 request that may be retried.
 	Failed func(error)
+	// History and Listed are as in archive.Settings.
+	History string
+	Listed  []string
 }
 
 // store adds the optional methods that package archive and the server look for.
 type store struct {
 	balsa.ObjectStore
-	url, keyID string
+	archive.Settings
 }
 
-func (s store) ArchiveURL() string { return s.url }
-func (s store) KeyID() string      { return s.keyID }
+func (s store) ArchiveSettings() archive.Settings { return s.Settings }
 
 func (s store) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
 	return archive.ListVersions(ctx, s.ObjectStore, prefix, after)
@@ -49,13 +51,14 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, s := &balsa.Archive{}, store{url: cmp.Or(l.dir, strings.TrimSpace(url))}
+	a, s := &balsa.Archive{}, store{}
+	s.URL, s.History, s.Listed = cmp.Or(l.dir, strings.TrimSpace(url)), o.History, o.Listed
 	if l.dir != "" {
 		s.ObjectStore = balsa.DirStore(l.dir)
 	} else if s.ObjectStore, err = openS3(l.s3, o.Failed); err != nil {
 		return nil, err
 	}
-	if a.Encrypt, s.keyID, err = encrypter(o.Recipients); err != nil {
+	if a.Encrypt, s.KeyID, err = encrypter(o.Recipients); err != nil {
 		return nil, err
 	}
 	a.Store = s

@@ -26,6 +26,16 @@ func checkBackup(c *cluster) (found []Finding) {
 	if f := c.splitBackup(with); f.Problem != "" {
 		found = append(found, f)
 	}
+	outdated := slices.DeleteFunc(slices.Clone(with),
+		func(m *member) bool { return m.seen.Report.Backup.Unlisted == nil })
+	if len(outdated) > 0 {
+		found = append(found, Finding{
+			Severity: Warning, Members: titles(outdated),
+			Problem:  sprintf("The automatic restore would fail on %s.", list(titles(outdated))),
+			Evidence: []string{"--initial-cluster lacks " + list(outdated[0].seen.Report.Backup.Unlisted)},
+			Advice:   "List all members in --initial-cluster, and restart them one at a time.",
+		})
+	}
 	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
 	if len(without) > 0 {
 		found = append(found, Finding{
@@ -46,7 +56,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	b := r.Backup
 	f := Finding{
 		Severity: Warning, Evidence: []string{"no restorable moment is known"},
-		Advice: "Make the archive available again: check its server or mount, its free space, and each member's " +
+		Advice: "Fix the cause in the error: check the archive's server or mount, its free space, and each member's " +
 			"credentials and recipients. Backups resume by themselves. Until then, take one by hand.",
 		Commands: []string{c.command("snapshot", "save", "backup.db")},
 	}
@@ -63,9 +73,10 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	switch {
 	case b.Conflict:
 		url := shell.Quote(cmp.Or(b.URL, "BACKUP-URL"))
-		f.Problem = "The backup archive has the history of another cluster."
-		f.Advice = "Stop the other cluster, or give it its own --backup-url. If this cluster has the data that a " +
-			"restore should give, promote its history."
+		f.Problem = "The backup archive has another history, of an earlier cluster or of one that still runs."
+		f.Advice = "If two clusters run, stop the copy, or give it its own --backup-url; restore a test with " +
+			"--drill. " +
+			"Only if this cluster has the data that a restore should give, promote its history."
 		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))

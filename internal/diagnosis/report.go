@@ -186,6 +186,8 @@ type Backup struct {
 	Interval time.Duration `json:"interval"`
 	Error    string        `json:"error,omitzero"`
 	Conflict bool          `json:"conflict,omitzero"` // Error is about another cluster's history
+	// Unlisted are the members that would make this one's automatic restore fail, because --initial-cluster lacks them.
+	Unlisted []string `json:"unlisted,omitzero"`
 }
 
 // Listener is a TCP port that other hosts may be able to reach.

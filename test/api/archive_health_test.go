@@ -66,11 +66,11 @@ func TestArchiveWithoutManifestsIsNotEmpty(t *testing.T) {
 	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
 		a.write(5)
 		a.Leader().Kill()
-		for _, dir := range []string{"full/", "owner/", "log/"} {
+		for _, dir := range []string{"full/", "log/", "data/"} {
 			for _, name := range a.bucket.names(dir) {
 				a.bucket.objects.Delete(name)
 			}
-			expectRejected(t, a.archive, newestMoment, balsa.ErrBadBackup, "manifest")
+			expectRejected(t, a.archive, newestMoment, balsa.ErrBadBackup, "")
 		}
 	})
 }
@@ -98,7 +98,7 @@ func TestArchiveReportsFailedPruning(t *testing.T) {
 
 func TestVerifyFindsDeletedSegment(t *testing.T) {
 	withArchive(t, 3, balsa.Archive{}, func(t *testing.T, a *archived) {
-		a.write(20)
+		a.write(100) // so that the log is compacted
 		time.Sleep(2 * time.Second)
 		if err := a.Follower().Node().ArchiveNow(t.Context()); !errors.Is(err, balsa.ErrNotLeader) {
 			t.Errorf("on a follower: %v", err)
@@ -112,6 +112,11 @@ func TestVerifyFindsDeletedSegment(t *testing.T) {
 				t.Errorf("without %s: %v", name, err)
 			}
 			a.bucket.objects.Store(name, intact)
+		}
+		a.bucket.objects.Delete(a.bucket.names("log/")[0])
+		time.Sleep(3 * time.Minute) // the leader must not record that as a gap
+		if _, err := a.archive.Verify(t.Context(), 0); err == nil {
+			t.Errorf("the verification passes with %q", a.bucket.names("log/"))
 		}
 	})
 }
@@ -204,6 +209,58 @@ func TestRestoreOutlastsAnOutage(t *testing.T) {
 		}}, 20)
 		if took := time.Since(start); took < time.Minute {
 			t.Errorf("the restore took %v, so it has missed the outage", took)
+		}
+	})
+}
+
+func TestCleanStopOutlastsAGlitch(t *testing.T) {
+	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
+		a.write(5)
+		a.bucket.down.Store(true)
+		time.AfterFunc(1500*time.Millisecond, func() { a.bucket.down.Store(false) })
+		a.Leader().Propose(1)
+		a.Leader().Stop()
+		expectArchived(t, a.archive, newestMoment, 6)
+	})
+}
+
+// TestFollowerUploadsNoPlaintext enables encryption on one member after the other.
+func TestFollowerUploadsNoPlaintext(t *testing.T) {
+	withArchive(t, 3, balsa.Archive{}, func(t *testing.T, a *archived) {
+		a.write(20)
+		a.archive = &balsa.Archive{Store: a.bucket, Encrypt: encodeBase64}
+		first := a.Follower()
+		first.Stop()
+		first.Start()
+		a.write(10)
+		if err := a.Leader().Node().Transfer(t.Context(), first.ID); err != nil {
+			t.Fatal(err)
+		}
+		a.write(41)
+		before := a.bucket.backups()
+		a.Leader().Propose(1)
+		time.Sleep(time.Millisecond)
+		if a.Follower().Stop(); len(a.bucket.backups()) != len(before) {
+			t.Errorf("a member without a key has uploaded one of %q", a.bucket.backups())
+		}
+	})
+}
+
+func TestLostEndFailsTheRestore(t *testing.T) {
+	withSite(t, func(t *testing.T, s site) {
+		s.start(s.at("production"), 1).Abort()
+		m := s.start(s.restore("production", newestMoment), 1)
+		s.add(m, 1)
+		b, history := s.archive.Store.(*bucket), m.history().History
+		s.must(m.Close())
+		for _, c := range []struct {
+			dir  string
+			want error
+		}{{"log/", balsa.ErrNotArchived}, {"full/", balsa.ErrBadBackup}, {"data/", balsa.ErrBadBackup}} {
+			for _, name := range b.names(c.dir + history) {
+				b.objects.Delete(name)
+			}
+			expectRejected(t, s.archive, newestMoment, c.want, history)
 		}
 	})
 }

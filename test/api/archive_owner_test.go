@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,7 +10,10 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // site runs sole members at any address, with one archive, on a simulated clock.
@@ -173,9 +177,7 @@ func TestCloneKeepsOutOfTheHistory(t *testing.T) {
 	for _, host := range []string{"production", "clone"} {
 		withSite(t, func(t *testing.T, s site) {
 			production := s.start(s.at("production"), 1)
-			history, config := production.history(), s.at(host)
-			s.must(os.CopyFS(config.Dir, os.DirFS(production.config.Dir)))
-			config.Members, config.Listen, config.Advertise = production.config.Members, host+":1", host+":1"
+			history, config := production.history(), s.clone(production, host)
 			clone := s.start(config, 100)
 			s.expect(1, "disturbed displaced", production, clone)
 			for sum := 2; sum < 4; sum++ { // each finds its own history again
@@ -204,4 +206,73 @@ func TestRecoveryThatLosesArchivedWrites(t *testing.T) {
 			s.expect(max(2-lost, 0), want, s.start(survivor, 1))
 		})
 	}
+}
+
+func TestCloneWhileProductionIsDown(t *testing.T) {
+	for _, stop := range []func(sole) error{sole.Close, sole.Abort} {
+		withSite(t, func(t *testing.T, s site) {
+			production := s.start(s.at("production"), 1)
+			history := production.history()
+			s.must(stop(production))
+			clone := s.start(s.clone(production, "clone"), 100)
+			s.expect(101, "current", clone) // so far it is a move
+			expectArchived(t, s.archive, history, 1)
+			s.expect(0, "displaced displaced", s.start(production.config, 1), clone)
+			expectArchived(t, s.archive, history, 2)
+		})
+	}
+}
+
+// TestNamedHistoryStaysSet loses a cluster again and again, and restores it as --backup-history does.
+func TestNamedHistoryStaysSet(t *testing.T) {
+	withSite(t, func(t *testing.T, s site) {
+		first := s.at("production")
+		first.ClusterID = 7 // as after a membership change, the restored clusters have another one
+		m := s.start(first, 1)
+		setting := archive.Restorer{History: m.history().History, Addresses: []string{"production:1"}, Automatic: true}
+		choose := func() (archive.Choice, error) {
+			m.Abort()
+			return archive.New(s.archive.Store, nil, nil).Choose(t.Context(), setting)
+		}
+		for sum := 2; sum < 5; sum++ {
+			chosen, err := choose()
+			s.must(err)
+			m = s.start(s.withOrigin(s.restore("production", balsa.ArchiveTarget{History: chosen.History}),
+				func(o *datadir.Origin) { o.Kind = datadir.RestoredByName }), 1)
+			s.expect(sum, "current", m)
+		}
+		m.Abort()
+		m = s.start(s.restore("production", newestMoment), 1)
+		if chosen, err := choose(); !errors.Is(err, balsa.ErrAmbiguousHistory) {
+			t.Errorf("after a manual restore the setting selects %+v, %v", chosen, err)
+		}
+	})
+}
+
+func TestRestoreFromFileContinuesTheArchive(t *testing.T) {
+	for host, sum := range map[string]int{"production": 2, "drill": 0} {
+		withSite(t, func(t *testing.T, s site) {
+			first := s.at("production")
+			first.ClusterID = 7
+			s.start(first, 1).Abort()
+			m := s.start(s.withOrigin(s.restore(host, newestMoment), func(o *datadir.Origin) { o.History = 0 }), 1)
+			s.expect(sum, map[string]string{"production": "current", "drill": "displaced"}[host], m)
+		})
+	}
+}
+
+// withOrigin changes the origin of a restored directory to one that only the server writes.
+func (s site) withOrigin(config balsa.Config, change func(*datadir.Origin)) balsa.Config {
+	cluster, _, err := balsa.FolderOwner(config.Dir)
+	origin := datadir.ReadOrigin(vfs.OS(), config.Dir, cluster)
+	change(&origin)
+	s.must(errors.Join(err, origin.Write(vfs.OS(), config.Dir, cluster)))
+	return config
+}
+
+func (s site) clone(m sole, host string) balsa.Config {
+	config := s.at(host)
+	s.must(os.CopyFS(config.Dir, os.DirFS(m.config.Dir)))
+	config.Members, config.Listen, config.Advertise = m.config.Members, host+":1", host+":1"
+	return config
 }

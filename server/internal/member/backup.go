@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -80,10 +82,12 @@ func BackupService(m *Member, forward bool) *grpc.ServiceDesc {
 }
 
 func (s *Member) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
+	if lineage.IsDrill(s.Node.Status().Cluster) {
+		return nil, status.Error(codes.FailedPrecondition, "balsa: this cluster takes no backups: it is for a drill")
+	}
 	if !s.Node.Status().Archive.Enabled {
 		return nil, status.Error(codes.FailedPrecondition,
-			"balsa: the leader takes no backups: it has no --backup-url, "+
-				"or the cluster was restored for a drill")
+			"balsa: the leader takes no backups: set --backup-url")
 	}
 	switch err := s.Node.ArchiveNow(ctx); {
 	case ctx.Err() != nil:
@@ -97,8 +101,16 @@ func (s *Member) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
 }
 
 func (s *Member) backupReport(a balsa.ArchiveStatus) *diagnosis.Backup {
-	return &diagnosis.Backup{
-		URL: s.Config.BackupURL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
+	b := &diagnosis.Backup{
+		URL: s.Config.Backup.URL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
 		Interval: s.Config.BackupInterval, Error: a.Error, Conflict: a.Conflict,
 	}
+	for _, m := range s.Store.Members() {
+		if listed := s.Config.Backup.Listed; listed != nil && m.Name != "" && !slices.Contains(listed, m.Name) &&
+			slices.ContainsFunc(s.Node.Status().Members, func(o balsa.Member) bool { return uint64(o.ID) == m.ID }) {
+			b.Unlisted = append(b.Unlisted, m.Name)
+		}
+	}
+	slices.Sort(b.Unlisted)
+	return b
 }

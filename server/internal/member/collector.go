@@ -312,7 +312,10 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return backupAge(s.node.Archive).Seconds() }),
 	readBackup(prometheus.GaugeValue, "balsa_backup_failing",
 		"1 if uploads or pruning fail, a restore would fail, or another cluster uses the archive.",
-		func(s *state) float64 { return float64(min(len(s.node.Archive.Error), 1)) }),
+		func(s *state) float64 {
+			b := s.backupReport(s.node.Archive)
+			return float64(min(len(b.Error)+len(b.Unlisted), 1))
+		}),
 	readBackup(prometheus.GaugeValue, "balsa_backup_last_full_timestamp_seconds",
 		"When the newest full backup was taken, or 0.",
 		func(s *state) float64 { return float64(max(s.node.Archive.LastFull.Unix(), 0)) }),

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -56,7 +57,7 @@ type Config struct {
 	Audit   *auditing.Auditor // nil without an audit log
 
 	BackupInterval time.Duration // between full backups
-	BackupURL      string        // if the store tells
+	Backup         archive.Settings
 
 	// These are for reports.
 	ClusterName  string

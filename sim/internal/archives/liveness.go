@@ -43,7 +43,7 @@ func Finish(w *cluster.World) {
 // lag says what the archive still lacks, or nothing.
 func (r *run) lag() string {
 	last := r.truth.checker.CommittedTo()
-	if leader := r.w.Leader(); leader == nil || leader.Timeline.Archived() != last {
+	if leader := r.w.Leader(); leader == nil || leader.Timeline.(*archive.Timeline).Archived() != last {
 		return fmt.Sprintf("no leader has archived the log up to entry %d", last)
 	}
 	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && r.hasReplacedAllMembers() {

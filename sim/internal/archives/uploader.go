@@ -99,7 +99,7 @@ func wallTime(at time.Duration) time.Time { return time.Unix(1_800_000_000, 0).A
 
 // Starts gives a process its timeline, before it joins the group.
 func Starts(m *cluster.Member) {
-	if !m.W.Knobs.Archive {
+	if !plan.HasArchive || !m.W.Knobs.Archive {
 		return
 	}
 	m.Timeline = &archive.Timeline{
@@ -125,7 +125,7 @@ func Started(m *cluster.Member) {
 	}
 	o := r.options
 	o.Cluster, o.Member, o.Logger = cluster.ClusterID, m.ID, m.Logger()
-	u := archive.NewUploader(archiveIn(r.store), m.Group.ArchiveSource(await), m.Timeline, o)
+	u := archive.NewUploader(archiveIn(r.store), m.Group.ArchiveSource(await), m.Timeline.(*archive.Timeline), o)
 	processes.Of(m).Uploader = u
 	for _, step := range []func(context.Context){u.StepLog, u.StepFull} {
 		r.repeat(m, o.LogInterval, func(ctx context.Context) {

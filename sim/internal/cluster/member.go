@@ -48,7 +48,7 @@ type Member struct {
 	Started time.Duration
 	Promise time.Duration // how long it promises leaders to vote for nobody else
 
-	Timeline *archive.Timeline // nil unless the group is archived
+	Timeline archive.Recorder // nil unless the group is archived
 
 	// Its clock: see clock.go.
 	Rate     int64          // how fast it goes, in thousandths

@@ -126,7 +126,7 @@ func (r *Register) Snapshot() (func(io.Writer) error, error) {
 }
 
 // Timeline tells the host whether the group is archived.
-func (r *Register) Timeline() *archive.Timeline { return r.M.Timeline }
+func (r *Register) Timeline() archive.Recorder { return r.M.Timeline }
 
 // SnapshotForArchive allows concurrent snapshots in every other process.
 func (r *Register) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {

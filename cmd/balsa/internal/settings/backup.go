@@ -129,6 +129,10 @@ func (c *Server) ConfigureBackup() error {
 	if b.URL == "" {
 		return nil
 	}
+	if b.AutoRestore {
+		b.Keys.History = b.History
+		b.Keys.Listed = c.listedForRestore()
+	}
 	a, err := archiveurl.Open(b.URL, b.Keys)
 	if err != nil {
 		return cli.InputError("invalid backup settings: %w", err)
@@ -140,4 +144,16 @@ func (c *Server) ConfigureBackup() error {
 	a.FullInterval, a.Retention = b.interval, b.retention
 	c.Config.Archive = a
 	return nil
+}
+
+// listedForRestore returns the names of the members that an automatic restore would create, or none if this server only
+// joins.
+func (c *Server) listedForRestore() (names []string) {
+	if len(c.Cluster) == 0 && len(c.join) == 0 {
+		return []string{c.Config.Name}
+	}
+	for _, m := range c.Cluster {
+		names = append(names, m.Name)
+	}
+	return names
 }

@@ -92,7 +92,10 @@ func (v *verifier) run(ctx context.Context, url string) error {
 	v.result.Objects, err = objects.Verify(ctx, func(n int) {
 		progress.show(func() string { return "verifying checksums: " + counted(int64(n), "object") })
 	})
-	if progress.Clear(); err != nil {
+	if progress.Clear(); errors.Is(err, balsa.ErrBadBackup) {
+		return fmt.Errorf("%w\nThe points that need these objects are lost. Later full backups do not need them: once "+
+			"there is one, accept the loss by deleting the earlier manifests from full/", err)
+	} else if err != nil {
 		return err
 	}
 	fmt.Fprintf(v.text, "Checksums: %s verified.\n", counted(int64(v.result.Objects), "object"))

@@ -174,7 +174,8 @@ func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string
 			p.Revision = max(p.Revision, archived+backup.RaiseDefault)
 		}
 		return fmt.Sprintf("\nThe archive has revision %d, and the survivor only %d. This plan loses the writes in "+
-			"between.\nTo keep them, run \"%s backup restore\" instead.\n", archived, store.Revision, a.Program)
+			"between.\nTo keep them, use this instead:\n  %s backup restore %s\n", archived, store.Revision, a.Program,
+			cli.Quote(url))
 	}
 }
 
