@@ -229,14 +229,20 @@ func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m hea
 		return false, nil
 	}
 	end, err := c.end(ctx, h)
-	// 0.3.0 never objects, but it may write.
-	if q, asked := u.tenure.asked[h.id]; err != nil || asked && h.lastIndex() > q.last {
+	if err != nil {
 		return false, err
 	}
+	copied := h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations) // reverted, cloned or moved
+	if copied && u.continues(candidate{history: h, head: end.Last}) {
+		return true, nil
+	}
+	q, asked := u.tenure.asked[h.id]
 	here, o := u.source.Addresses(), u.options.Origin
 	switch source := c.find(hexID(o.History)); {
-	case h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations): // reverted, cloned or moved
-		return h.isAt(here) || u.hasEntry(end.Last), nil
+	case asked && h.lastIndex() > q.last: // 0.3.0 never objects, but it may write
+		return false, nil
+	case copied:
+		return h.isAt(here), nil
 	case !lacks(o, h.id, end.Last.Point):
 		return true, nil
 	case o.Kind == datadir.Recovered: // the operator wanted the newest data, and the archive has newer

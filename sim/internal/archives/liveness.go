@@ -46,7 +46,7 @@ func (r *run) lag() string {
 	if leader := r.w.Leader(); leader == nil || leader.Timeline.(*archive.Timeline).Archived() != last {
 		return fmt.Sprintf("no leader has archived the log up to entry %d", last)
 	}
-	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && r.hasReplacedAllMembers() {
+	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && (r.hasReplacedAllMembers() || r.hasMovedTooSoon()) {
 		_, err := archiveIn(r.store.bucket).Promote(context.Background(), s.History, wallTime(r.w.Now))
 		r.w.Tell("an operator promotes history %s: %v", s.History, err)
 	}
@@ -71,4 +71,12 @@ func (r *run) hasReplacedAllMembers() bool {
 			return bytes.Contains(o.data, fmt.Append(nil, m.Identity.Incarnation))
 		})
 	})
+}
+
+// hasMovedTooSoon reports whether the cluster has started a history at new addresses, and an object of the old one can
+// have appeared after that. It then looks like a clone whose original has returned.
+func (r *run) hasMovedTooSoon() bool {
+	s := r.store
+	replaces := func(name string) bool { return bytes.Contains(s.bucket[name].data, []byte(`"replaces"`)) }
+	return (s.late > 0 || s.listLag > 0) && slices.ContainsFunc(s.bucket.names("full/"), replaces)
 }
