@@ -195,27 +195,28 @@ func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (curs
 	if !u.hasEntry(end.Last) && end.Last.Index < u.timeline.Last().Index {
 		c.gapEnd = end.Last.Index + 1 // nothing proves that this log continues the archived one
 	}
-	// Full backups may have overtaken the log, on this leader or on the last one.
-	var from position
-	was, _ := u.snapshot()
-	switch {
-	case term != 0 && was.term == term && was.full.History == h.id && was.shipped.Index != 0 &&
-		was.shipped.Index < full.Last.Index:
-		from = was.shipped
-	case end.Last.Index == full.Last.Index && len(h.fulls) > 1:
-		from = h.fulls[len(h.fulls)-2].Last
-	default:
+	if end.Last.Index > full.Last.Index {
 		return c, nil
 	}
-	last, err := u.archive.reachFrom(ctx, h.id, from)
-	switch local, ok := u.localPosition(last.Index); {
-	case err != nil, last.Index >= c.shipped.Index:
-	case ok && local.matches(last):
-		c.shipped = last
-	case term != 0 && last.Index >= full.Archived && last.Index < full.Last.Index: // otherwise segments were deleted
-		err = u.recordGap(ctx, h.id, last.Index, full.Last.Index)
+	// Several full backups may have overtaken the log, on this leader or on earlier ones.
+	for i := len(h.fulls) - 1; i > 0; i-- {
+		from, next := h.fulls[i-1].Last, &h.fulls[i]
+		if from.Index == next.Last.Index {
+			continue
+		}
+		last, err := u.archive.reachFrom(ctx, h.id, from)
+		if err != nil || last.Index >= next.Last.Index {
+			return c, err
+		}
+		if local, ok := u.localPosition(last.Index); ok && local.matches(last) {
+			c.shipped = last
+		} else if term != 0 && last.Index >= next.Archived { // otherwise segments were deleted
+			return c, u.recordGap(ctx, h.id, last.Index, next.Last.Index)
+		} else {
+			break
+		}
 	}
-	return c, err
+	return c, nil
 }
 
 // newHistory returns the template for the manifests of a new history.

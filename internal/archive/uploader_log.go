@@ -58,30 +58,47 @@ func (u *Uploader) isStale() bool {
 	return u.stale || u.since(u.locatedAt)/rounds >= u.options.LogInterval
 }
 
-func (u *Uploader) lead(ctx context.Context, term raft.Term) (err error) {
+// lead uploads the entries that were applied before the call. A long backlog must not keep it from objecting.
+func (u *Uploader) lead(ctx context.Context, term raft.Term) error {
+	for applied := (Point{}); ; {
+		if err := u.refresh(ctx, term); err != nil {
+			return err
+		}
+		if c, _ := u.snapshot(); c.term != term {
+			return nil
+		}
+		if applied.Index == 0 {
+			applied = u.timeline.Last()
+		}
+		if done, err := u.ship(ctx, applied, u.pollInterval()); err != nil || u.source.Leads() != term {
+			return err
+		} else if done {
+			break
+		}
+	}
+	if c, _ := u.snapshot(); c.isRestorable() && u.tenure.reached != c.full.History {
+		if err := u.recordEnd(ctx, u.tenure.seen); err != nil {
+			return err
+		}
+		u.tenure.reached = c.full.History
+	}
+	return nil
+}
+
+// refresh locates the history again, if the cursor may be outdated.
+func (u *Uploader) refresh(ctx context.Context, term raft.Term) error {
 	c, _ := u.snapshot()
 	relocate := c.term != term || u.isStale()
 	if c.term == term && (!u.options.Quiet || c.shipped.Index < u.timeline.Last().Index) {
-		var news bool
-		if news, err = u.poll(ctx); news {
-			relocate = true
+		news, err := u.poll(ctx)
+		if relocate = relocate || news; err != nil {
+			return err
 		}
 	}
-	if err == nil && relocate {
-		err = u.locate(ctx, term)
+	if !relocate {
+		return nil
 	}
-	if c, _ := u.snapshot(); err != nil || c.term != term {
-		return err
-	}
-	if err := u.ship(ctx); err != nil {
-		return err
-	}
-	if c, _ = u.snapshot(); c.isRestorable() && u.tenure.reached != c.full.History {
-		if err = u.recordEnd(ctx, u.tenure.seen); err == nil {
-			u.tenure.reached = c.full.History
-		}
-	}
-	return err
+	return u.locate(ctx, term)
 }
 
 // poll responds to questions, and reports whether another process has written a record since the last locate.
@@ -96,14 +113,13 @@ func (u *Uploader) poll(ctx context.Context) (news bool, _ error) {
 	}), u.object(ctx, all)
 }
 
-// ship uploads the entries that were applied before the call.
-func (u *Uploader) ship(ctx context.Context) error {
-	applied := u.timeline.Last()
-	for {
+// ship uploads the entries up to applied. It starts no upload after limit.
+func (u *Uploader) ship(ctx context.Context, applied Point, limit time.Duration) (done bool, _ error) {
+	for start, first := u.timeline.Now(), true; ; first = false {
 		c, _ := u.snapshot()
 		// Nothing would ever prune the segments of a history without a manifest.
-		if c.full.Last.Index == 0 || c.shipped.Index >= applied.Index {
-			return nil
+		if done = c.full.Last.Index == 0 || c.shipped.Index >= applied.Index; done || !first && u.since(start) > limit {
+			return done, nil
 		}
 		entries, err := u.source.Entries(c.shipped.Index+1, applied.Index, uint64(u.options.PartBytes/2))
 		if errors.Is(err, ErrCompacted) || c.gapEnd > c.shipped.Index { // see resume
@@ -112,7 +128,7 @@ func (u *Uploader) ship(ctx context.Context) error {
 			err = u.putSegment(ctx, c, entries)
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
 }

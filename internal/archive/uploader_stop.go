@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 )
 
@@ -53,7 +54,7 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	if c.term == 0 && (foreign || !c.isRestorable() || !u.hasEntry(c.shipped)) {
 		return errNotContinued
 	}
-	if err := u.ship(ctx); err != nil {
+	if _, err := u.ship(ctx, u.timeline.Last(), math.MaxInt64); err != nil {
 		return err
 	}
 	if err := u.recordEnd(ctx, all); err != nil || holder.writer != u.id {

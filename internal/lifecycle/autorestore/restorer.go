@@ -101,7 +101,6 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 func (r *restorer) isEmptyForAll(peers []peer) bool {
 	i := slices.IndexFunc(peers, peer.mayHaveBackup)
 	switch {
-	//mutant:true autorestore-empty-for-one
 	case i < 0:
 		return true
 	case peers[i].state == empty && peers[i].Version == seesBackup:

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
@@ -103,9 +105,9 @@ type reset struct{ archived, snapshot raft.Index }
 
 // checkGap requires a cause for the gap between two ranges.
 func (r *run) checkGap(before, after archive.Range) {
-	end := before.To.Index
+	end := r.gapStart(place{before.History, before.To.Index})
 	switch {
-	case r.logBytesMax != unbounded, r.store.misled, r.hasExpired(place{before.History, end}):
+	case r.logBytesMax != unbounded, r.store.misled, r.hasExpired(place{before.History, before.To.Index}):
 	case r.isFirstBackup(place{after.History, after.From.Index}): // an earlier attempt has only seemed to fail
 	case r.w.Chaos && r.store.logged <= after.From.Index: // the log may yet catch up with the full backup
 	case slices.ContainsFunc(r.resets, func(s reset) bool { return s.archived <= end && end <= s.snapshot }):
@@ -114,6 +116,17 @@ func (r *run) checkGap(before, after archive.Range) {
 		r.w.Fail("Archive", "no log has exceeded its bound, and there is a gap between entries %d and %d",
 			end, after.From.Index)
 	}
+}
+
+// gapStart returns after which entry a leader has skipped. Its deposed predecessor may have uploaded more since.
+func (r *run) gapStart(end place) raft.Index {
+	for _, name := range r.store.bucket.names("log/" + end.history) {
+		if rest, ok := strings.CutSuffix(name, "-gap"); ok && placeOf(name).index > end.index {
+			first, _ := strconv.ParseUint(rest[len(rest)-16:], 16, 64)
+			end.index = min(end.index, raft.Index(first-1))
+		}
+	}
+	return end.index
 }
 
 func (r *run) isFirstBackup(p place) bool {
