@@ -73,6 +73,7 @@ type Uploader struct {
 	rounds              int        // as a follower
 	lastGap             raft.Index // the cursor's index when the last gap was reported
 	firstTerm, lastTerm raft.Term  // with a leader, as this process has seen them
+	here                []string   // the addresses, read once per locate: a move between two reads would go unnoticed
 	recordedAt          int64      // the time of its last record
 	tenure              tenure
 

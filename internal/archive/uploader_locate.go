@@ -34,6 +34,7 @@ func (u *Uploader) confirm(ctx context.Context, term raft.Term) bool {
 func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	was, backingUp := u.snapshot()
 	readAt := u.timeline.Now()
+	u.here = u.source.Addresses()
 	cat, err := u.archive.read(ctx, u.tenure.holds)
 	if err != nil && !isMissing(err) {
 		return err
@@ -113,7 +114,7 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 // candidates returns this cluster's histories, the most likely one first. The cluster ID does not tell them: a cluster
 // that is bootstrapped or restored again has the same one, but other data directories. A clone has those too.
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
-	members, here := u.source.Incarnations(), u.source.Addresses()
+	members, here := u.source.Incarnations(), u.here
 	for _, h := range c.intact() {
 		if h.newest().Cluster != u.options.Cluster {
 			continue
@@ -252,7 +253,7 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
-	o, former, here := u.options.Origin, u.options.Former, u.source.Addresses()
+	o, former, here := u.options.Origin, u.options.Former, u.here
 	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
 		former = append(slices.Clone(former), u.options.Cluster)
 	}

@@ -79,12 +79,12 @@ func (u *Uploader) mayBeForeign(holder record) bool {
 func (u *Uploader) hasMoved(all records, h *history) bool {
 	holder := all.holder(h.id)
 	return holder.kind != "" && holder.number < uint64(u.firstTerm) && u.tenure.holds != h.id &&
-		!h.isAt(u.source.Addresses())
+		!h.isAt(u.here)
 }
 
 // isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
 func (u *Uploader) isMoving(holder record) bool {
-	listed := u.source.Addresses()
+	listed := u.here
 	return holder.kind != "" && holder.number < uint64(u.firstTerm) && len(listed) == 1 &&
 		u.options.Advertise != "" && listed[0] != u.options.Advertise
 }
@@ -237,7 +237,7 @@ func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m hea
 		return true, nil
 	}
 	q, asked := u.tenure.asked[h.id]
-	here, o := u.source.Addresses(), u.options.Origin
+	here, o := u.here, u.options.Origin
 	switch source := c.find(hexID(o.History)); {
 	case asked && h.lastIndex() > q.last: // 0.3.0 never objects, but it may write
 		return false, nil

@@ -14,7 +14,7 @@ const (
 	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
 	SingleName, HostName = "single", "host"
 	ProxiedName          = "proxied"
-	archiveOriginName    = "archive-origin" // of 0.3.0
+	archiveOriginName    = "archive-origin" // for 0.3.0: see Origin
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"

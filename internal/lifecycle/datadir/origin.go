@@ -2,6 +2,8 @@ package datadir
 
 import (
 	"encoding/binary"
+	"fmt"
+	"path"
 	"strconv"
 	"strings"
 
@@ -38,6 +40,12 @@ var originFile = File{Name: "origin", Noun: "an origin", Magic: "BALSAOR1", Body
 func (o Origin) Write(fsys vfs.FS, dir string, cluster uint64) error {
 	if o.Kind == 0 {
 		return nil
+	}
+	if o.History != 0 { // after a rollback, 0.3.0 would not know which history the cluster replaces
+		line := strings.NewReader(fmt.Sprintf("%016x %016x\n", cluster, o.History))
+		if err := WriteFile(fsys, path.Join(dir, archiveOriginName), line); err != nil {
+			return err
+		}
 	}
 	var body []byte
 	for _, n := range []uint64{cluster, uint64(o.Kind), o.History, o.Index, o.Term, o.Revision} {
