@@ -43,7 +43,11 @@ func openAt(t *testing.T, width int64, pages http.Handler, path string) *tab {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Fatal("there is no chromium: apt-get install chromium")
 	}
-	server := httptest.NewServer(pages)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Otherwise a fast response closes the request's body under a proxy, which then breaks off the response.
+		http.NewResponseController(w).EnableFullDuplex()
+		pages.ServeHTTP(w, r)
+	}))
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU)
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, stopTab := chromedp.NewContext(ctx)

@@ -32,6 +32,10 @@ func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
 	r := runs.Of(w)
 	w.With(w.Stream(plan.OfGroups, 1, 0), func() {
 		w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message may start an election
+		// Such a host has lost its WAL together with the summary. It needs a replacement, which this workload lacks.
+		if slices.ContainsFunc(w.Members, func(m *cluster.Member) bool { return m.Disk.Refuses }) {
+			return
+		}
 		r.recover()
 		for _, g := range r.groups {
 			g.demandService()
