@@ -138,7 +138,7 @@ func (f *guardedFile) flush() {
 	}
 }
 
-// Write lets other goroutines go first. A compaction would keep a processor for ten milliseconds at a time, and the
+// Write lets other goroutines go first. A compaction would keep a CPU for ten milliseconds at a time, and the
 // steps of a write wait for one several times. It may also rest: see rest.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
 	if f.buffer != nil {

@@ -79,7 +79,7 @@ func (o Origin) OfEtcd() Origin {
 	return o
 }
 
-// A response has room for two numbers, so an Origin takes two queries.
+// A response carries only two numbers, so an Origin takes two queries.
 const termQuery, revisionQuery = "+origin", "+origin.revision"
 
 // AskOrigin queries a peer for its OfEtcd. migrated is false unless its directory blocks etcd, and for 0.3.0.
