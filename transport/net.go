@@ -56,7 +56,7 @@ func tcp() network {
 		},
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
 			kind, rest := SplitAddress(address)
-			conn, err := new(net.Dialer).DialContext(ctx, kind, rest)
+			conn, err := endpoint.Dialer(ctx)(ctx, kind, rest)
 			if err != nil {
 				return nil, err
 			}

@@ -9,13 +9,19 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 )
 
 // OS is the operating system's file system. Its errors are *fs.PathError or *os.LinkError, which name the path.
 //
 // While a lock is held, operations in the lock file's directory fail if its path has come to lead to another one, as
 // after a mount.
-func OS() FS { return osFS{} }
+func OS() FS {
+	if simdisk.Installed != nil {
+		return simdisk.Installed.(FS)
+	}
+	return osFS{}
+}
 
 type osFS struct{}
 

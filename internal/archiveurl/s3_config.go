@@ -2,10 +2,12 @@ package archiveurl
 
 import (
 	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"os"
 	"path"
@@ -13,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
@@ -84,7 +87,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 	return u, nil
 }
 
-func openS3(l s3Location, failed func(error)) (*s3Store, error) {
+func openS3(l s3Location, o Options) (*s3Store, error) {
 	endpoint, err := parseEndpoint(cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
 		"s3.amazonaws.com"))
 	if err != nil {
@@ -94,6 +97,7 @@ func openS3(l s3Location, failed func(error)) (*s3Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport.DialContext = dialer(o.Dial, transport.DialContext)
 	if file := cmp.Or(l.caBundle, os.Getenv("AWS_CA_BUNDLE")); file != "" {
 		if transport.TLSClientConfig.RootCAs, err = readCABundle(file); err != nil {
 			return nil, err
@@ -112,7 +116,20 @@ func openS3(l s3Location, failed func(error)) (*s3Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
 	}
-	return &s3Store{client, l.bucket, l.prefix, failed}, nil
+	return &s3Store{client, l.bucket, l.prefix, o.Failed}, nil
+}
+
+// dialer prefers a simulated network: that of a server, or that of a command's request.
+func dialer(simulated, direct endpoint.DialFunc) endpoint.DialFunc {
+	if simulated != nil {
+		return simulated
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if dial := endpoint.SimulatedDial(ctx); dial != nil {
+			return dial(ctx, network, address)
+		}
+		return direct(ctx, network, address)
+	}
 }
 
 func readCABundle(file string) (*x509.CertPool, error) {

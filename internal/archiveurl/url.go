@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
 // Options has the keys of an encrypted archive.
@@ -24,6 +25,8 @@ type Options struct {
 	IdentityFile string
 	// Failed, if set, sees the error of each S3 request that may be retried.
 	Failed func(error)
+	// Dial is the simulated network of a server, whose uploads outlive any context that could carry it.
+	Dial endpoint.DialFunc
 	// History and Listed are as in archive.Settings.
 	History string
 	Listed  []string
@@ -55,7 +58,7 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	s.URL, s.History, s.Listed = cmp.Or(l.dir, strings.TrimSpace(url)), o.History, o.Listed
 	if l.dir != "" {
 		s.ObjectStore = balsa.DirStore(l.dir)
-	} else if s.ObjectStore, err = openS3(l.s3, o.Failed); err != nil {
+	} else if s.ObjectStore, err = openS3(l.s3, o); err != nil {
 		return nil, err
 	}
 	if a.Encrypt, s.KeyID, err = encrypter(o.Recipients); err != nil {

@@ -5,8 +5,8 @@
 //	s, err := server.Open(ctx, config)
 //
 // The caller opens the store, so Config.OpenStore must pass the same FS to kv/disk. The audit log and key files are not
-// part of the data directory, and are always the operating system's. Package server/bootstrap cannot run on an Env:
-// it queries peers and reads the data directory through the operating system.
+// part of the data directory, and are always the operating system's. Package server/bootstrap and the commands use only
+// the network: for their files, see package simdisk.
 package serverenv
 
 import (
@@ -30,7 +30,12 @@ type Env struct {
 type key struct{}
 
 // With returns a context that carries e.
-func With(ctx context.Context, e Env) context.Context { return context.WithValue(ctx, key{}, e) }
+func With(ctx context.Context, e Env) context.Context {
+	if e.Network != nil {
+		ctx = endpoint.WithSimulatedDial(ctx, e.Network.DialContext)
+	}
+	return context.WithValue(ctx, key{}, e)
+}
 
 // From returns the environment that ctx carries, or the zero Env.
 func From(ctx context.Context) Env {

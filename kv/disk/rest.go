@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -48,11 +49,11 @@ const (
 	sizeCalm, sizeUrgent           = 150, 190
 )
 
-// isThrottled reports whether flushes and compactions pause for foreground writes. On memfs they must not: in a
-// testing/synctest bubble the clock stands still while a goroutine waits for a mutex, so a pause would never end.
+// isThrottled reports whether flushes and compactions pause for foreground writes. On simulated disks they must
+// not: in a testing/synctest bubble the clock stands still while a goroutine waits for a mutex, so a pause never ends.
 func (o *Options) isThrottled() bool {
 	_, inMemory := o.FS.(*memfs.FS)
-	return !o.Deterministic && o.SortDir == "" && !inMemory
+	return !o.Deterministic && o.SortDir == "" && !inMemory && simdisk.Installed == nil
 }
 
 func newRests() *rests {

@@ -65,7 +65,7 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
 			"its peers: set Config.PeerURLs", s.Server.Dir)
 	case !s.checked:
-		if err := s.lookFirst(); err != nil {
+		if err := s.lookFirst(ctx); err != nil {
 			return response{}, err
 		}
 		s.checked = true

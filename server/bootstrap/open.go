@@ -17,8 +17,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -226,7 +226,7 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 	c := s.Server
 	config := balsa.Config{
 		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
-		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso,
+		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso, Network: serverenv.From(ctx).Network,
 		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
 		Seek: func(ctx context.Context) []string { return append(s.seek(ctx), r.responded...) },
 	}
@@ -250,20 +250,12 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 }
 
 // lookFirst finds what would keep the server from starting, before the cluster is told about it.
-func (s *starter) lookFirst() error {
+func (s *starter) lookFirst(ctx context.Context) error {
 	s.standby.Close()
-	c := &s.Server
-	if err := c.CanListen(); err != nil {
+	if err := standby.CanListen(ctx, s.Server); err != nil {
 		return err
 	}
-	for _, address := range append([]string{c.ListenPeer}, c.ListenPeerAlso...) {
-		l, err := transport.ListenAt(transport.SplitAddress(address))
-		if err != nil {
-			return fmt.Errorf("cannot listen on %s: %w", address, err)
-		}
-		l.Close()
-	}
-	return probeFolder(c.Dir)
+	return probeFolder(s.Server.Dir)
 }
 
 // probeFolder fails if no data can be written to the folder. It leaves the folder as it was, there or not.

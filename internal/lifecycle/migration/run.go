@@ -89,7 +89,7 @@ func convert(ctx context.Context, c Config, files layout) (err error) {
 		return err
 	}
 	defer m.etcd.Close() // after the fence
-	if err := errors.Join(m.read(), c.CanListen()); err != nil {
+	if err := errors.Join(m.read(), standby.CanListen(ctx, c.Config)); err != nil {
 		return err
 	}
 	ctx, m.fail = context.WithCancelCause(ctx)

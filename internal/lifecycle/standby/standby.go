@@ -188,3 +188,21 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 	return ctx.Err()
 }
+
+// CanListen returns an error if a server could not listen for clients or peers, for example because a port is in use.
+func CanListen(ctx context.Context, c server.Config) error {
+	env := serverenv.From(ctx)
+	if env.Network == nil { // that method knows only the operating system's network
+		if err := c.CanListen(); err != nil {
+			return err
+		}
+	}
+	for _, address := range append([]string{c.ListenPeer}, c.ListenPeerAlso...) {
+		l, err := env.Listen(transport.SplitAddress(address))
+		if err != nil {
+			return fmt.Errorf("cannot listen on %s: %w", address, err)
+		}
+		l.Close()
+	}
+	return nil
+}

@@ -64,7 +64,7 @@ func (d Dialer) Endpoint(ctx context.Context, target string, options ...grpc.Dia
 		grpc.WithTransportCredentials(greeted{insecure.NewCredentials(), at.Secure}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<31 - 1)),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			c, err := d.connect(ctx, at)
+			c, err := d.connect(ctx, endpoint.Dialer(caller), at)
 			if err != nil {
 				failure.Store(&err)
 				return nil, err
@@ -113,8 +113,8 @@ func (c greeted) Info() credentials.ProtocolInfo {
 func (c greeted) Clone() credentials.TransportCredentials { return c }
 
 // connect connects to an endpoint, and makes the handshake of TLS if it is spoken there.
-func (d Dialer) connect(ctx context.Context, at endpoint.Endpoint) (net.Conn, error) {
-	c, err := (&net.Dialer{}).DialContext(ctx, at.Network, at.Address)
+func (d Dialer) connect(ctx context.Context, dial endpoint.DialFunc, at endpoint.Endpoint) (net.Conn, error) {
+	c, err := dial(ctx, at.Network, at.Address)
 	if err != nil || !at.Secure {
 		return c, err
 	}

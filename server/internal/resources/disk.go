@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 )
 
 // A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:
@@ -90,7 +91,17 @@ type Disk struct {
 	Stopped atomic.Pointer[DiskFullError] // why this member has left the others; nil if it has not
 }
 
-func NewDisk(dir string) *Disk { return &Disk{Dir: dir, Measure: measureDisk} }
+func NewDisk(dir string) *Disk {
+	if simdisk.Installed != nil {
+		return &Disk{Dir: dir, Measure: measureSimulated}
+	}
+	return &Disk{Dir: dir, Measure: measureDisk}
+}
+
+func measureSimulated(dir string) (s DiskSpace, _ error) {
+	s.Free, s.Total = simdisk.Installed.Space(dir)
+	return s, nil
+}
 
 // NoDisk is the Disk of a member whose data is not in real files. It rejects nothing.
 func NoDisk() *Disk {

@@ -321,8 +321,7 @@ func standbyReason(ctx context.Context, c *client.Client, endpoint string) error
 	if err != nil {
 		return nil
 	}
-	web := &http.Transport{TLSClientConfig: c.TLS.Config(r.URL.Hostname()), DisableKeepAlives: true}
-	resp, err := web.RoundTrip(r)
+	resp, err := c.RoundTrip(r)
 	if err != nil {
 		return nil
 	}

@@ -75,8 +75,7 @@ func hasV2Keys(ctx context.Context, c *client.Client, endpoint string) bool {
 	if err != nil {
 		return false
 	}
-	web := &http.Transport{TLSClientConfig: c.TLS.Config(r.URL.Hostname()), DisableKeepAlives: true}
-	resp, err := web.RoundTrip(r)
+	resp, err := c.RoundTrip(r)
 	if err != nil {
 		return false
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -108,14 +108,7 @@ func dryRunListeners(ctx context.Context, c *settings.Server) error {
 	if _, err := server.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {
 		return err
 	}
-	for _, address := range append([]string{c.Config.ListenPeer}, c.Config.ListenPeerAlso...) {
-		l, err := transport.ListenAt(transport.SplitAddress(address))
-		if err != nil {
-			return fmt.Errorf("cannot listen on %s: %w", address, err)
-		}
-		l.Close()
-	}
-	return nil
+	return standby.CanListen(ctx, c.Config)
 }
 
 // nopStateMachine is the state machine of a host that is never started. It reads a snapshot only for its checksums.

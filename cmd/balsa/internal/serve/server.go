@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/supervisor"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
 // Command returns "balsa server".
@@ -75,6 +76,7 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	if err := c.ConfigureTLS(); err != nil {
 		return err
 	}
+	c.Backup.Keys.Dial = endpoint.SimulatedDial(ctx)
 	if err := c.ConfigureBackup(); err != nil {
 		return err
 	}

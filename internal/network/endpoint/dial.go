@@ -1,0 +1,30 @@
+package endpoint
+
+import (
+	"context"
+	"net"
+)
+
+// DialFunc is the type of net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+type dialKey struct{}
+
+// WithSimulatedDial returns a context whose connections are made on a simulated network: see package serverenv.
+func WithSimulatedDial(ctx context.Context, dial DialFunc) context.Context {
+	return context.WithValue(ctx, dialKey{}, dial)
+}
+
+// SimulatedDial returns the function that ctx carries, or nil.
+func SimulatedDial(ctx context.Context) DialFunc {
+	dial, _ := ctx.Value(dialKey{}).(DialFunc)
+	return dial
+}
+
+// Dialer returns the dial function of ctx: the simulated network's, or else the operating system's.
+func Dialer(ctx context.Context) DialFunc {
+	if dial := SimulatedDial(ctx); dial != nil {
+		return dial
+	}
+	return new(net.Dialer).DialContext
+}
