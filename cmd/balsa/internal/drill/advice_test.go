@@ -1,0 +1,247 @@
+package drill
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+)
+
+// The operator has no ideas of their own. They read the errors of the servers that have exited, and then the doctor's
+// findings, and carry out the first instruction that applies. So if you reword advice, update its phrase here.
+
+// advice is a text, and the members that it is about.
+type advice struct {
+	text      string
+	about     []*host
+	hasLeader bool
+	match     []string // of the remedy's phrase
+}
+
+// remedy is an instruction. do returns false if its premise is false, such as "if its volume is not mounted".
+type remedy struct {
+	phrase string
+	do     func(*drill, advice) bool
+}
+
+var remedies = []remedy{
+	{`their volumes|every member has its volume`, func(d *drill, _ advice) bool { return d.mount(d.members...) }},
+	{`volume is not mounted|Mount the disk`, func(d *drill, a advice) bool { return d.mount(a.about...) }},
+	{`[Ss]tart (\w+ again|them with|all members|the others|the other members|the members|a quorum|.* with the data)|` +
+		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let`,
+		func(d *drill, _ advice) bool { return d.startStopped() }},
+	{`check firewalls|the network reaches it|restore the network|reach each other`,
+		func(d *drill, _ advice) bool { return d.heal() }},
+	{`Free space`, func(d *drill, _ advice) bool { return d.freeSpace() }},
+	{`[Ss]tart (this server|it) with --auto-replace`, (*drill).enableAutoReplace},
+	{`balsa members replace (\w+) (http://[\d.:]+)`, (*drill).replace},
+	{`move \S+ aside[^.]* with --join`, (*drill).rejoin},
+	{`use --join|or use --join`, (*drill).useJoin},
+	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
+	{`choose the one with the right data`, (*drill).chooseCluster},
+	{`balsa recover`, (*drill).recoverIfNoQuorum},
+	{`balsa data salvage`, (*drill).salvageLastCopy},
+	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
+	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
+	{`--backup-history`, (*drill).nameHistory},
+	{`check the archive's server|the same --backup-url|Fix the cause and start again`,
+		func(d *drill, _ advice) bool { return d.fixS3() }},
+	{`start without --backup-auto-restore`, (*drill).disableAutoRestore},
+	{`List all members in --initial-cluster`, func(d *drill, _ advice) bool { return d.listMembers() }},
+}
+
+// follow carries out one instruction, and reports whether there was one.
+func (d *drill) follow(found diagnosis.Diagnosis) bool {
+	var all []advice
+	for _, h := range d.members {
+		if h.exit != "" && d.read(h, true) == nil {
+			all = append(all, advice{text: h.exit, about: []*host{h}})
+		}
+	}
+	for _, f := range found.Findings {
+		about := filter(d.members, func(h *host) bool {
+			return slices.Contains(f.Members, h.name) || slices.Contains(f.Members, h.ip+":2379")
+		})
+		all = append(all, advice{text: f.Advice + "\n" + strings.Join(f.Commands, "\n"), about: about})
+	}
+	for _, a := range all {
+		a.hasLeader = found.Cluster.Leader != ""
+		for _, r := range remediesIn(a.text) {
+			a.match = regexp.MustCompile(r.phrase).FindStringSubmatch(a.text)
+			d.preface = "Advice about " + cmp.Or(names(a.about), "the cluster") + `: "` + a.match[0] + `"` +
+				summarize(found)
+			done := r.do(d, a)
+			if d.preface = ""; done {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// remediesIn returns the instructions in the order in which a reader meets them.
+func remediesIn(text string) []remedy {
+	at := func(r remedy) []int { return regexp.MustCompile(r.phrase).FindStringIndex(text) }
+	found := filter(remedies, func(r remedy) bool { return at(r) != nil })
+	slices.SortStableFunc(found, func(a, b remedy) int { return cmp.Compare(at(a)[0], at(b)[0]) })
+	return found
+}
+
+func names(hosts []*host) string {
+	var all []string
+	for _, h := range hosts {
+		all = append(all, h.name)
+	}
+	return strings.Join(all, ",")
+}
+
+// startStopped starts the servers that the operator has stopped. One that has exited would only exit again.
+func (d *drill) startStopped() bool {
+	stopped := filter(d.members, func(h *host) bool { return !isRunning(h) && h.exit == "" && h.restartAt.IsZero() })
+	d.start(stopped...)
+	return len(stopped) > 0
+}
+
+// checkDispensable fails if advice to discard a directory would lose writes.
+func (d *drill) checkDispensable(h *host, a advice) {
+	only := d.owed
+	for _, other := range d.others(h) {
+		only = d.read(other, true).lacks(only)
+	}
+	for _, other := range d.others(h) {
+		for _, dir := range d.directories(other) {
+			if len(only) > 0 {
+				only = d.contentsOf(dir).lacks(only)
+			}
+		}
+	}
+	if len(only) == 0 || d.tip == nil {
+		return
+	}
+	if only = d.contentsOf(h.data()).among(only); len(only) > 0 {
+		d.fail(adviceWorks, "only %s has %s, but the advice is to discard its directory: %s", h, describe(only), a.text)
+	}
+}
+
+func (d *drill) enableAutoReplace(a advice) bool {
+	if len(a.about) != 1 || a.about[0].autoReplace || strings.Contains(a.text, "members replace") && d.Seed%2 == 0 {
+		return false
+	}
+	h := a.about[0]
+	h.autoReplace = true
+	d.restart(h)
+	return true
+}
+
+func (d *drill) replace(a advice) bool {
+	// The doctor's premise is "if its data is lost". A server's own error has established that.
+	if len(a.about) != 1 || a.text != a.about[0].exit || !a.hasLeader {
+		return false
+	}
+	if d.ask("members", "replace", a.match[1], a.match[2]).code != 0 {
+		return false
+	}
+	d.regrouped = true
+	return d.rejoin(a)
+}
+
+func (d *drill) rejoin(a advice) bool {
+	if len(a.about) != 1 || !a.hasLeader {
+		return false
+	}
+	d.checkDispensable(a.about[0], a)
+	d.joinEmpty(a.about[0])
+	return true
+}
+
+// joinEmpty starts servers with empty directories and --join.
+func (d *drill) joinEmpty(hosts ...*host) {
+	d.stop(hosts...)
+	for _, h := range hosts {
+		d.say("  move the data directory of %s aside", h)
+		d.mount(h)
+		d.stop(h)
+		d.moveAside(h)
+		h.joins, d.regrouped = true, true
+	}
+	d.start(hosts...)
+}
+
+func (d *drill) useJoin(a advice) bool {
+	if len(a.about) != 1 || a.about[0].joins || !a.hasLeader {
+		return false
+	}
+	a.about[0].joins = true
+	d.restart(a.about[0])
+	return true
+}
+
+// chooseCluster keeps the cluster that has most of production's writes.
+func (d *drill) chooseCluster(a advice) bool {
+	if d.mount(d.members...) || len(a.about) == 0 {
+		return true
+	}
+	has := map[*host]contents{}
+	for _, h := range a.about {
+		has[h] = d.contentsOf(h.data())
+	}
+	best := slices.MinFunc(a.about, func(x, y *host) int {
+		return cmp.Compare(len(has[x].lacks(d.owed)), len(has[y].lacks(d.owed)))
+	})
+	mark := d.write(best)
+	if mark == nil {
+		return d.startStopped() || d.heal() || d.recoverCluster(best)
+	}
+	d.sleep(tick * 10)
+	d.joinEmpty(filter(a.about, func(h *host) bool { return d.read(h, true)[mark.id] == 0 })...)
+	return true
+}
+
+func (d *drill) recoverIfNoQuorum(a advice) bool {
+	if a.hasLeader {
+		return false
+	}
+	// The manual's first option is to start the members that have data.
+	if d.startStopped() || d.heal() || d.freeSpace() || d.mount(d.members...) {
+		return true
+	}
+	if !d.mayLoseQuorum() {
+		d.fail(adviceWorks, "a quorum has intact directories, but the only advice left is a recovery: %s", a.text)
+	}
+	return d.recoverCluster(nil)
+}
+
+func (d *drill) salvageLastCopy(a advice) bool {
+	return len(d.members) == 1 && d.salvageAndRestore(d.members[0])
+}
+
+func (d *drill) promote(a advice) bool {
+	return d.run(d.laptop, "backup", "promote", archiveURL, a.match[1]).code == 0
+}
+
+func (d *drill) nameHistory(advice) bool {
+	flags := []string{"--backup-history", d.history}
+	if d.history == "" || slices.Equal(d.members[0].flags, flags) {
+		return false
+	}
+	for _, h := range d.members {
+		h.flags = flags
+		d.restart(h)
+	}
+	return true
+}
+
+func (d *drill) disableAutoRestore(a advice) bool {
+	if len(d.claimed) > 0 || len(a.about) == 0 || a.text != a.about[0].exit {
+		return false
+	}
+	d.mayFork()
+	d.AutoRestore, d.mayLowerRevision = false, true
+	for _, h := range d.members {
+		h.flags = nil
+		d.restart(h)
+	}
+	return true
+}

@@ -1,0 +1,161 @@
+package drill
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing/synctest"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// The model does not predict where writes exist. It looks, in the cheapest places first.
+
+// copyOf takes an atomic snapshot of a directory.
+func (d *drill) copyOf(dir string) string {
+	synctest.Wait()
+	to := d.newPath("copy")
+	must(os.CopyFS(to, os.DirFS(dir)))
+	return to
+}
+
+// contentsOf returns what is readable in a data directory of Balsa or etcd, or in a snapshot file.
+func (d *drill) contentsOf(path string) contents {
+	version := path
+	for _, name := range filesIn(path) {
+		if info, err := os.Stat(name); err == nil {
+			version += fmt.Sprint(name, info.Size(), info.ModTime())
+		}
+	}
+	if d.cache[version] == nil {
+		d.cache[version] = d.salvage(path)
+	}
+	return d.cache[version]
+}
+
+func (d *drill) salvage(path string) contents {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		path = d.copyOf(path) // a server may have locked it
+		defer os.RemoveAll(path)
+	}
+	temp := d.newPath("temp")
+	must(os.Mkdir(temp, 0o700))
+	defer os.RemoveAll(temp)
+	if dir, err := offline.Open(path, temp); err == nil {
+		defer dir.Close()
+		if s, err := dir.Salvage(false); err == nil {
+			defer s.Close()
+			return contentsOfStore(s.Store)
+		}
+	}
+	if store, _, err := backup.Read(path, backup.Options{}); err == nil {
+		return contentsOfStore(store)
+	}
+	return contents{}
+}
+
+func contentsOfStore(s *kv.Store) contents {
+	r, err := s.Range(kv.RangeRequest{Key: []byte(writePrefix), RangeEnd: []byte(writeEnd)})
+	must(err)
+	c := contents{}
+	for _, pair := range r.KVs {
+		c.add(pair.Key, pair.CreateRevision)
+	}
+	return c
+}
+
+// directories returns a host's data directories, including those that are unmounted, moved aside or nested.
+func (d *drill) directories(h *host) (dirs []string) {
+	_ = filepath.WalkDir(h.dir, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() && slices.Contains([]string{datadir.WALDir, datadir.StoreDir}, e.Name()) {
+			dirs = append(dirs, filepath.Dir(path))
+		}
+		return nil
+	})
+	if volume := h.unmounted[walMount]; volume != "" {
+		whole := d.copyOf(h.data())
+		wal := filepath.Join(whole, datadir.WALDir)
+		must(os.RemoveAll(wal), os.CopyFS(wal, os.DirFS(volume)))
+		dirs = append(dirs, whole)
+	}
+	return slices.Compact(dirs)
+}
+
+// homeless returns the acknowledged writes that exist nowhere.
+func (d *drill) homeless() []*write {
+	missing := filter(d.writes, func(w *write) bool { return !w.lost && !w.host.isTest })
+	production := filter(d.hosts, func(h *host) bool { return !h.isTest })
+	for _, h := range production {
+		if len(missing) > 0 {
+			missing = d.read(h, true).lacks(missing)
+		}
+	}
+	for _, h := range production {
+		for _, dir := range d.directories(h) {
+			if len(missing) > 0 {
+				missing = d.contentsOf(dir).lacks(missing)
+			}
+		}
+	}
+	for _, b := range d.backups {
+		missing = b.has.lacks(missing)
+	}
+	for _, history := range d.histories() {
+		if len(missing) > 0 {
+			has, _ := d.restoreTest("--history", history)
+			missing = has.lacks(missing)
+		}
+	}
+	return missing
+}
+
+func (d *drill) histories() []string {
+	all := map[string]bool{}
+	d.s3.with(func() {
+		for key := range d.s3.objects {
+			if strings.Contains(key, "/full/") {
+				all[historyOf(key)] = true
+			}
+		}
+	})
+	return slices.Sorted(maps.Keys(all))
+}
+
+// restoreTest returns what a restore of the archive gives, or the command's error.
+func (d *drill) restoreTest(flags ...string) (_ contents, failure string) {
+	crashIn := d.crashIn
+	d.crashIn = nil
+	defer func() { d.crashIn = crashIn }()
+	args := append([]string{"backup", "restore", archiveURL, "--drill", "--data-dir", dataDir}, flags...)
+	if d.identityFile != "" {
+		args = append(args, "--identity", d.identityFile)
+	}
+	defer os.RemoveAll(d.laptop.data())
+	if p := d.runSilently(d.laptop, args...); p.code != 0 {
+		return nil, p.failure()
+	}
+	return d.salvage(d.laptop.data()), ""
+}
+
+// checkCopies fails if an acknowledged write exists nowhere.
+func (d *drill) checkCopies() {
+	if missing := d.homeless(); len(missing) > 0 {
+		d.fail(nothingLost, "no disk or backup has %s, and the operator has not destroyed them", describe(missing))
+	}
+}
+
+// destroy carries out an action with which the operator, and not Balsa, may destroy the last copy of a write.
+func (d *drill) destroy(action func()) {
+	d.checkCopies()
+	action()
+	for _, w := range d.homeless() {
+		w.lost = true
+	}
+}

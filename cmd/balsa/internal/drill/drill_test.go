@@ -1,0 +1,166 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/transport/memnet"
+)
+
+// tick is how often the drill looks at its processes.
+const tick = 100 * time.Millisecond
+
+// drill carries out one plan. One goroutine owns it.
+type drill struct {
+	plan
+	ledger
+	round
+
+	random  *rand.Rand // the current step's
+	crashIn *atomic.Int64
+	preface string // is printed before the next line of the story
+
+	network *memnet.Network
+	disks   *disks
+	s3      *s3
+	laptop  *host   // the operator's, and the clients'
+	hosts   []*host // all others
+	members []*host // production's
+
+	initialCluster          string
+	recipient, identityFile string
+	backups                 []saved
+	history                 string // production's, when the archive was last checked
+
+	archivedRevision int64 // a restore must start above it
+	mayLowerRevision bool
+	archiveDamaged   bool
+	everCorrupted    bool
+
+	paths, ips, names int // counters
+	cache             map[string]contents
+}
+
+// start is later than the times in testdata.
+var start = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func clock(t time.Time) string { return fmt.Sprintf("%.1fs", t.Sub(start).Seconds()) }
+
+func newDrill(p plan, disks *disks) *drill {
+	time.Sleep(time.Until(start))
+	d := &drill{
+		plan: p, ledger: ledger{acks: make(chan *write, 64), pace: time.Second},
+		random:  rand.New(rand.NewPCG(p.Seed, 1)),
+		network: memnet.New(), disks: disks, s3: newS3(), cache: map[string]contents{},
+	}
+	l, err := d.network.Host(s3IP).Listen(context.Background(), "tcp", ":80")
+	must(err)
+	go http.Serve(l, d.s3)
+	d.laptop = &host{name: "laptop", ip: "192.0.2.201", dir: d.newPath("laptop")}
+	must(os.Mkdir(d.laptop.dir, 0o700))
+	return d
+}
+
+func (d *drill) play(t *testing.T) {
+	d.say("Set up %v", d.plan)
+	if d.Encrypt {
+		d.newKey(false)
+	}
+	for d.names < d.Members {
+		d.names++
+		d.members = append(d.members, d.newHost(fmt.Sprint("n", d.names)))
+	}
+	d.initialCluster = initialCluster(d.members...)
+	d.setUp(t)
+	for i, s := range d.Steps {
+		d.random = rand.New(rand.NewPCG(s.Seed, 2))
+		d.say("Step %d: %s", i+1, s.Action)
+		if s.Crash > 0 {
+			d.crashIn = new(atomic.Int64)
+			d.crashIn.Store(s.Crash)
+		}
+		d.do(s.Action, d.members[s.Member%len(d.members)])
+		d.sleep(s.Pause)
+	}
+}
+
+func (d *drill) do(name string, h *host) {
+	named := func(a action) bool { return a.name == name }
+	if i := slices.IndexFunc(ordinary, named); i >= 0 {
+		ordinary[i].do(d, h)
+	} else if i := slices.IndexFunc(faults, named); i >= 0 {
+		d.faulty = true
+		faults[i].do(d, h)
+	} else {
+		d.check()
+	}
+}
+
+// sleep lets the clients and systemd work.
+func (d *drill) sleep(t time.Duration) {
+	end := time.Now().Add(t)
+	d.await(t, func() bool { return !time.Now().Before(end) })
+}
+
+// await sleeps until a condition holds, and reports whether it did in time.
+func (d *drill) await(limit time.Duration, holds func() bool) bool {
+	for end := time.Now().Add(limit); !holds(); {
+		if time.Now().After(end) {
+			return false
+		}
+		time.Sleep(tick)
+		for _, h := range d.hosts {
+			d.supervise(h)
+			d.load(h)
+		}
+	}
+	return true
+}
+
+func pick[T any](d *drill, among []T) T { return among[int(d.random.Float64()*float64(len(among)))] }
+
+// duration is mostly short.
+func (d *drill) duration(most time.Duration) time.Duration {
+	return time.Duration(d.random.Float64() * d.random.Float64() * float64(most))
+}
+
+func (d *drill) newPath(kind string) string {
+	d.paths++
+	return filepath.Join(d.disks.root, fmt.Sprint(kind, d.paths))
+}
+
+// say adds a line to the story.
+func (d *drill) say(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if d.preface != "" && !strings.HasPrefix(text, "    |") {
+		preface := d.preface
+		d.preface = ""
+		d.say("  %s", preface)
+	}
+	text = strings.NewReplacer(d.disks.root+"/", "", "\n", "\n             ").Replace(text)
+	fmt.Printf("%7s  %s\n", clock(time.Now()), text)
+}
+
+// brokenPrefix starts the story's verdict.
+const brokenPrefix = "BROKEN: "
+
+// fail ends the process, because nothing else stops all goroutines of the servers.
+func (d *drill) fail(p promise, format string, args ...any) {
+	d.say("%s%s: %s", brokenPrefix, p, fmt.Sprintf(format, args...))
+	exit(1)
+}
+
+func exit(code int) {
+	pprof.StopCPUProfile()
+	os.Exit(code)
+}

@@ -1,0 +1,359 @@
+package drill
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// What platforms do, and operators by mistake. A fault lasts until advice ends it.
+
+func (d *drill) cutOff(h *host) {
+	d.say("  cut %s off from the other members", h)
+	h.cut, h.disturbed = true, true
+	d.updateLinks()
+}
+
+func (d *drill) heal() (healed bool) {
+	for _, h := range filter(d.hosts, func(h *host) bool { return h.cut }) {
+		d.say("  repair the network of %s", h)
+		h.cut, healed = false, true
+	}
+	d.updateLinks()
+	return healed
+}
+
+func (d *drill) fillDisk(h *host) {
+	d.say("  fill the disk of %s", h)
+	h.full.Store(true)
+	h.disturbed = true
+}
+
+func (d *drill) freeSpace() (freed bool) {
+	for _, h := range d.hosts {
+		if h.full.Swap(false) {
+			d.say("  free space on %s", h)
+			freed = true
+		}
+	}
+	return freed
+}
+
+// some returns one member, or now and then several or all.
+func (d *drill) some(h *host) []*host {
+	switch d.random.IntN(5) {
+	case 0, 1:
+		return d.members
+	case 2:
+		return filter(d.members, func(o *host) bool { return o == h || d.random.IntN(2) == 0 })
+	}
+	return []*host{h}
+}
+
+// whileDown changes the disks of hosts, and reboots them in any order.
+func (d *drill) whileDown(hosts []*host, change func(*host)) {
+	switch d.random.IntN(3) {
+	case 0:
+		d.kill(hosts...)
+	case 1:
+		d.powerOff(hosts...)
+	default:
+		d.stop(hosts...)
+	}
+	for _, h := range hosts {
+		d.checkFile(h)
+		change(h)
+		h.intact = false
+	}
+	for _, i := range d.random.Perm(len(hosts)) {
+		d.start(hosts[i])
+		d.sleep(d.duration(3 * time.Second))
+	}
+}
+
+func (d *drill) wipe(h *host) {
+	d.say("  wipe the disk of %s", h)
+	d.destroy(func() { must(os.RemoveAll(d.moveAside(h))) })
+	h.emptied = true
+}
+
+// wipeRunning is rm -rf under a server.
+func (d *drill) wipeRunning(h *host) {
+	h.disturbed, h.emptied = true, true
+	d.wipe(h)
+}
+
+// The mount points, relative to the data directory.
+const dataMount, walMount = ".", datadir.WALDir
+
+func (d *drill) unmount(h *host, mountPoint string) {
+	at := filepath.Join(h.data(), mountPoint)
+	if len(h.unmounted) > 0 || len(filesIn(at)) == 0 {
+		return
+	}
+	d.say("  %s fails to mount %s", h, filepath.Join(dataDir, mountPoint))
+	h.unmounted[mountPoint] = filepath.Join(h.dir, filepath.Base(d.newPath("volume")))
+	must(os.Rename(at, h.unmounted[mountPoint]), os.Mkdir(at, 0o700))
+	if mountPoint == dataMount {
+		h.emptied, h.hasFile = true, false
+	}
+}
+
+// mountOver mounts a host's volume. What was written to the mount point is hidden, and still exists.
+func (d *drill) mountOver(h *host) {
+	for mountPoint, volume := range h.unmounted {
+		d.say("  mount %s on %s", filepath.Join(dataDir, mountPoint), h)
+		at := filepath.Join(h.data(), mountPoint)
+		d.reverted = d.reverted || d.hasServed(h)
+		_ = os.Rename(at, volume+".hidden") // a wipe may have removed it
+		must(os.Rename(volume, at))
+		h.intact, h.disturbed, h.hasFile = false, true, h.hasFile && mountPoint != dataMount
+		clear(h.unmounted)
+	}
+}
+
+// hasServed reports whether a host has been a member with the directory that it has now.
+func (d *drill) hasServed(h *host) bool {
+	return d.mayFork() || len(filesIn(filepath.Join(h.data(), datadir.WALDir))) > 0
+}
+
+// mount mounts what is missing on the hosts, and restarts them.
+func (d *drill) mount(hosts ...*host) bool {
+	hosts = filter(hosts, func(h *host) bool { return len(h.unmounted) > 0 })
+	d.stop(hosts...)
+	for _, h := range hosts {
+		if h.unmounted[walMount] != "" { // the hidden WAL is of no use without its directory
+			d.destroy(func() { d.mountOver(h) })
+		}
+		d.mountOver(h)
+	}
+	d.start(hosts...)
+	return len(hosts) > 0
+}
+
+// mountLate starts servers too early, and then mounts their volumes under them.
+func (d *drill) mountLate(h *host) {
+	hosts := d.some(h)
+	d.whileDown(hosts, func(h *host) { d.unmount(h, dataMount) })
+	d.sleep(d.duration(10 * time.Second))
+	for _, h := range hosts {
+		if h.unmounted[dataMount] != "" {
+			d.mountOver(h)
+		}
+	}
+}
+
+// replaceDisk deletes a host's data, and puts a copy of a directory in its place.
+func (d *drill) replaceDisk(h *host, source string) {
+	d.destroy(func() { must(os.RemoveAll(d.moveAside(h)), os.CopyFS(h.data(), os.DirFS(source))) })
+	d.reverted, h.corrupted = true, d.everCorrupted
+}
+
+func (d *drill) revert(h *host) {
+	if len(h.copies) > 0 {
+		i := max(0, len(h.copies)-1-d.random.IntN(3)/2)
+		d.say("  revert the disk of %s to snapshot %d", h, i+1)
+		d.replaceDisk(h, h.copies[i])
+	}
+}
+
+// restoreOver copies old files over the current ones, as tar and restic do.
+func (d *drill) restoreOver(h *host) {
+	if len(h.copies) == 0 {
+		return
+	}
+	d.say("  extract a file backup over the data directory of %s", h)
+	source := h.copies[len(h.copies)-1]
+	d.destroy(func() {
+		for _, from := range filesIn(source) {
+			to := filepath.Join(h.data(), strings.TrimPrefix(from, source))
+			b, err := os.ReadFile(from)
+			must(err, os.MkdirAll(filepath.Dir(to), 0o700), os.WriteFile(to, b, 0o600))
+		}
+	})
+	d.reverted, h.corrupted, d.everCorrupted = true, true, true
+}
+
+// copyFromPeer "repairs" a member with another one's directory.
+func (d *drill) copyFromPeer(h *host) {
+	if others := filter(d.others(h), func(o *host) bool { return len(o.copies) > 0 }); len(others) > 0 {
+		from := pick(d, others)
+		d.whileDown([]*host{h}, func(*host) {
+			d.say("  give %s a disk snapshot of %s", h, from)
+			d.replaceDisk(h, from.copies[len(from.copies)-1])
+		})
+	}
+}
+
+func (d *drill) swapDisks(h *host) {
+	if others := d.others(h); len(others) > 0 {
+		other := pick(d, others)
+		d.stop(h, other)
+		d.say("  swap the disks of %s and %s", h, other)
+		h.dir, other.dir = other.dir, h.dir
+		h.disk, other.disk = other.disk, h.disk
+		h.name, other.name = other.name, h.name // the settings are on the disks, but for the addresses
+		d.initialCluster, d.regrouped = initialCluster(d.members...), true
+		d.start(h, other)
+	}
+}
+
+func (d *drill) corrupt(h *host) {
+	files := filter(filesIn(h.data()), func(path string) bool { return filepath.Base(path) != operatorFile })
+	if len(files) == 0 {
+		return
+	}
+	path := pick(d, files)
+	b, err := os.ReadFile(path)
+	must(err)
+	d.destroy(func() {
+		name, used := strings.TrimPrefix(path, h.data()+"/"), len(strings.TrimRight(string(b), "\x00"))
+		switch at := int(d.random.Float64() * float64(used)); d.random.IntN(4) {
+		case 0:
+			d.say("  delete %s on %s", name, h)
+			must(os.Remove(path))
+		case 1:
+			d.say("  truncate %s on %s to %d of %d bytes", name, h, at, used)
+			must(os.Truncate(path, int64(at)))
+		default:
+			d.say("  flip a bit of %s on %s at byte %d of %d", name, h, at, used)
+			b[at] ^= 4
+			must(os.WriteFile(path, b, 0o600))
+		}
+	})
+	h.corrupted, d.everCorrupted = true, true
+}
+
+// foreignStore gives a member the store of another one, or an old one of its own.
+func (d *drill) foreignStore(h *host) {
+	from := pick(d, d.members)
+	if len(from.copies) == 0 || from == h || !exists(filepath.Join(h.data(), datadir.StoreDir)) {
+		return
+	}
+	d.say("  give %s the store of a disk snapshot of %s", h, from)
+	store := filepath.Join(h.data(), datadir.StoreDir)
+	d.destroy(func() {
+		must(os.RemoveAll(store), os.CopyFS(store, os.DirFS(filepath.Join(from.copies[0], datadir.StoreDir))))
+	})
+	h.corrupted, d.everCorrupted = true, true
+}
+
+// testHost returns a machine beside production, which gets production's settings.
+func (d *drill) testHost() *host {
+	h := d.newHost(fmt.Sprint("test", len(d.hosts)))
+	h.isTest = true
+	return h
+}
+
+// runTest restores the archive on another machine, and writes to that cluster.
+func (d *drill) runTest(flags ...string) {
+	if !d.Backup {
+		return
+	}
+	h := d.testHost()
+	if recent := filter(d.claimed, d.isOfThisCluster); len(recent) > 0 && d.random.IntN(2) == 0 {
+		flags = append(flags, "--revision", fmt.Sprint(pick(d, recent).revision))
+	}
+	if p := d.run(h, slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)...); p.code != 0 {
+		d.expectFault("backup restore", p)
+		return
+	}
+	d.start(h)
+	d.sleep(reactionTime)
+	if d.random.IntN(2) == 0 {
+		d.stop(h)
+	}
+}
+
+// cloneHost starts a disk snapshot of a running member on another machine.
+func (d *drill) cloneHost(h *host) {
+	if !isRunning(h) || !h.intact || slices.ContainsFunc(d.members, func(h *host) bool { return h.disturbed }) {
+		return // nobody could tell the clone from a member that has moved
+	}
+	clone := d.testHost()
+	d.say("  clone the disk of %s to %s", h, clone)
+	must(os.CopyFS(clone.data(), os.DirFS(d.copyOf(h.data()))))
+	if len(d.members) > 1 {
+		clone.flags = []string{"--join", endpoints(d.members), "--auto-replace"}
+		d.sleep(2 * reactionTime)
+	}
+	d.start(clone)
+	d.sleep(reactionTime)
+}
+
+func (d *drill) stopTests() bool {
+	tests := filter(d.hosts, func(h *host) bool { return h.isTest && (isRunning(h) || !h.restartAt.IsZero()) })
+	d.stop(tests...)
+	return len(tests) > 0
+}
+
+func (d *drill) breakS3(h *host) {
+	if !d.Backup {
+		return
+	}
+	hosts, fault := d.members, pick(d, []s3Fault{slowDown, webPage, slowPuts, otherBucket})
+	if fault == otherBucket && len(hosts) == 1 {
+		return // that is a new archive, and no fault
+	} else if fault == otherBucket || d.random.IntN(3) == 0 {
+		hosts = []*host{h}
+	}
+	d.say("  for %s, S3 %s", names(hosts), fault)
+	d.s3.with(func() {
+		for _, h := range hosts {
+			d.s3.faults[h.ip] = fault
+		}
+	})
+}
+
+func (d *drill) fixS3() (fixed bool) {
+	d.s3.with(func() {
+		fixed = len(d.s3.faults) > 0
+		clear(d.s3.faults)
+	})
+	if fixed {
+		d.say("  repair S3")
+	}
+	return fixed
+}
+
+// loseObjects deletes or corrupts one object of the archive, or deletes all of one kind.
+func (d *drill) loseObjects() {
+	var keys []string
+	prefix := "prod/" + pick(d, []string{"full/", "data/", "data/", "log/", "log/", "owner/", ""})
+	d.s3.with(func() { keys = slices.Sorted(maps.Keys(d.s3.objects)) })
+	if keys = filter(keys, func(key string) bool { return strings.HasPrefix(key, prefix) }); len(keys) == 0 {
+		return
+	}
+	d.damageArchive(func() {
+		switch key := pick(d, keys); d.random.IntN(3) {
+		case 0:
+			d.say("  corrupt %s", key)
+			d.s3.objects[key] = append([]byte{0}, d.s3.objects[key]...)
+		case 1:
+			d.say("  delete %s", key)
+			delete(d.s3.objects, key)
+		default:
+			d.say("  delete all objects in %s", prefix)
+			maps.DeleteFunc(d.s3.objects, func(key string, _ []byte) bool { return strings.HasPrefix(key, prefix) })
+		}
+	})
+}
+
+func (d *drill) damageArchive(damage func()) {
+	d.destroy(func() { d.s3.with(damage) })
+	d.claimed, d.archiveDamaged, d.mayLowerRevision = nil, true, true
+}
+
+func (d *drill) loseKey() {
+	if d.recipient != "" {
+		d.say("  lose the archive's key, and make a new one")
+		d.damageArchive(func() { d.newKey(false) })
+		d.rollingRestart()
+	}
+}

@@ -1,0 +1,277 @@
+package drill
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/transport/memnet"
+)
+
+const (
+	dataDir      = hostRoot + "/data"
+	restartDelay = 5 * time.Second // as in the systemd unit
+	// operatorFile stands for a certificate that is kept in the data directory.
+	operatorFile = "peer.key"
+)
+
+// host is a machine with at most one server, which systemd runs.
+type host struct {
+	name, ip, dir string
+	isTest        bool // it is not production's: see testHost
+
+	joins, autoReplace bool
+	flags              []string // in addition to production's
+	lastFlags          string
+
+	server    *process // nil unless it runs
+	restartAt time.Time
+	exit      string // the error with which the server has stopped by itself
+	off, cut  bool
+	full      atomic.Bool
+	disturbed bool // in this round, it was down or cut off
+	client    client
+	disk
+}
+
+// disk is what the model knows about a host's data directory.
+type disk struct {
+	unmounted map[string]string // where each volume is, by its mount point
+	copies    []string          // disk snapshots, the oldest first
+
+	intact    bool // it has its member's current data, so the server has no reason to exit
+	emptied   bool // in this round
+	corrupted bool // it may have corruption that no read has found yet
+	outdated  bool // the operator has made a new cluster without it
+	hasFile   bool // it has operatorFile
+}
+
+func (h *host) String() string    { return h.name }
+func (h *host) data() string      { return filepath.Join(h.dir, "data") }
+func (h *host) clientURL() string { return "http://" + h.ip + ":2379" }
+func (h *host) peerURL() string   { return "http://" + h.ip + ":2380" }
+
+func (d *drill) newIP() string {
+	d.ips++
+	return fmt.Sprint("192.0.2.", d.ips) // reserved for documentation
+}
+
+func (d *drill) newHost(name string) *host {
+	h := &host{name: name, ip: d.newIP(), dir: d.newPath("host"), autoReplace: d.AutoReplace}
+	h.unmounted = map[string]string{}
+	must(os.MkdirAll(h.data(), 0o700))
+	d.hosts = append(d.hosts, h)
+	d.network.Host(h.ip)
+	d.updateLinks()
+	return h
+}
+
+func initialCluster(hosts ...*host) string {
+	var entries []string
+	for _, h := range hosts {
+		entries = append(entries, h.name+"="+h.peerURL())
+	}
+	return strings.Join(entries, ",")
+}
+
+func endpoints(hosts []*host) string {
+	var urls []string
+	for _, h := range hosts {
+		urls = append(urls, h.clientURL())
+	}
+	return strings.Join(urls, ",")
+}
+
+func (d *drill) others(h *host) []*host {
+	return filter(d.members, func(o *host) bool { return o != h })
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+func isRunning(h *host) bool { return h.server != nil }
+func isOn(h *host) bool      { return !h.off }
+
+// memberFlags are the flags that a server shares with the commands that restore its directory.
+func (d *drill) memberFlags(h *host) []string {
+	flags := []string{"--name", h.name, "--data-dir", dataDir, "--initial-advertise-peer-urls", h.peerURL()}
+	if d.Backup {
+		flags = append(flags, "--backup-url", archiveURL)
+	}
+	if d.recipient != "" {
+		flags = append(flags, "--backup-recipients", d.recipient, "--backup-identity-file", d.identityFile)
+	}
+	return flags
+}
+
+func (d *drill) serverFlags(h *host) []string {
+	flags := append(d.memberFlags(h), "--listen-peer-urls", h.peerURL(), "--listen-client-urls", h.clientURL(),
+		"--advertise-client-urls", h.clientURL())
+	joins := h.joins && len(d.others(h)) > 0
+	if joins {
+		flags = append(flags, "--join", endpoints(d.others(h)))
+	}
+	if !h.isTest && (!joins || d.AutoRestore) {
+		flags = append(flags, "--initial-cluster", d.initialCluster)
+	}
+	if h.autoReplace {
+		flags = append(flags, "--auto-replace")
+	}
+	if d.AutoRestore && !h.isTest {
+		flags = append(flags, "--backup-auto-restore")
+	}
+	return append(flags, h.flags...)
+}
+
+// start boots the host if it is off, and starts its server.
+func (d *drill) start(hosts ...*host) {
+	for _, h := range hosts {
+		if isRunning(h) {
+			continue
+		}
+		flags := d.serverFlags(h)
+		if text := strings.Join(flags, " "); text != h.lastFlags {
+			h.lastFlags = text
+			d.say("  start %s: balsa server %s", h, text)
+		} else {
+			d.say("  start %s", h)
+		}
+		h.off, h.exit, h.restartAt = false, "", time.Time{}
+		h.server = d.spawn(h, append([]string{"server"}, flags...)...)
+	}
+}
+
+// stop sends SIGTERM, and waits.
+func (d *drill) stop(hosts ...*host) {
+	var stopping []*process
+	for _, h := range hosts {
+		if p := d.disable(h); p != nil {
+			d.say("  stop %s", h)
+			p.stop()
+			stopping = append(stopping, p)
+		}
+	}
+	for _, p := range stopping {
+		if !d.await(90*time.Second, p.hasEnded) {
+			d.fail(quiet, "%s does not stop after SIGTERM", p.host)
+		}
+		d.checkLog(p)
+	}
+}
+
+func (d *drill) kill(hosts ...*host) {
+	for _, h := range hosts {
+		if p := d.disable(h); p != nil {
+			d.say("  kill -9 %s", h)
+			p.kill()
+		}
+	}
+	synctest.Wait()
+}
+
+// powerOff differs from a kill in that nobody is told, and no command can run on the host.
+func (d *drill) powerOff(hosts ...*host) {
+	for _, h := range filter(hosts, isOn) {
+		d.say("  power off %s", h)
+		d.network.Host(h.ip).Crash()
+		if p := d.disable(h); p != nil {
+			p.kill()
+		}
+		h.off = true
+	}
+	synctest.Wait()
+}
+
+// disable keeps systemd from restarting a server, and returns its process.
+func (d *drill) disable(h *host) *process {
+	d.supervise(h)
+	p := h.server
+	h.server, h.restartAt, h.exit, h.disturbed = nil, time.Time{}, "", true
+	return p
+}
+
+func (d *drill) restart(h *host) {
+	d.stop(h)
+	d.start(h)
+}
+
+// supervise does what systemd does.
+func (d *drill) supervise(h *host) {
+	p := h.server
+	if p == nil && !h.restartAt.IsZero() && time.Now().After(h.restartAt) {
+		exit := h.exit
+		h.restartAt, h.server = time.Time{}, d.spawn(h, append([]string{"server"}, d.serverFlags(h)...)...)
+		h.exit = exit // the log still has it
+	}
+	if p == nil || !p.hasEnded() {
+		return
+	}
+	h.server, h.disturbed = nil, true
+	if p.killed.Load() {
+		d.say("  %s crashes while it changes its files; systemd restarts it", h)
+		h.restartAt = time.Now().Add(restartDelay)
+		return
+	}
+	if p.code != cli.ExitRemoved && p.code != cli.ExitReplaced && p.code != cli.ExitCorrupt {
+		h.restartAt = time.Now().Add(restartDelay)
+	}
+	if exit := p.failure(); exit != h.exit {
+		h.exit = exit
+		d.say("  %s exits with %d: %s", h, p.code, exit)
+	}
+	d.checkExit(h)
+}
+
+func (d *drill) updateLinks() {
+	for _, a := range d.hosts {
+		for _, b := range d.hosts {
+			if a != b {
+				d.network.OneWay(a.ip, b.ip, memnet.Link{Down: a.cut || b.cut, Delay: time.Millisecond})
+			}
+		}
+	}
+}
+
+// run runs a command to its end. If it crashes, it runs it again, as the manual says.
+func (d *drill) run(h *host, args ...string) *process {
+	d.say("  %s$ balsa %s", h, strings.Join(args, " "))
+	p := d.runSilently(h, args...)
+	if p.killed.Load() {
+		d.say("  the command crashes while it changes its files")
+		return d.run(h, args...)
+	}
+	if p.code != 0 || *showLogs {
+		d.say("  exit code %d: %s", p.code, p)
+	}
+	return p
+}
+
+func (d *drill) runSilently(h *host, args ...string) *process {
+	p := d.spawn(h, args...)
+	if synctest.Wait(); !d.await(10*time.Minute, p.hasEnded) {
+		d.fail(adviceWorks, "balsa %s does not end:\n%s", strings.Join(args, " "), p)
+	}
+	synctest.Wait()
+	return p
+}
+
+// ask runs a command against production.
+func (d *drill) ask(args ...string) *process {
+	return d.run(d.laptop, append(args, "--endpoints", endpoints(d.members))...)
+}
+
+// moveAside gives a stopped server an empty directory, and keeps the old one.
+func (d *drill) moveAside(h *host) (kept string) {
+	d.checkFile(h)
+	kept = filepath.Join(h.dir, filepath.Base(d.newPath("data")))
+	must(os.Rename(h.data(), kept), os.Mkdir(h.data(), 0o700))
+	h.intact, h.corrupted, h.hasFile, h.outdated = false, false, false, false
+	return kept
+}

@@ -1,0 +1,258 @@
+package drill
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+)
+
+// Each write creates a key of its own, and replaces the value of headKey with its number. The previous value names the
+// write before it. So the acknowledged writes form a tree, and the keys of any copy of the data must be one path in it.
+const (
+	writePrefix, writeEnd = "w/", "w0"
+	headKey               = "head"
+)
+
+func keyOf(id int) []byte { return fmt.Appendf(nil, "%s%d", writePrefix, id) }
+
+// write is an acknowledged write.
+type write struct {
+	id, parent int // the parent is zero if it is unknown
+	host       *host
+	sent, at   time.Time
+	revision   int64
+	cluster    uint64
+	era        int  // of the ledger when it was sent
+	extendsTip bool // the cluster had the ledger's tip
+	lost       bool // the operator has destroyed its last copy
+}
+
+// contents are the writes in a copy of the data, each with its create revision.
+type contents map[int]int64
+
+func (c contents) add(key []byte, revision int64) {
+	id, err := strconv.Atoi(strings.TrimPrefix(string(key), writePrefix))
+	must(err)
+	c[id] = revision
+}
+
+// lacks returns the writes that are not in c.
+func (c contents) lacks(writes []*write) []*write {
+	return filter(writes, func(w *write) bool { return c[w.id] == 0 })
+}
+
+// among returns the writes that are in c.
+func (c contents) among(writes []*write) []*write {
+	return filter(writes, func(w *write) bool { return c[w.id] != 0 })
+}
+
+// ledger is the model of the data.
+type ledger struct {
+	last    int
+	writes  []*write // all that were acknowledged
+	owed    []*write // those that production must have
+	tip     *write   // the last of those
+	claimed []*write // those that the archive must have
+	// era counts the operator's choices of a history. While one is in progress, there is no tip.
+	era  int
+	acks chan *write
+	pace time.Duration // of each host's client
+}
+
+func describe(writes []*write) string {
+	first, last := writes[0], writes[len(writes)-1]
+	return fmt.Sprintf("%d acknowledged writes, from %s (revision %d, by %s at %s) to %s", len(writes), keyOf(first.id),
+		first.revision, first.host, clock(first.at), keyOf(last.id))
+}
+
+// client is the connection to one host. Clients do not know which servers belong to production.
+type client struct {
+	conn  *grpc.ClientConn
+	to    *process
+	busy  chan struct{}
+	dueAt time.Time
+}
+
+// connect returns nil if the server does not accept clients.
+func (d *drill) connect(h *host) pb.KVClient {
+	c := &h.client
+	if c.conn != nil && c.to != h.server {
+		c.conn.Close()
+		c.conn = nil
+	}
+	if c.conn == nil && isRunning(h) {
+		ctx := serverenv.With(context.Background(), serverenv.Env{Network: d.network.Host(d.laptop.ip)})
+		c.to = h.server
+		c.conn, _ = dial.Dialer{Timeout: tick}.Endpoint(ctx, h.ip+":2379")
+	}
+	if c.conn == nil {
+		return nil
+	}
+	return pb.NewKVClient(c.conn)
+}
+
+// load records the acknowledgements, and sends each host's next write if that is due.
+func (d *drill) load(h *host) {
+	for len(d.acks) > 0 {
+		d.record(<-d.acks)
+	}
+	c := &h.client
+	if c.busy == nil {
+		c.busy = make(chan struct{}, 1)
+	}
+	if d.pace == 0 || len(c.busy) > 0 || time.Now().Before(c.dueAt) {
+		return
+	}
+	c.dueAt = time.Now().Add(d.pace/2 + rand.N(d.pace))
+	if kv := d.connect(h); kv != nil {
+		c.busy <- struct{}{}
+		send := d.newWrite(h, kv)
+		go func() {
+			if w := send(); w != nil {
+				d.acks <- w
+			}
+			<-c.busy
+		}()
+	}
+}
+
+// newWrite returns a function that sends a write, and returns it if it is acknowledged.
+func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
+	d.last++
+	w, tip := &write{id: d.last, host: h, sent: time.Now(), era: d.era}, 0
+	if d.tip != nil {
+		tip = d.tip.id
+	}
+	var value []byte
+	for range 1 + w.id%2*30 { // the store keeps long values in other files
+		value = binary.AppendUvarint(value, rand.Uint64())
+	}
+	put := func(key, value []byte) *pb.RequestOp {
+		request := &pb.PutRequest{Key: key, Value: value, PrevKv: true}
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
+	}
+	puts := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), value)}
+	hasTip := &pb.Compare{Key: keyOf(tip), Result: pb.Compare_GREATER, Target: pb.Compare_VERSION}
+	return func() *write {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		defer cancel()
+		r, err := kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{hasTip}, Success: puts, Failure: puts})
+		if err != nil {
+			return nil
+		}
+		w.parent, _ = strconv.Atoi(string(r.Responses[0].GetResponsePut().GetPrevKv().GetValue())) // or none
+		w.at, w.revision, w.cluster, w.extendsTip = time.Now(), r.Header.Revision, r.Header.ClusterId, r.Succeeded
+		return w
+	}
+}
+
+func (d *drill) record(w *write) {
+	d.writes = append(d.writes, w)
+	switch {
+	case w.host.isTest || w.era != d.era || d.tip == nil:
+	case w.extendsTip:
+		if d.owed = append(d.owed, w); w.revision > d.tip.revision {
+			d.tip = w
+		}
+	case !w.host.outdated && !d.mayFork():
+		d.fail(nothingLost, "%s acknowledges %s at revision %d, but lacks %s, which %s has acknowledged at revision %d",
+			w.host, keyOf(w.id), w.revision, keyOf(d.tip.id), d.tip.host, d.tip.revision)
+	}
+}
+
+// write returns nil unless the host acknowledges a write.
+func (d *drill) write(h *host) (w *write) {
+	if kv := d.connect(h); kv != nil {
+		if w = d.newWrite(h, kv)(); w != nil {
+			d.record(w)
+		}
+	}
+	return w
+}
+
+// read returns nil if the host does not serve the request.
+func (d *drill) read(h *host, serializable bool) contents {
+	kv := d.connect(h)
+	if kv == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	r, err := kv.Range(ctx, &pb.RangeRequest{
+		Key: []byte(writePrefix), RangeEnd: []byte(writeEnd), Serializable: serializable,
+	})
+	if err != nil {
+		return nil
+	}
+	c := contents{}
+	for _, pair := range r.Kvs {
+		c.add(pair.Key, pair.CreateRevision)
+	}
+	d.checkOneHistory(h.name, c, h.isTest)
+	return c
+}
+
+// checkOneHistory fails unless the contents are one path in the tree of writes.
+func (d *drill) checkOneHistory(whose string, c contents, isTest bool) {
+	ids := slices.SortedFunc(maps.Keys(c), func(a, b int) int { return cmp.Compare(c[a], c[b]) })
+	before := map[int]int{}
+	for i := 1; i < len(ids); i++ {
+		before[ids[i]] = ids[i-1]
+	}
+	for _, w := range d.writes {
+		switch {
+		case c[w.id] == 0:
+		case w.host.isTest && !isTest:
+			d.fail(noExchange, "%s has %s, which the test cluster on %s has acknowledged", whose, keyOf(w.id), w.host)
+		case w.parent != 0 && before[w.id] != w.parent:
+			d.fail(noExchange, "%s has %s after %s, but %s has acknowledged it after %s", whose, keyOf(w.id),
+				keyOf(before[w.id]), w.host, keyOf(w.parent))
+		}
+	}
+}
+
+// allowGaps is for a salvage, whose result may be a state that never existed.
+func (l *ledger) allowGaps() {
+	for _, w := range l.writes {
+		w.parent = 0
+	}
+}
+
+// abandon is called when the operator starts to replace production's history.
+func (l *ledger) abandon() { l.era, l.tip = l.era+1, nil }
+
+// adopt makes the history of a host production's. It must have the promised writes.
+func (d *drill) adopt(h *host, promised []*write, by string) {
+	d.abandon()
+	var first *write
+	var has contents
+	if !d.await(2*time.Minute, func() bool {
+		if first = d.write(h); first != nil {
+			has = d.read(h, false)
+		}
+		return has != nil
+	}) {
+		d.fail(adviceWorks, "%s does not serve after %s", h, by)
+	}
+	if missing := has.lacks(promised); len(missing) > 0 {
+		d.fail(nothingLost, "after %s, %s lacks %s", by, h, describe(missing))
+	}
+	if len(has.lacks(d.claimed)) > 0 {
+		d.claimed = nil
+	}
+	d.era++
+	d.tip, d.owed = first, has.among(d.writes)
+}

@@ -1,0 +1,152 @@
+package drill
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/grpclog"
+
+	"github.com/balsa-raft/balsa/internal/storage/simdisk"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+var (
+	first    = flag.Uint64("seed", 1, "the first seed")
+	seeds    = flag.Uint64("seeds", 6, "the number of seeds")
+	duration = flag.Duration("duration", 0, "run seeds for so long, instead of -seeds")
+	shrink   = flag.Duration("shrink", time.Minute, "how long to shrink each failing plan")
+	replay   = flag.String("plan", "", "run this plan, in JSON, instead of seeds")
+	showLogs = flag.Bool("logs", false, "add the servers' logs and the commands' output to the story")
+	etcdutl  = flag.String("etcdutl", "", "the path of etcdutl; without it, balsa restores in its place")
+	profile  = flag.String("drillprofile", "", "write a CPU profile of the last drill to this file")
+)
+
+const (
+	planVariable = "DRILL_PLAN"
+	// drillTimeout only ends a hang. A drill takes a few seconds.
+	drillTimeout = 3 * time.Minute
+)
+
+// TestDrills gives each drill a process. A panic or a hang in a server then fails only that drill.
+func TestDrills(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the disks need symbolic links, and renames of open files")
+	}
+	if text := os.Getenv(planVariable); text != "" {
+		playHere(t, parsePlan(t, text))
+	} else if *replay != "" {
+		judge(t, parsePlan(t, *replay))
+		return
+	}
+	var next, done atomic.Uint64
+	var workers sync.WaitGroup
+	began := time.Now()
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for n := next.Add(1); *duration == 0 && n <= *seeds || time.Since(began) < *duration; n = next.Add(1) {
+				judge(t, newPlan(*first+n-1))
+				done.Add(1)
+			}
+		})
+	}
+	workers.Wait()
+	t.Logf("%d drills from seed %d in %v", done.Load(), *first, time.Since(began).Round(time.Second))
+}
+
+func parsePlan(t *testing.T, text string) (p plan) {
+	if err := json.Unmarshal([]byte(text), &p); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func playHere(t *testing.T, p plan) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // or the goroutine of package signal would be in the bubble
+	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+	cryptotest.SetGlobalRandom(t, p.Seed)
+	files := &disks{FS: vfs.OS(), root: os.TempDir()}
+	simdisk.Installed = files
+	synctest.Test(t, func(t *testing.T) {
+		newDrill(p, files).play(t)
+		exit(0)
+	})
+}
+
+var verdict = regexp.MustCompile(brokenPrefix + `([^:]+):`)
+
+// play returns the story of a drill, and the promise that it has broken, if any.
+func play(p plan) (story string, broken promise) {
+	dir, err := os.MkdirTemp("/dev/shm", "drill")
+	if err != nil {
+		dir, err = os.MkdirTemp("", "drill")
+	}
+	must(err)
+	defer os.RemoveAll(dir)
+	child := exec.Command(os.Args[0], "-test.run=^TestDrills$", fmt.Sprint("-test.timeout=", drillTimeout),
+		fmt.Sprint("-logs=", *showLogs), "-etcdutl="+*etcdutl, "-test.cpuprofile="+*profile)
+	// Without the parent's variables, no credentials or proxy of this machine apply.
+	child.Env = []string{
+		planVariable + "=" + p.encode(), "TMPDIR=" + dir, "GOMAXPROCS=1", "GOGC=400",
+		"AWS_ACCESS_KEY_ID=drill", "AWS_SECRET_ACCESS_KEY=drill", "BALSA_MUTANT=" + os.Getenv("BALSA_MUTANT"),
+	}
+	out, err := child.CombinedOutput()
+	if m := verdict.FindSubmatch(out); m != nil {
+		return string(out), promise(m[1])
+	} else if err != nil {
+		return fmt.Sprintf("%s%v", out, err), noCrash
+	}
+	return string(out), ""
+}
+
+func (p plan) encode() string {
+	b, err := json.Marshal(p)
+	must(err)
+	return strings.ReplaceAll(string(b), "'", `\u0027`) // for a shell
+}
+
+func judge(t *testing.T, p plan) {
+	story, broken := play(p)
+	if broken == "" {
+		if *showLogs || *seeds == 1 || *replay != "" {
+			t.Logf("seed %d:\n%s", p.Seed, story)
+		}
+		return
+	}
+	p, shorter := shrunk(p, *shrink, func(q plan) (string, bool) {
+		story, also := play(q)
+		return story, also == broken
+	})
+	t.Errorf("seed %d breaks the promise %q:\n%s\nRepeat it, with -logs for more:\n"+
+		"go test ./cmd/balsa/internal/drill -run Drills -shrink=0 -plan='%s'", p.Seed, broken, cmp.Or(shorter, story),
+		p.encode())
+}
+
+// shrunk simplifies a plan while it still fails. The story is empty if nothing could be dropped.
+func shrunk(p plan, limit time.Duration, fails func(plan) (story string, _ bool)) (_ plan, story string) {
+	end := time.Now().Add(limit)
+	for i := 0; i < len(p.simpler()) && time.Now().Before(end); {
+		q := p.simpler()[i]
+		if text, failed := fails(q); failed {
+			p, story = q, text
+		} else {
+			i++
+		}
+	}
+	return p, story
+}

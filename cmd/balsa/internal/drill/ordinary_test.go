@@ -1,0 +1,199 @@
+package drill
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+)
+
+// The actions of an ordinary day. On a healthy cluster each must succeed, and raise no alarm.
+
+// expectFault fails if a command has failed without a fault that explains it.
+func (d *drill) expectFault(what string, p *process) {
+	if !d.faulty && !d.hasCorrupted() && !d.hasCrashed() {
+		d.fail(quiet, "%s fails: %s", what, p.failure())
+	}
+}
+
+func (d *drill) hasCrashed() bool { return d.crashIn != nil && d.crashIn.Load() <= 0 }
+
+// succeeds runs a command against production.
+func (d *drill) succeeds(args ...string) bool {
+	p := d.ask(args...)
+	if p.code != 0 {
+		d.expectFault(strings.Join(args, " "), p)
+	}
+	return p.code == 0
+}
+
+func (d *drill) rollingRestart() {
+	for _, h := range filter(d.members, isRunning) {
+		d.restart(h)
+		d.awaitReady(h)
+	}
+}
+
+func (d *drill) killAndRestart(h *host) {
+	d.kill(h)
+	d.sleep(restartDelay)
+	d.start(h)
+	d.awaitReady(h)
+}
+
+func (d *drill) powerFailure() {
+	d.powerOff(d.members...)
+	d.startInAnyOrder()
+}
+
+func (d *drill) startInAnyOrder() {
+	for _, i := range d.random.Perm(len(d.members)) {
+		d.sleep(d.duration(4 * time.Second))
+		d.start(d.members[i])
+	}
+	for _, h := range d.members {
+		d.awaitReady(h)
+	}
+}
+
+// stopAll stops production cleanly, after which the archive must have all writes.
+func (d *drill) stopAll() {
+	isHealthy := !d.faulty && !d.hasCorrupted() && !d.hasCrashed()
+	d.pace = 2 * tick
+	d.sleep(time.Second + d.duration(2*time.Second))
+	d.stop(d.members...)
+	d.pace = time.Second
+	d.sleep(tick)
+	if d.Backup && isHealthy && !d.hasCrashed() {
+		has, failure := d.restoreTest()
+		if missing := has.lacks(d.owed); len(missing) > 0 {
+			d.fail(nothingLost, "after a clean stop, the archive lacks %s. %s", describe(missing), failure)
+		}
+		d.claim(d.owed)
+	}
+}
+
+func (d *drill) restartAll() {
+	d.stopAll()
+	d.startInAnyOrder()
+}
+
+// listMembers updates --initial-cluster, and reports whether it was outdated.
+func (d *drill) listMembers() bool {
+	before := d.initialCluster
+	if d.initialCluster = initialCluster(d.members...); before != d.initialCluster && d.AutoRestore {
+		d.rollingRestart()
+	}
+	return before != d.initialCluster
+}
+
+func (d *drill) addMember() {
+	if len(d.members) >= 5 || d.faulty && !d.doctor().Healthy && d.random.IntN(2) == 0 {
+		return
+	}
+	d.names++
+	h := d.newHost(fmt.Sprint("n", d.names))
+	h.joins, d.members, d.regrouped = true, append(d.members, h), true
+	if d.AutoRestore {
+		d.initialCluster = initialCluster(d.members...)
+	}
+	d.start(h)
+	d.awaitReady(h)
+	d.sleep(2 * time.Second)
+	if h.intact = !d.faulty; d.AutoRestore {
+		d.rollingRestart()
+	}
+}
+
+func (d *drill) removeMember(h *host) {
+	if len(d.members) == 1 || d.mayFork() || slices.ContainsFunc(d.members, func(h *host) bool { return h.outdated }) {
+		return
+	}
+	before := d.members
+	d.members, d.regrouped = d.others(h), true
+	if !d.succeeds("members", "remove", h.name) {
+		d.members, h.intact = before, false // the outcome may be unknown
+		return
+	}
+	d.sleep(3 * time.Second)
+	d.stop(h)
+	d.listMembers()
+}
+
+// moveMember restarts a member at another address, with its disk.
+func (d *drill) moveMember(h *host) {
+	d.stop(h)
+	d.say("  give %s a new address", h)
+	h.ip, d.regrouped = d.newIP(), true
+	d.network.Host(h.ip)
+	d.updateLinks()
+	d.initialCluster = initialCluster(d.members...)
+	d.start(h)
+	d.awaitReady(h)
+}
+
+func (d *drill) moveLeader(h *host) { d.succeeds("move-leader", h.name) }
+
+func (d *drill) compact() {
+	if w := d.write(d.members[0]); w != nil {
+		d.succeeds("compact", fmt.Sprint(w.revision))
+	}
+}
+
+func (d *drill) backUpNow() {
+	if d.Backup {
+		d.succeeds("backup", "now")
+	}
+}
+
+var suggestedUndo = regexp.MustCompile(`run\n  balsa (undo .*)`)
+
+// undoMistake deletes keys one at a time, as kube-apiserver does, and runs the command that undo suggests.
+func (d *drill) undoMistake() {
+	if d.faulty || d.hasCorrupted() || d.crashIn != nil {
+		return
+	}
+	prefix := fmt.Sprintf("app%d/", d.last)
+	each := func(command string, args ...string) {
+		for _, key := range []string{"a", "b", "c"} {
+			d.succeeds(append([]string{command, prefix + key}, args...)...)
+		}
+	}
+	each("put", "value")
+	d.sleep(5 * time.Second)
+	before := time.Now().Add(-2 * time.Second)
+	each("del")
+	d.sleep(3 * time.Second)
+	if d.Backup && d.random.IntN(2) == 0 {
+		d.succeeds("undo", "--prefix", prefix, "--yes", "--from", archiveURL, "--identity", d.identityFile,
+			"--time", before.Format(time.RFC3339Nano))
+	} else if command := suggestedUndo.FindStringSubmatch(d.ask("undo", "--prefix", prefix).stdout.String()); command != nil {
+		d.succeeds(append(strings.Fields(command[1]), "--yes")...)
+	}
+	if got := d.ask("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
+		d.fail(adviceWorks, "undo has not restored all three keys:\n%s", got)
+	}
+}
+
+// newKey changes the archive's recipient.
+func (d *drill) newKey(keepsOld bool) {
+	key, err := age.GenerateX25519Identity()
+	must(err)
+	old, _ := os.ReadFile(d.identityFile) // there may be none
+	if !keepsOld {
+		old = nil
+	}
+	d.recipient, d.identityFile = key.Recipient().String(), d.newPath("key")
+	must(os.WriteFile(d.identityFile, fmt.Appendln(old, key), 0o600))
+}
+
+func (d *drill) rotateKey() {
+	if d.recipient != "" {
+		d.newKey(true)
+		d.rollingRestart()
+	}
+}

@@ -1,0 +1,180 @@
+package drill
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// process is one run of the program. Goroutines cannot be killed, so a kill disconnects them from the network and the
+// disks, and lets them fail.
+type process struct {
+	host    *host
+	link    string // to the host's files
+	network transport.Network
+	stop    context.CancelFunc // SIGTERM
+	crashIn *atomic.Int64      // the number of changes to files before it is killed; may be nil
+	killed  atomic.Bool
+	exited  atomic.Bool
+	code    int
+
+	stdout, stderr output
+	logChecked     int // bytes of stderr
+
+	mu    sync.Mutex
+	owned []io.Closer
+}
+
+// hostRoot stands for the directory with a host's files, in arguments and in output.
+const hostRoot = "/srv"
+
+// spawn starts the program on a host.
+func (d *drill) spawn(h *host, args ...string) *process {
+	p := &process{host: h, link: d.newPath("process"), network: d.network.Host(h.ip), crashIn: d.crashIn}
+	must(os.Symlink(h.dir, p.link))
+	d.disks.processes.Store(filepath.Base(p.link), p)
+	p.stdout.link, p.stderr.link = p.link, p.link
+	if *showLogs {
+		p.stderr.echo = func(text string) { d.say("    | %s %s", h, strings.TrimSpace(text)) }
+	}
+	app := &cli.App{
+		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr,
+		Getenv: func(string) string { return "" }, Environ: func() []string { return nil },
+		IsTerminal: func(io.Writer) bool { return false },
+	}
+	var own []string
+	for _, arg := range args {
+		own = append(own, strings.Replace(arg, hostRoot, p.link, 1))
+	}
+	ctx, stop := context.WithCancel(serverenv.With(context.Background(), serverenv.Env{Network: p}))
+	p.stop = stop
+	go func() {
+		p.code = root.Run(ctx, app, own)
+		p.release()
+		p.exited.Store(true)
+	}()
+	return p
+}
+
+func (p *process) hasEnded() bool { return p.exited.Load() || p.killed.Load() }
+
+// kill is SIGKILL.
+func (p *process) kill() {
+	if !p.killed.Swap(true) {
+		must(os.Remove(p.link), os.WriteFile(p.link, nil, 0o600)) // for calls that bypass package vfs
+		p.stdout.close()
+		p.stderr.close()
+		p.release()
+		p.stop()
+	}
+}
+
+// own adds a socket or a lock that the end of the process closes.
+func (p *process) own(c io.Closer) {
+	p.mu.Lock()
+	p.owned = append(p.owned, c)
+	p.mu.Unlock()
+	if p.hasEnded() {
+		p.release()
+	}
+}
+
+func (p *process) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.owned {
+		c.Close()
+	}
+	p.owned = nil
+}
+
+func (p *process) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if p.hasEnded() {
+		return nil, net.ErrClosed
+	}
+	conn, err := p.network.DialContext(ctx, network, address)
+	if err == nil {
+		p.own(conn)
+	}
+	return conn, err
+}
+
+func (p *process) Listen(ctx context.Context, network, address string) (net.Listener, error) {
+	if p.hasEnded() {
+		return nil, net.ErrClosed
+	}
+	l, err := p.network.Listen(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	p.own(l)
+	return listener{l, p}, nil
+}
+
+type listener struct {
+	net.Listener
+	owner *process
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		l.owner.own(conn)
+	}
+	return conn, err
+}
+
+// failure returns the error with which the process has exited, or "".
+func (p *process) failure() string {
+	_, text, _ := strings.Cut("\n"+p.stderr.String(), "\nError: ")
+	return strings.TrimSpace(text)
+}
+
+func (p *process) String() string {
+	return strings.TrimSpace(fmt.Sprintf("%v\n%v", &p.stdout, &p.stderr))
+}
+
+// output is a stream of a process.
+type output struct {
+	link string
+	echo func(string)
+
+	mu     sync.Mutex
+	text   bytes.Buffer
+	closed bool
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if text := strings.ReplaceAll(string(b), o.link, hostRoot); !o.closed {
+		if o.text.WriteString(text); o.echo != nil {
+			o.echo(text)
+		}
+	}
+	return len(b), nil
+}
+
+func (o *output) close() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
+}

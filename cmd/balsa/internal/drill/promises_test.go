@@ -1,0 +1,264 @@
+package drill
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+)
+
+// promise is one of those in docs/guarantees.md.
+type promise string
+
+const (
+	nothingLost promise = "no silent loss"
+	noExchange  promise = "diverged clusters stay apart"
+	greenIsTrue promise = "green is true"
+	adviceWorks promise = "advice works"
+	quiet       promise = "ordinary operations are quiet"
+	noCrash     promise = "no panic or hang" // of Balsa or of the drill
+)
+
+// round is what has happened since production was last healthy.
+type round struct {
+	faulty    bool // an action was not an ordinary one
+	reverted  bool // a member has had an old copy of a directory, or another member's
+	regrouped bool // the membership has changed
+	rebuilt   bool // a second cluster may have been bootstrapped
+}
+
+func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
+
+// mayFork reports whether the faults are among those that Balsa cannot detect at once: see "What cannot be detected" in
+// docs/operate/reverted-disk.md, and "Duplicate bootstrap" in docs/operate/membership.md. Production may then
+// acknowledge writes although it lacks earlier ones.
+func (d *drill) mayFork() bool {
+	disturbed := count(d.members, func(h *host) bool { return h.disturbed })
+	emptied := count(d.members, func(h *host) bool { return h.emptied && (!h.joins || d.AutoRestore) })
+	needed := len(strings.Split(d.initialCluster, ","))
+	if !d.AutoRestore {
+		needed = needed/2 + 1
+	}
+	d.rebuilt = d.rebuilt || emptied >= needed && disturbed == len(d.members)
+	return d.rebuilt || d.reverted && disturbed >= min(2, len(d.members))
+}
+
+// mayLoseQuorum reports whether the faults can call for disaster recovery.
+func (d *drill) mayLoseQuorum() bool {
+	harmed := count(d.members, func(h *host) bool { return !h.intact || h.corrupted })
+	return d.mayFork() || len(d.members)-harmed <= len(d.members)/2 || harmed > 0 && d.regrouped
+}
+
+// checkExit is called when a server has exited by itself.
+func (d *drill) checkExit(h *host) {
+	switch {
+	case !slices.Contains(d.members, h):
+	case !d.faulty:
+		d.fail(quiet, "%s has exited: %s", h, h.exit)
+	case h.intact && !h.corrupted && !d.mayFork():
+		d.fail(noExchange, "%s has exited, although it has production's current data: %s", h, h.exit)
+	}
+}
+
+var errorLine = regexp.MustCompile(`(?m)^.*"level":"error".*$`)
+
+func (d *drill) checkLog(p *process) {
+	if line := errorLine.FindString(p.stderr.String()[p.logChecked:]); line != "" && !d.faulty && !p.host.corrupted && slices.Contains(d.members, p.host) {
+		d.fail(quiet, "%s has logged an error: %s", p.host, line)
+	}
+	p.logChecked = len(p.stderr.String())
+}
+
+func (d *drill) checkFile(h *host) {
+	if h.hasFile && !exists(filepath.Join(h.data(), operatorFile)) {
+		d.fail(nothingLost, "the operator's file %s is no longer in the data directory of %s", operatorFile, h)
+	}
+}
+
+func (d *drill) doctor() (found diagnosis.Diagnosis) {
+	p := d.runSilently(d.laptop, "doctor", "-w", "json", "--ignore", "insecure", "--endpoints", endpoints(d.members))
+	if err := json.Unmarshal([]byte(p.stdout.String()), &found); err != nil {
+		d.fail(adviceWorks, "the doctor fails: %s", p)
+	}
+	return found
+}
+
+// isGreen reports whether the doctor sees nothing to do or to wait for.
+func isGreen(found diagnosis.Diagnosis) bool {
+	return found.Healthy &&
+		!slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Check == "membership-change" })
+}
+
+func summarize(found diagnosis.Diagnosis) (text string) {
+	for _, f := range found.Findings {
+		text += fmt.Sprintf("\n%s [%s] %s (%s) %s", f.Severity, f.Check, f.Problem, strings.Join(f.Evidence, "; "),
+			f.Advice)
+	}
+	return text
+}
+
+const (
+	// reactionTime is how long the operator leaves Balsa alone before each look.
+	reactionTime = 10 * time.Second
+	// auditTime is how long a leader may take to notice damage to the archive.
+	auditTime = 2*time.Minute + reactionTime
+	// patience is how long a condition may last that no advice applies to.
+	patience    = time.Minute + auditTime
+	remediesMax = 20
+)
+
+// check ends a round. The operator follows Balsa's advice until the doctor is green, which must then be true.
+func (d *drill) check() {
+	d.pace = 4 * time.Second
+	d.cure()
+	for d.mount(d.members...) { // at the next boot
+		d.cure()
+	}
+	d.crashIn = nil
+	if d.mayFork() || d.tip == nil {
+		d.adopt(d.members[0], d.promisedByAutoRestore(), "the faults")
+	}
+	d.checkMembers()
+	d.checkArchive()
+	d.checkCopies()
+	if d.random.IntN(2) == 0 {
+		d.checkFaultTolerance()
+	}
+	d.endRound()
+}
+
+func (d *drill) cure() {
+	if d.archiveDamaged {
+		d.sleep(auditTime)
+	}
+	since := time.Now()
+	for remedies := 0; ; {
+		d.sleep(reactionTime)
+		for _, h := range d.members {
+			d.read(h, true) // this finds corruption
+		}
+		switch found := d.doctor(); {
+		case isGreen(found):
+			d.say("  the doctor is green")
+			return
+		case !d.faulty && !found.Healthy && !d.hasCorrupted():
+			d.fail(quiet, "the doctor reports:%s", summarize(found))
+		case remedies == remediesMax:
+			d.fail(adviceWorks, "after %d remedies, the doctor reports:%s", remedies, summarize(found))
+		case d.follow(found):
+			remedies, since = remedies+1, time.Now()
+		case time.Since(since) > patience:
+			d.fail(adviceWorks, "no advice applies, and the doctor reports:%s", summarize(found))
+		}
+	}
+}
+
+func (d *drill) hasCorrupted() bool {
+	return slices.ContainsFunc(d.members, func(h *host) bool { return h.corrupted })
+}
+
+// promisedByAutoRestore returns what production must have after a fork.
+func (d *drill) promisedByAutoRestore() []*write {
+	if d.AutoRestore && !d.reverted {
+		return d.claimed
+	}
+	return nil
+}
+
+func (d *drill) checkMembers() {
+	for _, h := range d.members {
+		owed := d.owed
+		has := d.read(h, false)
+		if has == nil {
+			d.fail(greenIsTrue, "%s does not serve reads", h)
+		}
+		if missing := has.lacks(owed); len(missing) > 0 {
+			d.fail(nothingLost, "%s lacks %s", h, describe(missing))
+		}
+		if d.write(h) == nil {
+			d.fail(greenIsTrue, "%s does not accept writes", h)
+		}
+		d.checkLog(h.server)
+		d.checkFile(h)
+	}
+	if d.tip.revision <= d.archivedRevision && !d.mayLowerRevision && !d.reverted {
+		d.fail(nothingLost, "the revision is %d, but the archive had %d", d.tip.revision, d.archivedRevision)
+	}
+}
+
+var backupAge = regexp.MustCompile(`the newest restorable moment is (\S+) old`)
+
+// checkArchive compares a restore with the age that "balsa status" claims.
+func (d *drill) checkArchive() {
+	if !d.Backup {
+		return
+	}
+	asked := time.Now()
+	status := d.runSilently(d.laptop, "status", "-w", "table", "--endpoints", endpoints(d.members))
+	age := backupAge.FindStringSubmatch(status.stdout.String())
+	if age == nil {
+		d.fail(greenIsTrue, "the status has no age of the backup:\n%s", status)
+	}
+	old, err := time.ParseDuration(age[1])
+	must(err)
+	claimed := filter(d.owed, func(w *write) bool { return w.at.Before(asked.Add(-old - time.Second)) })
+	has, failure := d.restoreTest()
+	if has == nil {
+		d.fail(greenIsTrue, "the archive cannot be restored: %s", failure)
+	}
+	if missing := has.lacks(claimed); len(missing) > 0 {
+		d.fail(greenIsTrue, "the backup is said to be %v old, but a restore lacks %s", old, describe(missing))
+	}
+	d.checkOneHistory("the restored archive", has, false)
+	d.claim(claimed)
+}
+
+// claim records that the archive has these writes of production.
+func (d *drill) claim(writes []*write) {
+	d.claimed, d.archivedRevision, d.mayLowerRevision = writes, 0, false
+	for _, w := range writes {
+		if w.cluster == d.tip.cluster && w.revision < d.tip.revision {
+			d.archivedRevision = max(d.archivedRevision, w.revision)
+		}
+	}
+	d.s3.with(func() { d.history = d.s3.lastHistory(d.members) })
+}
+
+func (d *drill) checkFaultTolerance() {
+	if len(d.members) < 3 {
+		return
+	}
+	victim := d.members[d.random.IntN(len(d.members))]
+	d.powerOff(victim)
+	for _, h := range d.others(victim) {
+		if !d.await(reactionTime, func() bool { return d.write(h) != nil }) {
+			d.fail(greenIsTrue, "without %s, %s accepts no writes", victim, h)
+		}
+	}
+	d.start(victim)
+	d.awaitReady(victim)
+}
+
+// awaitReady fails if the member does not serve soon, unless a fault explains that.
+func (d *drill) awaitReady(h *host) {
+	if !d.await(3*reactionTime, func() bool { return d.read(h, false) != nil }) && !d.faulty && !h.corrupted {
+		d.fail(quiet, "%s does not become ready", h)
+	}
+}
+
+func (d *drill) endRound() {
+	d.stopTests()
+	d.fixS3()
+	d.round, d.archiveDamaged, d.pace = round{}, false, time.Second
+	for _, h := range d.members {
+		h.intact, h.emptied, h.disturbed, h.outdated, h.exit = true, false, false, false, ""
+		must(os.WriteFile(filepath.Join(h.data(), operatorFile), []byte("secret"), 0o600))
+		h.hasFile, h.copies = true, append(h.copies, d.copyOf(h.data()))
+	}
+}

@@ -1,0 +1,229 @@
+package drill
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The procedures of the manual that make a new cluster. Hosts that are off miss them, and return with their old data.
+
+// saved is a snapshot file.
+type saved struct {
+	path string
+	has  contents
+}
+
+func (d *drill) saveSnapshot() {
+	s, owed := saved{path: d.newPath("snapshot") + ".db"}, d.owed
+	if p := d.ask("snapshot", "save", s.path); p.code != 0 {
+		d.expectFault("snapshot save", p)
+		return
+	}
+	s.has = d.contentsOf(s.path)
+	if missing := s.has.lacks(owed); len(missing) > 3 && !d.faulty { // a follower may lag a little
+		d.fail(nothingLost, "the snapshot lacks %s", describe(missing))
+	}
+	d.backups = append(d.backups, s)
+}
+
+// shutDown stops all members that the operator can reach, and returns them.
+func (d *drill) shutDown() []*host {
+	d.mayFork()
+	d.stop(d.members...)
+	d.heal()
+	d.freeSpace()
+	reachable := filter(d.members, isOn)
+	if len(reachable) == 0 {
+		reachable = d.members
+	}
+	for _, h := range reachable {
+		h.off = false
+		d.mount(h)
+		d.stop(h)
+	}
+	return reachable
+}
+
+// startNew starts the hosts that have a directory of the new cluster, and lets the other reachable ones join.
+func (d *drill) startNew(founders, reachable []*host, promised []*write, by string) {
+	d.abandon()
+	d.round = round{faulty: true, regrouped: true}
+	for _, h := range d.members {
+		h.intact, h.outdated, h.emptied = slices.Contains(founders, h), !slices.Contains(reachable, h), false
+		h.corrupted = h.corrupted && !h.intact
+		h.joins = h.joins && !h.intact
+	}
+	d.start(founders...)
+	d.adopt(founders[0], promised, by)
+	d.joinEmpty(filter(reachable, func(h *host) bool { return !h.intact })...)
+}
+
+// restore creates the directories of a new cluster. If create fails on the first host, the old cluster starts again.
+func (d *drill) restore(by string, promised func() []*write, create func(h *host, cluster string) bool) bool {
+	reachable := d.shutDown()
+	founders, cluster := reachable, initialCluster(d.members...)
+	if len(reachable) <= len(d.members)/2 || d.random.IntN(3) == 0 {
+		founders, cluster = reachable[:1], initialCluster(reachable[0])
+	}
+	for i, h := range founders {
+		before := h.disk
+		d.say("  move the data directory of %s aside", h)
+		switch kept := d.moveAside(h); {
+		case create(h, cluster):
+		case i > 0:
+			d.fail(adviceWorks, "%s works on %s, but not on %s", by, founders[0], h)
+		default:
+			d.say("  put the data directory back")
+			must(os.RemoveAll(h.data()), os.Rename(kept, h.data()))
+			h.disk = before
+			d.start(reachable...)
+			return false
+		}
+	}
+	d.initialCluster = initialCluster(d.members...)
+	d.startNew(founders, reachable, promised(), by)
+	return true
+}
+
+func (d *drill) restoreFile(s saved) bool {
+	token := filepath.Base(d.newPath("token"))
+	var bump []string
+	return d.restore("snapshot restore", func() []*write { return s.has.among(d.writes) }, func(h *host, cluster string) bool {
+		args := []string{"snapshot", "restore", s.path, "--initial-cluster", cluster, "--initial-cluster-token", token}
+		p := d.run(h, slices.Concat(args, d.memberFlags(h), bump)...)
+		if p.code != 0 {
+			d.fail(adviceWorks, "the snapshot cannot be restored: %s", p.failure())
+		}
+		if strings.Contains(p.stderr.String(), "cannot read the archive") {
+			d.mayLowerRevision = true
+		}
+		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
+			bump = strings.Fields(m[1])
+		}
+		return true
+	})
+}
+
+func (d *drill) restoreSnapshot() {
+	if len(d.backups) == 0 {
+		d.saveSnapshot()
+		d.sleep(3 * time.Second)
+	}
+	if len(d.backups) > 0 {
+		d.fixS3()
+		d.restoreFile(pick(d, d.backups))
+	}
+}
+
+// restoreByEtcdutl is etcd's runbook. It runs a real process, because etcdutl is not a dependency of this module.
+func (d *drill) restoreByEtcdutl() {
+	if *etcdutl == "" || len(d.backups) == 0 {
+		d.restoreSnapshot()
+		return
+	}
+	s, bump := pick(d, d.backups), d.random.IntN(2) == 0
+	d.restore("etcdutl", func() []*write { return s.has.among(d.writes) }, func(h *host, cluster string) bool {
+		args := []string{"snapshot", "restore", s.path, "--name", h.name, "--data-dir", h.data(),
+			"--initial-cluster", cluster, "--initial-advertise-peer-urls", h.peerURL()}
+		if bump {
+			args = append(args, "--bump-revision", "1000000000", "--mark-compacted")
+		}
+		d.say("  %s$ etcdutl %s", h, strings.Join(args, " "))
+		if out, err := exec.Command(*etcdutl, args...).CombinedOutput(); err != nil {
+			d.fail(adviceWorks, "etcdutl fails: %v\n%s", err, out)
+		}
+		d.mayLowerRevision = true
+		return true
+	})
+}
+
+// sameState is the flags that the other members need.
+var sameState = regexp.MustCompile(`with (--[-\w ]+),? first`)
+
+// restoreArchive restores the newest point, or an earlier one by its time or revision.
+func (d *drill) restoreArchive() { d.restoreArchiveTo(d.random.IntN(3)) }
+
+func (d *drill) restoreArchiveTo(choice int) bool {
+	if !d.Backup {
+		return false
+	}
+	var point []string
+	promised, isCertain := d.claimed, len(d.claimed) > 0 && !d.mayFork()
+	if recent := filter(d.claimed, d.isOfThisCluster); choice > 0 && len(recent) > 0 && isCertain {
+		last := pick(d, recent)
+		promised = filter(recent, func(w *write) bool { return w.revision <= last.revision })
+		if point, isCertain = []string{"--revision", fmt.Sprint(last.revision)}, false; choice == 2 {
+			point = []string{"--time", last.at.Add(300 * time.Millisecond).UTC().Format(time.RFC3339Nano)}
+		}
+	}
+	if d.mayFork() {
+		promised = nil
+	}
+	d.fixS3()
+	return d.restore("backup restore", func() []*write { return promised }, func(h *host, cluster string) bool {
+		args := slices.Concat([]string{"backup", "restore", archiveURL, "--initial-cluster", cluster}, d.memberFlags(h))
+		p := d.run(h, append(args, point...)...)
+		if strings.Contains(p.failure(), "--history") && d.history != "" {
+			p = d.run(h, slices.Concat(args, point, []string{"--history", d.history})...)
+		}
+		if p.code != 0 && isCertain {
+			d.fail(greenIsTrue, "the archive was green, but cannot be restored: %s", p.failure())
+		}
+		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
+			point = strings.Fields(m[1])
+		}
+		return p.code == 0
+	})
+}
+
+func (d *drill) isOfThisCluster(w *write) bool { return d.tip != nil && w.cluster == d.tip.cluster }
+
+// restoreAnything is the last resort.
+func (d *drill) restoreAnything() bool {
+	if d.restoreArchiveTo(0) || len(d.backups) > 0 && d.restoreFile(d.backups[len(d.backups)-1]) {
+		return true
+	}
+	d.say("  there is no backup: start again with an empty cluster")
+	d.AutoRestore, d.mayLowerRevision = false, true
+	for _, h := range d.members {
+		h.flags, h.off = nil, false
+	}
+	return d.restore("a new bootstrap", func() []*write { return nil }, func(*host, string) bool {
+		return true
+	})
+}
+
+func (d *drill) salvageAndRestore(h *host) bool {
+	d.stop(h)
+	s := saved{path: d.newPath("salvaged") + ".db"}
+	p := d.run(h, "data", "salvage", dataDir, s.path)
+	if !exists(s.path) {
+		return d.restoreAnything()
+	}
+	s.has = d.contentsOf(s.path)
+	if missing := s.has.lacks(d.owed); p.code == 0 && len(missing) > 0 && !d.mayFork() {
+		d.fail(nothingLost, "the salvage reports no loss, but lacks %s", describe(missing))
+	}
+	if p.code != 0 {
+		d.allowGaps()
+	}
+	return d.restoreFile(s)
+}
+
+// forceNewCluster uses etcd's flag on one member.
+func (d *drill) forceNewCluster(h *host) {
+	if !h.intact || h.corrupted || h.off || d.mayFork() {
+		return
+	}
+	reachable := d.shutDown()
+	has, flags := d.contentsOf(h.data()), h.flags
+	h.flags, d.mayLowerRevision = append(slices.Clone(flags), "--force-new-cluster"), true
+	d.startNew([]*host{h}, reachable, has.among(d.owed), "the forced start")
+	h.flags = flags
+}
