@@ -74,6 +74,8 @@ type ArchiveStatus struct {
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string // why backups currently fail, or empty
 	Conflict                      bool   // Error is about another cluster's history: see Archive.Promote
+	// Checking means that this member leads, and has yet to confirm that a restore reaches Newest.
+	Checking bool
 }
 
 // open returns the objects of a group of a Host or, for zero, those of a cluster that Open has started.

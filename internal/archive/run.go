@@ -156,18 +156,16 @@ func (r *Runner) Flush() {
 	ctx, cancel := r.whileResponsive(silenceMax, flushTimeMax)
 	defer cancel()
 	result := make(chan error, 1)
-	err, calls := context.DeadlineExceeded, r.calls
-	for waiting := true; waiting; {
+	err := context.DeadlineExceeded
+	select {
+	case r.calls <- func() { result <- r.finishWithRetries(ctx) }:
 		select {
-		case calls <- func() { result <- r.finishWithRetries(ctx) }:
-			calls = nil
-			continue
 		case err = <-result:
 		case <-ctx.Done():
-		case <-r.done:
-			return
 		}
-		waiting = false
+	case <-ctx.Done():
+	case <-r.done:
+		return
 	}
 	if errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 		r.options.Logger.Warn("timed out archiving the last entries before the shutdown")
@@ -183,7 +181,7 @@ func (r *Runner) finishWithRetries(ctx context.Context) error {
 	for {
 		switch err := r.Finish(ctx); {
 		case err == nil, err == errNotContinued, err == errOtherKeys, err == errNoRecipients,
-			errors.Is(err, fs.ErrPermission), !r.pause(ctx):
+			errors.Is(err, fs.ErrPermission), errors.Is(err, ErrSourceStopped), !r.pause(ctx):
 			return err
 		}
 	}

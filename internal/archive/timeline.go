@@ -272,14 +272,21 @@ func (t *Timeline) setArchived(i raft.Index) {
 func (t *Timeline) currentUntil(i raft.Index) (_ time.Time, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch n := searchMarks(t.marks, i+1); n {
-	case 0:
+	n := searchMarks(t.marks, i+1)
+	if n == 0 {
 		return time.Time{}, false
-	case len(t.marks):
+	} else if n == len(t.marks) {
 		return t.Now(), true
-	default:
-		return t.marks[n].point().Time, true
 	}
+	// A write that was applied late, as after a restart, may have been acknowledged long before its mark.
+	for _, r := range t.late {
+		last := t.marks[min(searchMarks(t.marks, r.Last), len(t.marks)-1)]
+		//mutant:false archive-late-write-counts-as-recent
+		if r.Last > i && last.revision != t.marks[n-1].revision && r.Since.Before(t.marks[n].point().Time) {
+			return r.Since, !r.Since.IsZero()
+		}
+	}
+	return t.marks[n].point().Time, true
 }
 
 // describe sets the marks, the digest and the last point of a segment, whose entries were applied.

@@ -33,6 +33,9 @@ type Source interface {
 // ErrCompacted reports that a Source no longer has an entry.
 var ErrCompacted = errors.New("the entries were compacted")
 
+// ErrSourceStopped reports that a Source will never read entries again. A shutdown must not wait for that.
+var ErrSourceStopped = errors.New("cannot read the log")
+
 // Pinned is the sessions and the state after an entry.
 type Pinned struct {
 	Point
@@ -112,7 +115,7 @@ type Status struct {
 	Newest, LastFull              time.Time
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string
-	Conflict                      bool
+	Conflict, Checking            bool
 }
 
 // NewUploader returns an uploader. It makes no request before its first step.
@@ -125,6 +128,7 @@ func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
 
 // Status returns what this member knows about the archive.
 func (u *Uploader) Status() Status {
+	leads := u.source.Leads()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	s := u.status
@@ -135,7 +139,9 @@ func (u *Uploader) Status() Status {
 	if u.audited.damage != nil {
 		s.Index, s.Newest = 0, time.Time{}
 	}
-	if s.Conflict = u.conflict.err != nil; u.conflict.displaced || u.audited.setting != nil {
+	s.Checking = leads != 0 && (u.term != leads || u.audited.term != leads)
+	s.Conflict = u.conflict.err != nil && u.logErr == nil // during an outage, it may be long over
+	if u.conflict.displaced || u.audited.setting != nil {
 		s.Newest = time.Time{}
 	}
 	err := errors.Join(u.conflict.err, u.audited.setting, u.audited.damage, u.logErr, u.fullErr, u.auditErr, u.pruneErr)

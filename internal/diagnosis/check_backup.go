@@ -75,8 +75,8 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		url := shell.Quote(cmp.Or(b.URL, "BACKUP-URL"))
 		f.Problem = "The backup archive has another history, of an earlier cluster or of one that still runs."
 		f.Advice = "If two clusters run, stop the copy, or give it its own --backup-url; restore a test with " +
-			"--drill. " +
-			"Only if this cluster has the data that a restore should give, promote its history."
+			"--drill. If this cluster lacks data that the other history has, restore that history. Only if this " +
+			"cluster has the data that a restore should give, promote its history."
 		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
@@ -87,6 +87,10 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
 			duration(b.Interval))
 		f.Advice = "Read the leader's log. If a full backup takes longer than --backup-interval, raise that."
+	case b.Checking || b.Newest.IsZero():
+		f.Severity, f.Problem = Notice, "The leader has not confirmed yet that the archive can be restored."
+		f.Advice = "After a start or an election, that takes a few seconds, or as long as a download of the backup."
+		f.Commands = []string{c.command("doctor")}
 	}
 	return f
 }
@@ -107,7 +111,7 @@ func (c *cluster) splitBackup(with []*member) Finding {
 			return b.Error != "" ||
 				min(r.Time.Sub(r.Started), leader.Time.Sub(leader.Backup.LastFull)) < backupFollowMax
 		}
-		return b.Error != "" || age < backupAgeMax || leader.Time.Sub(leader.Backup.Newest) > backupFollowMax
+		return b.Error != "" || age < 3*backupFollowMax || leader.Time.Sub(leader.Backup.Newest) > backupFollowMax
 	})
 	if len(blind) == 0 {
 		return Finding{}

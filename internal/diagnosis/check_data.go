@@ -95,7 +95,7 @@ func (m *member) isDiskFull() bool { return !m.runs() && m.failed.Condition == c
 
 func checkSpace(c *cluster) (found []Finding) {
 	alarms := c.alarms("NOSPACE")
-	for _, m := range c.members {
+	for _, m := range append(c.waitingEndpoints(), c.members...) {
 		var f Finding
 		switch alarmed := slices.Contains(alarms, m.ID); {
 		case m.isDiskFull():

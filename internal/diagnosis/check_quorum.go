@@ -127,6 +127,12 @@ func (c *cluster) noLeader() Finding {
 		f.Advice = sprintf(`Start %s with the data directories. If those are lost, keep all others, and run "balsa `+
 			`recover plan".`, list(f.Members))
 	}
+	if damaged := c.filter(needsRepair); len(damaged) > 0 && len(c.runningVoters())-len(damaged) < c.quorum() {
+		f.Problem = "There is no leader, because members that have lost a part of their log cannot vote yet."
+		f.Members = titles(damaged)
+		f.Advice = `If a WAL's volume is not mounted, stop that member and mount it. Start all members. If there is ` +
+			`still no leader, keep all data directories, and run "balsa recover plan".`
+	}
 	if broken := c.brokenLinks(); len(broken) > 0 {
 		cut := c.partition(broken)
 		f.Problem = "There is no leader, because the members cannot reach each other."
@@ -139,6 +145,8 @@ func (c *cluster) noLeader() Finding {
 	}
 	return f
 }
+
+func needsRepair(m *member) bool { return m.runs() && !m.Learner && m.seen.Report.Repair != "" }
 
 func (c *cluster) describeDown(m *member) string {
 	text := strings.TrimSuffix(m.title+" at "+m.address(), " at ") + ": " + m.reason()
@@ -162,8 +170,9 @@ func checkDown(c *cluster) (found []Finding) {
 			Evidence: []string{c.describeDown(m)},
 			Advice: sprintf("Start %s again. If it is running, check that it is not paused, and that the network "+
 				"reaches it. If it exits, its log says why. If its data is lost, replace it with \"%s\", "+
-				"and start it with --join.", m.title,
-				commandLine("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL"))),
+				"and start it with --join. If it is gone for good, remove it with \"%s\".", m.title,
+				commandLine("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL")),
+				commandLine("members", "remove", m.title)),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
 		if !m.Learner && len(c.runningVoters()) == c.quorum() {
@@ -289,7 +298,7 @@ func checkEndpoints(c *cluster) (found []Finding) {
 		})
 	}
 	unknown := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
-		return problems[o.Condition] != "" || o.Condition == condition.Migrating
+		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull
 	})
 	if len(unknown) == 0 && (c.newest != nil || len(c.unknown) > 0) {
 		return found

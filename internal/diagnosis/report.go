@@ -186,6 +186,7 @@ type Backup struct {
 	Interval time.Duration `json:"interval"`
 	Error    string        `json:"error,omitzero"`
 	Conflict bool          `json:"conflict,omitzero"` // Error is about another cluster's history
+	Checking bool          `json:"checking,omitzero"` // it leads, and has yet to confirm Newest
 	// Unlisted are the members that would make this one's automatic restore fail, because --initial-cluster lacks them.
 	Unlisted []string `json:"unlisted,omitzero"`
 }

@@ -419,7 +419,7 @@ func (s *store) backgroundError(err error) {
 	if errors.Is(err, errOpening) {
 		return
 	}
-	if s.stopped() != nil {
+	if s.stopped() != nil && s.folder.hasRealClock() {
 		time.Sleep(10 * time.Millisecond) // until nobody reads any more, and it is closed
 	}
 	s.fail(err)

@@ -3,6 +3,7 @@ package disk
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -12,7 +13,9 @@ import (
 // postpones that, or a crash after the same number of file operations would leave other files in each run.
 func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
 	s.pins = newPinningFS(o.FS, dir)
-	if o.FS = s.pins; !s.folder.Deterministic {
+	last := &lastListingFS{FS: s.pins}
+	defer last.armed.Store(false)
+	if o.FS = last; !s.folder.Deterministic {
 		return pebble.Open(dir, o)
 	}
 	files := &postponingFS{FS: o.FS}
@@ -25,6 +28,28 @@ func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
 	files.catchUp()
 	return db, nil
 }
+
+// lastListingFS hides an error of the listing that Open makes after it has written its options. A compaction may be
+// running by then, and would panic once Open has failed. The listing only finds obsolete files.
+type lastListingFS struct {
+	pebblevfs.FS
+	armed atomic.Bool
+}
+
+func (l *lastListingFS) Rename(from, to string) error {
+	l.armed.Store(strings.HasPrefix(l.PathBase(to), "OPTIONS-"))
+	return l.FS.Rename(from, to)
+}
+
+func (l *lastListingFS) List(dir string) ([]string, error) {
+	names, err := l.FS.List(dir)
+	if l.armed.Swap(false) {
+		err = nil
+	}
+	return names, err
+}
+
+func (l *lastListingFS) Unwrap() pebblevfs.FS { return l.FS }
 
 // postponingFS removes no log before catchUp.
 type postponingFS struct {

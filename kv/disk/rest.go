@@ -49,11 +49,14 @@ const (
 	sizeCalm, sizeUrgent           = 150, 190
 )
 
-// isThrottled reports whether flushes and compactions pause for foreground writes. On simulated disks they must
-// not: in a testing/synctest bubble the clock stands still while a goroutine waits for a mutex, so a pause never ends.
-func (o *Options) isThrottled() bool {
+// isThrottled reports whether flushes and compactions pause for foreground writes.
+func (o *Options) isThrottled() bool { return !o.Deterministic && o.SortDir == "" && o.hasRealClock() }
+
+// hasRealClock is false on simulated disks. In a testing/synctest bubble the clock stands still while a goroutine waits
+// for a mutex, so a pause under one of Pebble's would never end.
+func (o *Options) hasRealClock() bool {
 	_, inMemory := o.FS.(*memfs.FS)
-	return !o.Deterministic && o.SortDir == "" && !inMemory && simdisk.Installed == nil
+	return !inMemory && simdisk.Installed == nil
 }
 
 func newRests() *rests {

@@ -49,8 +49,9 @@ const (
 	replace = "replace the member:\n  balsa members replace {member} {url} --endpoints {endpoints}\nthen move {dir} " +
 		"aside, and start this server with --initial-cluster-state existing, or with --join in place of " +
 		"--initial-cluster"
-	noQuorum = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
-	salvage  = `This member cannot repair itself. "balsa data check {dir}" lists what is corrupt. If this is the ` +
+	startOthers = "Start the other members, and check that this host reaches them"
+	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
+	salvage     = `This member cannot repair itself. "balsa data check {dir}" lists what is corrupt. If this is the ` +
 		`last copy, "balsa data salvage {dir} FILE" saves what is readable. If the other members have a quorum, ` +
 		replace + noQuorum
 	keepBoth = "Keep all data directories: each cluster may have writes that the other lacks. Check that every " +
@@ -64,14 +65,15 @@ var kinds = map[Kind]struct {
 	remedy      string // for a server's operator; empty if each error has its own
 }{
 	DiskFull: {remedy: "Free space on its disk, or grow the disk. The member resumes by itself"},
-	Joining:  {remedy: "Start the other members" + noQuorum},
+	Joining:  {remedy: startOthers + noQuorum},
 	Migrating: {remedy: "Restart the remaining etcd members as Balsa. If the member that starts the Balsa cluster is " +
 		`lost, stop all members, and run "balsa migrate rollback" on each: etcd's files have all data`},
-	NoWAL: {remedy: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, start " +
-		"the other members" + noQuorum},
-	Replacing:  {remedy: "If its volume is not mounted, stop it and mount that. Otherwise start the others" + noQuorum},
+	NoWAL: {remedy: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it " +
+		"needs the others. " + startOthers + noQuorum},
+	Replacing:  {remedy: "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum},
 	Restarting: {remedy: "Wait until it has repaired itself, and check its disk"},
-	Restoring:  {remedy: "Start all members, or mount their volumes if those still have data"},
+	Restoring: {remedy: "Start all members, or mount their volumes if those still have data. Check that this host " +
+		"reaches them"},
 
 	Invalid:     {exit: 3},
 	Unreachable: {exit: 2},

@@ -103,7 +103,7 @@ func (s *Member) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
 func (s *Member) backupReport(a balsa.ArchiveStatus) *diagnosis.Backup {
 	b := &diagnosis.Backup{
 		URL: s.Config.Backup.URL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
-		Interval: s.Config.BackupInterval, Error: a.Error, Conflict: a.Conflict,
+		Interval: s.Config.BackupInterval, Error: a.Error, Conflict: a.Conflict, Checking: a.Checking,
 	}
 	for _, m := range s.Store.Members() {
 		if listed := s.Config.Backup.Listed; listed != nil && m.Name != "" && !slices.Contains(listed, m.Name) &&

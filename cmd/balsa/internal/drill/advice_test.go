@@ -29,14 +29,15 @@ type remedy struct {
 var remedies = []remedy{
 	{`their volumes|every member has its volume`, func(d *drill, _ advice) bool { return d.mount(d.members...) }},
 	{`volume is not mounted|Mount the disk`, func(d *drill, a advice) bool { return d.mount(a.about...) }},
-	{`[Ss]tart (\w+ again|them with|all members|the others|the other members|the members|a quorum|.* with the data)|` +
-		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let`,
+	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
+		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|advertises these`,
 		func(d *drill, _ advice) bool { return d.startStopped() }},
-	{`check firewalls|the network reaches it|restore the network|reach each other`,
+	{`check firewalls|the network reaches it|restore the network|reach each other|this host reaches them`,
 		func(d *drill, _ advice) bool { return d.heal() }},
 	{`Free space`, func(d *drill, _ advice) bool { return d.freeSpace() }},
 	{`[Ss]tart (this server|it) with --auto-replace`, (*drill).enableAutoReplace},
 	{`balsa members replace (\w+) (http://[\d.:]+)`, (*drill).replace},
+	{`balsa members remove (\w+)`, (*drill).removeUnknown},
 	{`move \S+ aside[^.]* with --join`, (*drill).rejoin},
 	{`use --join|or use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
@@ -44,6 +45,7 @@ var remedies = []remedy{
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
+	{`restore that history`, (*drill).restoreIfLacking},
 	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
 	{`--backup-history`, (*drill).nameHistory},
 	{`check the archive's server|the same --backup-url|Fix the cause and start again`,
@@ -147,6 +149,11 @@ func (d *drill) replace(a advice) bool {
 	return d.rejoin(a)
 }
 
+// removeUnknown removes a member that a revert has brought back.
+func (d *drill) removeUnknown(a advice) bool {
+	return len(a.about) == 0 && d.ask("members", "remove", a.match[1]).code == 0
+}
+
 func (d *drill) rejoin(a advice) bool {
 	if len(a.about) != 1 || !a.hasLeader {
 		return false
@@ -215,6 +222,11 @@ func (d *drill) recoverIfNoQuorum(a advice) bool {
 
 func (d *drill) salvageLastCopy(a advice) bool {
 	return len(d.members) == 1 && d.salvageAndRestore(d.members[0])
+}
+
+func (d *drill) restoreIfLacking(a advice) bool {
+	has := d.read(d.members[0], false)
+	return has != nil && len(has.lacks(d.claimed)) > 0 && d.restoreArchiveTo(0)
 }
 
 func (d *drill) promote(a advice) bool {

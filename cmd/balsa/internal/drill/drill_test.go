@@ -20,6 +20,9 @@ import (
 // tick is how often the drill looks at its processes.
 const tick = 100 * time.Millisecond
 
+// ticks shows the world outside the bubble that the clock advances.
+var ticks atomic.Int64
+
 // drill carries out one plan. One goroutine owns it.
 type drill struct {
 	plan
@@ -90,6 +93,7 @@ func (d *drill) play(t *testing.T) {
 			d.crashIn.Store(s.Crash)
 		}
 		d.do(s.Action, d.members[s.Member%len(d.members)])
+		d.mayFork()
 		d.sleep(s.Pause)
 	}
 }
@@ -119,6 +123,8 @@ func (d *drill) await(limit time.Duration, holds func() bool) bool {
 			return false
 		}
 		time.Sleep(tick)
+		ticks.Add(1)
+		d.mayFork()
 		for _, h := range d.hosts {
 			d.supervise(h)
 			d.load(h)

@@ -85,8 +85,11 @@ func (d *drill) wipe(h *host) {
 
 // wipeRunning is rm -rf under a server.
 func (d *drill) wipeRunning(h *host) {
-	h.disturbed, h.emptied = true, true
+	h.disturbed, h.wipedUnder = true, h.server
 	d.wipe(h)
+	if len(d.members) == 1 {
+		d.destroy(func() { d.await(reactionTime, func() bool { return h.server != h.wipedUnder }) })
+	}
 }
 
 // The mount points, relative to the data directory.
@@ -301,7 +304,7 @@ func (d *drill) breakS3(h *host) {
 	if fault == otherBucket && len(hosts) == 1 {
 		return // that is a new archive, and no fault
 	} else if fault == otherBucket || d.random.IntN(3) == 0 {
-		hosts = []*host{h}
+		hosts, d.archiveDamaged = []*host{h}, fault == otherBucket
 	}
 	d.say("  for %s, S3 %s", names(hosts), fault)
 	d.s3.with(func() {

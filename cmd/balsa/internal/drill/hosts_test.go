@@ -30,13 +30,14 @@ type host struct {
 	flags              []string // in addition to production's
 	lastFlags          string
 
-	server    *process // nil unless it runs
-	restartAt time.Time
-	exit      string // the error with which the server has stopped by itself
-	off, cut  bool
-	full      atomic.Bool
-	disturbed bool // in this round, it was down or cut off
-	client    client
+	server     *process // nil unless it runs
+	restartAt  time.Time
+	exit       string // the error with which the server has stopped by itself
+	off, cut   bool
+	full       atomic.Bool
+	disturbed  bool // in this round, it was down or cut off
+	client     client
+	wipedUnder *process // a server whose open files were deleted
 	disk
 }
 

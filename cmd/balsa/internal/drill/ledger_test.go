@@ -14,6 +14,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/balsa-raft/balsa/internal/network/dial"
 	"github.com/balsa-raft/balsa/internal/serverenv"
@@ -89,7 +90,7 @@ type client struct {
 // connect returns nil if the server does not accept clients.
 func (d *drill) connect(h *host) pb.KVClient {
 	c := &h.client
-	if c.conn != nil && c.to != h.server {
+	if c.conn != nil && (c.to != h.server || c.conn.GetState() != connectivity.Ready) {
 		c.conn.Close()
 		c.conn = nil
 	}
@@ -160,7 +161,7 @@ func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
 }
 
 func (d *drill) record(w *write) {
-	d.writes = append(d.writes, w)
+	d.writes, w.lost = append(d.writes, w), w.host.client.to == w.host.wipedUnder
 	switch {
 	case w.host.isTest || w.era != d.era || d.tip == nil:
 	case w.extendsTip:

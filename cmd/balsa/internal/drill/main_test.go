@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,8 +40,8 @@ var (
 
 const (
 	planVariable = "DRILL_PLAN"
-	// drillTimeout only ends a hang. A drill takes a few seconds.
-	drillTimeout = 3 * time.Minute
+	// stallTimeout only ends a hang. A whole drill takes a few seconds.
+	stallTimeout = 30 * time.Second
 )
 
 // TestDrills gives each drill a process. A panic or a hang in a server then fails only that drill.
@@ -82,10 +83,20 @@ func playHere(t *testing.T, p plan) {
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	files := &disks{FS: vfs.OS(), root: os.TempDir()}
 	simdisk.Installed = files
+	go watchClock()
 	synctest.Test(t, func(t *testing.T) {
 		newDrill(p, files).play(t)
 		exit(0)
 	})
+}
+
+// watchClock ends a drill whose clock stands still. It does while a goroutine spins, or waits for a mutex.
+func watchClock() {
+	for last := int64(-1); ticks.Load() != last; time.Sleep(stallTimeout) {
+		last = ticks.Load()
+	}
+	debug.SetTraceback("all")
+	panic("the simulated clock has stopped")
 }
 
 var verdict = regexp.MustCompile(brokenPrefix + `([^:]+):`)
@@ -98,8 +109,7 @@ func play(p plan) (story string, broken promise) {
 	}
 	must(err)
 	defer os.RemoveAll(dir)
-	child := exec.Command(os.Args[0], "-test.run=^TestDrills$", fmt.Sprint("-test.timeout=", drillTimeout),
-		fmt.Sprint("-logs=", *showLogs), "-etcdutl="+*etcdutl, "-test.cpuprofile="+*profile)
+	child := exec.Command(os.Args[0], "-test.run=^TestDrills$", fmt.Sprint("-logs=", *showLogs), "-etcdutl="+*etcdutl, "-test.cpuprofile="+*profile)
 	// Without the parent's variables, no credentials or proxy of this machine apply.
 	child.Env = []string{
 		planVariable + "=" + p.encode(), "TMPDIR=" + dir, "GOMAXPROCS=1", "GOGC=400",

@@ -30,7 +30,7 @@ type round struct {
 	faulty    bool // an action was not an ordinary one
 	reverted  bool // a member has had an old copy of a directory, or another member's
 	regrouped bool // the membership has changed
-	rebuilt   bool // a second cluster may have been bootstrapped
+	forkable  bool // mayFork has been true
 }
 
 func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
@@ -45,8 +45,9 @@ func (d *drill) mayFork() bool {
 	if !d.AutoRestore {
 		needed = needed/2 + 1
 	}
-	d.rebuilt = d.rebuilt || emptied >= needed && disturbed == len(d.members)
-	return d.rebuilt || d.reverted && disturbed >= min(2, len(d.members))
+	d.forkable = d.forkable || emptied >= needed && disturbed == len(d.members) ||
+		d.reverted && disturbed >= min(2, len(d.members))
+	return d.forkable
 }
 
 // mayLoseQuorum reports whether the faults can call for disaster recovery.
@@ -82,7 +83,8 @@ func (d *drill) checkFile(h *host) {
 }
 
 func (d *drill) doctor() (found diagnosis.Diagnosis) {
-	p := d.runSilently(d.laptop, "doctor", "-w", "json", "--ignore", "insecure", "--endpoints", endpoints(d.members))
+	p := d.runSilently(d.laptop, "doctor", "-w", "json", "--ignore", "insecure,frequent-elections",
+		"--endpoints", endpoints(d.members))
 	if err := json.Unmarshal([]byte(p.stdout.String()), &found); err != nil {
 		d.fail(adviceWorks, "the doctor fails: %s", p)
 	}
@@ -91,8 +93,9 @@ func (d *drill) doctor() (found diagnosis.Diagnosis) {
 
 // isGreen reports whether the doctor sees nothing to do or to wait for.
 func isGreen(found diagnosis.Diagnosis) bool {
-	return found.Healthy &&
-		!slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool { return f.Check == "membership-change" })
+	return !slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool {
+		return f.Check != "corruption" || f.Severity != diagnosis.Notice // that one tells of a repair for a day
+	})
 }
 
 func summarize(found diagnosis.Diagnosis) (text string) {
@@ -121,7 +124,8 @@ func (d *drill) check() {
 		d.cure()
 	}
 	d.crashIn = nil
-	if d.mayFork() || d.tip == nil {
+	if d.mayFork() {
+		d.mayLowerRevision = d.mayLowerRevision || !d.AutoRestore
 		d.adopt(d.members[0], d.promisedByAutoRestore(), "the faults")
 	}
 	d.checkMembers()

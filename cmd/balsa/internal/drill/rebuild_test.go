@@ -162,7 +162,7 @@ func (d *drill) restoreArchiveTo(choice int) bool {
 			point = []string{"--time", last.at.Add(300 * time.Millisecond).UTC().Format(time.RFC3339Nano)}
 		}
 	}
-	if d.mayFork() {
+	if d.reverted {
 		promised = nil
 	}
 	d.fixS3()
