@@ -167,6 +167,7 @@ func (p *process) vetFounder(m transport.Meeting) error {
 		return nil
 	case !bootstrapped || p.replacer.lost.Load():
 		return nil
+	//mutant:false old-member-stops-restored-cluster
 	case p.unmet.origin.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
 	case known.Member == id.Member || s.Leader != 0: // otherwise this member may just have been removed
 		p.host.BegunTwice(m.Peer)
@@ -210,6 +211,7 @@ func (p *process) checkStanding(m transport.Meeting) error {
 		// Without a leader, the peer's configuration may never be committed.
 		a, _ := m.Ask(replaceQuery{member: id.Member, cluster: id.ClusterID}.String())
 		if a.Incarnation == known.Incarnation && a.At > replaceNoLeader {
+			//mutant:skip superseded-directory-waits
 			p.directories().Supersede(m.Peer)
 		}
 	}

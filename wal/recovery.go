@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"
@@ -135,8 +136,8 @@ func (r *recovery) readHeader(f *found) error {
 	case err != nil:
 		return fmt.Errorf("wal: %s: %w", name, err)
 	case f.header.id != l.id:
-		return fmt.Errorf("wal: %s belongs to log %x, not %x: this is another member's data directory",
-			name, f.header.id, l.id)
+		return condition.New(condition.Unusable, fmt.Errorf("wal: %s belongs to log %x, not %x: it is from another "+
+			"member's data directory", name, f.header.id, l.id), "")
 	case f.header.seq != f.seq:
 		return r.corrupt(f, 0, fmt.Sprintf("the file is a renamed copy of %s", segmentName(f.header.seq)))
 	case f.header.size != uint64(size):

@@ -83,6 +83,7 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 			patience = glitchMax
 		}
 		// After errVanished a retry would succeed, and hide it.
+		//mutant:true archive-no-backoff
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished) ||
 			attempt >= attemptsMax && time.Since(failedAt)+pause > patience {
 			return value, err

@@ -270,6 +270,7 @@ func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (confl
 		return conflict{}, err
 	}
 	found = slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h.id == id })
+	//mutant:false archive-conflict-not-reported
 	if len(found) > 0 || !c.isClaimed(id) {
 		return conflict{fmt.Errorf("a restore would not take this cluster's history %s by default, because of "+
 			"history %s%s: promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found)), true}, nil

@@ -190,6 +190,7 @@ func (v validating) RoundTrip(request *http.Request) (*http.Response, error) {
 		valid = xml.Unmarshal(body, &page) == nil &&
 			(len(page.Contents) > 0 || page.Name == v.bucket || isAlias && page.Name != "")
 	}
+	//mutant:false s3-web-page-is-a-response
 	if !valid {
 		r.Body.Close()
 		return nil, fmt.Errorf("the response (%s) is not from an S3 server: check the endpoint, and any proxy",

@@ -4,6 +4,7 @@
 //	go run ./internal/mutants -sample 20 -seed 7     # a sample that needs few test binaries
 //	go run ./internal/mutants -only NAME,DIR -update # some mutants or packages, and record their killers
 //	go run ./internal/mutants -only raft -seeds 500  # with simulator seeds instead of tests
+//	go run ./internal/mutants -only NAME -drills 500 # with drills instead of tests
 //
 // A mutant is a directive on the line above the statement that it breaks. It names no identifier, so it survives
 // renames and moves:
@@ -39,16 +40,18 @@ import (
 )
 
 type options struct {
-	list, update   bool
-	only, workload string
-	sample, seeds  int
-	seed           uint64
+	list, update          bool
+	only, workload        string
+	sample, seeds, drills int
+	seed                  uint64
 }
 
 // repeat returns the command that tries m again.
 func (o options) repeat(m *mutant) string {
 	command := "go run ./internal/mutants -only " + m.name
-	if o.seeds > 0 || o.workload != "" {
+	if o.drills > 0 {
+		command += fmt.Sprint(" -drills ", o.drills)
+	} else if o.seeds > 0 || o.workload != "" {
 		command += fmt.Sprintf(" -seeds %d -workload=%s", o.seeds, o.workload)
 	}
 	return command
@@ -62,6 +65,7 @@ func main() {
 	flag.IntVar(&o.sample, "sample", 0, "run a sample of this many mutants")
 	flag.Uint64Var(&o.seed, "seed", 0, "the seed of the sample")
 	flag.IntVar(&o.seeds, "seeds", 0, "try this many simulator seeds, and no tests")
+	flag.IntVar(&o.drills, "drills", 0, "try this many drills, and no tests")
 	flag.StringVar(&o.workload, "workload", "", "the simulator's workload")
 	flag.Parse()
 
@@ -152,11 +156,13 @@ func killAll(r *runner, o options, chosen []*mutant, known hints) error {
 			candidates := r.candidates(m, known[m.name], o.workload)
 			if o.seeds > 0 {
 				candidates = seeds(o.seeds, o.workload)
+			} else if o.drills > 0 {
+				candidates = drills(o.drills)
 			}
 			switch killers[i], errs[i] = r.kill(m, candidates); {
 			case errs[i] != nil:
 				errs[i] = fmt.Errorf("%s: %s: %w\n\t%s", m.position(), m.name, errs[i], o.repeat(m))
-			case killers[i] != known[m.name] && o.seeds == 0 && !o.update:
+			case killers[i] != known[m.name] && o.seeds+o.drills == 0 && !o.update:
 				fmt.Printf("%-48s killed by %v (stale hint: run with -update)\n", m.name, killers[i])
 			default:
 				fmt.Printf("%-48s killed by %v\n", m.name, killers[i])

@@ -114,6 +114,17 @@ func seeds(n int, workload string) iter.Seq[test] {
 	}
 }
 
+// drills yields runs of one drill each.
+func drills(n int) iter.Seq[test] {
+	return func(yield func(test) bool) {
+		for seed := 1; seed <= n; seed++ {
+			if !yield(test{"cmd/balsa/internal/drill", "TestDrills", fmt.Sprintf("-seed=%d -seeds=1 -shrink=0", seed)}) {
+				return
+			}
+		}
+	}
+}
+
 func (r *runner) hasTests(pkg string) bool {
 	files, _ := filepath.Glob(filepath.Join(r.root, pkg, "*_test.go")) // the pattern is valid
 	return pkg != "" && len(files) > 0

@@ -285,6 +285,7 @@ func (s *starter) askForReplacement(ctx context.Context) response {
 		return response{peers: startup.None}
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
+	//mutant:false clone-replaces-its-original
 	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
 		// That peer may have missed this member's addition.
 		if listed, _ := s.findSelf(ctx, known.peer); own.Member == 0 || listed.Member != own.Member {

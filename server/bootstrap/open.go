@@ -207,6 +207,7 @@ func (s *starter) run(ctx context.Context) (*server.Server, error) {
 func (s *starter) enter(ctx context.Context, r response) (*server.Server, error) {
 	origin, migrated := s.askOrigin(ctx, r)
 	running, err := s.open(ctx)
+	//mutant:false replacement-lets-etcd-start
 	if running != nil && migrated {
 		cluster, _, err := balsa.FolderOwner(s.Server.Dir)
 		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir, cluster))

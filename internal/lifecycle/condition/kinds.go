@@ -92,7 +92,7 @@ var kinds = map[Kind]struct {
 	HalfReplaced: {21, true, "Start this server with --auto-replace, which completes it"},
 	Clone: {exit: 21, remedy: `If this is that member, advertise its URL, or run "balsa members update". Otherwise ` +
 		"move {dir} aside, and start this server again"},
-	BootstrappedTwice: {exit: 21},
+	BootstrappedTwice: {exit: 21, remedy: "If its volume is not mounted, mount it. Otherwise " + replace + noQuorum},
 	Corrupt:           {exit: 22, remedy: salvage},
 	Unusable:          {22, true, salvage},
 	Diverged: {exit: 22, remedy: "Test this host's memory and disk (docs/operate/divergence.md), keep its data " +
@@ -101,8 +101,9 @@ var kinds = map[Kind]struct {
 		`only copy of these writes. Compare the members' histories with "balsa recover plan", or export this one ` +
 		`with "balsa data salvage"`},
 
-	OtherDirectory: {remedy: "Start it with the data directory that it had last. If that is lost, start it with " +
-		"--auto-replace, which keeps the present files in {dir}/corrupt/replaced"},
+	OtherDirectory: {remedy: "Start it with the data directory that it had last. If this is that directory, the " +
+		"other members may have been reverted, and it may have the only copy of the later writes: compare the " +
+		`members' histories with "balsa recover plan". To continue without this directory, ` + replace},
 	SecondCluster: {remedy: keepBoth},
 }
 

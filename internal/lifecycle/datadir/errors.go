@@ -102,11 +102,11 @@ func FencedError(dir string, cluster, successor uint64) error {
 
 // BootstrappedTwiceError is the error of a member that has met witness, of an earlier bootstrap of its cluster.
 func BootstrappedTwiceError(dir string, witness raft.NodeID) error {
-	return errorf("%w: this server bootstrapped a second cluster in the empty directory %s, but member %x has "+
-		"the original one: keep that member's data. The writes that were acknowledged here are not in the original "+
-		"cluster: move this directory aside. Then replace this member, and let it join with an empty directory. If "+
-		"the original cluster has lost its quorum, run \"balsa recover plan\" on its survivors first",
-		ErrBegunTwice, dir, uint64(witness))
+	return condition.New(condition.BootstrappedTwice, errorf("%w: this server bootstrapped a second cluster in the "+
+		"empty directory %s, but member %x has the original one: keep that member's data. The writes that were "+
+		"acknowledged here are not in the original cluster", ErrBegunTwice, dir, uint64(witness)),
+		"Move this directory aside. Then replace this member, and let it join with an empty directory. If the "+
+			`original cluster has lost its quorum, run "balsa recover plan" on its survivors first`)
 }
 
 // Err describes the revert.

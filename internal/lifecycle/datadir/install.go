@@ -233,6 +233,7 @@ func (in Install) discard(all bool) error {
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
 		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
 		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
+		//mutant:false 1 replacement-moves-other-files
 		return !all || kept || name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
 	})...)
 }

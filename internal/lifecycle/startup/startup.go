@@ -135,6 +135,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return toEnter(s, peers)
 	case peers == Successor:
 		return Decision{Action: Fence}
+	//mutant:false missing-wal-taken-for-lost
 	case dir == datadir.NoWAL && peers == Silent: // a repair needs a peer, and the disk may yet be mounted
 		return Decision{Wait, condition.NoWAL, 0}
 	case dir == datadir.Usable && peers == OtherCluster:

@@ -105,6 +105,7 @@ func verify(selects func(pin) bool) error {
 func (p pin) verify() error {
 	now, err := os.Stat(p.dir)
 	missing := errors.Is(err, fs.ErrNotExist)
+	//mutant:true 1 mounted-volume-overwritten
 	if err == nil && os.SameFile(now, p.info) || err != nil && !missing {
 		return nil
 	}
@@ -115,9 +116,9 @@ func (p pin) verify() error {
 	} else if missing {
 		return nil
 	}
-	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, or "+
-		"it "+
-		"was renamed. Nothing was written to the new one. Start again, and let the service wait for its mounts", p.dir)
+	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, "+
+		"or it was renamed. Nothing was written to the new one. Start again, and let the service wait for its mounts",
+		p.dir)
 }
 
 // Created moves a pin to a subdirectory that this process has created again.

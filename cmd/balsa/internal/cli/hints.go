@@ -34,7 +34,7 @@ func WithHint(err error) error {
 		return fmt.Errorf("%w: give this user write access; change --data-dir only for a new member", err)
 	case errors.As(err, &path) && errors.Is(err, fs.ErrNotExist) && path.Op != "mkdir":
 		return fmt.Errorf("%w: check the path", err)
-	case errors.As(err, &path) && !errors.Is(err, syscall.EIO):
+	case errors.As(err, &path) && errors.As(path.Err, new(syscall.Errno)) && !errors.Is(err, syscall.EIO):
 		return fmt.Errorf("%w: choose a directory that this user may write to with --data-dir", err)
 	}
 	return err

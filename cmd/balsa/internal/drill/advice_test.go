@@ -42,6 +42,7 @@ var remedies = []remedy{
 	{`use --join|or use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
+	{`ompare the members' histories`, (*drill).compareHistories},
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
@@ -106,8 +107,8 @@ func (d *drill) startStopped() bool {
 	return len(stopped) > 0
 }
 
-// checkDispensable fails if advice to discard a directory would lose writes.
-func (d *drill) checkDispensable(h *host, a advice) {
+// onlyOn returns the writes of production that a member has, and no other.
+func (d *drill) onlyOn(h *host) []*write {
 	only := d.owed
 	for _, other := range d.others(h) {
 		only = d.read(other, true).lacks(only)
@@ -120,11 +121,22 @@ func (d *drill) checkDispensable(h *host, a advice) {
 		}
 	}
 	if len(only) == 0 || d.tip == nil {
-		return
+		return nil
 	}
-	if only = d.contentsOf(h.data()).among(only); len(only) > 0 {
-		d.fail(adviceWorks, "only %s has %s, but the advice is to discard its directory: %s", h, describe(only), a.text)
+	return d.contentsOf(h.data()).among(only)
+}
+
+// compareHistories continues the history that has production's writes, as docs/operate/reverted-disk.md says.
+func (d *drill) compareHistories(a advice) bool {
+	if len(a.about) != 1 {
+		return false
 	}
+	h := a.about[0]
+	if len(d.onlyOn(h)) > 0 {
+		return d.recoverCluster(h)
+	}
+	a.match = []string{"", h.name, h.peerURL()}
+	return d.replace(a)
 }
 
 func (d *drill) enableAutoReplace(a advice) bool {
@@ -138,8 +150,8 @@ func (d *drill) enableAutoReplace(a advice) bool {
 }
 
 func (d *drill) replace(a advice) bool {
-	// The doctor's premise is "if its data is lost". A server's own error has established that.
-	if len(a.about) != 1 || a.text != a.about[0].exit || !a.hasLeader {
+	// The doctor cannot know that. A server's own error says what has happened.
+	if len(a.about) != 1 || strings.Contains(a.text, "If its data is lost") || !a.hasLeader {
 		return false
 	}
 	if d.ask("members", "replace", a.match[1], a.match[2]).code != 0 {
@@ -158,7 +170,9 @@ func (d *drill) rejoin(a advice) bool {
 	if len(a.about) != 1 || !a.hasLeader {
 		return false
 	}
-	d.checkDispensable(a.about[0], a)
+	if only := d.onlyOn(a.about[0]); len(only) > 0 {
+		d.fail(adviceWorks, "only %s has %s, but the advice is to discard them: %s", a.about[0], describe(only), a.text)
+	}
 	d.joinEmpty(a.about[0])
 	return true
 }

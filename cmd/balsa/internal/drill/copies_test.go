@@ -90,6 +90,8 @@ func (d *drill) directories(h *host) (dirs []string) {
 
 // homeless returns the acknowledged writes that exist nowhere.
 func (d *drill) homeless() []*write {
+	synctest.Wait()
+	d.recordAcks()
 	missing := filter(d.writes, func(w *write) bool { return !w.lost && !w.host.isTest })
 	production := filter(d.hosts, func(h *host) bool { return !h.isTest })
 	for _, h := range production {

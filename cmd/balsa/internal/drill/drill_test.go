@@ -48,6 +48,7 @@ type drill struct {
 	archivedRevision int64 // a restore must start above it
 	mayLowerRevision bool
 	archiveDamaged   bool
+	everDamaged      bool
 	everCorrupted    bool
 
 	paths, ips, names int // counters
@@ -125,6 +126,7 @@ func (d *drill) await(limit time.Duration, holds func() bool) bool {
 		time.Sleep(tick)
 		ticks.Add(1)
 		d.mayFork()
+		d.recordAcks()
 		for _, h := range d.hosts {
 			d.supervise(h)
 			d.load(h)

@@ -288,6 +288,9 @@ func (d *drill) cloneHost(h *host) {
 	}
 	d.start(clone)
 	d.sleep(reactionTime)
+	if len(d.members) > 1 && d.random.IntN(2) == 0 {
+		d.killAndRestart(h)
+	}
 }
 
 func (d *drill) stopTests() bool {
@@ -312,6 +315,13 @@ func (d *drill) breakS3(h *host) {
 			d.s3.faults[h.ip] = fault
 		}
 	})
+}
+
+// throttleS3 asks a host to slow down for a moment, which a command has to wait for.
+func (d *drill) throttleS3(h *host) {
+	d.say("  for %s, S3 %s for 3 seconds", h, slowDown)
+	d.s3.with(func() { d.s3.faults[h.ip] = slowDown })
+	time.AfterFunc(3*time.Second, func() { d.s3.with(func() { delete(d.s3.faults, h.ip) }) })
 }
 
 func (d *drill) fixS3() (fixed bool) {
@@ -350,7 +360,7 @@ func (d *drill) loseObjects() {
 
 func (d *drill) damageArchive(damage func()) {
 	d.destroy(func() { d.s3.with(damage) })
-	d.claimed, d.archiveDamaged, d.mayLowerRevision = nil, true, true
+	d.claimed, d.archiveDamaged, d.everDamaged, d.mayLowerRevision = nil, true, true, true
 }
 
 func (d *drill) loseKey() {

@@ -68,9 +68,10 @@ type ledger struct {
 	tip     *write   // the last of those
 	claimed []*write // those that the archive must have
 	// era counts the operator's choices of a history. While one is in progress, there is no tip.
-	era  int
-	acks chan *write
-	pace time.Duration // of each host's client
+	era        int
+	isFromEtcd bool // production continues etcd's history
+	acks       chan *write
+	pace       time.Duration // of each host's client
 }
 
 func describe(writes []*write) string {
@@ -105,11 +106,14 @@ func (d *drill) connect(h *host) pb.KVClient {
 	return pb.NewKVClient(c.conn)
 }
 
-// load records the acknowledgements, and sends each host's next write if that is due.
-func (d *drill) load(h *host) {
+func (d *drill) recordAcks() {
 	for len(d.acks) > 0 {
 		d.record(<-d.acks)
 	}
+}
+
+// load sends a host's next write if that is due.
+func (d *drill) load(h *host) {
 	c := &h.client
 	if c.busy == nil {
 		c.busy = make(chan struct{}, 1)
@@ -233,7 +237,7 @@ func (l *ledger) allowGaps() {
 }
 
 // abandon is called when the operator starts to replace production's history.
-func (l *ledger) abandon() { l.era, l.tip = l.era+1, nil }
+func (l *ledger) abandon() { l.era, l.tip, l.isFromEtcd = l.era+1, nil, false }
 
 // adopt makes the history of a host production's. It must have the promised writes.
 func (d *drill) adopt(h *host, promised []*write, by string) {

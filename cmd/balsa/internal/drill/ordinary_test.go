@@ -15,7 +15,7 @@ import (
 
 // expectFault fails if a command has failed without a fault that explains it.
 func (d *drill) expectFault(what string, p *process) {
-	if !d.faulty && !d.hasCorrupted() && !d.hasCrashed() {
+	if !d.faulty && !d.hasCorrupted() && !d.hasCrashed() && !(d.everDamaged && strings.Contains(what, "verify")) {
 		d.fail(quiet, "%s fails: %s", what, p.failure())
 	}
 }
@@ -147,6 +147,16 @@ func (d *drill) compact() {
 func (d *drill) backUpNow() {
 	if d.Backup {
 		d.succeeds("backup", "now")
+	}
+}
+
+// verifyArchive is a nightly job. If that passes, the archive must have what the cluster had.
+func (d *drill) verifyArchive() {
+	if owed := d.owed; d.Backup && d.succeeds("backup", "verify", archiveURL, "--identity", d.identityFile) {
+		has, failure := d.restoreTest()
+		if missing := has.lacks(owed); len(missing) > 3 && !d.mayFork() { // it may have asked a follower
+			d.fail(greenIsTrue, "the verification has passed, but a restore lacks %s. %s", describe(missing), failure)
+		}
 	}
 }
 

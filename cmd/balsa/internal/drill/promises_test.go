@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // promise is one of those in docs/guarantees.md.
@@ -190,6 +191,9 @@ func (d *drill) checkMembers() {
 		}
 		d.checkLog(h.server)
 		d.checkFile(h)
+		if d.isFromEtcd && !h.corrupted && !exists(filepath.Join(h.data(), datadir.EtcdDir)) {
+			d.fail(nothingLost, "etcd would bootstrap an empty cluster in the data directory of %s", h)
+		}
 	}
 	if d.tip.revision <= d.archivedRevision && !d.mayLowerRevision && !d.reverted {
 		d.fail(nothingLost, "the revision is %d, but the archive had %d", d.tip.revision, d.archivedRevision)

@@ -168,6 +168,9 @@ func (d *drill) restoreArchiveTo(choice int) bool {
 	d.fixS3()
 	return d.restore("backup restore", func() []*write { return promised }, func(h *host, cluster string) bool {
 		args := slices.Concat([]string{"backup", "restore", archiveURL, "--initial-cluster", cluster}, d.memberFlags(h))
+		if d.random.IntN(4) == 0 {
+			d.throttleS3(h)
+		}
 		p := d.run(h, append(args, point...)...)
 		if strings.Contains(p.failure(), "--history") && d.history != "" {
 			p = d.run(h, slices.Concat(args, point, []string{"--history", d.history})...)
@@ -216,10 +219,30 @@ func (d *drill) salvageAndRestore(h *host) bool {
 	return d.restoreFile(s)
 }
 
+// rollBack returns to etcd's files, and migrates them again. etcd itself cannot run on a simulated clock.
+func (d *drill) rollBack() {
+	on := filter(d.members, isOn)
+	if *etcdutl == "" || d.mayFork() || d.regrouped || len(on) <= len(d.members)/2 ||
+		slices.ContainsFunc(on, func(h *host) bool { return !h.intact || h.corrupted || h.disturbed }) {
+		return
+	}
+	d.pace = 0 // all members need the same data
+	d.sleep(reactionTime)
+	reachable := d.shutDown()
+	for _, h := range reachable {
+		args := append([]string{"migrate", "rollback", "--etcdutl", *etcdutl, "--"}, d.memberFlags(h)...)
+		if p := d.run(h, args...); p.code != 0 {
+			d.fail(adviceWorks, "the rollback fails on %s: %s", h, p.failure())
+		}
+	}
+	d.pace = time.Second
+	d.startNew(reachable, reachable, d.owed, "the rollback")
+}
+
 // forceNewCluster uses etcd's flag on one member.
 func (d *drill) forceNewCluster(h *host) {
-	if !h.intact || h.corrupted || h.off || d.mayFork() {
-		return
+	if !h.intact || h.corrupted || h.off || d.mayFork() || strings.Contains(h.lastFlags, "--force-new-cluster") {
+		return // the flag works again after one start without it
 	}
 	reachable := d.shutDown()
 	has, flags := d.contentsOf(h.data()), h.flags

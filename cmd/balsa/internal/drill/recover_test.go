@@ -46,7 +46,11 @@ func (d *drill) recoverCluster(chosen *host) bool {
 		best = survivors[i]
 	}
 	plan := d.newPath("plan")
-	p, survivors := d.planRecovery(plan, survivors, best)
+	flags := []string{"--out", plan}
+	if best.host == chosen {
+		flags = append(flags, "--survivor", best.report.Member.String())
+	}
+	p, survivors := d.planRecovery(flags, survivors, best)
 	if p.code != 0 && len(best.has.among(d.owed)) > 0 {
 		d.fail(adviceWorks, "%s has production's data, but there is no plan: %s", best, p.failure())
 	} else if p.code != 0 {
@@ -71,8 +75,7 @@ func (d *drill) recoverCluster(chosen *host) bool {
 var deadFlag = regexp.MustCompile(`add (--dead) (\S+)`)
 
 // planRecovery runs "balsa recover plan" again and again, and does what each error says.
-func (d *drill) planRecovery(plan string, survivors []survivor, best survivor) (*process, []survivor) {
-	flags := []string{"--out", plan}
+func (d *drill) planRecovery(flags []string, survivors []survivor, best survivor) (*process, []survivor) {
 	if d.Backup {
 		flags = append(flags, "--backup-url", archiveURL)
 	}

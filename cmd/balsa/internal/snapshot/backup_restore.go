@@ -86,7 +86,9 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if err != nil {
 		return err
 	}
-	target.History, m.options.Above = chosen.History, chosen.RevisionMax
+	target.History = chosen.History
+	//mutant:skip restore-ignores-higher-revisions
+	m.options.Above = chosen.RevisionMax
 	progress := newByteProgress(a, "")
 	target.Progress = replayProgress(progress)
 	result, err := m.create(cmd.Context(), a, progress, func(o restore.Options) (restore.Result, error) {

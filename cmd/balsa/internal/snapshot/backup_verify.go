@@ -127,6 +127,7 @@ const lagMax = 15 * time.Second
 // checkLag fails if the newest point is too old, or does not catch up with the cluster.
 func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t balsa.ArchiveTarget) error {
 	var want int64
+	//mutant:false verify-ignores-lag
 	if v.live && len(v.flags.points()) == 0 {
 		if err := v.client.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 			s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})

@@ -88,6 +88,7 @@ func (d *deletions) flush() {
 		return
 	}
 	p.UndoRevision, p.Time = p.began-1, d.timeOf(p.Revision)
+	//mutant:false undo-suggests-one-delete
 	if i := slices.IndexFunc(d.Deletes, func(b deletion) bool { return d.fits(p, b) }); i >= 0 {
 		b := &d.Deletes[i]
 		b.Keys, b.LastRevision, b.UndoRevision = b.Keys+p.Keys, p.Revision, min(b.UndoRevision, p.UndoRevision)
