@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -25,7 +26,10 @@ func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
 
 // classify marks the errors of a connection attempt that a retry will not cure.
 func classify(err error) error {
-	_, refused := errors.AsType[*refusal](err)
+	r, refused := errors.AsType[*refusal](err)
+	if refused && r.verdict == wire.WrongIncarnation {
+		err = condition.New(condition.RejectsDirectory, err, "")
+	}
 	// A proxy aborts the handshake while its server is down.
 	badTLS := errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)
 	if refused || badTLS || errors.Is(err, errWrongCertificate) ||

@@ -189,10 +189,14 @@ func (l *lane) connect() (conn net.Conn, err error) {
 		if failure == nil {
 			return found, nil
 		}
-		if r := (*refusal)(nil); errors.As(failure, &r) && r.isPeers() || failure == errMoved {
+		r, refused := errors.AsType[*refusal](failure)
+		switch {
+		case refused && r.verdict == wire.UnknownSender:
+			// A server that waits with an empty directory says so too, and the peer may have moved with its own.
+			err = failure
+		case refused && r.isPeers(), failure == errMoved:
 			return nil, failure
-		}
-		if err == nil {
+		case err == nil:
 			err = failure
 		}
 	}

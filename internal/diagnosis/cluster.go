@@ -99,7 +99,11 @@ func (c *cluster) addMembers(all []Observation) {
 		m.add(o)
 	}
 	for _, m := range c.members {
-		m.title = cmp.Or(m.Name, m.ID.String())
+		m.title = m.Name
+		// The commands in the advice would reject a name that is ambiguous.
+		if m.Name == "" || len(c.filter(func(o *member) bool { return o.Name == m.Name })) > 1 {
+			m.title = m.ID.String()
+		}
 	}
 	slices.SortStableFunc(c.members, func(a, b *member) int { return strings.Compare(a.title, b.title) })
 }
@@ -149,9 +153,15 @@ func (c *cluster) condition(m *member) condition.Kind {
 		kind = m.seen.Report.Condition
 	}
 	for _, other := range c.running() {
-		if p := other.seen.Report.peer(m.ID); p.Down {
+		if p := other.seen.Report.peer(m.ID); p.Down && p.Condition != condition.RejectsDirectory {
 			kind = cmp.Or(kind, p.Condition)
 		}
+	}
+	// Its peers cannot tell if they dial an address that it has left.
+	rejects := func(p Peer) bool { return p.Down && p.Condition == condition.RejectsDirectory }
+	if kind == "" && m.runs() && c.leader != nil && m.seen.Report.Leader == 0 &&
+		slices.ContainsFunc(m.seen.Report.Peers, rejects) {
+		return condition.OtherDirectory
 	}
 	return kind
 }

@@ -185,7 +185,14 @@ func (s *starter) run(ctx context.Context) (*server.Server, error) {
 		s.log.Info("the data directory determines this member's identity; the cluster flags are used only to find "+
 			"its peers", "member-id", hex(s.Server.ID), "cluster-id", hex(s.state.ClusterID))
 	}
+	if s.state.Replacing {
+		s.inheritOrigin(ctx, response{})
+	}
 	running, err := s.open(ctx)
+	if err != nil && s.state.Kind == datadir.NoWAL {
+		err = fmt.Errorf("%s has no segments: if its volume is not mounted, mount it: %w",
+			filepath.Join(s.Server.Dir, datadir.WALDir), err)
+	}
 	if running == nil {
 		return nil, err
 	}
@@ -202,20 +209,25 @@ func (s *starter) run(ctx context.Context) (*server.Server, error) {
 	return running, nil
 }
 
-// enter starts a member of an existing cluster in a new directory. If the cluster was migrated, the directory gets the
-// same protections as those that were.
+// enter starts a member of an existing cluster in a new directory.
 func (s *starter) enter(ctx context.Context, r response) (*server.Server, error) {
+	s.inheritOrigin(ctx, r)
+	return s.open(ctx)
+}
+
+// inheritOrigin gives a new directory the same protections as those of a migrated cluster. It comes before the start,
+// or a crash in between would leave the directory without them for good.
+func (s *starter) inheritOrigin(ctx context.Context, r response) {
 	origin, migrated := s.askOrigin(ctx, r)
-	running, err := s.open(ctx)
-	//mutant:false replacement-lets-etcd-start
-	if running != nil && migrated {
-		cluster, _, err := balsa.FolderOwner(s.Server.Dir)
-		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir, cluster))
-		if err != nil {
-			s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
-		}
+	//mutant:true replacement-lets-etcd-start
+	if !migrated {
+		return
 	}
-	return running, err
+	cluster := cmp.Or(r.cluster, s.state.ClusterID)
+	err := errors.Join(datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir, cluster))
+	if err != nil {
+		s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
+	}
 }
 
 func (s *starter) replace(ctx context.Context, r response) (*server.Server, error) {

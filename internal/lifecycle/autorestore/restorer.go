@@ -63,8 +63,8 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		peers := r.queryAll(ctx)
 		staged := r.staging.cluster()
 		// A volume may have been mounted. The peers must not take this member for empty any longer.
-		if s, err := datadir.Inspect(vfs.OS(), r.founder.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
-			return nil, cmp.Or(err, datadir.ErrChanged)
+		if err := r.checkEmpty(); err != nil {
+			return nil, err
 		}
 		if err := restore.CheckNoManual(r.founder.Dir); err != nil {
 			return nil, err
@@ -87,6 +87,7 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		// A cluster that has just bootstrapped is in the middle of its first backup.
 		case err != nil && ctx.Err() == nil && !slices.ContainsFunc(peers, peer.hasLog) &&
 			slices.ContainsFunc(r.queryAll(ctx), peer.hasLog):
+		case err != nil && r.checkEmpty() != nil: // the error would advise emptying a volume that was just mounted
 		case err != nil:
 			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
 				"cluster, start without --backup-auto-restore", err)
@@ -95,6 +96,13 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, err
 		}
 	}
+}
+
+func (r *restorer) checkEmpty() error {
+	if s, err := datadir.Inspect(vfs.OS(), r.founder.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
+		return cmp.Or(err, datadir.ErrChanged)
+	}
+	return nil
 }
 
 // isEmptyForAll reports whether no member has a backup, and otherwise what it waits for. Members whose directory is not

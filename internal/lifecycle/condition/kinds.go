@@ -41,8 +41,9 @@ const (
 // These are why there is no connection to a member.
 const (
 	CertificateExpired Kind = "certificate-expired"
-	OtherDirectory     Kind = "other-directory" // the cluster lists another data directory for it
-	SecondCluster      Kind = "second-cluster"  // it has the same cluster ID, but is from another bootstrap
+	OtherDirectory     Kind = "other-directory"   // the cluster lists another data directory for it
+	RejectsDirectory   Kind = "rejects-directory" // it lists another data directory for this member
+	SecondCluster      Kind = "second-cluster"    // it has the same cluster ID, but is from another bootstrap
 )
 
 const (

@@ -64,10 +64,8 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 		}
 	}
 	for _, f := range found.Findings {
-		about := filter(d.members, func(h *host) bool {
-			return slices.Contains(f.Members, h.name) || slices.Contains(f.Members, h.ip+":2379")
-		})
-		all = append(all, advice{text: f.Advice + "\n" + strings.Join(f.Commands, "\n"), about: about})
+		about := filter(d.members, func(h *host) bool { return isAbout(found, f, h) })
+		all = append(all, advice{text: strings.Join(slices.Concat([]string{f.Advice}, f.Commands, f.Evidence), "\n"), about: about})
 	}
 	for _, a := range all {
 		a.hasLeader = found.Cluster.Leader != ""
@@ -82,6 +80,14 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 		}
 	}
 	return false
+}
+
+// isAbout goes by addresses, because a disk takes its member's name to another host.
+func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
+	return slices.Contains(f.Members, h.ip+":2379") || slices.ContainsFunc(found.Members, func(m diagnosis.MemberState) bool {
+		return slices.Contains(m.PeerURLs, h.peerURL()) &&
+			(slices.Contains(f.Members, m.Name) || slices.Contains(f.Members, m.ID.String()))
+	})
 }
 
 // remediesIn returns the instructions in the order in which a reader meets them.
@@ -100,9 +106,14 @@ func names(hosts []*host) string {
 	return strings.Join(all, ",")
 }
 
-// startStopped starts the servers that the operator has stopped. One that has exited would only exit again.
+// startStopped starts the servers that the operator has stopped, or that wait with outdated flags. One that has exited
+// would only exit again.
 func (d *drill) startStopped() bool {
-	stopped := filter(d.members, func(h *host) bool { return !isRunning(h) && h.exit == "" && h.restartAt.IsZero() })
+	stopped := filter(d.members, func(h *host) bool {
+		isOutdated := !strings.HasPrefix(h.lastFlags, strings.Join(d.serverFlags(h), " "))
+		return !isRunning(h) && h.exit == "" && h.restartAt.IsZero() || isOutdated && d.read(h, true) == nil
+	})
+	d.stop(stopped...)
 	d.start(stopped...)
 	return len(stopped) > 0
 }
@@ -161,9 +172,10 @@ func (d *drill) replace(a advice) bool {
 	return d.rejoin(a)
 }
 
-// removeUnknown removes a member that a revert has brought back.
+// removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
-	return len(a.about) == 0 && d.ask("members", "remove", a.match[1]).code == 0
+	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
+	return !slices.ContainsFunc(a.about, mayBeIt) && d.ask("members", "remove", a.match[1]).code == 0
 }
 
 func (d *drill) rejoin(a advice) bool {
@@ -201,9 +213,10 @@ func (d *drill) useJoin(a advice) bool {
 
 // chooseCluster keeps the cluster that has most of production's writes.
 func (d *drill) chooseCluster(a advice) bool {
-	if d.mount(d.members...) || len(a.about) == 0 {
+	if d.mount(d.members...) {
 		return true
 	}
+	a.about = filter(d.members, isRunning)
 	has := map[*host]contents{}
 	for _, h := range a.about {
 		has[h] = d.contentsOf(h.data())

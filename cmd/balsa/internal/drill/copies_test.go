@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -9,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing/synctest"
+	"time"
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The model does not predict where writes exist. It looks, in the cheapest places first.
@@ -22,12 +25,13 @@ import (
 func (d *drill) copyOf(dir string) string {
 	synctest.Wait()
 	to := d.newPath("copy")
-	must(os.CopyFS(to, os.DirFS(dir)))
+	must(copyTree(dir, to))
 	return to
 }
 
 // contentsOf returns what is readable in a data directory of Balsa or etcd, or in a snapshot file.
 func (d *drill) contentsOf(path string) contents {
+	synctest.Wait()
 	version := path
 	for _, name := range filesIn(path) {
 		if info, err := os.Stat(name); err == nil {
@@ -41,14 +45,16 @@ func (d *drill) contentsOf(path string) contents {
 }
 
 func (d *drill) salvage(path string) contents {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		path = d.copyOf(path) // a server may have locked it
-		defer os.RemoveAll(path)
-	}
 	temp := d.newPath("temp")
 	must(os.Mkdir(temp, 0o700))
 	defer os.RemoveAll(temp)
-	if dir, err := offline.Open(path, temp); err == nil {
+	dir, err := offline.Open(path, temp)
+	if errors.Is(err, vfs.ErrLocked) {
+		path = d.copyOf(path)
+		defer os.RemoveAll(path)
+		dir, err = offline.Open(path, temp)
+	}
+	if err == nil {
 		defer dir.Close()
 		if s, err := dir.Salvage(false); err == nil {
 			defer s.Close()
@@ -82,7 +88,7 @@ func (d *drill) directories(h *host) (dirs []string) {
 	if volume := h.unmounted[walMount]; volume != "" {
 		whole := d.copyOf(h.data())
 		wal := filepath.Join(whole, datadir.WALDir)
-		must(os.RemoveAll(wal), os.CopyFS(wal, os.DirFS(volume)))
+		must(os.RemoveAll(wal), copyTree(volume, wal))
 		dirs = append(dirs, whole)
 	}
 	return slices.Compact(dirs)
@@ -148,9 +154,21 @@ func (d *drill) restoreTest(flags ...string) (_ contents, failure string) {
 
 // checkCopies fails if an acknowledged write exists nowhere.
 func (d *drill) checkCopies() {
-	if missing := d.homeless(); len(missing) > 0 {
+	missing := d.homeless()
+	for _, w := range missing {
+		w.lost = d.isUnprotected(w)
+	}
+	if missing = filter(missing, func(w *write) bool { return !w.lost }); len(missing) > 0 {
 		d.fail(nothingLost, "no disk or backup has %s, and the operator has not destroyed them", describe(missing))
 	}
+}
+
+// isUnprotected reports whether a write may be overwritten after a revert. A member that crashes forgets which of its
+// last entries were committed: see docs/operate/reverted-disk.md.
+func (d *drill) isUnprotected(w *write) bool {
+	return d.reverted && d.mayFork() && slices.ContainsFunc(d.processes, func(p *process) bool {
+		return p.killed.Load() && p.killedAt.Sub(w.at) >= -tick && p.killedAt.Sub(w.at) <= 10*time.Second
+	})
 }
 
 // destroy carries out an action with which the operator, and not Balsa, may destroy the last copy of a write.

@@ -1,6 +1,8 @@
 package drill
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -115,6 +117,9 @@ func (f file) WriteAt(b []byte, offset int64) (int, error) {
 	if err := f.owner.allow(grows, f.path); err != nil {
 		return 0, err
 	}
+	if size, err := f.Size(); err == nil && offset >= size && len(trimZeros(b)) == 0 {
+		return len(b), f.File.Truncate(offset + int64(len(b)))
+	}
 	return f.File.WriteAt(b, offset)
 }
 
@@ -123,6 +128,34 @@ func (f file) Truncate(size int64) error {
 		return err
 	}
 	return f.File.Truncate(size)
+}
+
+// trimZeros keeps files sparse. Most of a small WAL is zeros, whose pages would take a fifth of a drill's time.
+func trimZeros(b []byte) []byte {
+	var zeros [4096]byte
+	for len(b) >= len(zeros) && bytes.Equal(b[len(b)-len(zeros):], zeros[:]) {
+		b = b[:len(b)-len(zeros)]
+	}
+	return bytes.TrimRight(b, "\x00")
+}
+
+// copyTree overwrites the files that exist.
+func copyTree(from, to string) error {
+	var content bytes.Buffer
+	return fs.WalkDir(os.DirFS(from), ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return cmp.Or(err, os.MkdirAll(filepath.Join(to, name), 0o700))
+		}
+		f, err := os.Open(filepath.Join(from, name))
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		content.Reset()
+		size, err := content.ReadFrom(f)
+		name = filepath.Join(to, name)
+		return errors.Join(err, os.WriteFile(name, trimZeros(content.Bytes()), 0o600), os.Truncate(name, size))
+	})
 }
 
 // must ends the drill if its own files fail.

@@ -33,12 +33,13 @@ type drill struct {
 	crashIn *atomic.Int64
 	preface string // is printed before the next line of the story
 
-	network *memnet.Network
-	disks   *disks
-	s3      *s3
-	laptop  *host   // the operator's, and the clients'
-	hosts   []*host // all others
-	members []*host // production's
+	network   *memnet.Network
+	disks     *disks
+	s3        *s3
+	laptop    *host   // the operator's, and the clients'
+	hosts     []*host // all others
+	processes []*process
+	members   []*host // production's
 
 	initialCluster          string
 	recipient, identityFile string

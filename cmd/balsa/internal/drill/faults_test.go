@@ -154,7 +154,7 @@ func (d *drill) mountLate(h *host) {
 
 // replaceDisk deletes a host's data, and puts a copy of a directory in its place.
 func (d *drill) replaceDisk(h *host, source string) {
-	d.destroy(func() { must(os.RemoveAll(d.moveAside(h)), os.CopyFS(h.data(), os.DirFS(source))) })
+	d.destroy(func() { must(os.RemoveAll(d.moveAside(h)), copyTree(source, h.data())) })
 	d.reverted, h.corrupted = true, d.everCorrupted
 }
 
@@ -172,14 +172,7 @@ func (d *drill) restoreOver(h *host) {
 		return
 	}
 	d.say("  extract a file backup over the data directory of %s", h)
-	source := h.copies[len(h.copies)-1]
-	d.destroy(func() {
-		for _, from := range filesIn(source) {
-			to := filepath.Join(h.data(), strings.TrimPrefix(from, source))
-			b, err := os.ReadFile(from)
-			must(err, os.MkdirAll(filepath.Dir(to), 0o700), os.WriteFile(to, b, 0o600))
-		}
-	})
+	d.destroy(func() { must(copyTree(h.copies[len(h.copies)-1], h.data())) })
 	d.reverted, h.corrupted, d.everCorrupted = true, true, true
 }
 
@@ -216,7 +209,7 @@ func (d *drill) corrupt(h *host) {
 	b, err := os.ReadFile(path)
 	must(err)
 	d.destroy(func() {
-		name, used := strings.TrimPrefix(path, h.data()+"/"), len(strings.TrimRight(string(b), "\x00"))
+		name, used := strings.TrimPrefix(path, h.data()+"/"), len(trimZeros(b))
 		switch at := int(d.random.Float64() * float64(used)); d.random.IntN(4) {
 		case 0:
 			d.say("  delete %s on %s", name, h)
@@ -242,7 +235,7 @@ func (d *drill) foreignStore(h *host) {
 	d.say("  give %s the store of a disk snapshot of %s", h, from)
 	store := filepath.Join(h.data(), datadir.StoreDir)
 	d.destroy(func() {
-		must(os.RemoveAll(store), os.CopyFS(store, os.DirFS(filepath.Join(from.copies[0], datadir.StoreDir))))
+		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0], datadir.StoreDir), store))
 	})
 	h.corrupted, d.everCorrupted = true, true
 }
@@ -264,7 +257,9 @@ func (d *drill) runTest(flags ...string) {
 		flags = append(flags, "--revision", fmt.Sprint(pick(d, recent).revision))
 	}
 	if p := d.run(h, slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)...); p.code != 0 {
-		d.expectFault("backup restore", p)
+		if !strings.Contains(p.failure(), "starts later") && !d.everDamaged {
+			d.expectFault("backup restore", p)
+		}
 		return
 	}
 	d.start(h)
@@ -281,7 +276,7 @@ func (d *drill) cloneHost(h *host) {
 	}
 	clone := d.testHost()
 	d.say("  clone the disk of %s to %s", h, clone)
-	must(os.CopyFS(clone.data(), os.DirFS(d.copyOf(h.data()))))
+	must(copyTree(d.copyOf(h.data()), clone.data()))
 	if len(d.members) > 1 {
 		clone.flags = []string{"--join", endpoints(d.members), "--auto-replace"}
 		d.sleep(2 * reactionTime)

@@ -271,6 +271,9 @@ func (d *drill) ask(args ...string) *process {
 // moveAside gives a stopped server an empty directory, and keeps the old one.
 func (d *drill) moveAside(h *host) (kept string) {
 	d.checkFile(h)
+	if h.unmounted[walMount] != "" { // a WAL is of no use without the rest
+		d.mountOver(h)
+	}
 	kept = filepath.Join(h.dir, filepath.Base(d.newPath("data")))
 	must(os.Rename(h.data(), kept), os.Mkdir(h.data(), 0o700))
 	h.intact, h.corrupted, h.hasFile, h.outdated = false, false, false, false

@@ -31,7 +31,7 @@ func keyOf(id int) []byte { return fmt.Appendf(nil, "%s%d", writePrefix, id) }
 
 // write is an acknowledged write.
 type write struct {
-	id, parent int // the parent is zero if it is unknown
+	id, parent int // the first write's parent is zero
 	host       *host
 	sent, at   time.Time
 	revision   int64
@@ -62,11 +62,11 @@ func (c contents) among(writes []*write) []*write {
 
 // ledger is the model of the data.
 type ledger struct {
-	last    int
-	writes  []*write // all that were acknowledged
-	owed    []*write // those that production must have
-	tip     *write   // the last of those
-	claimed []*write // those that the archive must have
+	last, gapsUpTo int
+	writes         []*write // all that were acknowledged
+	owed           []*write // those that production must have
+	tip            *write   // the last of those
+	claimed        []*write // those that the archive must have
 	// era counts the operator's choices of a history. While one is in progress, there is no tip.
 	era        int
 	isFromEtcd bool // production continues etcd's history
@@ -222,7 +222,7 @@ func (d *drill) checkOneHistory(whose string, c contents, isTest bool) {
 		case c[w.id] == 0:
 		case w.host.isTest && !isTest:
 			d.fail(noExchange, "%s has %s, which the test cluster on %s has acknowledged", whose, keyOf(w.id), w.host)
-		case w.parent != 0 && before[w.id] != w.parent:
+		case w.parent > d.gapsUpTo && before[w.id] != w.parent:
 			d.fail(noExchange, "%s has %s after %s, but %s has acknowledged it after %s", whose, keyOf(w.id),
 				keyOf(before[w.id]), w.host, keyOf(w.parent))
 		}
@@ -230,11 +230,7 @@ func (d *drill) checkOneHistory(whose string, c contents, isTest bool) {
 }
 
 // allowGaps is for a salvage, whose result may be a state that never existed.
-func (l *ledger) allowGaps() {
-	for _, w := range l.writes {
-		w.parent = 0
-	}
-}
+func (l *ledger) allowGaps() { l.gapsUpTo = l.last }
 
 // abandon is called when the operator starts to replace production's history.
 func (l *ledger) abandon() { l.era, l.tip, l.isFromEtcd = l.era+1, nil, false }

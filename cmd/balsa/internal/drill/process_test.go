@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
@@ -21,14 +22,15 @@ import (
 // process is one run of the program. Goroutines cannot be killed, so a kill disconnects them from the network and the
 // disks, and lets them fail.
 type process struct {
-	host    *host
-	link    string // to the host's files
-	network transport.Network
-	stop    context.CancelFunc // SIGTERM
-	crashIn *atomic.Int64      // the number of changes to files before it is killed; may be nil
-	killed  atomic.Bool
-	exited  atomic.Bool
-	code    int
+	host     *host
+	link     string // to the host's files
+	network  transport.Network
+	stop     context.CancelFunc // SIGTERM
+	crashIn  *atomic.Int64      // the number of changes to files before it is killed; may be nil
+	killed   atomic.Bool
+	killedAt time.Time
+	exited   atomic.Bool
+	code     int
 
 	stdout, stderr output
 	logChecked     int // bytes of stderr
@@ -45,6 +47,7 @@ func (d *drill) spawn(h *host, args ...string) *process {
 	p := &process{host: h, link: d.newPath("process"), network: d.network.Host(h.ip), crashIn: d.crashIn}
 	must(os.Symlink(h.dir, p.link))
 	d.disks.processes.Store(filepath.Base(p.link), p)
+	d.processes = append(d.processes, p)
 	p.stdout.link, p.stderr.link = p.link, p.link
 	if *showLogs {
 		p.stderr.echo = func(text string) { d.say("    | %s %s", h, strings.TrimSpace(text)) }
@@ -74,6 +77,7 @@ func (p *process) hasEnded() bool { return p.exited.Load() || p.killed.Load() }
 func (p *process) kill() {
 	if !p.killed.Swap(true) {
 		must(os.Remove(p.link), os.WriteFile(p.link, nil, 0o600)) // for calls that bypass package vfs
+		p.killedAt = time.Now()
 		p.stdout.close()
 		p.stderr.close()
 		p.release()

@@ -263,6 +263,7 @@ func (d *drill) awaitReady(h *host) {
 func (d *drill) endRound() {
 	d.stopTests()
 	d.fixS3()
+	d.heal()
 	d.round, d.archiveDamaged, d.pace = round{}, false, time.Second
 	for _, h := range d.members {
 		h.intact, h.emptied, h.disturbed, h.outdated, h.exit = true, false, false, false, ""

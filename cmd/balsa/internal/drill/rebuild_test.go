@@ -193,13 +193,15 @@ func (d *drill) restoreAnything() bool {
 		return true
 	}
 	d.say("  there is no backup: start again with an empty cluster")
-	d.AutoRestore, d.mayLowerRevision = false, true
+	d.stop(d.members...)
 	for _, h := range d.members {
-		h.flags, h.off = nil, false
+		h.flags = nil
+		d.mountOver(h)
+		d.moveAside(h)
 	}
-	return d.restore("a new bootstrap", func() []*write { return nil }, func(*host, string) bool {
-		return true
-	})
+	d.AutoRestore, d.mayLowerRevision, d.initialCluster = false, true, initialCluster(d.members...)
+	d.startNew(d.members, d.members, nil, "a new bootstrap")
+	return true
 }
 
 func (d *drill) salvageAndRestore(h *host) bool {
