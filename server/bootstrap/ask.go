@@ -207,8 +207,8 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
 		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x: choose another "+
-			"directory with --data-dir. If that cluster has replaced this one, move %[1]s aside, and start this server "+
-			"again", s.Server.Dir, own, all.Cluster)
+			"directory with --data-dir. If that cluster has the data that you want, move %[1]s aside, and start this "+
+			`server again. If this directory has it, stop that cluster, and run "balsa recover" here`, s.Server.Dir, own, all.Cluster)
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}

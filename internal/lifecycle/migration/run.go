@@ -117,7 +117,7 @@ func openEtcd(ctx context.Context, c Config) (*etcddata.Dir, error) {
 		case err == nil:
 			return d, nil
 		case !errors.Is(err, etcddata.ErrInUse):
-			return nil, fatal("cannot convert etcd's data directory %s: %v", c.Dir, err)
+			return nil, unreadable(c.Dir, err)
 		case attempt%30 == 0:
 			c.Logger.Warn("waiting for etcd to exit; it still uses the data directory", "data-dir", c.Dir)
 		}
@@ -125,10 +125,15 @@ func openEtcd(ctx context.Context, c Config) (*etcddata.Dir, error) {
 	return nil, ctx.Err()
 }
 
+func unreadable(dir string, err error) error {
+	return fatal("cannot convert etcd's data directory %s: %v. If the other members already serve as Balsa, move %[1]s "+
+		"aside instead, and start this server with --join", dir, err)
+}
+
 // read reads this member's state, and rejects one that cannot be converted.
 func (m *member) read() (err error) {
 	if m.log, err = m.etcd.Log(); err != nil {
-		return fatal("cannot convert etcd's data directory %s: %v", m.Dir, err)
+		return unreadable(m.Dir, err)
 	}
 	self := slices.IndexFunc(m.log.Members, func(o etcddata.Member) bool { return o.ID == m.log.Member })
 	if m.Alone && self >= 0 {

@@ -42,6 +42,7 @@ var remedies = []remedy{
 	{`use --join|or use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
+	{`If that cluster has the data that you want`, (*drill).chooseDirectory},
 	{`ompare the members' histories`, (*drill).compareHistories},
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
@@ -150,6 +151,10 @@ func (d *drill) compareHistories(a advice) bool {
 	return d.replace(a)
 }
 
+func (d *drill) chooseDirectory(a advice) bool {
+	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.recoverCluster(a.about[0])
+}
+
 func (d *drill) enableAutoReplace(a advice) bool {
 	if len(a.about) != 1 || a.about[0].autoReplace || strings.Contains(a.text, "members replace") && d.Seed%2 == 0 {
 		return false
@@ -197,7 +202,7 @@ func (d *drill) joinEmpty(hosts ...*host) {
 		d.mount(h)
 		d.stop(h)
 		d.moveAside(h)
-		h.joins, d.regrouped = true, true
+		h.joins, h.emptied, d.regrouped = true, true, true
 	}
 	d.start(hosts...)
 }

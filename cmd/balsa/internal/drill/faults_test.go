@@ -162,7 +162,11 @@ func (d *drill) revert(h *host) {
 	if len(h.copies) > 0 {
 		i := max(0, len(h.copies)-1-d.random.IntN(3)/2)
 		d.say("  revert the disk of %s to snapshot %d", h, i+1)
-		d.replaceDisk(h, h.copies[i])
+		d.replaceDisk(h, h.copies[i].dir)
+		since := filter(d.owed, func(w *write) bool { return w.host == h && w.at.After(h.copies[i].at) })
+		if len(since) > 3 {
+			h.revertedTo = h.identity()
+		}
 	}
 }
 
@@ -172,7 +176,7 @@ func (d *drill) restoreOver(h *host) {
 		return
 	}
 	d.say("  extract a file backup over the data directory of %s", h)
-	d.destroy(func() { must(copyTree(h.copies[len(h.copies)-1], h.data())) })
+	d.destroy(func() { must(copyTree(h.copies[len(h.copies)-1].dir, h.data())) })
 	d.reverted, h.corrupted, d.everCorrupted = true, true, true
 }
 
@@ -182,7 +186,7 @@ func (d *drill) copyFromPeer(h *host) {
 		from := pick(d, others)
 		d.whileDown([]*host{h}, func(*host) {
 			d.say("  give %s a disk snapshot of %s", h, from)
-			d.replaceDisk(h, from.copies[len(from.copies)-1])
+			d.replaceDisk(h, from.copies[len(from.copies)-1].dir)
 		})
 	}
 }
@@ -235,7 +239,7 @@ func (d *drill) foreignStore(h *host) {
 	d.say("  give %s the store of a disk snapshot of %s", h, from)
 	store := filepath.Join(h.data(), datadir.StoreDir)
 	d.destroy(func() {
-		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0], datadir.StoreDir), store))
+		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0].dir, datadir.StoreDir), store))
 	})
 	h.corrupted, d.everCorrupted = true, true
 }
@@ -302,8 +306,9 @@ func (d *drill) breakS3(h *host) {
 	if fault == otherBucket && len(hosts) == 1 {
 		return // that is a new archive, and no fault
 	} else if fault == otherBucket || d.random.IntN(3) == 0 {
-		hosts, d.archiveDamaged = []*host{h}, fault == otherBucket
+		hosts = []*host{h}
 	}
+	d.archiveDamaged = d.archiveDamaged || fault == otherBucket || fault == slowPuts
 	d.say("  for %s, S3 %s", names(hosts), fault)
 	d.s3.with(func() {
 		for _, h := range hosts {

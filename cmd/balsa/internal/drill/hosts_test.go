@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -43,14 +44,25 @@ type host struct {
 
 // disk is what the model knows about a host's data directory.
 type disk struct {
-	unmounted map[string]string // where each volume is, by its mount point
-	copies    []string          // disk snapshots, the oldest first
+	unmounted  map[string]string // where each volume is, by its mount point
+	copies     []diskSnapshot    // the oldest first
+	revertedTo []byte            // the identity of a directory that its peers must reject
 
 	intact    bool // it has its member's current data, so the server has no reason to exit
 	emptied   bool // in this round
 	corrupted bool // it may have corruption that no read has found yet
 	outdated  bool // the operator has made a new cluster without it
 	hasFile   bool // it has operatorFile
+}
+
+type diskSnapshot struct {
+	dir string
+	at  time.Time
+}
+
+func (h *host) identity() []byte {
+	b, _ := os.ReadFile(filepath.Join(h.data(), datadir.IdentityName)) // it may have none
+	return b
 }
 
 func (h *host) String() string    { return h.name }
@@ -246,7 +258,11 @@ func (d *drill) run(h *host, args ...string) *process {
 	p := d.runSilently(h, args...)
 	if p.killed.Load() {
 		d.say("  the command crashes while it changes its files")
-		return d.run(h, args...)
+		if p = d.run(h, args...); strings.Contains(p.failure(), "move that one away") { // it had just completed
+			d.moveAside(h)
+			return d.run(h, args...)
+		}
+		return p
 	}
 	if p.code != 0 || *showLogs {
 		d.say("  exit code %d: %s", p.code, p)

@@ -82,6 +82,19 @@ func (d *drill) restartAll() {
 	d.startInAnyOrder()
 }
 
+// waitAWeek lets the archive's retention pass. Stopped servers cost nothing to simulate.
+func (d *drill) waitAWeek() {
+	if !d.Backup {
+		return
+	}
+	d.backUpNow()
+	d.stopTests()
+	d.stopAll()
+	d.say("  eight days pass")
+	time.Sleep(8 * 24 * time.Hour)
+	d.startInAnyOrder()
+}
+
 // listMembers updates --initial-cluster, and reports whether it was outdated.
 func (d *drill) listMembers() bool {
 	before := d.initialCluster

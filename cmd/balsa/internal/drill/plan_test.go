@@ -45,6 +45,7 @@ const checkAction = "follow the advice, and check the promises"
 var ordinary = []action{
 	{"restart the members one at a time", 2, all((*drill).rollingRestart)},
 	{"restart all members together", 3, all((*drill).restartAll)},
+	{"stop all members for a week", 2, all((*drill).waitAWeek)},
 	{"kill a member, which restarts", 2, (*drill).killAndRestart},
 	{"power failure on all hosts", 2, all((*drill).powerFailure)},
 	{"add a member", 4, all((*drill).addMember)},

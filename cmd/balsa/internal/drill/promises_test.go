@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -151,6 +152,9 @@ func (d *drill) cure() {
 		switch found := d.doctor(); {
 		case isGreen(found):
 			d.say("  the doctor is green")
+			if voters := filter(found.Members, isVoter); len(voters) != len(d.members) {
+				d.fail(greenIsTrue, "%d hosts run production, which has these voters: %+v", len(d.members), voters)
+			}
 			return
 		case !d.faulty && !found.Healthy && !d.hasCorrupted():
 			d.fail(quiet, "the doctor reports:%s", summarize(found))
@@ -163,6 +167,8 @@ func (d *drill) cure() {
 		}
 	}
 }
+
+func isVoter(m diagnosis.MemberState) bool { return m.State == "leader" || m.State == "follower" }
 
 func (d *drill) hasCorrupted() bool {
 	return slices.ContainsFunc(d.members, func(h *host) bool { return h.corrupted })
@@ -191,6 +197,9 @@ func (d *drill) checkMembers() {
 		}
 		d.checkLog(h.server)
 		d.checkFile(h)
+		if bytes.Equal(h.identity(), h.revertedTo) && !d.mayFork() {
+			d.fail(greenIsTrue, "%s serves from a reverted directory", h)
+		}
 		if d.isFromEtcd && !h.corrupted && !exists(filepath.Join(h.data(), datadir.EtcdDir)) {
 			d.fail(nothingLost, "etcd would bootstrap an empty cluster in the data directory of %s", h)
 		}
@@ -268,6 +277,7 @@ func (d *drill) endRound() {
 	for _, h := range d.members {
 		h.intact, h.emptied, h.disturbed, h.outdated, h.exit = true, false, false, false, ""
 		must(os.WriteFile(filepath.Join(h.data(), operatorFile), []byte("secret"), 0o600))
-		h.hasFile, h.copies = true, append(h.copies, d.copyOf(h.data()))
+		h.hasFile, h.copies = true, append(h.copies, diskSnapshot{d.copyOf(h.data()), time.Now()})
+		h.revertedTo = nil
 	}
 }

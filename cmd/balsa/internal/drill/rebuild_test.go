@@ -154,12 +154,16 @@ func (d *drill) restoreArchiveTo(choice int) bool {
 		return false
 	}
 	var point []string
+	var later []*write
 	promised, isCertain := d.claimed, len(d.claimed) > 0 && !d.mayFork()
 	if recent := filter(d.claimed, d.isOfThisCluster); choice > 0 && len(recent) > 0 && isCertain {
 		last := pick(d, recent)
 		promised = filter(recent, func(w *write) bool { return w.revision <= last.revision })
+		later = filter(recent, func(w *write) bool { return w.revision > last.revision })
 		if point, isCertain = []string{"--revision", fmt.Sprint(last.revision)}, false; choice == 2 {
-			point = []string{"--time", last.at.Add(300 * time.Millisecond).UTC().Format(time.RFC3339Nano)}
+			at := last.at.Add(300 * time.Millisecond) // the precision of the archive's times
+			point = []string{"--time", at.UTC().Format(time.RFC3339Nano)}
+			later = filter(later, func(w *write) bool { return w.sent.After(at) })
 		}
 	}
 	if d.reverted {
@@ -181,6 +185,12 @@ func (d *drill) restoreArchiveTo(choice int) bool {
 		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
 			point = strings.Fields(m[1])
 		}
+		if p.code == 0 && len(later) > 0 {
+			if kept := d.contentsOf(h.data()).among(later); len(kept) > 0 {
+				d.fail(greenIsTrue, "a restore to an earlier point has %s", describe(kept))
+			}
+		}
+		later = nil // the other members get the same state
 		return p.code == 0
 	})
 }
