@@ -24,9 +24,11 @@ type cluster struct {
 // member is one member with the best observation of it.
 type member struct {
 	Member
-	title  string
-	seen   Observation // its Report is nil if the member is down
-	failed Observation // the query of its client endpoint, if that has failed
+	title string
+	// unnamedID is what commands need if the cluster has yet to learn the name that the member itself reports.
+	unnamedID string
+	seen      Observation // its Report is nil if the member is down
+	failed    Observation // the query of its client endpoint, if that has failed
 }
 
 func newCluster(s Survey, flags string) *cluster {
@@ -86,6 +88,9 @@ func (c *cluster) addMembers(all []Observation) {
 	}
 	for _, m := range listed {
 		c.members = append(c.members, &member{Member: m})
+		if m.Name == "" {
+			c.members[len(c.members)-1].unnamedID = m.ID.String()
+		}
 	}
 	for _, o := range all {
 		m := c.member(o.Report.ID)

@@ -164,8 +164,11 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 	case !all.IsBalsa: // to etcd this server would be a voter that is down
 		return negative(startup.OtherCluster, "--join %s is an etcd cluster, which Balsa cannot join: bootstrap a "+
 			"Balsa cluster with --initial-cluster", strings.Join(s.Join, ",")), nil
-	case m != nil:
-		return s.listed(all.Cluster, m.ID, m.Name != ""), nil
+	case m != nil && m.Name != "":
+		return s.listed(all.Cluster, m.ID, true), nil
+	case m != nil: // it may have run too briefly to publish its name
+		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
+		return s.listed(all.Cluster, m.ID, uint64(known.place.Member) == m.ID && known.place.Incarnation != 0), nil
 	}
 	return response{peers: startup.Unlisted}, nil
 }

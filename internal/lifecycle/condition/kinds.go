@@ -71,7 +71,8 @@ var kinds = map[Kind]struct {
 		`lost, stop all members, and run "balsa migrate rollback" on each: etcd's files have all data`},
 	NoWAL: {remedy: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it " +
 		"needs the others. " + startOthers + noQuorum},
-	Replacing:  {remedy: "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum},
+	Replacing: {remedy: "If its volume is not mounted, stop it and mount that. " + startOthers + ". If they " +
+		`have a quorum, its log says what it waits for; "balsa members remove {member}" makes way for it` + noQuorum},
 	Restarting: {remedy: "Wait until it has repaired itself, and check its disk"},
 	Restoring: {remedy: "Start all members, or mount their volumes if those still have data. Check that this host " +
 		"reaches them"},

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"strings"
@@ -24,7 +25,7 @@ func ClaimStore(fsys vfs.FS, dir string) error {
 	return ownerFile.Write(fsys, path.Join(dir, StoreDir), s.Identity.body())
 }
 
-const placeholderName = EtcdDir + "/snap"
+const placeholderName, etcdTempDir = EtcdDir + "/snap", EtcdDir + ".tmp"
 
 // BlockEtcd puts a file in the place of etcd's directory member/snap. Without it, an etcd that is started on dir by
 // mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
@@ -34,8 +35,18 @@ func BlockEtcd(fsys vfs.FS, dir string) error {
 	if blocksEtcd(fsys, dir) {
 		return nil
 	}
-	return errors.Join(fsys.MkdirAll(path.Join(dir, EtcdDir)),
-		WriteFile(fsys, path.Join(dir, placeholderName), strings.NewReader(notice)))
+	write := func(in string) error {
+		return errors.Join(fsys.MkdirAll(in), WriteFile(fsys, path.Join(in, "snap"), strings.NewReader(notice)))
+	}
+	final, temp := path.Join(dir, EtcdDir), path.Join(dir, etcdTempDir)
+	if has, err := exists(fsys, final); has || err != nil {
+		return cmp.Or(err, write(final))
+	}
+	// After a crash, a directory without the file would pass for one of etcd that has lost its db.
+	if err := write(temp); err != nil {
+		return err
+	}
+	return Rename(fsys, temp, final)
 }
 
 func blocksEtcd(fsys vfs.FS, dir string) bool {

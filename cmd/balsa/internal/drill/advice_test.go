@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The operator has no ideas of their own. They read the errors of the servers that have exited, and then the doctor's
@@ -144,6 +146,9 @@ func (d *drill) compareHistories(a advice) bool {
 		return false
 	}
 	h := a.about[0]
+	if !d.mayFork() {
+		d.fail(adviceWorks, "no write can have been lost, but the advice about %s is: %s", h, a.text)
+	}
 	if len(d.onlyOn(h)) > 0 {
 		return d.recoverCluster(h)
 	}
@@ -170,17 +175,18 @@ func (d *drill) replace(a advice) bool {
 	if len(a.about) != 1 || strings.Contains(a.text, "If its data is lost") || !a.hasLeader {
 		return false
 	}
-	if d.ask("members", "replace", a.match[1], a.match[2]).code != 0 {
-		return false
+	for _, h := range d.members { // after a swap, the member may be on another host
+		state, _ := datadir.Inspect(vfs.OS(), h.data())
+		h.intact = h.intact && state.Member.Hex() != a.match[1]
 	}
 	d.regrouped = true
-	return d.rejoin(a)
+	return d.ask("members", "replace", a.match[1], a.match[2]).code == 0 && d.rejoin(a)
 }
 
 // removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
 	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
-	return !slices.ContainsFunc(a.about, mayBeIt) && d.ask("members", "remove", a.match[1]).code == 0
+	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.ask("members", "remove", a.match[1]).code == 0
 }
 
 func (d *drill) rejoin(a advice) bool {
@@ -258,7 +264,7 @@ func (d *drill) salvageLastCopy(a advice) bool {
 
 func (d *drill) restoreIfLacking(a advice) bool {
 	has := d.read(d.members[0], false)
-	return has != nil && len(has.lacks(d.claimed)) > 0 && d.restoreArchiveTo(0)
+	return has != nil && len(has.lacks(d.claimed)) > 0 && d.restoreArchiveTo(newest)
 }
 
 func (d *drill) promote(a advice) bool {

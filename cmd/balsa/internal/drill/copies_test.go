@@ -31,17 +31,23 @@ func (d *drill) copyOf(dir string) string {
 
 // contentsOf returns what is readable in a data directory of Balsa or etcd, or in a snapshot file.
 func (d *drill) contentsOf(path string) contents {
+	v := version(path)
+	if d.cache[v] == nil {
+		d.cache[v] = d.salvage(path)
+	}
+	return d.cache[v]
+}
+
+// version changes with any file below a path.
+func version(path string) string {
 	synctest.Wait()
-	version := path
+	text := path
 	for _, name := range filesIn(path) {
 		if info, err := os.Stat(name); err == nil {
-			version += fmt.Sprint(name, info.Size(), info.ModTime())
+			text += fmt.Sprint(name, info.Size(), info.ModTime())
 		}
 	}
-	if d.cache[version] == nil {
-		d.cache[version] = d.salvage(path)
-	}
-	return d.cache[version]
+	return text
 }
 
 func (d *drill) salvage(path string) contents {
@@ -167,7 +173,8 @@ func (d *drill) checkCopies() {
 // last entries were committed: see docs/operate/reverted-disk.md.
 func (d *drill) isUnprotected(w *write) bool {
 	return d.reverted && d.mayFork() && slices.ContainsFunc(d.processes, func(p *process) bool {
-		return p.killed.Load() && p.killedAt.Sub(w.at) >= -tick && p.killedAt.Sub(w.at) <= 10*time.Second
+		after := time.Unix(0, p.killedAt.Load()).Sub(w.at)
+		return after >= -tick && after <= 10*time.Second
 	})
 }
 

@@ -44,6 +44,7 @@ type drill struct {
 	initialCluster          string
 	recipient, identityFile string
 	backups                 []saved
+	firstHistory            string
 	history                 string // production's, when the archive was last checked
 
 	archivedRevision int64 // a restore must start above it
@@ -107,8 +108,10 @@ func (d *drill) do(name string, h *host) {
 	} else if i := slices.IndexFunc(faults, named); i >= 0 {
 		d.faulty = true
 		faults[i].do(d, h)
-	} else {
+	} else if name == checkAction {
 		d.check()
+	} else {
+		panic("the plan has an unknown action: " + name)
 	}
 }
 

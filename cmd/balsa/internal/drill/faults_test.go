@@ -146,8 +146,17 @@ func (d *drill) mountLate(h *host) {
 	d.whileDown(hosts, func(h *host) { d.unmount(h, dataMount) })
 	d.sleep(d.duration(10 * time.Second))
 	for _, h := range hosts {
-		if h.unmounted[dataMount] != "" {
-			d.mountOver(h)
+		if h.unmounted[dataMount] == "" {
+			continue
+		}
+		p, isServing := h.server, d.read(h, true) != nil
+		if d.mountOver(h); isServing && p == h.server {
+			before := version(h.data())
+			d.await(restartDelay-time.Second, p.hasEnded)
+			if d.stop(h); version(h.data()) != before {
+				d.fail(nothingLost, "%s has written to the volume that was mounted over its directory", h)
+			}
+			d.start(h)
 		}
 	}
 }
@@ -266,10 +275,23 @@ func (d *drill) runTest(flags ...string) {
 		}
 		return
 	}
-	d.start(h)
-	d.sleep(reactionTime)
+	d.startTest(h)
 	if d.random.IntN(2) == 0 {
 		d.stop(h)
+	}
+}
+
+// startTest runs a copy of production. While production runs and reaches the archive, a restore must not take the copy.
+func (d *drill) startTest(h *host) {
+	d.start(h)
+	d.sleep(reactionTime)
+	isTroubled := func(h *host) (is bool) {
+		d.s3.with(func() { is = h.disturbed || !h.intact || d.s3.faults[h.ip] != "" })
+		return is
+	}
+	if len(d.claimed) > 0 && !d.regrouped && !slices.ContainsFunc(d.members, isTroubled) {
+		has, _ := d.restoreTest() // it may ask which history is wanted
+		d.checkOneHistory("the restored archive", has, false)
 	}
 }
 
@@ -285,8 +307,7 @@ func (d *drill) cloneHost(h *host) {
 		clone.flags = []string{"--join", endpoints(d.members), "--auto-replace"}
 		d.sleep(2 * reactionTime)
 	}
-	d.start(clone)
-	d.sleep(reactionTime)
+	d.startTest(clone)
 	if len(d.members) > 1 && d.random.IntN(2) == 0 {
 		d.killAndRestart(h)
 	}

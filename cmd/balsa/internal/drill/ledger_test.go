@@ -38,6 +38,7 @@ type write struct {
 	cluster    uint64
 	era        int  // of the ledger when it was sent
 	extendsTip bool // the cluster had the ledger's tip
+	lacksClaim bool // the cluster lacked the last write that the archive must have
 	lost       bool // the operator has destroyed its last copy
 }
 
@@ -149,17 +150,22 @@ func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
 		request := &pb.PutRequest{Key: key, Value: value, PrevKv: true}
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
 	}
-	puts := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), value)}
+	ops := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), value)}
+	if len(d.claimed) > 0 {
+		request := &pb.RangeRequest{Key: keyOf(d.claimed[len(d.claimed)-1].id), CountOnly: true}
+		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}})
+	}
 	hasTip := &pb.Compare{Key: keyOf(tip), Result: pb.Compare_GREATER, Target: pb.Compare_VERSION}
 	return func() *write {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		r, err := kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{hasTip}, Success: puts, Failure: puts})
+		r, err := kv.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{hasTip}, Success: ops, Failure: ops})
 		if err != nil {
 			return nil
 		}
 		w.parent, _ = strconv.Atoi(string(r.Responses[0].GetResponsePut().GetPrevKv().GetValue())) // or none
 		w.at, w.revision, w.cluster, w.extendsTip = time.Now(), r.Header.Revision, r.Header.ClusterId, r.Succeeded
+		w.lacksClaim = len(r.Responses) > 2 && r.Responses[2].GetResponseRange().Count == 0
 		return w
 	}
 }
@@ -172,7 +178,10 @@ func (d *drill) record(w *write) {
 		if d.owed = append(d.owed, w); w.revision > d.tip.revision {
 			d.tip = w
 		}
-	case !w.host.outdated && !d.mayFork():
+	case w.host.outdated:
+	case w.lacksClaim && len(d.promisedByAutoRestore()) > 0:
+		d.fail(nothingLost, "%s acknowledges %s without the writes that the archive has", w.host, keyOf(w.id))
+	case !d.mayFork():
 		d.fail(nothingLost, "%s acknowledges %s at revision %d, but lacks %s, which %s has acknowledged at revision %d",
 			w.host, keyOf(w.id), w.revision, keyOf(d.tip.id), d.tip.host, d.tip.revision)
 	}

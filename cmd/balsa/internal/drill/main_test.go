@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -24,6 +25,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/balsa-raft/balsa/internal/storage/simdisk"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -32,13 +34,14 @@ var (
 	seeds    = flag.Uint64("seeds", 6, "the number of seeds")
 	duration = flag.Duration("duration", 0, "run seeds for so long, instead of -seeds")
 	shrink   = flag.Duration("shrink", time.Minute, "how long to shrink each failing plan")
-	replay   = flag.String("plan", "", "run this plan, in JSON, instead of seeds")
+	replay   = flag.String("plan", "", "run this plan instead of seeds: JSON, or a name in "+plansDir)
 	showLogs = flag.Bool("logs", false, "add the servers' logs and the commands' output to the story")
 	etcdutl  = flag.String("etcdutl", "", "the path of etcdutl; without it, balsa restores in its place")
 	profile  = flag.String("drillprofile", "", "write a CPU profile of the last drill to this file")
 )
 
 const (
+	plansDir     = "testdata/plans"
 	planVariable = "DRILL_PLAN"
 	// stallTimeout only ends a hang. A whole drill takes a few seconds.
 	stallTimeout = 30 * time.Second
@@ -46,9 +49,6 @@ const (
 
 // TestDrills gives each drill a process. A panic or a hang in a server then fails only that drill.
 func TestDrills(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("the disks need symbolic links, and renames of open files")
-	}
 	if text := os.Getenv(planVariable); text != "" {
 		playHere(t, parsePlan(t, text))
 	} else if *replay != "" {
@@ -70,8 +70,28 @@ func TestDrills(t *testing.T) {
 	t.Logf("%d drills from seed %d in %v", done.Load(), *first, time.Since(began).Round(time.Second))
 }
 
+// TestPlans repeats the plans that have found a fault or a mutant. Unlike seeds, they outlast changes to the generator.
+func TestPlans(t *testing.T) {
+	long.Test(t)
+	files, err := os.ReadDir(plansDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		name := strings.TrimSuffix(f.Name(), ".json")
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			judge(t, parsePlan(t, name))
+		})
+	}
+}
+
 func parsePlan(t *testing.T, text string) (p plan) {
-	if err := json.Unmarshal([]byte(text), &p); err != nil {
+	b, err := []byte(text), error(nil)
+	if !strings.HasPrefix(text, "{") {
+		b, err = os.ReadFile(filepath.Join(plansDir, text+".json"))
+	}
+	if err = cmp.Or(err, json.Unmarshal(b, &p)); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -131,6 +151,10 @@ func (p plan) encode() string {
 }
 
 func judge(t *testing.T, p plan) {
+	if runtime.GOOS == "windows" {
+		t.Log("skipped: the disks need symbolic links, and renames of open files")
+		return
+	}
 	story, broken := play(p)
 	if broken == "" {
 		if *showLogs || *seeds == 1 || *replay != "" {

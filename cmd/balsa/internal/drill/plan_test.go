@@ -12,19 +12,19 @@ import (
 type plan struct {
 	Seed    uint64
 	Members int
-	Origin  string // a file in testdata with the first data directories; "" for a new cluster
+	Origin  string `json:",omitzero"` // a file in testdata with the first data directories; "" for a new cluster
 
-	AutoReplace, Backup, AutoRestore, Encrypt bool
+	AutoReplace, Backup, AutoRestore, Encrypt bool `json:",omitzero"`
 
 	Steps []step
 }
 
 type step struct {
 	Action string
-	Member int           // modulo the number of members
+	Member int           `json:",omitzero"` // modulo the number of members
 	Seed   uint64        // for the action's own choices, which must not change if another step is dropped
-	Crash  int64         // if not zero, a new process crashes at that change to a file
-	Pause  time.Duration // afterwards
+	Crash  int64         `json:",omitzero"` // if not zero, a new process crashes at that change to a file
+	Pause  time.Duration `json:",omitzero"` // afterwards
 }
 
 type action struct {
@@ -35,7 +35,7 @@ type action struct {
 
 func all(do func(*drill)) func(*drill, *host) { return func(d *drill, _ *host) { do(d) } }
 
-// offline changes the disks of some members while they are down.
+// whileDown changes the disks of some members while they are down.
 func whileDown(change func(*drill, *host)) func(*drill, *host) {
 	return func(d *drill, h *host) { d.whileDown(d.some(h), func(h *host) { change(d, h) }) }
 }
@@ -92,6 +92,9 @@ var faults = []action{
 	{"lose the archive's key", 1, all((*drill).loseKey)},
 }
 
+// background are the faults that often precede a round's actions. Most operations are simple until one of them does.
+var background = []string{"break S3", "power off a host", "cut off a member", "break S3", "power off a host"}
+
 func newPlan(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := plan{Seed: seed, Members: []int{1, 1, 3, 3, 3, 3, 3}[r.IntN(7)], AutoReplace: r.IntN(2) == 0}
@@ -111,6 +114,9 @@ func newPlan(seed uint64) plan {
 		actions := slices.Concat(ordinary, faults, faults)
 		if r.IntN(5) == 0 {
 			actions = ordinary
+		}
+		if len(actions) > len(ordinary) && r.IntN(2) == 0 {
+			add(background[r.IntN(len(background))])
 		}
 		for range 1 + r.IntN(3) {
 			add(draw(r, actions).name)

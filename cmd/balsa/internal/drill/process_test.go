@@ -28,7 +28,7 @@ type process struct {
 	stop     context.CancelFunc // SIGTERM
 	crashIn  *atomic.Int64      // the number of changes to files before it is killed; may be nil
 	killed   atomic.Bool
-	killedAt time.Time
+	killedAt atomic.Int64
 	exited   atomic.Bool
 	code     int
 
@@ -77,7 +77,7 @@ func (p *process) hasEnded() bool { return p.exited.Load() || p.killed.Load() }
 func (p *process) kill() {
 	if !p.killed.Swap(true) {
 		must(os.Remove(p.link), os.WriteFile(p.link, nil, 0o600)) // for calls that bypass package vfs
-		p.killedAt = time.Now()
+		p.killedAt.Store(time.Now().UnixNano())
 		p.stdout.close()
 		p.stderr.close()
 		p.release()

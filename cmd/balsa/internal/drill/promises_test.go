@@ -2,6 +2,7 @@ package drill
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -245,6 +246,7 @@ func (d *drill) claim(writes []*write) {
 		}
 	}
 	d.s3.with(func() { d.history = d.s3.lastHistory(d.members) })
+	d.firstHistory = cmp.Or(d.firstHistory, d.history)
 }
 
 func (d *drill) checkFaultTolerance() {

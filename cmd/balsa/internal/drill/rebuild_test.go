@@ -146,21 +146,33 @@ func (d *drill) restoreByEtcdutl() {
 // sameState is the flags that the other members need.
 var sameState = regexp.MustCompile(`with (--[-\w ]+),? first`)
 
-// restoreArchive restores the newest point, or an earlier one by its time or revision.
-func (d *drill) restoreArchive() { d.restoreArchiveTo(d.random.IntN(3)) }
+// target is the point that a restore of the archive asks for.
+type target int
 
-func (d *drill) restoreArchiveTo(choice int) bool {
+const (
+	newest target = iota
+	byRevision
+	byTime
+	firstHistory // as after a first restore to the wrong point
+	targets
+)
+
+func (d *drill) restoreArchive() { d.restoreArchiveTo(target(d.random.IntN(int(targets)))) }
+
+func (d *drill) restoreArchiveTo(choice target) bool {
 	if !d.Backup {
 		return false
 	}
 	var point []string
 	var later []*write
 	promised, isCertain := d.claimed, len(d.claimed) > 0 && !d.mayFork()
-	if recent := filter(d.claimed, d.isOfThisCluster); choice > 0 && len(recent) > 0 && isCertain {
+	if recent := filter(d.claimed, d.isOfThisCluster); choice == firstHistory && d.firstHistory != "" {
+		point, promised, isCertain = []string{"--history", d.firstHistory}, nil, false
+	} else if choice != newest && len(recent) > 0 && isCertain {
 		last := pick(d, recent)
 		promised = filter(recent, func(w *write) bool { return w.revision <= last.revision })
 		later = filter(recent, func(w *write) bool { return w.revision > last.revision })
-		if point, isCertain = []string{"--revision", fmt.Sprint(last.revision)}, false; choice == 2 {
+		if point, isCertain = []string{"--revision", fmt.Sprint(last.revision)}, false; choice == byTime {
 			at := last.at.Add(300 * time.Millisecond) // the precision of the archive's times
 			point = []string{"--time", at.UTC().Format(time.RFC3339Nano)}
 			later = filter(later, func(w *write) bool { return w.sent.After(at) })
@@ -176,7 +188,7 @@ func (d *drill) restoreArchiveTo(choice int) bool {
 			d.throttleS3(h)
 		}
 		p := d.run(h, append(args, point...)...)
-		if strings.Contains(p.failure(), "--history") && d.history != "" {
+		if strings.Contains(p.failure(), "--history") && d.history != "" && !slices.Contains(point, "--history") {
 			p = d.run(h, slices.Concat(args, point, []string{"--history", d.history})...)
 		}
 		if p.code != 0 && isCertain {
@@ -199,7 +211,7 @@ func (d *drill) isOfThisCluster(w *write) bool { return d.tip != nil && w.cluste
 
 // restoreAnything is the last resort.
 func (d *drill) restoreAnything() bool {
-	if d.restoreArchiveTo(0) || len(d.backups) > 0 && d.restoreFile(d.backups[len(d.backups)-1]) {
+	if d.restoreArchiveTo(newest) || len(d.backups) > 0 && d.restoreFile(d.backups[len(d.backups)-1]) {
 		return true
 	}
 	d.say("  there is no backup: start again with an empty cluster")
