@@ -29,6 +29,8 @@ func classify(err error) error {
 	r, refused := errors.AsType[*refusal](err)
 	if refused && r.verdict == wire.WrongIncarnation {
 		err = condition.New(condition.RejectsDirectory, err, "")
+	} else if refused && r.verdict == wire.WrongMember {
+		err = condition.New(condition.OtherMember, err, "")
 	}
 	// A proxy aborts the handshake while its server is down.
 	badTLS := errors.Is(err, errNoTLS) && !errors.Is(err, errTLSTimeout) && !errors.Is(err, errTLSAborted)

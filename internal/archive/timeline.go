@@ -278,7 +278,8 @@ func (t *Timeline) currentUntil(i raft.Index) (_ time.Time, ok bool) {
 	} else if n == len(t.marks) {
 		return t.Now(), true
 	}
-	// A write that was applied late, as after a restart, may have been acknowledged long before its mark.
+	// A write that was applied late, as after a restart, may have been acknowledged long before its mark. Without
+	// revisions it looks like a new leader's empty entry, which would make an idle cluster's backup seem old.
 	for _, r := range t.late {
 		last := t.marks[min(searchMarks(t.marks, r.Last), len(t.marks)-1)]
 		//mutant:false archive-late-write-counts-as-recent

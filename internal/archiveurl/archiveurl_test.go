@@ -200,7 +200,8 @@ func TestEndpointFromEnvironment(t *testing.T) {
 	for i, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
 		want := fmt.Sprintf("http://127.0.0.1:%d", i+1)
 		t.Setenv(name, want)
-		if s, err := openS3(s3Location{bucket: "bucket"}, Options{}); err != nil || s.client.EndpointURL().String() != want {
+		s, err := openS3(s3Location{bucket: "bucket"}, Options{})
+		if err != nil || s.client.EndpointURL().String() != want {
 			t.Errorf("%s is not used: %v", name, err)
 		}
 	}

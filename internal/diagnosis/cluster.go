@@ -158,7 +158,9 @@ func (c *cluster) condition(m *member) condition.Kind {
 		kind = m.seen.Report.Condition
 	}
 	for _, other := range c.running() {
-		if p := other.seen.Report.peer(m.ID); p.Down && p.Condition != condition.RejectsDirectory {
+		if p := other.seen.Report.peer(m.ID); p.Down && p.Condition == condition.OtherMember && !m.runs() {
+			return p.Condition // a server that waits at its client URL is not at its peer URL
+		} else if p.Down && p.Condition != condition.RejectsDirectory && p.Condition != condition.OtherMember {
 			kind = cmp.Or(kind, p.Condition)
 		}
 	}

@@ -118,7 +118,8 @@ func seeds(n int, workload string) iter.Seq[test] {
 func drills(n int) iter.Seq[test] {
 	return func(yield func(test) bool) {
 		for seed := 1; seed <= n; seed++ {
-			if !yield(test{"cmd/balsa/internal/drill", "TestDrills", fmt.Sprintf("-seed=%d -seeds=1 -shrink=0", seed)}) {
+			flags := fmt.Sprintf("-seed=%d -seeds=1 -shrink=0", seed)
+			if !yield(test{"cmd/balsa/internal/drill", "TestDrills", flags}) {
 				return
 			}
 		}

@@ -33,6 +33,7 @@ var (
 	defaultNetwork = []string{
 		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "process.go:bind",
 		"transport/ask.go:Ask", "lookup.go:FindPlace", "lookup.go:FindMember",
+		"internal/network/endpoint/dial.go:Dialer",
 	}
 )
 

@@ -209,9 +209,10 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case lineage.Replaces(all.Cluster, own):
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
-		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x: choose another "+
-			"directory with --data-dir. If that cluster has the data that you want, move %[1]s aside, and start this "+
-			`server again. If this directory has it, stop that cluster, and run "balsa recover" here`, s.Server.Dir, own, all.Cluster)
+		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. If --join or "+
+			"--data-dir is wrong, correct it. If that cluster has replaced this one, move %[1]s aside, and start this "+
+			`server again. If its members were reverted by mistake, stop them, and run "balsa recover" here`,
+			s.Server.Dir, own, all.Cluster)
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}

@@ -223,11 +223,27 @@ func (s *starter) inheritOrigin(ctx context.Context, r response) {
 	if !migrated {
 		return
 	}
-	cluster := cmp.Or(r.cluster, s.state.ClusterID)
-	err := errors.Join(datadir.BlockEtcd(vfs.OS(), s.Server.Dir), origin.Write(vfs.OS(), s.Server.Dir, cluster))
-	if err != nil {
+	if err := protect(s.Server.Dir, cmp.Or(r.cluster, s.state.ClusterID), origin); err != nil {
 		s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
 	}
+}
+
+// protect writes only to a directory that is still new. A volume may have been mounted during the queries.
+func protect(dir string, cluster uint64, origin datadir.Origin) error {
+	files := vfs.OS()
+	if err := files.MkdirAll(dir); err != nil {
+		return err
+	}
+	lock, err := datadir.Lock(files, dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	now, err := datadir.Inspect(files, dir)
+	if isNew := now.Kind == datadir.Empty || now.Replacing && now.ClusterID == cluster; err != nil || !isNew {
+		return err
+	}
+	return errors.Join(datadir.BlockEtcd(files, dir), origin.Write(files, dir, cluster))
 }
 
 func (s *starter) replace(ctx context.Context, r response) (*server.Server, error) {

@@ -68,7 +68,7 @@ func (s staging) prepare(plan string, restore func(dir string) error) error {
 func (s staging) checkEmpty() error {
 	names, err := datadir.List(vfs.OS(), string(s))
 	for _, name := range names {
-		if slices.Contains(datadir.Entries(), name) {
+		if slices.Contains(datadir.Entries(), name) && name != datadir.OriginName { // an interrupted join leaves that
 			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, name)
 		}
 	}

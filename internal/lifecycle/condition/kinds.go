@@ -33,7 +33,8 @@ const (
 	Clone             Kind = "clone"              // its directory is a copy of another member's
 	BootstrappedTwice Kind = "bootstrapped-twice" // it has started a second cluster in an empty directory
 	Corrupt           Kind = "corrupt"
-	Unusable          Kind = "unusable" // it cannot tell what it has promised, or its files do not belong together
+	Unusable          Kind = "unusable"      // it cannot tell what it has promised, or its files do not belong together
+	ForeignFiles      Kind = "foreign-files" // they may be the only copy of another member's data
 	Diverged          Kind = "diverged"
 	LostWrite         Kind = "lost-write" // it has committed entries that the leader lacks
 )
@@ -42,6 +43,7 @@ const (
 const (
 	CertificateExpired Kind = "certificate-expired"
 	OtherDirectory     Kind = "other-directory"   // the cluster lists another data directory for it
+	OtherMember        Kind = "other-member"      // another member runs at its address
 	RejectsDirectory   Kind = "rejects-directory" // it lists another data directory for this member
 	SecondCluster      Kind = "second-cluster"    // it has the same cluster ID, but is from another bootstrap
 )
@@ -71,8 +73,7 @@ var kinds = map[Kind]struct {
 		`lost, stop all members, and run "balsa migrate rollback" on each: etcd's files have all data`},
 	NoWAL: {remedy: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it " +
 		"needs the others. " + startOthers + noQuorum},
-	Replacing: {remedy: "If its volume is not mounted, stop it and mount that. " + startOthers + ". If they " +
-		`have a quorum, its log says what it waits for; "balsa members remove {member}" makes way for it` + noQuorum},
+	Replacing:  {remedy: "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum},
 	Restarting: {remedy: "Wait until it has repaired itself, and check its disk"},
 	Restoring: {remedy: "Start all members, or mount their volumes if those still have data. Check that this host " +
 		"reaches them"},
@@ -97,6 +98,8 @@ var kinds = map[Kind]struct {
 	BootstrappedTwice: {exit: 21, remedy: "If its volume is not mounted, mount it. Otherwise " + replace + noQuorum},
 	Corrupt:           {exit: 22, remedy: salvage},
 	Unusable:          {22, true, salvage},
+	ForeignFiles: {exit: 22, remedy: "If another member's volume is mounted in {dir}, mount this member's own " +
+		"instead. Otherwise keep the files. " + salvage},
 	Diverged: {exit: 22, remedy: "Test this host's memory and disk (docs/operate/divergence.md), keep its data " +
 		"directory as evidence, and " + replace},
 	LostWrite: {exit: 22, remedy: "Keep the data directory {dir}, and do not replace this member: it may have the " +

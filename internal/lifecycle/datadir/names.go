@@ -14,6 +14,7 @@ const (
 	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
 	SingleName, HostName = "single", "host"
 	ProxiedName          = "proxied"
+	OriginName           = "origin"
 	archiveOriginName    = "archive-origin" // for 0.3.0: see Origin
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
@@ -26,6 +27,7 @@ const (
 	ClientSnapshotName = "client-snapshot.tmp"
 	CertsDir           = "fixtures"         // of --auto-tls
 	EtcdDir            = "member"           // etcd's files, or the placeholders that keep etcd from starting
+	etcdTempDir        = "member.tmp"       // becomes EtcdDir once it has the placeholder
 	EtcdFilesDir       = "member.pre-balsa" // where a migration keeps etcd's files
 
 	// Temporary.
@@ -62,7 +64,7 @@ var entries = []struct {
 	{MirrorDir, data}, {IdentityName, data | checksummed}, // first: once they have moved, no member starts on the rest
 	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {StoreDir, data}, {Replacement.Clearing, data},
 	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
-	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {"origin", checksummed},
+	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
 	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
 	{TimelineName, 0},

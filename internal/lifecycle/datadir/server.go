@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
 	"path"
 	"strings"
@@ -25,7 +24,7 @@ func ClaimStore(fsys vfs.FS, dir string) error {
 	return ownerFile.Write(fsys, path.Join(dir, StoreDir), s.Identity.body())
 }
 
-const placeholderName, etcdTempDir = EtcdDir + "/snap", EtcdDir + ".tmp"
+const placeholderName = EtcdDir + "/snap"
 
 // BlockEtcd puts a file in the place of etcd's directory member/snap. Without it, an etcd that is started on dir by
 // mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
@@ -39,8 +38,10 @@ func BlockEtcd(fsys vfs.FS, dir string) error {
 		return errors.Join(fsys.MkdirAll(in), WriteFile(fsys, path.Join(in, "snap"), strings.NewReader(notice)))
 	}
 	final, temp := path.Join(dir, EtcdDir), path.Join(dir, etcdTempDir)
-	if has, err := exists(fsys, final); has || err != nil {
-		return cmp.Or(err, write(final))
+	if has, err := exists(fsys, final); err != nil {
+		return err
+	} else if has {
+		return write(final)
 	}
 	// After a crash, a directory without the file would pass for one of etcd that has lost its db.
 	if err := write(temp); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"slices"
@@ -126,8 +127,11 @@ func openEtcd(ctx context.Context, c Config) (*etcddata.Dir, error) {
 }
 
 func unreadable(dir string, err error) error {
-	return fatal("cannot convert etcd's data directory %s: %v. If the other members already serve as Balsa, move %[1]s "+
-		"aside instead, and start this server with --join", dir, err)
+	if errors.Is(err, fs.ErrPermission) {
+		return fatal("cannot convert etcd's data directory %s: %v", dir, err)
+	}
+	return fatal("cannot convert etcd's data directory %s: %v. If the other members already serve as Balsa, move "+
+		"%[1]s aside instead, and start this server with --join", dir, err)
 }
 
 // read reads this member's state, and rejects one that cannot be converted.

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// The operator has no ideas of their own. They read the errors of the servers that have exited, and then the doctor's
-// findings, and carry out the first instruction that applies. So if you reword advice, update its phrase here.
+// The operator reads the errors of the servers that have exited, and then the doctor's findings, and carries out the
+// first instruction whose premise holds according to the model. So if you reword advice, update its phrase here.
 
 // advice is a text, and the members that it is about.
 type advice struct {
@@ -30,7 +30,7 @@ type remedy struct {
 
 var remedies = []remedy{
 	{`their volumes|every member has its volume`, func(d *drill, _ advice) bool { return d.mount(d.members...) }},
-	{`volume is not mounted|Mount the disk`, func(d *drill, a advice) bool { return d.mount(a.about...) }},
+	{`volume is not mounted|Mount the disk|mount this member's own`, func(d *drill, a advice) bool { return d.mount(a.about...) }},
 	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
 		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|advertises these`,
 		func(d *drill, _ advice) bool { return d.startStopped() }},
@@ -44,7 +44,7 @@ var remedies = []remedy{
 	{`use --join|or use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
-	{`If that cluster has the data that you want`, (*drill).chooseDirectory},
+	{`If that cluster has replaced this one`, (*drill).chooseDirectory},
 	{`ompare the members' histories`, (*drill).compareHistories},
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
@@ -68,7 +68,8 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 	}
 	for _, f := range found.Findings {
 		about := filter(d.members, func(h *host) bool { return isAbout(found, f, h) })
-		all = append(all, advice{text: strings.Join(slices.Concat([]string{f.Advice}, f.Commands, f.Evidence), "\n"), about: about})
+		lines := slices.Concat([]string{f.Advice}, f.Commands, f.Evidence)
+		all = append(all, advice{text: strings.Join(lines, "\n"), about: about})
 	}
 	for _, a := range all {
 		a.hasLeader = found.Cluster.Leader != ""
@@ -87,10 +88,11 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 
 // isAbout goes by addresses, because a disk takes its member's name to another host.
 func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
-	return slices.Contains(f.Members, h.ip+":2379") || slices.ContainsFunc(found.Members, func(m diagnosis.MemberState) bool {
+	isNamedHere := func(m diagnosis.MemberState) bool {
 		return slices.Contains(m.PeerURLs, h.peerURL()) &&
 			(slices.Contains(f.Members, m.Name) || slices.Contains(f.Members, m.ID.String()))
-	})
+	}
+	return slices.Contains(f.Members, h.ip+":2379") || slices.ContainsFunc(found.Members, isNamedHere)
 }
 
 // remediesIn returns the instructions in the order in which a reader meets them.

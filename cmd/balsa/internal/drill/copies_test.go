@@ -78,7 +78,7 @@ func contentsOfStore(s *kv.Store) contents {
 	must(err)
 	c := contents{}
 	for _, pair := range r.KVs {
-		c.add(pair.Key, pair.CreateRevision)
+		c.add(pair.Key, pair.Value, pair.CreateRevision)
 	}
 	return c
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // disks is the file system of all processes. Each process reaches its host's files through a symbolic link of its own,
-// so a path says who is calling. Nothing is synced, and nothing that was written is lost: package sim covers power loss.
+// so a path says who is calling. Nothing is synced, and no written byte is lost: package sim covers that.
 type disks struct {
 	vfs.FS
 	root      string

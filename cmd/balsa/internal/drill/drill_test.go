@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime/pprof"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -49,18 +49,24 @@ type drill struct {
 
 	archivedRevision int64 // a restore must start above it
 	mayLowerRevision bool
-	archiveDamaged   bool
+	unnoticed        time.Duration // how long the leader may take to find a fault of the archive
 	everDamaged      bool
 	everCorrupted    bool
 
-	paths, ips, names int // counters
-	cache             map[string]contents
+	paths, ips, names, lines int // counters
+	cache                    map[string]contents
 }
 
 // start is later than the times in testdata.
 var start = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func clock(t time.Time) string { return fmt.Sprintf("%.1fs", t.Sub(start).Seconds()) }
+func clock(t time.Time) string {
+	const day = 24 * time.Hour
+	if since := t.Sub(start); since > day {
+		return fmt.Sprintf("%dd+%.1fs", since/day, (since % day).Seconds())
+	}
+	return fmt.Sprintf("%.1fs", t.Sub(start).Seconds())
+}
 
 func newDrill(p plan, disks *disks) *drill {
 	time.Sleep(time.Until(start))
@@ -95,7 +101,10 @@ func (d *drill) play(t *testing.T) {
 			d.crashIn = new(atomic.Int64)
 			d.crashIn.Store(s.Crash)
 		}
-		d.do(s.Action, d.members[s.Member%len(d.members)])
+		said := d.lines
+		if d.do(s.Action, d.members[s.Member%len(d.members)]); d.lines == said {
+			d.say("  this does not apply now")
+		}
 		d.mayFork()
 		d.sleep(s.Pause)
 	}
@@ -151,15 +160,19 @@ func (d *drill) newPath(kind string) string {
 	return filepath.Join(d.disks.root, fmt.Sprint(kind, d.paths))
 }
 
+var processLink = regexp.MustCompile(`process\d+/`)
+
 // say adds a line to the story.
 func (d *drill) say(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if d.preface != "" && !strings.HasPrefix(text, "    |") {
+	if d.preface != "" {
 		preface := d.preface
 		d.preface = ""
 		d.say("  %s", preface)
 	}
 	text = strings.NewReplacer(d.disks.root+"/", "", "\n", "\n             ").Replace(text)
+	text = processLink.ReplaceAllString(text, hostRoot+"/")
+	d.lines++
 	fmt.Printf("%7s  %s\n", clock(time.Now()), text)
 }
 
@@ -169,10 +182,5 @@ const brokenPrefix = "BROKEN: "
 // fail ends the process, because nothing else stops all goroutines of the servers.
 func (d *drill) fail(p promise, format string, args ...any) {
 	d.say("%s%s: %s", brokenPrefix, p, fmt.Sprintf(format, args...))
-	exit(1)
-}
-
-func exit(code int) {
-	pprof.StopCPUProfile()
-	os.Exit(code)
+	os.Exit(1)
 }

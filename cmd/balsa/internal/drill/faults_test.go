@@ -88,7 +88,11 @@ func (d *drill) wipeRunning(h *host) {
 	h.disturbed, h.wipedUnder = true, h.server
 	d.wipe(h)
 	if len(d.members) == 1 {
-		d.destroy(func() { d.await(reactionTime, func() bool { return h.server != h.wipedUnder }) })
+		d.destroy(func() {
+			if d.sleep(3 * time.Second); h.server == h.wipedUnder && d.write(h) != nil {
+				d.fail(nothingLost, "%s still acknowledges writes, which go to deleted files", h)
+			}
+		})
 	}
 }
 
@@ -116,7 +120,7 @@ func (d *drill) mountOver(h *host) {
 		d.reverted = d.reverted || d.hasServed(h)
 		_ = os.Rename(at, volume+".hidden") // a wipe may have removed it
 		must(os.Rename(volume, at))
-		h.intact, h.disturbed, h.hasFile = false, true, h.hasFile && mountPoint != dataMount
+		h.intact, h.disturbed, h.hasFile = false, true, exists(filepath.Join(h.data(), operatorFile))
 		clear(h.unmounted)
 	}
 }
@@ -269,7 +273,8 @@ func (d *drill) runTest(flags ...string) {
 	if recent := filter(d.claimed, d.isOfThisCluster); len(recent) > 0 && d.random.IntN(2) == 0 {
 		flags = append(flags, "--revision", fmt.Sprint(pick(d, recent).revision))
 	}
-	if p := d.run(h, slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)...); p.code != 0 {
+	args := slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)
+	if p := d.run(h, args...); p.code != 0 {
 		if !strings.Contains(p.failure(), "starts later") && !d.everDamaged {
 			d.expectFault("backup restore", p)
 		}
@@ -289,8 +294,11 @@ func (d *drill) startTest(h *host) {
 		d.s3.with(func() { is = h.disturbed || !h.intact || d.s3.faults[h.ip] != "" })
 		return is
 	}
-	if len(d.claimed) > 0 && !d.regrouped && !slices.ContainsFunc(d.members, isTroubled) {
-		has, _ := d.restoreTest() // it may ask which history is wanted
+	if len(d.claimed) > 0 && !d.regrouped && d.unnoticed == 0 && !slices.ContainsFunc(d.members, isTroubled) {
+		has, failure := d.restoreTest()
+		if has == nil {
+			d.fail(noExchange, "%s has displaced production's backup: %s", h, failure)
+		}
 		d.checkOneHistory("the restored archive", has, false)
 	}
 }
@@ -324,12 +332,16 @@ func (d *drill) breakS3(h *host) {
 		return
 	}
 	hosts, fault := d.members, pick(d, []s3Fault{slowDown, webPage, slowPuts, otherBucket})
-	if fault == otherBucket && len(hosts) == 1 {
-		return // that is a new archive, and no fault
-	} else if fault == otherBucket || d.random.IntN(3) == 0 {
+	if fault == otherBucket && (len(hosts) == 1 || d.unnoticed > 0) {
+		return // if all members see it, it is a new archive, and no fault
+	} else if fault == otherBucket {
+		hosts = pick(d, [][]*host{{h}, d.others(h)})
+	} else if d.random.IntN(3) == 0 {
 		hosts = []*host{h}
 	}
-	d.archiveDamaged = d.archiveDamaged || fault == otherBucket || fault == slowPuts
+	if fault == otherBucket || fault == slowPuts {
+		d.unnoticed = max(d.unnoticed, time.Minute+reactionTime)
+	}
 	d.say("  for %s, S3 %s", names(hosts), fault)
 	d.s3.with(func() {
 		for _, h := range hosts {
@@ -341,8 +353,9 @@ func (d *drill) breakS3(h *host) {
 // throttleS3 asks a host to slow down for a moment, which a command has to wait for.
 func (d *drill) throttleS3(h *host) {
 	d.say("  for %s, S3 %s for 3 seconds", h, slowDown)
-	d.s3.with(func() { d.s3.faults[h.ip] = slowDown })
-	time.AfterFunc(3*time.Second, func() { d.s3.with(func() { delete(d.s3.faults, h.ip) }) })
+	ip := h.ip
+	d.s3.with(func() { d.s3.faults[ip] = slowDown })
+	time.AfterFunc(3*time.Second, func() { d.s3.with(func() { delete(d.s3.faults, ip) }) })
 }
 
 func (d *drill) fixS3() (fixed bool) {
@@ -381,7 +394,7 @@ func (d *drill) loseObjects() {
 
 func (d *drill) damageArchive(damage func()) {
 	d.destroy(func() { d.s3.with(damage) })
-	d.claimed, d.archiveDamaged, d.everDamaged, d.mayLowerRevision = nil, true, true, true
+	d.claimed, d.unnoticed, d.everDamaged, d.mayLowerRevision = nil, auditTime, true, true
 }
 
 func (d *drill) loseKey() {

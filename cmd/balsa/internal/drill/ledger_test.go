@@ -1,9 +1,9 @@
 package drill
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -29,6 +29,13 @@ const (
 
 func keyOf(id int) []byte { return fmt.Appendf(nil, "%s%d", writePrefix, id) }
 
+// valueOf returns short and long values, which the store keeps in different files.
+func valueOf(id int) []byte {
+	value := make([]byte, 10+id%2*290)
+	rand.NewChaCha8([32]byte{byte(id), byte(id >> 8)}).Read(value)
+	return value
+}
+
 // write is an acknowledged write.
 type write struct {
 	id, parent int // the first write's parent is zero
@@ -45,10 +52,13 @@ type write struct {
 // contents are the writes in a copy of the data, each with its create revision.
 type contents map[int]int64
 
-func (c contents) add(key []byte, revision int64) {
+// add ignores a write that has another value, so it counts as lost.
+func (c contents) add(key, value []byte, revision int64) {
 	id, err := strconv.Atoi(strings.TrimPrefix(string(key), writePrefix))
 	must(err)
-	c[id] = revision
+	if bytes.Equal(value, valueOf(id)) || id <= originWrites && string(value) == originValue {
+		c[id] = revision
+	}
 }
 
 // lacks returns the writes that are not in c.
@@ -142,15 +152,11 @@ func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
 	if d.tip != nil {
 		tip = d.tip.id
 	}
-	var value []byte
-	for range 1 + w.id%2*30 { // the store keeps long values in other files
-		value = binary.AppendUvarint(value, rand.Uint64())
-	}
 	put := func(key, value []byte) *pb.RequestOp {
 		request := &pb.PutRequest{Key: key, Value: value, PrevKv: true}
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
 	}
-	ops := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), value)}
+	ops := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), valueOf(w.id))}
 	if len(d.claimed) > 0 {
 		request := &pb.RangeRequest{Key: keyOf(d.claimed[len(d.claimed)-1].id), CountOnly: true}
 		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}})
@@ -213,7 +219,7 @@ func (d *drill) read(h *host, serializable bool) contents {
 	}
 	c := contents{}
 	for _, pair := range r.Kvs {
-		c.add(pair.Key, pair.CreateRevision)
+		c.add(pair.Key, pair.Value, pair.CreateRevision)
 	}
 	d.checkOneHistory(h.name, c, h.isTest)
 	return c

@@ -37,7 +37,6 @@ var (
 	replay   = flag.String("plan", "", "run this plan instead of seeds: JSON, or a name in "+plansDir)
 	showLogs = flag.Bool("logs", false, "add the servers' logs and the commands' output to the story")
 	etcdutl  = flag.String("etcdutl", "", "the path of etcdutl; without it, balsa restores in its place")
-	profile  = flag.String("drillprofile", "", "write a CPU profile of the last drill to this file")
 )
 
 const (
@@ -106,7 +105,7 @@ func playHere(t *testing.T, p plan) {
 	go watchClock()
 	synctest.Test(t, func(t *testing.T) {
 		newDrill(p, files).play(t)
-		exit(0)
+		os.Exit(0)
 	})
 }
 
@@ -129,7 +128,7 @@ func play(p plan) (story string, broken promise) {
 	}
 	must(err)
 	defer os.RemoveAll(dir)
-	child := exec.Command(os.Args[0], "-test.run=^TestDrills$", fmt.Sprint("-logs=", *showLogs), "-etcdutl="+*etcdutl, "-test.cpuprofile="+*profile)
+	child := exec.Command(os.Args[0], "-test.run=^TestDrills$", fmt.Sprint("-logs=", *showLogs), "-etcdutl="+*etcdutl)
 	// Without the parent's variables, no credentials or proxy of this machine apply.
 	child.Env = []string{
 		planVariable + "=" + p.encode(), "TMPDIR=" + dir, "GOMAXPROCS=1", "GOGC=400",

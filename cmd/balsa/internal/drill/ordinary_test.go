@@ -126,6 +126,7 @@ func (d *drill) removeMember(h *host) {
 	if len(d.members) == 1 || d.mayFork() || slices.ContainsFunc(d.members, func(h *host) bool { return h.outdated }) {
 		return
 	}
+	d.fixS3()
 	before := d.members
 	d.members, d.regrouped = d.others(h), true
 	if !d.succeeds("members", "remove", h.name) {
@@ -194,8 +195,8 @@ func (d *drill) undoMistake() {
 	if d.Backup && d.random.IntN(2) == 0 {
 		d.succeeds("undo", "--prefix", prefix, "--yes", "--from", archiveURL, "--identity", d.identityFile,
 			"--time", before.Format(time.RFC3339Nano))
-	} else if command := suggestedUndo.FindStringSubmatch(d.ask("undo", "--prefix", prefix).stdout.String()); command != nil {
-		d.succeeds(append(strings.Fields(command[1]), "--yes")...)
+	} else if m := suggestedUndo.FindStringSubmatch(d.ask("undo", "--prefix", prefix).String()); m != nil {
+		d.run(d.laptop, append(strings.Fields(m[1]), "--yes")...)
 	}
 	if got := d.ask("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
 		d.fail(adviceWorks, "undo has not restored all three keys:\n%s", got)

@@ -13,7 +13,7 @@ import (
 )
 
 // originWrites is how many writes the clusters in testdata have acknowledged. n3 has missed the second half.
-const originWrites = 20
+const originWrites, originValue = 20, "value"
 
 // setUp starts production, on empty directories or on those of etcd or a release.
 func (d *drill) setUp(t *testing.T) {

@@ -49,8 +49,8 @@ func (d *drill) spawn(h *host, args ...string) *process {
 	d.disks.processes.Store(filepath.Base(p.link), p)
 	d.processes = append(d.processes, p)
 	p.stdout.link, p.stderr.link = p.link, p.link
-	if *showLogs {
-		p.stderr.echo = func(text string) { d.say("    | %s %s", h, strings.TrimSpace(text)) }
+	if name := h.name; *showLogs {
+		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s\n", clock(time.Now()), name, strings.TrimSpace(text)) }
 	}
 	app := &cli.App{
 		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr,

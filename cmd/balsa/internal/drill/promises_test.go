@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // promise is one of those in docs/guarantees.md.
@@ -73,7 +74,8 @@ func (d *drill) checkExit(h *host) {
 var errorLine = regexp.MustCompile(`(?m)^.*"level":"error".*$`)
 
 func (d *drill) checkLog(p *process) {
-	if line := errorLine.FindString(p.stderr.String()[p.logChecked:]); line != "" && !d.faulty && !p.host.corrupted && slices.Contains(d.members, p.host) {
+	line := errorLine.FindString(p.stderr.String()[p.logChecked:])
+	if line != "" && !d.faulty && !p.host.corrupted && slices.Contains(d.members, p.host) {
 		d.fail(quiet, "%s has logged an error: %s", p.host, line)
 	}
 	p.logChecked = len(p.stderr.String())
@@ -137,13 +139,11 @@ func (d *drill) check() {
 	if d.random.IntN(2) == 0 {
 		d.checkFaultTolerance()
 	}
+	d.say("  all promises hold")
 	d.endRound()
 }
 
 func (d *drill) cure() {
-	if d.archiveDamaged {
-		d.sleep(auditTime)
-	}
 	since := time.Now()
 	for remedies := 0; ; {
 		d.sleep(reactionTime)
@@ -151,6 +151,9 @@ func (d *drill) cure() {
 			d.read(h, true) // this finds corruption
 		}
 		switch found := d.doctor(); {
+		case isGreen(found) && d.unnoticed > 0:
+			d.sleep(d.unnoticed - reactionTime)
+			d.unnoticed, since = 0, time.Now()
 		case isGreen(found):
 			d.say("  the doctor is green")
 			if voters := filter(found.Members, isVoter); len(voters) != len(d.members) {
@@ -201,7 +204,7 @@ func (d *drill) checkMembers() {
 		if bytes.Equal(h.identity(), h.revertedTo) && !d.mayFork() {
 			d.fail(greenIsTrue, "%s serves from a reverted directory", h)
 		}
-		if d.isFromEtcd && !h.corrupted && !exists(filepath.Join(h.data(), datadir.EtcdDir)) {
+		if state, _ := datadir.Inspect(vfs.OS(), h.data()); d.isFromEtcd && !h.corrupted && !state.BlocksEtcd {
 			d.fail(nothingLost, "etcd would bootstrap an empty cluster in the data directory of %s", h)
 		}
 	}
@@ -254,6 +257,7 @@ func (d *drill) checkFaultTolerance() {
 		return
 	}
 	victim := d.members[d.random.IntN(len(d.members))]
+	d.say("  check that production tolerates the loss of %s", victim)
 	d.powerOff(victim)
 	for _, h := range d.others(victim) {
 		if !d.await(reactionTime, func() bool { return d.write(h) != nil }) {
@@ -275,7 +279,7 @@ func (d *drill) endRound() {
 	d.stopTests()
 	d.fixS3()
 	d.heal()
-	d.round, d.archiveDamaged, d.pace = round{}, false, time.Second
+	d.round, d.pace = round{}, time.Second
 	for _, h := range d.members {
 		h.intact, h.emptied, h.disturbed, h.outdated, h.exit = true, false, false, false, ""
 		must(os.WriteFile(filepath.Join(h.data(), operatorFile), []byte("secret"), 0o600))

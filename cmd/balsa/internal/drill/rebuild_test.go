@@ -65,7 +65,7 @@ func (d *drill) startNew(founders, reachable []*host, promised []*write, by stri
 }
 
 // restore creates the directories of a new cluster. If create fails on the first host, the old cluster starts again.
-func (d *drill) restore(by string, promised func() []*write, create func(h *host, cluster string) bool) bool {
+func (d *drill) restore(by string, promised []*write, create func(h *host, cluster string) bool) bool {
 	reachable := d.shutDown()
 	founders, cluster := reachable, initialCluster(d.members...)
 	if len(reachable) <= len(d.members)/2 || d.random.IntN(3) == 0 {
@@ -87,14 +87,14 @@ func (d *drill) restore(by string, promised func() []*write, create func(h *host
 		}
 	}
 	d.initialCluster = initialCluster(d.members...)
-	d.startNew(founders, reachable, promised(), by)
+	d.startNew(founders, reachable, promised, by)
 	return true
 }
 
 func (d *drill) restoreFile(s saved) bool {
 	token := filepath.Base(d.newPath("token"))
 	var bump []string
-	return d.restore("snapshot restore", func() []*write { return s.has.among(d.writes) }, func(h *host, cluster string) bool {
+	return d.restore("snapshot restore", s.has.among(d.writes), func(h *host, cluster string) bool {
 		args := []string{"snapshot", "restore", s.path, "--initial-cluster", cluster, "--initial-cluster-token", token}
 		p := d.run(h, slices.Concat(args, d.memberFlags(h), bump)...)
 		if p.code != 0 {
@@ -128,7 +128,7 @@ func (d *drill) restoreByEtcdutl() {
 		return
 	}
 	s, bump := pick(d, d.backups), d.random.IntN(2) == 0
-	d.restore("etcdutl", func() []*write { return s.has.among(d.writes) }, func(h *host, cluster string) bool {
+	d.restore("etcdutl", s.has.among(d.writes), func(h *host, cluster string) bool {
 		args := []string{"snapshot", "restore", s.path, "--name", h.name, "--data-dir", h.data(),
 			"--initial-cluster", cluster, "--initial-advertise-peer-urls", h.peerURL()}
 		if bump {
@@ -182,7 +182,7 @@ func (d *drill) restoreArchiveTo(choice target) bool {
 		promised = nil
 	}
 	d.fixS3()
-	return d.restore("backup restore", func() []*write { return promised }, func(h *host, cluster string) bool {
+	return d.restore("backup restore", promised, func(h *host, cluster string) bool {
 		args := slices.Concat([]string{"backup", "restore", archiveURL, "--initial-cluster", cluster}, d.memberFlags(h))
 		if d.random.IntN(4) == 0 {
 			d.throttleS3(h)
