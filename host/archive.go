@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -134,7 +133,7 @@ func (s archiveSource) Barrier(ctx context.Context) error {
 func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error) {
 	g := s.group
 	if err := g.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", archive.ErrSourceStopped, err)
+		return nil, errorf("%w: %w", archive.ErrSourceStopped, err)
 	}
 	es, err := g.host.log.Entries(g.id, from, to, bytesMax)
 	g.host.checkLog(err)

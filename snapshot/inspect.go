@@ -31,8 +31,8 @@ func (s *Store) inspect(p place) (*entry, error) {
 	case err != nil:
 		return nil, fmt.Errorf("snapshot: read %s: %w", name, err)
 	case clusterID != s.clusterID.Load() && !slices.Contains(s.former, clusterID):
-		return nil, condition.New(condition.ForeignFiles, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: it is "+
-			"from another cluster's data directory", name, clusterID, s.clusterID.Load()), "")
+		return nil, condition.New(condition.ForeignFiles, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: "+
+			"it is from another cluster's data directory", name, clusterID, s.clusterID.Load()), "")
 	case m.place() != p:
 		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("the file is a renamed snapshot of %v", m)}
 	default:

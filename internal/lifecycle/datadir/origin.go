@@ -34,7 +34,7 @@ const (
 )
 
 // originFile has a cluster ID and the fields of an Origin, u64 each.
-var originFile = File{Name: "origin", Noun: "an origin", Magic: "BALSAOR1", BodyBytes: 48}
+var originFile = File{Name: OriginName, Noun: "an origin", Magic: "BALSAOR1", BodyBytes: 48}
 
 // Write records the origin of a cluster in dir, unless it is unknown.
 func (o Origin) Write(fsys vfs.FS, dir string, cluster uint64) error {

@@ -105,7 +105,7 @@ func verify(selects func(pin) bool) error {
 func (p pin) verify() error {
 	now, err := os.Stat(p.dir)
 	missing := errors.Is(err, fs.ErrNotExist)
-	//mutant:true 1 mounted-volume-overwritten
+	//mutant:true 2 mounted-volume-overwritten
 	if err == nil && os.SameFile(now, p.info) || err != nil && !missing {
 		return nil
 	}

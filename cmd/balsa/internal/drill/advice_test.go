@@ -30,7 +30,8 @@ type remedy struct {
 
 var remedies = []remedy{
 	{`their volumes|every member has its volume`, func(d *drill, _ advice) bool { return d.mount(d.members...) }},
-	{`volume is not mounted|Mount the disk|mount this member's own`, func(d *drill, a advice) bool { return d.mount(a.about...) }},
+	{`volume is not mounted|Mount the disk|mount this member's own`,
+		func(d *drill, a advice) bool { return d.mount(a.about...) }},
 	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
 		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|advertises these`,
 		func(d *drill, _ advice) bool { return d.startStopped() }},

@@ -50,7 +50,7 @@ func (d *drill) spawn(h *host, args ...string) *process {
 	d.processes = append(d.processes, p)
 	p.stdout.link, p.stderr.link = p.link, p.link
 	if name := h.name; *showLogs {
-		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s\n", clock(time.Now()), name, strings.TrimSpace(text)) }
+		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s", clock(time.Now()), name, text) }
 	}
 	app := &cli.App{
 		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: &p.stderr,
