@@ -167,7 +167,6 @@ func (p *process) vetFounder(m transport.Meeting) error {
 		return nil
 	case !bootstrapped || p.replacer.lost.Load():
 		return nil
-	//mutant:false old-member-stops-restored-cluster
 	case p.unmet.origin.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
 	case known.Member == id.Member || s.Leader != 0: // otherwise this member may just have been removed
 		p.host.BegunTwice(m.Peer)

@@ -123,3 +123,17 @@ func FuzzName(f *testing.F) {
 		}
 	})
 }
+
+// TestLateWriteIsNotRecent: after a restart, the next write's mark is no bound for when it was acknowledged.
+func TestLateWriteIsNotRecent(t *testing.T) {
+	for revision, wantKnown := range map[int64]bool{1: true, 2: false} {
+		now, current := time.UnixMilli(0), int64(1)
+		line := Timeline{Now: func() time.Time { return now }, Revision: func() int64 { return current }}
+		line.Skipped(1, 1)
+		now, current = now.Add(time.Hour), revision
+		line.Skipped(3, 2)
+		if until, known := line.currentUntil(1); known != wantKnown || known && !until.Equal(now) {
+			t.Errorf("at revision %d, entry 1 was the newest until %v (known: %v)", revision, until, known)
+		}
+	}
+}

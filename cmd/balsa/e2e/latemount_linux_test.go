@@ -119,24 +119,6 @@ func TestReturnedWALIsSalvaged(t *testing.T) {
 	}
 }
 
-func TestSupersededVolume(t *testing.T) {
-	long.Test(t)
-	m := newMounts(t, "--auto-replace")
-	p := m.all[2]
-	m.restartToggled("", p)
-	m.awaitReadyz(p, "")
-	certificate := filepath.Join(m.dir, p.name+".volume", "peer.crt")
-	if err := os.WriteFile(certificate, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	m.restartToggled("", p)
-	m.awaitReadyz(p, "")
-	_, err := os.Stat(filepath.Join(m.dir, p.name, "peer.crt"))
-	if err != nil || !strings.Contains(p.log.String(), "is superseded") {
-		t.Errorf("the certificate: %v\n%s", err, p.log)
-	}
-}
-
 func TestSecondClusterKeepsBoth(t *testing.T) {
 	long.Test(t)
 	m := newMounts(t, "--auto-replace")

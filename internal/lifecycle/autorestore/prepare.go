@@ -51,8 +51,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 // plan identifies the inputs of a restore, so that files that were staged from others are not used.
 func (r *restorer) plan(from archive.Choice) string {
 	sum := sha256.Sum256(fmt.Appendln(nil, from.History, from.Newest.Index, r.founder.ID, r.founder.Cluster(),
-		r.founder.Members, r.Start.Server.OpenStore == nil, r.Start.Server.Version,
-		restore.Bump(from.Newest.Revision, from.RevisionMax)))
+		r.Start.Server.OpenStore == nil, r.Start.Server.Version, restore.Bump(from.Newest.Revision, from.RevisionMax)))
 	return fmt.Sprintf("%x", sum[:8])
 }
 

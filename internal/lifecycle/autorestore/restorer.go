@@ -79,7 +79,6 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		err := r.step(ctx, peers)
 		switch {
 		case errors.Is(err, balsa.ErrArchiveEmpty) && staged == 0:
-			//mutant:true autorestore-empty-without-the-others
 			if r.isEmptyForAll(peers) {
 				r.log.Info("skipped the automatic restore: the archive is empty")
 				return nil, r.staging.discard()

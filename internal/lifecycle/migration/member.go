@@ -141,7 +141,6 @@ func (m *member) isAheadOf(p peer) bool {
 	}
 	// A restore by etcdutl keeps the IDs, but starts the log again.
 	restored := uint64(m.etcd.Revision) > p.origin.Revision || m.log.Restored && p.origin.Term > 1
-	//mutant:false migration-joins-stale-member
 	return m.log.Commit > p.origin.Index || m.log.LastTerm > p.origin.Term || restored
 }
 

@@ -53,7 +53,7 @@ var remedies = []remedy{
 	{`restore that history`, (*drill).restoreIfLacking},
 	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
 	{`--backup-history`, (*drill).nameHistory},
-	{`check the archive's server|the same --backup-url|Fix the cause and start again`,
+	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
 		func(d *drill, _ advice) bool { return d.fixS3() }},
 	{`start without --backup-auto-restore`, (*drill).disableAutoRestore},
 	{`List all members in --initial-cluster`, func(d *drill, _ advice) bool { return d.listMembers() }},

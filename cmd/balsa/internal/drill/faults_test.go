@@ -168,7 +168,7 @@ func (d *drill) mountLate(h *host) {
 // replaceDisk deletes a host's data, and puts a copy of a directory in its place.
 func (d *drill) replaceDisk(h *host, source string) {
 	d.destroy(func() { must(os.RemoveAll(d.moveAside(h)), copyTree(source, h.data())) })
-	d.reverted, h.corrupted = true, d.everCorrupted
+	d.reverted, h.corrupted, h.hasFile = true, d.everCorrupted, exists(filepath.Join(h.data(), operatorFile))
 }
 
 func (d *drill) revert(h *host) {
