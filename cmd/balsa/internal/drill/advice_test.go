@@ -89,6 +89,9 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 
 // isAbout goes by addresses, because a disk takes its member's name to another host.
 func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
+	if strings.Contains(f.Problem, "runs with another data directory") { // the cluster may not know its address
+		return slices.Contains(f.Members, h.name)
+	}
 	isNamedHere := func(m diagnosis.MemberState) bool {
 		return slices.Contains(m.PeerURLs, h.peerURL()) &&
 			(slices.Contains(f.Members, m.Name) || slices.Contains(f.Members, m.ID.String()))

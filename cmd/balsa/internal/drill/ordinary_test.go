@@ -91,7 +91,10 @@ func (d *drill) waitAWeek() {
 	d.stopTests()
 	d.stopAll()
 	d.say("  eight days pass")
-	time.Sleep(8 * 24 * time.Hour)
+	for range 8 * 24 {
+		time.Sleep(time.Hour)
+		ticks.Add(1)
+	}
 	d.startInAnyOrder()
 }
 
