@@ -295,7 +295,9 @@ func (w *walk) restartFollower() {
 	s.stop()
 	w.apply()
 	time.Sleep(settleTime)
+	heal := s.isolate(true) // or it may hear from the leader before it has its observer
 	s.start()
+	heal()
 	time.Sleep(4 * settleTime)
 	if w.restored || len(w.backups) > 0 {
 		s.fsm.takeCalls() // the libraries have snapshots at different indexes
