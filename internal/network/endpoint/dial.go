@@ -21,10 +21,19 @@ func SimulatedDial(ctx context.Context) DialFunc {
 	return dial
 }
 
+// SimulatedOnly is set by the drills before all other use. Otherwise a dial whose context has lost the simulated
+// network would leave the process.
+var SimulatedOnly bool
+
 // Dialer returns the dial function of ctx: the simulated network's, or else the operating system's.
 func Dialer(ctx context.Context) DialFunc {
 	if dial := SimulatedDial(ctx); dial != nil {
 		return dial
+	}
+	if SimulatedOnly {
+		return func(_ context.Context, network, _ string) (net.Conn, error) {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: net.ErrClosed}
+		}
 	}
 	return new(net.Dialer).DialContext
 }

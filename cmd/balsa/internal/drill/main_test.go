@@ -24,6 +24,7 @@ import (
 
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs"
@@ -101,7 +102,7 @@ func playHere(t *testing.T, p plan) {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	files := &disks{FS: vfs.OS(), root: os.TempDir()}
-	simdisk.Installed = files
+	simdisk.Installed, endpoint.SimulatedOnly = files, true
 	go watchClock()
 	synctest.Test(t, func(t *testing.T) {
 		newDrill(p, files).play(t)
