@@ -200,7 +200,7 @@ func Open(config Config) (_ *Host, err error) {
 	if err := h.openSnapshots(); err != nil {
 		return nil, err
 	}
-	if h.log, err = h.openLog(); err != nil {
+	if h.log, err = h.openLog(state.LacksWAL); err != nil {
 		return nil, err
 	}
 	h.pin()

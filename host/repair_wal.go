@@ -17,12 +17,17 @@ import (
 
 func (h *Host) walDir() string { return path.Join(h.config.Dir, datadir.WALDir) }
 
-// openLog opens the WAL, after a rebuild if it is corrupt.
-func (h *Host) openLog() (*wal.Log, error) {
+// openLog opens the WAL, after a rebuild if it is corrupt or missing.
+func (h *Host) openLog(missing bool) (*wal.Log, error) {
 	fsys, options := h.config.FS, h.config.logOptions(h.Identity().Incarnation)
 	options.Corrupt, options.Evidence = h.foundOnline, path.Join(h.config.Dir, datadir.EvidenceDir, "segment")
 	summary, err := directory.UnfinishedRebuild(fsys, h.config.Dir)
-	if err == nil && summary == "" {
+	switch {
+	case err != nil || summary != "":
+	//mutant:false deleted-wal-starts-empty
+	case missing: // without a summary, wal.Open would start a new log, and this member would vote with it
+		summary, err = h.beginRebuild(options, &wal.CorruptError{File: h.walDir(), Reason: "it has no segments"})
+	default:
 		log, cause := wal.Open(fsys, h.walDir(), options)
 		if !errors.Is(cause, wal.ErrCorrupt) {
 			return log, cause

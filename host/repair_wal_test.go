@@ -2,9 +2,12 @@ package host
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -30,6 +33,38 @@ func TestRepairedMemberProtectsLostEntry(t *testing.T) {
 	})
 	c.pass(10 * c.raft.ElectionTicks)
 	c.expectExecuted("acknowledged")
+}
+
+// TestMemberWithoutWALDoesNotStart: with an empty log and no record of its promises, a member would vote for a peer
+// that lacks committed entries.
+func TestMemberWithoutWALDoesNotStart(t *testing.T) {
+	const summary = "data/" + datadir.SummaryName
+	for name, lose := range map[string]func(*member) error{
+		"summary deleted": func(m *member) error { return m.fs.Remove(summary) },
+		"summary corrupt": func(m *member) error { return m.fs.Flip(summary, 0, 1) },
+	} {
+		for _, prefix := range []string{"wal-", "wal-0000000000000001"} {
+			c := newCluster(t, 3).startAll()
+			c.elect(1).propose("acknowledged")
+			c.pass(5)
+			m := c.member(3)
+			m.close()
+			files, err := m.fs.List("data/wal")
+			for _, file := range files {
+				if strings.HasPrefix(file, prefix) {
+					err = errors.Join(err, m.fs.Remove("data/wal/"+file))
+				}
+			}
+			if err := errors.Join(err, lose(m)); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 { // the first attempt must not leave a new WAL
+				if _, err := Open(m.config()); !errors.Is(err, ErrReplaced) {
+					t.Fatalf("%s, without %s* of %v: Open returns %v", name, prefix, files, err)
+				}
+			}
+		}
+	}
 }
 
 // corruptWAL flips a bit of a command in the member's first segment.

@@ -73,6 +73,7 @@ type State struct {
 	Plan      string      // if Recovering: the path of the plan
 	Successor uint64      // if Fenced: the new cluster
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
+	LacksWAL  bool        // as in NoWAL, whatever the Kind
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
 	Origin       Origin   // of the cluster that it belongs to
@@ -119,7 +120,8 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	case has(Restore.Work) && isAlmostRestored(fsys, dir):
 		s.Kind = Restored
 	default:
-		s.Kind, err = s.kindWithIdentity(fsys, has(SummaryName))
+		s.LacksWAL, err = s.lacksWAL(fsys, has(SummaryName))
+		s.Kind = s.kindWithIdentity()
 	}
 	return s, err
 }
@@ -135,28 +137,37 @@ func isAlmostRestored(fsys vfs.FS, dir string) bool {
 	return err == nil && !slices.Contains(left, IdentityName)
 }
 
-func (s *State) kindWithIdentity(fsys vfs.FS, hadWAL bool) (Kind, error) {
+// lacksWAL reports whether a directory that had a WAL has no segments. The summary alone would not prove that: a full
+// disk removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
+func (s *State) lacksWAL(fsys vfs.FS, hasSummary bool) (bool, error) {
+	if has, err := hasFile(fsys, s.Dir, Segments); has || err != nil || hasSummary {
+		return !has, err
+	}
+	history, err := ReadHistory(fsys, s.Dir, s.Identity)
+	if errors.Is(err, ErrCorrupt) {
+		return true, nil
+	}
+	return len(history.Starts) > 0, err
+}
+
+func (s *State) kindWithIdentity() Kind {
 	switch {
 	case s.Successor != 0:
-		return Fenced, nil
+		return Fenced
 	case s.Witness != 0:
-		return BootstrappedTwice, nil
+		return BootstrappedTwice
 	case len(s.Reverts) > 0 && s.Reverts[0].Position == 0:
-		return Superseded, nil
+		return Superseded
 	case len(s.Reverts) > 0:
-		return Reverted, nil
+		return Reverted
 	case len(s.Divergences) > 0:
-		return Diverged, nil
+		return Diverged
 	case s.HasForeignStore():
-		return ForeignStore, nil
-	case !hadWAL:
-		return Usable, nil
+		return ForeignStore
+	case s.LacksWAL:
+		return NoWAL
 	}
-	hasWAL, err := hasFile(fsys, s.Dir, Segments)
-	if !hasWAL {
-		return NoWAL, err
-	}
-	return Usable, err
+	return Usable
 }
 
 // HasForeignStore reports whether the store is of another directory. The incarnation is compared, because a forced new

@@ -42,7 +42,7 @@ var remedies = []remedy{
 	{`balsa members replace (\w+) (http://[\d.:]+)`, (*drill).replace},
 	{`balsa members remove (\w+)`, (*drill).removeUnknown},
 	{`move \S+ aside[^.]* with --join`, (*drill).rejoin},
-	{`use --join|or use --join`, (*drill).useJoin},
+	{`use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
 	{`If that cluster has replaced this one`, (*drill).chooseDirectory},

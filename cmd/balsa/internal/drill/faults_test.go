@@ -227,7 +227,14 @@ func (d *drill) corrupt(h *host) {
 	must(err)
 	d.destroy(func() {
 		name, used := strings.TrimPrefix(path, h.data()+"/"), len(trimZeros(b))
-		switch at := int(d.random.Float64() * float64(used)); d.random.IntN(4) {
+		switch at := int(d.random.Float64() * float64(used)); d.random.IntN(5) {
+		case 4:
+			d.say("  run rm -r wal/* wal-summary on %s", h)
+			for _, path := range files {
+				if strings.HasPrefix(path, filepath.Join(h.data(), datadir.WALDir)) {
+					must(os.Remove(path))
+				}
+			}
 		case 0:
 			d.say("  delete %s on %s", name, h)
 			must(os.Remove(path))
