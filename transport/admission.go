@@ -54,6 +54,10 @@ func (r *refusal) isPeers() bool {
 	return r.verdict != wire.WrongCluster && r.verdict != wire.WrongMember
 }
 
+// isFinal reports whether the peer's other addresses need not be tried. A server that waits with an empty directory
+// rejects an unknown sender too, while the peer may have moved with its own.
+func (r *refusal) isFinal() bool { return r.isPeers() && r.verdict != wire.UnknownSender }
+
 // judge says whether the sender of h is let in. That it is no peer is no reason: its configuration may be newer than
 // this member's, or this member is new and has none.
 func (t *Transport) judge(h wire.Hello) (wire.Verdict, error) {

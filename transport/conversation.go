@@ -141,10 +141,11 @@ func (p *peer) converse(ctx context.Context, group raft.GroupID) (c *conversatio
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if r := (*refusal)(nil); errors.As(failure, &r) && r.isPeers() || errors.Is(failure, ErrNoConversation) {
+		r, refused := errors.AsType[*refusal](failure)
+		if refused && r.isFinal() || errors.Is(failure, ErrNoConversation) {
 			return nil, failure
 		}
-		if i == 0 {
+		if i == 0 || refused && r.isPeers() {
 			err = failure
 		}
 	}

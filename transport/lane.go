@@ -191,12 +191,9 @@ func (l *lane) connect() (conn net.Conn, err error) {
 		}
 		r, refused := errors.AsType[*refusal](failure)
 		switch {
-		case refused && r.verdict == wire.UnknownSender:
-			// A server that waits with an empty directory says so too, and the peer may have moved with its own.
-			err = failure
-		case refused && r.isPeers(), failure == errMoved:
+		case refused && r.isFinal(), failure == errMoved:
 			return nil, failure
-		case err == nil:
+		case err == nil, refused && r.isPeers():
 			err = failure
 		}
 	}
