@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -39,7 +38,7 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	if c.leader == nil {
 		f.Severity = Critical
 	}
-	remedy := kind.Remedy(condition.Member{ID: cmp.Or(m.unnamedID, m.title), PeerURL: first(m.PeerURLs)})
+	remedy := kind.Remedy(condition.Member{ID: m.argument(), PeerURL: first(m.PeerURLs)})
 	f.Advice = strings.NewReplacer(":\n  ", ` with "`, "\nthen", `", then`, "\n", " ").Replace(remedy) + "."
 	for _, m := range members {
 		if m.runs() {

@@ -84,7 +84,7 @@ func checkQuorum(c *cluster) []Finding {
 		Problem: sprintf("There is no quorum: it needs %d of the %d voters, and %d %s. %s must return.", c.quorum(),
 			len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
 		Advice: "Start them with their data directories, or restore the network to them. Only if those directories " +
-			`are lost for good, stop all members and recover from the survivors, starting with "balsa recover ` +
+			`are lost permanently, stop all members and recover from the survivors, starting with "balsa recover ` +
 			`report DATA-DIR report.json". Do not delete any data directory.`,
 		Commands: []string{onHost("systemctl restart balsa", titles(missing)...)},
 	}
@@ -170,9 +170,9 @@ func checkDown(c *cluster) (found []Finding) {
 			Evidence: []string{c.describeDown(m)},
 			Advice: sprintf("Start %s again. If it is running, check that it is not paused, and that the network "+
 				"reaches it. If it exits, its log says why. If its data is lost, replace it with \"%s\", "+
-				"and start it with --join. If it is gone for good, remove it with \"%s\".", m.title,
-				commandLine("members", "replace", m.title, cmp.Or(first(m.PeerURLs), "PEER-URL")),
-				commandLine("members", "remove", m.title)),
+				"and start it with --join. If it is gone permanently, remove it with \"%s\".", m.title,
+				commandLine("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
+				commandLine("members", "remove", m.argument())),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
 		if !m.Learner && len(c.runningVoters()) == c.quorum() {

@@ -267,3 +267,6 @@ func (c *cluster) state(m *member) string {
 	}
 	return "follower"
 }
+
+// argument names the member in a command.
+func (m *member) argument() string { return cmp.Or(m.unnamedID, m.title) }
