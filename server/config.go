@@ -504,7 +504,7 @@ func (c Config) progress(p balsa.Progress) {
 
 // seek returns further addresses at which the other members may be: all of their peer URLs, of which Raft knows
 // one, and what config.Seek finds.
-func (c Config) seek(st raftnode.Store) func(context.Context) []string {
+func (c Config) seek(env serverenv.Env, st raftnode.Store) func(context.Context) []string {
 	return func(ctx context.Context) (places []string) {
 		for _, m := range st.Members() {
 			if m.ID != c.ID {
@@ -517,7 +517,7 @@ func (c Config) seek(st raftnode.Store) func(context.Context) []string {
 			}
 		}
 		if c.Seek != nil {
-			places = append(places, c.Seek(ctx)...)
+			places = append(places, c.Seek(serverenv.With(ctx, env))...)
 		}
 		slices.Sort(places)
 		return slices.Compact(places)

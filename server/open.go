@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/kv"
@@ -84,7 +85,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 	files, dir := config.files()
 	n, err := balsa.Open[kv.Command, kv.Response](datadir.ForServer(ctx), balsa.Config{
 		FS: files, Dir: dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
-		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(st),
+		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(serverenv.From(ctx), st),
 		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
 		Network: config.env.Network, TLS: config.PeerTLS,
 		HeartbeatInterval: config.HeartbeatInterval, ElectionTimeout: config.ElectionTimeout,

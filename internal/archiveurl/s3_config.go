@@ -125,10 +125,7 @@ func dialer(simulated, direct endpoint.DialFunc) endpoint.DialFunc {
 		return simulated
 	}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if dial := endpoint.SimulatedDial(ctx); dial != nil {
-			return dial(ctx, network, address)
-		}
-		return direct(ctx, network, address)
+		return endpoint.DialerOr(ctx, direct)(ctx, network, address)
 	}
 }
 

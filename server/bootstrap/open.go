@@ -216,7 +216,7 @@ func (s *starter) enter(ctx context.Context, r response) (*server.Server, error)
 }
 
 // inheritOrigin gives a new directory the same protections as those of a migrated cluster. It comes before the start,
-// or a crash in between would leave the directory without them for good.
+// or a crash in between would leave the directory without them permanently.
 func (s *starter) inheritOrigin(ctx context.Context, r response) {
 	origin, migrated := s.askOrigin(ctx, r)
 	//mutant:true replacement-lets-etcd-start

@@ -26,7 +26,10 @@ func SimulatedDial(ctx context.Context) DialFunc {
 var SimulatedOnly bool
 
 // Dialer returns the dial function of ctx: the simulated network's, or else the operating system's.
-func Dialer(ctx context.Context) DialFunc {
+func Dialer(ctx context.Context) DialFunc { return DialerOr(ctx, new(net.Dialer).DialContext) }
+
+// DialerOr is Dialer with the caller's own function for the operating system's network.
+func DialerOr(ctx context.Context, direct DialFunc) DialFunc {
 	if dial := SimulatedDial(ctx); dial != nil {
 		return dial
 	}
@@ -35,5 +38,5 @@ func Dialer(ctx context.Context) DialFunc {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: net.ErrClosed}
 		}
 	}
-	return new(net.Dialer).DialContext
+	return direct
 }
