@@ -263,8 +263,8 @@ func checkCompaction(c *cluster) []Finding {
 				plural(r.Store.Revision-r.Store.Compacted, "revision", "revisions"),
 				plural(r.Store.Keys, "key", "keys")),
 		},
-		Advice: "Compact now, which discards the old versions permanently. Then restart the members one at a time with " +
-			"--auto-compaction-retention 1h.",
+		Advice: "Compact now, which discards the old versions permanently. Then restart the members one at a time " +
+			"with --auto-compaction-retention 1h.",
 		Commands: c.freeSpaceCommands(),
 	}}
 }

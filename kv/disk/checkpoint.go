@@ -13,6 +13,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -210,7 +211,7 @@ func (f *folder) fill(dir string, files *checkpoint.Received) error {
 			return err
 		}
 		to := path.Join(dir, file.Name)
-		if f.FS == nil && isTable(file.Name) && os.Link(files.Path(i), to) == nil {
+		if f.FS == nil && isTable(file.Name) && dirpin.Check(to) == nil && os.Link(files.Path(i), to) == nil {
 			continue
 		}
 		if err := f.copyFile(files, i, to); err != nil {

@@ -60,7 +60,12 @@ func (n nativeTables) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs
 	return n.of(name).Open(name, opts...)
 }
 
-func (n nativeTables) Stat(name string) (pebblevfs.FileInfo, error) { return n.of(name).Stat(name) }
+func (n nativeTables) Stat(name string) (pebblevfs.FileInfo, error) {
+	if err := dirpin.Check(name); err != nil { // the size of another volume's file would pass for corruption
+		return nil, err
+	}
+	return n.of(name).Stat(name)
+}
 
 // GetDiskUsage asks about the directory of all stores. That of a new store is still staged.
 func (n nativeTables) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {

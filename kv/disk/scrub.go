@@ -18,6 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 )
 
 const (
@@ -274,7 +275,7 @@ func (s *store) checkManifest(all bool) error {
 
 // openStored opens a file for reading. If direct, that bypasses the page cache where the system allows it.
 func (f *folder) openStored(name string, direct bool) (checkpoint.Content, error) {
-	if direct && f.FS == nil {
+	if direct && f.FS == nil && dirpin.Check(name) == nil {
 		if file, err := openDirect(name); err == nil {
 			return file, nil
 		}
