@@ -82,19 +82,24 @@ func (s *Shard) run(start time.Time) {
 		return now
 	}
 	s.allowInline(clock)
-	ticker := time.NewTicker(s.tick)
-	defer ticker.Stop()
-	for !s.host.stopping() {
+	timer := time.NewTimer(s.tick)
+	defer timer.Stop()
+	for armed := time.Duration(0); !s.host.stopping(); {
 		s.stepping.Lock()
-		more := s.Step(clock)
+		more, due := s.Step(clock), s.nextStep()
 		s.stepping.Unlock()
 		if more {
 			continue
 		}
+		if due != armed {
+			timer.Reset(due - time.Since(start))
+		}
 		select {
 		case <-s.host.shells.stop:
 		case <-s.inbox.Woken():
-		case <-ticker.C:
+			armed = due
+		case <-timer.C:
+			armed = 0
 		}
 	}
 	s.allowInline(nil)  // not deferred: a step that panics leaves the shard locked, and the panic would wait for ever

@@ -92,6 +92,7 @@ type Shard struct {
 	ticks  uint64        // how many there were
 	now    time.Duration // when the current step began
 	slept  bool          // the clock may have stood still since the last step
+	idle   idleState
 
 	warnAt  time.Duration // the next warning of an ignored message comes no sooner
 	leftOut int           // messages that were ignored since the last warning
@@ -111,7 +112,9 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	if s.slept {
 		s.wakeUp()
 	}
+	s.catchUp()
 	for i := range s.batch {
+		s.noteInput(&s.batch[i])
 		s.accept(&s.batch[i])
 	}
 	s.passTime(s.now)
@@ -129,7 +132,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	s.flush()
 	clear(s.active)
 	s.active = s.active[:0]
-	return !s.inbox.Empty()
+	return s.endsSleep() || !s.inbox.Empty()
 }
 
 // take makes what has come in the batch. No read joins the batch afterwards: it would count as if it had begun before
@@ -158,6 +161,10 @@ func (s *Shard) passTime(now time.Duration) {
 	if s.ticked += s.tick; now >= s.ticked+s.tick {
 		s.ticked = now
 	}
+	s.tickGroups()
+}
+
+func (s *Shard) tickGroups() {
 	s.ticks++
 	s.onlyApplied = false
 	s.host.dropPeers()
@@ -175,6 +182,7 @@ func (s *Shard) passTime(now time.Duration) {
 func (s *Shard) tickGroup(g *Group) {
 	waits := g.onShard.awaitsTick()
 	if waits {
+		s.idle.busy = s.ticks
 		s.activate(g)
 	} else {
 		g.onShard.raft.Clock(raft.Nanos(s.now))
@@ -193,6 +201,7 @@ func (s *Shard) tickGroup(g *Group) {
 	g.onShard.tickFetch()
 	s.mayQuiesce(g)
 	if !waits && !g.onShard.raft.IsIdle() {
+		s.noteEffects(g)
 		s.enlist(g) // not activate, which would wake a group that has just fallen asleep
 	}
 }

@@ -1,0 +1,94 @@
+package host
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// A host with one group that only exchanges heartbeats does not wake for each tick. It sleeps until its next heartbeat,
+// and then delivers the skipped ticks at once. The core gets the same ticks, some of them up to a heartbeat late.
+
+// idleState is owned by the shard. Times are in ticks, except for until.
+type idleState struct {
+	busy      uint64        // the last work other than a heartbeat
+	heartbeat uint64        // the last one that was sent or received
+	until     time.Duration // up to here ticks are skipped on purpose; zero if none are
+}
+
+// idleHeartbeats is how many heartbeat intervals without work make a host idle.
+const idleHeartbeats = 2
+
+// nextStep returns when the shard has to be stepped if nothing comes in.
+func (s *Shard) nextStep() time.Duration {
+	if s.idle.until == 0 && s.isIdle() {
+		r := &s.groups[0].onShard.raft
+		interval := time.Duration(r.HeartbeatTicks()) * s.tick
+		if r.Leader() == s.host.config.ID {
+			s.idle.until = s.ticked + interval - s.elapsed(s.idle.heartbeat)
+		} else {
+			s.idle.until = s.now + wakeup.Until(interval)
+		}
+	}
+	return max(s.idle.until, s.ticked+s.tick)
+}
+
+// isIdle is false for a follower that has missed a heartbeat: late ticks would take the jitter out of its election
+// timeout, and split the vote.
+func (s *Shard) isIdle() bool {
+	if len(s.groups) != 1 || s.host.config.Sleep > 0 || s.groups[0].Err() != nil {
+		return false
+	}
+	r := &s.groups[0].onShard.raft
+	heartbeat := uint64(r.HeartbeatTicks())
+	return r.Leader() != 0 && r.ElectionTicks() > 4*r.HeartbeatTicks() &&
+		s.ticks-s.idle.busy > idleHeartbeats*heartbeat && s.ticks-s.idle.heartbeat < 2*heartbeat
+}
+
+// catchUp delivers the skipped ticks, except for the last, which is passTime's. It comes before the inputs: they would
+// otherwise seem older than they are.
+func (s *Shard) catchUp() {
+	for s.ticked+2*s.tick <= min(s.now, s.idle.until) {
+		s.ticked += s.tick
+		s.tickGroups()
+	}
+	if s.now >= s.idle.until {
+		s.idle.until = 0
+	}
+}
+
+// noteInput tells heartbeats from work.
+func (s *Shard) noteInput(in *input) {
+	switch m := in.message.(type) {
+	case raft.AppendEntriesReply, raft.Digests:
+		return
+	case raft.AppendEntries:
+		if len(m.Entries) == 0 {
+			s.idle.heartbeat = s.ticks
+			return
+		}
+	}
+	s.idle.busy = s.ticks
+}
+
+// noteEffects is called for a tick after which the group has something to do.
+func (s *Shard) noteEffects(g *Group) {
+	if g.onShard.active { // the effects may be those of an input
+		return
+	}
+	if s.ticks-s.idle.heartbeat != uint64(g.onShard.raft.HeartbeatTicks()) {
+		s.idle.busy = s.ticks
+	}
+	s.idle.heartbeat = s.ticks
+}
+
+// endsSleep reports whether this step has found work while ticks are being skipped. It may have run in another
+// goroutine, so the shard's own has to be woken.
+func (s *Shard) endsSleep() bool {
+	if s.idle.until == 0 || s.ticks-s.idle.busy > 1 {
+		return false
+	}
+	s.idle.until = 0
+	return true
+}
