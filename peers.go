@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -24,8 +25,6 @@ type peerHealth struct {
 
 // watchPeers is a failure detector on the transport's keepalives, so it works between followers and for idle groups.
 func (p *process) watchPeers() {
-	ticker := time.NewTicker(max(peerCheckInterval, p.config.ElectionTimeout/4))
-	defer ticker.Stop()
 	var peers map[NodeID]peerHealth
 	for disconnected := false; ; {
 		if !disconnected && p.failure() != nil {
@@ -33,9 +32,7 @@ func (p *process) watchPeers() {
 			disconnected = true
 		}
 		peers = p.checkPeers(peers)
-		select {
-		case <-ticker.C:
-		case <-p.ctx.Done():
+		if !wakeup.Wait(p.ctx, max(peerCheckInterval, p.config.ElectionTimeout/4)) {
 			return
 		}
 	}

@@ -173,7 +173,7 @@ const (
 	// askInterval is how often a peer is pinged for RoundTrip, though it shows signs of life.
 	askInterval = time.Second
 	// pongInterval is how often an acceptor shows signs of life at most, but for answers to pings.
-	pongInterval = 100 * time.Millisecond
+	pongInterval = 300 * time.Millisecond
 
 	backoffMin = 20 * time.Millisecond
 	backoffMax = time.Second

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -66,13 +67,8 @@ const removalInterval = time.Second
 // again, it hears nothing more: no member speaks to it, and it does not know whether the last configuration in its
 // log was committed. So it has to ask.
 func (m *Member) awaitRemoval(ctx context.Context) bool {
-	tick := time.NewTicker(removalInterval)
-	defer tick.Stop()
-	silent := 0
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+	for silent := 0; ; {
+		if !wakeup.Wait(ctx, removalInterval) {
 			return false
 		}
 		st := m.Status()

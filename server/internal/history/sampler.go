@@ -3,6 +3,8 @@ package history
 import (
 	"context"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 const (
@@ -24,15 +26,11 @@ type sampler struct {
 }
 
 func (s *sampler) run(ctx context.Context) {
-	ticker := time.NewTicker(beatInterval)
-	defer ticker.Stop()
 	for {
 		if s.beat(time.Now()) {
 			s.sample()
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !wakeup.Wait(ctx, beatInterval) {
 			s.sample()
 			return
 		}

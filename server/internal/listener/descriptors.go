@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
@@ -62,15 +63,8 @@ func (b *ConnBudget) TrackDescriptors(ctx context.Context) {
 		b.logger.Warn("the limit on open files allows few client connections", "open-files-limit", limit,
 			"connections-limit", n, "advice", raiseDescriptorLimit)
 	}
-	tick := time.NewTicker(descriptorsEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			b.fitDescriptors(DescriptorLimit(), resources.OpenFiles)
-		case <-ctx.Done():
-			return
-		}
+	for wakeup.Wait(ctx, descriptorsEvery) {
+		b.fitDescriptors(DescriptorLimit(), resources.OpenFiles)
 	}
 }
 

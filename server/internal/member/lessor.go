@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/lease"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
@@ -44,8 +45,8 @@ func newLessor(config Config, n raftnode.Node, st raftnode.Store, start func(fun
 
 func (l *lessor) run(ctx context.Context) {
 	defer close(l.stopped)
-	ticker := time.NewTicker(lessorTick)
-	defer ticker.Stop()
+	tick := time.NewTimer(wakeup.Until(lessorTick))
+	defer tick.Stop()
 	for ctx.Err() == nil {
 		select {
 		case r := <-l.calls:
@@ -54,7 +55,8 @@ func (l *lessor) run(ctx context.Context) {
 			l.core.Ended(l.clock(), p)
 		case err := <-l.read:
 			l.core.ReadEnded(l.clock(), err)
-		case <-ticker.C:
+		case <-tick.C:
+			tick.Reset(wakeup.Until(lessorTick))
 			l.core.Tick(l.clock(), l.term())
 		case <-ctx.Done():
 		}

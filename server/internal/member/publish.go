@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -170,16 +171,7 @@ const forgetEvery = time.Second
 // cannot do that, and one that removes another may stop first. Without this loop, such a member's client URLs would be
 // listed forever.
 func (s *Member) forgetRemoved(ctx context.Context) {
-	again := time.NewTicker(forgetEvery)
-	defer again.Stop()
-	for {
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return
-		case <-s.Node.Done():
-			return
-		}
+	for wakeup.Wait(ctx, forgetEvery) && s.Node.Err() == nil {
 		if st := s.Node.Status(); st.Leader != st.ID {
 			continue
 		}

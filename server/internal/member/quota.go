@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/resources"
@@ -164,7 +165,7 @@ type quotaMonitor struct {
 func (k *quotaMonitor) run(ctx context.Context) {
 	k.Config.Logger.Info("storage quota configured", "quota-bytes", k.Quota.Effective(k.Store.Size()),
 		"refuses-writes", !k.Quota.unlimited)
-	tick := time.NewTicker(quotaEvery)
+	tick := time.NewTimer(wakeup.Until(quotaEvery))
 	defer tick.Stop()
 	for {
 		select {
@@ -173,6 +174,7 @@ func (k *quotaMonitor) run(ctx context.Context) {
 			close(tried)
 			k.releaseWaiting()
 		case <-tick.C:
+			tick.Reset(wakeup.Until(quotaEvery))
 			k.warn()
 			k.checkDisk()
 			k.checkOwnAlarm(ctx)

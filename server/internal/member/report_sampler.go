@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
@@ -44,8 +45,6 @@ func newSampler(dir string, st raftnode.Store, start func(func())) *sampler {
 
 func (s *Member) sampleForReports(ctx context.Context) {
 	defer s.sampler.old.stop()
-	ticker := time.NewTicker(sampleInterval)
-	defer ticker.Stop()
 	for measured := time.Now(); ; {
 		_, compacted := s.Store.Revision()
 		s.sampler.add(uint64(s.Node.Status().CommitIndex), compacted)
@@ -53,9 +52,7 @@ func (s *Member) sampleForReports(ctx context.Context) {
 			measured = time.Now()
 			s.Clients.MeasureLoad(period)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !wakeup.Wait(ctx, sampleInterval) {
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/revtime"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -25,16 +26,12 @@ func (s *Member) sampleRevisions(ctx context.Context, ready <-chan struct{}) {
 	case <-ctx.Done():
 		return
 	}
-	ticker := time.NewTicker(revisionSampleInterval)
-	defer ticker.Stop()
 	for last := time.Now(); ; {
 		if s.isCurrent(ctx, time.Since(last)) {
 			s.sampleRevision()
 			last = time.Now()
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !wakeup.Wait(ctx, revisionSampleInterval) {
 			return
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 )
@@ -71,14 +72,7 @@ const leaderlessMax = 3
 
 // followLeader ends calls that want a leader when there is none.
 func (s *Member) followLeader(ctx context.Context) {
-	ticker := time.NewTicker(s.Config.ElectionTimeout)
-	defer ticker.Stop()
-	for missing := 0; ; {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for missing := 0; wakeup.Wait(ctx, s.Config.ElectionTimeout); {
 		if missing++; s.View.HasLeader() {
 			missing = 0
 		}
@@ -92,13 +86,14 @@ func (s *Member) followLeader(ctx context.Context) {
 func (s *Member) followStore(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	s.Store.Notify(changed)
-	second := time.NewTicker(time.Second)
+	second := time.NewTimer(wakeup.Until(time.Second))
 	defer second.Stop()
 	for s.WatchMemory.Sample(); ; {
 		s.Watches.Advance()
 		select {
 		case <-changed:
 		case <-second.C:
+			second.Reset(wakeup.Until(time.Second))
 			s.WatchMemory.Sample()
 		case <-ctx.Done():
 			return

@@ -21,6 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
@@ -171,18 +172,14 @@ func (b *Budget) measured(h heap) {
 
 // Run adjusts the budget after each garbage collection and logs rejections, until ctx ends.
 func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
-	tick := time.NewTicker(measureEvery)
-	defer tick.Stop()
 	var last heap
 	var collected, evicted time.Time
 	logged := ratelog.Limiter{Single: true}
 	pause := collectAfter
 	var told, seen int64
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
+	for period := measureEvery; wakeup.Wait(ctx, period); {
+		if period = measureEvery; b.Held() == 0 && time.Since(collected) > time.Second {
+			period *= 2 // an idle member wakes that often anyway
 		}
 		now, all := b.read(), b.rejectedTotal()
 		if now.collections != last.collections {

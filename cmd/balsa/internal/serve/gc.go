@@ -8,6 +8,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to
@@ -65,15 +67,8 @@ func tuneGC(ctx context.Context, storeBytes int64) {
 		return
 	}
 	defer debug.SetGCPercent(gcPercentDefault)
-	tick := time.NewTicker(gcTuneEvery)
-	defer tick.Stop()
 	t := gcTuner{storeBytes: float64(storeBytes)}
-	for set, last := gcPercentDefault, time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for set, last := gcPercentDefault, time.Now(); wakeup.Wait(ctx, gcTuneEvery); {
 		if percent := t.percent(readGC(), time.Since(last)); percent != set { // each change stops the world
 			set = percent
 			debug.SetGCPercent(set)
