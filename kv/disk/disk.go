@@ -257,7 +257,8 @@ func (s *store) options() *pebble.Options {
 		}
 	}
 	for i := range p.Levels {
-		p.Levels[i].BlockSize = blockBytes
+		// With the default threshold, values of a few KiB would be read and decompressed in pairs.
+		p.Levels[i].BlockSize, p.Levels[i].BlockSizeThreshold = blockBytes, 25
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // it has most keys, and Pebble would not ask
@@ -290,6 +291,7 @@ func (s *store) readState() error {
 		return err
 	}
 	s.written.Store(s.state.Current)
+	s.folder.fitCache(s.db.Metrics())
 	return s.readCounts()
 }
 

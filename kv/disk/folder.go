@@ -53,6 +53,8 @@ type folder struct {
 	current uint64            // the number of the store in use; 0: it is not known which
 	last    uint64            // the highest number so far
 	open    map[uint64]*store // by number; with the last one the folder is closed
+
+	unusedCache cacheReserve
 }
 
 func openFolder(o Options) (*folder, error) { return openFolderWith(o, (*folder).findCurrent) }
@@ -171,6 +173,7 @@ func (f *folder) done(number uint64) (err error) {
 	}
 	if delete(f.open, number); len(f.open) == 0 {
 		f.closeCorrupt()
+		f.unusedCache.set(f.cache, 0)
 		f.cache.Unref()
 		err = errors.Join(err, f.close())
 	}
