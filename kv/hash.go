@@ -6,6 +6,8 @@ import (
 	"hash"
 	"hash/crc32"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/encoding/keyvalue"
 )
 
 // HashKVResponse is the answer of HashKV.
@@ -108,7 +110,7 @@ func (h *hashed) appendEtcd(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(h.sub))
 	if h.tombstone() {
 		b = append(b, 't')
-		return appendProtoBytes(b, 1, h.key)
+		return new(Version).AppendKeyValue(b, h.key)
 	}
 	told := h.told()
 	return told.AppendKeyValue(b, h.key)
@@ -116,29 +118,7 @@ func (h *hashed) appendEtcd(b []byte) []byte {
 
 // AppendKeyValue appends the protocol buffer of the key with this version: etcd's mvccpb.KeyValue.
 func (v *Version) AppendKeyValue(b []byte, key string) []byte {
-	b = appendProtoBytes(b, 1, key)
-	b = appendProtoNumber(b, 2, v.CreateRevision)
-	b = appendProtoNumber(b, 3, v.ModRevision)
-	b = appendProtoNumber(b, 4, v.Version)
-	b = appendProtoBytes(b, 5, v.Value)
-	return appendProtoNumber(b, 6, v.Lease)
-}
-
-func appendProtoBytes[T string | []byte](b []byte, field uint64, v T) []byte {
-	if len(v) == 0 {
-		return b
-	}
-	b = binary.AppendUvarint(b, field<<3|2)
-	b = binary.AppendUvarint(b, uint64(len(v)))
-	return append(b, v...)
-}
-
-func appendProtoNumber(b []byte, field uint64, v int64) []byte {
-	if v == 0 {
-		return b
-	}
-	b = binary.AppendUvarint(b, field<<3)
-	return binary.AppendUvarint(b, uint64(v))
+	return keyvalue.Append(b, key, (*keyvalue.Version)(v))
 }
 
 // Hash hashes everything on which members must agree: the keys' history, the revisions, the leases, the alarms and

@@ -40,8 +40,17 @@ func (p Previous) wants(key string) bool { return p == nil || p(key) }
 // the compaction's own revision, there is still the last one of each key. The store's lock may be held while visit
 // runs, so visit must be quick, and must not call the store.
 func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) bool) error {
+	return s.EventsOf(nil, from, to, previous, visit)
+}
+
+// EventsOf is Events for a caller that wants only some keys; nil wants all. The events of other keys are visited too,
+// so that the caller can stop, but may have only Key and Now.ModRevision. wanted is called as visit is.
+func (s *Store) EventsOf(
+	wanted func(key string) bool, from, to int64, previous Previous, visit func(*Event) bool,
+) error {
 	v := s.begin()
 	defer v.end()
+	v.wanted = wanted
 	if from < v.compacted {
 		return ErrCompacted
 	}

@@ -49,6 +49,21 @@ func compareEvents(t *testing.T, g *generator, s *Store, m *model) {
 		t.Errorf("events from %d to %d, compacted at %d\n got %s\nwant %s",
 			from, to, m.compacted, show(got), show(want))
 	}
+	wanted := func(key string) bool { return (int64(key[len(key)-1])+from)%2 == 0 }
+	bare := func(e Event) Event {
+		if !wanted(e.Key) {
+			return Event{Key: e.Key, Now: Version{ModRevision: e.Now.ModRevision}}
+		}
+		return e
+	}
+	var got, want []Event
+	err := s.EventsOf(wanted, from, to, nil, func(e *Event) bool { got = append(got, bare(*e)); return true })
+	for _, e := range m.events(from, to) {
+		want = append(want, bare(e))
+	}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("wanted events from %d to %d: %v\n got %s\nwant %s", from, to, err, show(got), show(want))
+	}
 }
 
 func TestEventsRefuseWhatIsCompacted(t *testing.T) {

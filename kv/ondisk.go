@@ -118,6 +118,8 @@ func (d *onDisk) read(v *view, revision int64, read func(DiskReader) error) {
 		case v.err != nil:
 		case v.applying:
 			v.err = d.reader.read(d.disk, d.backlog.writes.Load(), read)
+		case v.reader != nil:
+			v.err = v.reader.read(d.disk, d.backlog.writes.Load(), read)
 		default:
 			v.err = readFrom(d.disk, read)
 		}
@@ -226,6 +228,14 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 		d.scanApplied(v, from, end, revision, values, visit)
 		return
 	}
+	d.scanWritten(v, from, end, revision, values, func(key []byte, found *Stored) bool {
+		c := chain{key: string(key), latest: versionOf(found, values)}
+		return visit(&c, &c.latest)
+	})
+}
+
+// scanWritten is DiskReader.Scan for a view that is not applying a command.
+func (d *onDisk) scanWritten(v *view, from, end string, revision int64, values bool, visit func([]byte, *Stored) bool) {
 	for more := true; more && v.err == nil; {
 		more = false
 		d.read(v, revision, func(r DiskReader) error {
@@ -235,8 +245,7 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 					from, more = string(key), true
 					return false
 				}
-				c := chain{key: string(key), latest: versionOf(found, values)}
-				return visit(&c, &c.latest)
+				return visit(key, found)
 			})
 		})
 	}

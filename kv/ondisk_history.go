@@ -6,7 +6,7 @@ import (
 )
 
 // changesPerReader is how many changes are read before a reader is given back, and the rest of their last revision.
-// Package disk reads them in parts of 16, 32 and so on: after 4,080 it would read a large one in vain.
+// Package disk reads them in parts of 1, 2, 4 and so on: after 4,095 it would read a large one in vain.
 const changesPerReader = 4000
 
 // events is view.events.
@@ -25,6 +25,13 @@ func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, vis
 
 func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
 	var e Event
+	v.reader = new(keptReader) // opening a reader takes half as long as finding a previous value with it
+	defer func() {
+		if err := v.reader.end(); err != nil {
+			v.err = d.failRead(err)
+		}
+		v.reader = nil
+	}()
 	for n, block := range blocks {
 		if n > 0 {
 			v.pause()
@@ -42,69 +49,84 @@ func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit
 func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) (
 	next int64, goOn bool) {
 	var e Event
-	return d.someChanges(v, from, to, func(r changeReaders, key string, now *Stored) (bool, error) {
+	want := func(key string) (now, before bool) {
+		now = v.wanted == nil || v.wanted(key)
+		return now, now && previous.wants(key)
+	}
+	return d.someChanges(v, from, to, want, func(find finder, key string, now, before *Stored) (bool, error) {
 		made := versionOf(now, true)
 		e = Event{Key: key, Now: made.told()}
 		if made.mod == thinned {
 			// Of each key there is only the last change, as if the others had been trimmed already.
-			if newest, _, err := r.versions.Find(key, thinned, false); err != nil || newest.Sub != made.sub {
+			if newest, err := find(key, thinned, false); err != nil || newest.Sub != made.sub {
 				return true, err
 			}
-		} else if made.number != 1 {
-			before, err := r.before(key, made.mod, previous.wants(key))
-			if err != nil {
-				return false, err
-			}
-			if !before.tombstone() {
-				e.Before = before.told()
-			}
+		} else if made.number != 1 && before.Version.Version > 0 {
+			was := versionOf(before, len(before.Value) > 0)
+			e.Before = was.told()
 		}
 		return visit(&e), nil
 	})
 }
 
-// changeReaders is a reader that is visiting changes, and another one for lookups meanwhile.
-type changeReaders struct{ changes, versions DiskReader }
-
-// replacedReader is a DiskReader that knows, while Changes visits a version, which one that has replaced.
-type replacedReader interface {
-	// Replaced returns that version without its value. If it is a tombstone or not known, its Version is 0.
-	Replaced() Stored
+// eventReader is a DiskReader that reads a change together with the version before it.
+type eventReader interface {
+	// Events is Changes with the version that the key had at the revision before; its Version is 0 if there is none.
+	// want says which of the two values to read. If it wants neither, now may have only its ModRevision and Sub.
+	Events(from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *Stored) bool,
+	) error
 }
 
-// before returns the version that the key being visited had before a revision.
-func (r changeReaders) before(key string, revision int64, value bool) (version, error) {
-	if changes, ok := r.changes.(replacedReader); ok && !value {
-		if before := changes.Replaced(); before.Version.Version > 0 && before.ModRevision < revision {
-			return versionOf(&before, false), nil
+// finder is DiskReader.Find for use during a visit. The result has no revision if there is none.
+type finder func(key string, revision int64, value bool) (Stored, error)
+
+// readEvents is eventReader.Events for any reader. If want is nil, before is empty, and value applies to now.
+func readEvents(
+	r DiskReader, find finder, from, to int64, value bool, want func(string) (now, before bool),
+	visit func(key string, now, before *Stored) bool,
+) (failed error) {
+	if events, ok := r.(eventReader); ok && want != nil {
+		return events.Events(from, to, want, visit)
+	}
+	var before Stored
+	err := r.Changes(from, to, value, func(k []byte, now *Stored) bool {
+		key := string(k)
+		if before = (Stored{}); want != nil && now.Version.Version != 1 {
+			_, value := want(key)
+			before, failed = find(key, now.ModRevision-1, value)
 		}
-	}
-	found, ok, err := r.versions.Find(key, revision-1, value)
-	if !ok {
-		return version{}, err
-	}
-	return versionOf(&found, value), err
+		return failed == nil && visit(key, now, &before)
+	})
+	return cmp.Or(failed, err)
 }
 
 // someChanges calls visit with the changes of some revisions from from on, without the lock, until it returns false or
-// an error of the disk. It returns where the next ones begin.
-func (d *onDisk) someChanges(v *view, from, to int64, visit func(changeReaders, string, *Stored) (bool, error)) (
-	next int64, goOn bool) {
+// an error of the disk. It returns where the next ones begin. want is as for readEvents.
+func (d *onDisk) someChanges(
+	v *view, from, to int64, want func(string) (now, before bool),
+	visit func(find finder, key string, now, before *Stored) (bool, error),
+) (next int64, goOn bool) {
 	next, goOn = to+1, true
-	d.read(v, to, func(changes DiskReader) error {
-		return readFrom(d.disk, func(versions DiskReader) (err error) {
-			n, last := 0, int64(-1)
-			read := changes.Changes(from, to, !v.blankValues, func(key []byte, s *Stored) bool {
-				if n++; n > changesPerReader && s.ModRevision != last {
-					next = s.ModRevision
-					return false
-				}
-				last = s.ModRevision
-				goOn, err = visit(changeReaders{changes, versions}, string(key), s)
-				return goOn && err == nil
+	d.read(v, to, func(changes DiskReader) (failed error) {
+		var versions keptReader // most reads need none
+		find := func(key string, revision int64, value bool) (found Stored, err error) {
+			err = versions.read(d.disk, 0, func(r DiskReader) (err error) {
+				found, _, err = r.Find(key, revision, value)
+				return err
 			})
-			return cmp.Or(err, read)
+			return found, err
+		}
+		n, last := 0, int64(-1)
+		err := readEvents(changes, find, from, to, !v.blankValues, want, func(key string, now, before *Stored) bool {
+			if n++; n > changesPerReader && now.ModRevision != last {
+				next = now.ModRevision
+				return false
+			}
+			last = now.ModRevision
+			goOn, failed = visit(find, key, now, before)
+			return goOn && failed == nil
 		})
+		return cmp.Or(failed, err, versions.end())
 	})
 	return next, goOn && v.err == nil
 }
@@ -113,7 +135,7 @@ func (d *onDisk) someChanges(v *view, from, to int64, visit func(changeReaders, 
 func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 	e, before := Event{Key: c.key, Now: c.now.told()}, c.before
 	switch {
-	case c.now.number == 1:
+	case c.now.number == 1, v.wanted != nil && !v.wanted(c.key):
 		return e
 	case before.mod == c.now.mod: // the revision has changed the key more than once
 		before = d.find(v, c.key, c.now.mod-1, previous.wants(c.key))
@@ -121,7 +143,7 @@ func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 		if !d.recent.attach(&before) {
 			before = d.findWritten(v, c.key, c.now.mod-1, true)
 		}
-		d.recent.offer(c.key, &c.now, c.now.mod-1) // the next change of the key will want this value
+		d.recent.offerWatched(c.key, &c.now) // the next change of the key will want this value
 	}
 	if !before.tombstone() {
 		e.Before = before.told()
@@ -142,31 +164,32 @@ func (v *view) keeps(ver, newest *Stored) bool {
 }
 
 // eachChange calls visit with all versions up to a revision that the last compaction has left, in the order in which
-// they were made, until visit fails. What visit is given is valid until it returns. Visit may use the reader.
+// they were made, until visit fails. What visit is given is valid until it returns. Visit may use the finder.
 // That can take an hour, so it ends when the store is closed.
-func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Change) error) error {
+func (d *onDisk) eachChange(v *view, revision int64, visit func(finder, *Change) error) error {
 	var stopped error
 	var blank []byte
-	kept := func(r changeReaders, key string, s *Stored) (bool, error) {
+	var c Change
+	kept := func(find finder, key string, s, _ *Stored) (bool, error) {
 		if d.closing.Load() {
 			stopped = errClosed
 			return false, nil
 		}
 		if s.ModRevision <= v.compacted {
-			if newest, _, err := r.versions.Find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
+			if newest, err := find(key, v.compacted, false); err != nil || !v.keeps(s, &newest) {
 				return true, err
 			}
 		}
-		c := &Change{Key: key, Sub: s.Sub, Now: s.Version}
+		c = Change{Key: key, Sub: s.Sub, Now: s.Version}
 		if v.blankValues {
 			blank = slices.Grow(blank, s.Length)
 			c.Now.Value = blank[:s.Length]
 		}
-		stopped = visit(r.versions, c)
+		stopped = visit(find, &c)
 		return stopped == nil, nil
 	}
 	for from, goOn := int64(0), true; goOn && from <= revision; {
-		from, goOn = d.someChanges(v, from, revision, kept)
+		from, goOn = d.someChanges(v, from, revision, nil, kept)
 	}
 	return cmp.Or(stopped, v.err)
 }
@@ -174,10 +197,10 @@ func (d *onDisk) eachChange(v *view, revision int64, visit func(DiskReader, *Cha
 // hash hashes the history up to a revision.
 func (d *onDisk) hash(v *view, revision int64, sum *historySum) error {
 	sum.anyKept = d.count(v, "", "", revision) > 0
-	return d.eachChange(v, revision, func(versions DiskReader, c *Change) error {
+	return d.eachChange(v, revision, func(find finder, c *Change) error {
 		h := hashed{key: c.Key, version: c.version()}
 		if h.mod <= v.compacted && !h.tombstone() {
-			now, _, err := versions.Find(c.Key, revision, false)
+			now, err := find(c.Key, revision, false)
 			if err != nil {
 				return err
 			}

@@ -31,5 +31,31 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	return response, v.err
 }
 
+// Scan calls visit with the keys of a range in their order, until it returns false, and returns the store's revision.
+// It copies nothing: the key and the version are valid until visit returns. The store's lock may be held meanwhile, so
+// visit must be quick, and must not call the store. Of the request's other fields, Scan heeds Revision and KeysOnly.
+func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (revision int64, err error) {
+	v, err := s.beginRange(&r)
+	if err != nil {
+		return 0, err
+	}
+	defer v.end()
+	if end, ok := endOf(r.Key, r.RangeEnd); ok && v.disk != nil {
+		v.disk.scanWritten(&v, string(r.Key), end, v.revisionOf(&r), !r.KeysOnly, func(key []byte, s *Stored) bool {
+			return visit(key, &s.Version)
+		})
+		return v.current, v.err
+	}
+	var key []byte
+	var found Version
+	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(c *chain, ver *version) bool {
+		if key, found = append(key[:0], c.key...), ver.told(); r.KeysOnly {
+			found.Value = nil
+		}
+		return visit(key, &found)
+	})
+	return v.current, v.err
+}
+
 // pageKeyBytes is what a key adds to the size of a page besides its own bytes and its value's.
 const pageKeyBytes = 32

@@ -27,6 +27,9 @@ const (
 	// Up to one part in unreadShare is for values that were written and never read. So a small store is all in memory,
 	// and a large one caches only what clients read.
 	unreadShare = 32
+	// Watchers of previous values grow the cache to one part in watchedShare. Beyond that they only replace values:
+	// Kubernetes watches every key, and most are not written again soon.
+	watchedShare = 16
 )
 
 func newRecent(on DiskState, bytesMax int64) *recent {
@@ -76,7 +79,7 @@ func (r *recent) add(c *keyChange) {
 		wasCached = r.values.drop(e.slot(), e.moment())
 	}
 	if e.set(&c.now); wasCached || r.values.bytes < r.bytesMax/unreadShare {
-		r.keepValue(e, &c.now)
+		r.keepValue(e, &c.now, r.valueBytesMax())
 	}
 }
 
@@ -94,15 +97,24 @@ func (r *recent) offer(key string, v *version, revision int64) {
 		r.values.shrink(r.valueBytesMax())
 	}
 	if e != nil && e.moment() == v.moment() {
-		r.keepValue(e, v)
+		r.keepValue(e, v, r.valueBytesMax())
+	}
+}
+
+// offerWatched keeps the value of a version, if that is still the latest of its key.
+func (r *recent) offerWatched(key string, v *version) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.index.find(key); e != nil && e.moment() == v.moment() {
+		r.keepValue(e, v, min(r.valueBytesMax(), max(r.values.bytes, r.bytesMax/watchedShare)))
 	}
 }
 
 // keepValue caches the value of the version in an entry, if v has it.
-func (r *recent) keepValue(e indexEntry, v *version) {
+func (r *recent) keepValue(e indexEntry, v *version, bytesMax int64) {
 	if len(v.value) > 0 {
 		r.values.drop(e.slot(), v.moment())
-		e.setSlot(r.values.add(v, r.valueBytesMax()))
+		e.setSlot(r.values.add(v, bytesMax))
 	}
 }
 

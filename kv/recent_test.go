@@ -178,6 +178,23 @@ func TestValueInUseStays(t *testing.T) {
 	}
 }
 
+func TestWatchersDoNotFillTheValueCache(t *testing.T) {
+	const cacheBytes = 16 << 20
+	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, cacheBytes)
+	putKeys(s, "k", 2000, 4<<10)
+	dropTail(t, s)
+	f := s.Follow()
+	for i := range 2000 {
+		mustApply(s.Store, put(fmt.Sprint("k", i), strings.Repeat("w", 4<<10)))
+		if _, err := f.Next(nil, func(*Event) {}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := s.disk.recent.values.bytes; got <= cacheBytes/unreadShare+8<<10 || got > cacheBytes/watchedShare {
+		t.Errorf("%d bytes of values are cached", got)
+	}
+}
+
 // TestStaleReadIsNotCached: a version that was read before a change is not the latest, also once the change is evicted.
 func TestStaleReadIsNotCached(t *testing.T) {
 	r := newRecent(DiskState{Current: 6, Keys: 1}, 0)

@@ -64,7 +64,7 @@ func (r *Revisions) Each(visit func(*Change) error) error {
 	if d := r.view.disk; d != nil {
 		r.view.s.mu.RLock()
 		defer r.view.s.mu.RUnlock()
-		return d.eachChange(&r.view, r.view.current, func(_ DiskReader, c *Change) error { return visit(c) })
+		return d.eachChange(&r.view, r.view.current, func(_ finder, c *Change) error { return visit(c) })
 	}
 	r.batch = make([]Change, 0, versionsPerSlice)
 	if err := r.eachOld(visit); err != nil {

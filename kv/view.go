@@ -23,7 +23,9 @@ type view struct {
 	err       error // of the disk: what was read is of no use
 	meter     meter // of the response
 
-	blankValues bool // see Revisions.EachSize
+	blankValues bool                  // see Revisions.EachSize
+	wanted      func(key string) bool // see Store.EventsOf
+	reader      *keptReader           // if not nil, it serves all reads of the disk; its owner ends it
 }
 
 // scanChunk is how many keys a scan visits before it lets others have the lock: about 50 us.

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -10,11 +11,12 @@ import (
 )
 
 // Events are in the order of changes, and versions in the order of keys. So changes are read in parts: the events of a
-// part, then its versions in the order of keys, which costs a third less. Small reads have small parts.
+// part, then its versions in the order of keys, which costs a third less. Parts start with one change, and double while
+// their values are small. Copying large ones would cost more than the order saves.
 const (
-	changesLeast    = 16
 	changesMax      = 32768
 	changesBytesMax = 4 << 20 // of keys and values; values beyond are read one by one
+	smallValueBytes = 1 << 10
 )
 
 // part is some changes that follow each other.
@@ -28,12 +30,40 @@ type part struct {
 type made struct {
 	moment
 	key       []byte
+	name      string // the key, for Events
 	v, before kv.Stored
-	read      bool // v is there, with its value if that is wanted
+
+	value    bool // v is wanted with its value
+	previous bool // before is to be looked up, if the event does not suffice
+	both     bool // and is wanted with its value
+	read     bool // nothing is left to read
 }
 
 // Changes implements kv.DiskReader.
 func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *kv.Stored) bool) error {
+	return r.changes(from, to, func(c *made) { c.value = value }, func(c *made) bool { return visit(c.key, &c.v) })
+}
+
+// Events implements the eventReader of package kv.
+func (r *reader) Events(
+	from, to int64, want func(key string) (now, before bool), visit func(key string, now, before *kv.Stored) bool,
+) error {
+	return r.changes(from, to, func(c *made) {
+		c.name = string(c.key)
+		c.value, c.both = want(c.name)
+		// The event has the version that it has replaced, without a value. That may be of the same revision, and its
+		// numbers are missing if 0.2.0 has written it.
+		if c.previous = c.both || c.before.Version.Version == 0 || c.before.ModRevision == c.mod; c.previous {
+			c.before = kv.Stored{}
+		}
+		if c.read = !c.value; c.read {
+			c.v.ModRevision, c.v.Sub = c.mod, c.sub
+		}
+	}, func(c *made) bool { return visit(c.name, &c.v, &c.before) })
+}
+
+// changes has plan say what to read of each change, and then visits it.
+func (r *reader) changes(from, to int64, plan func(*made), visit func(*made) bool) error {
 	events, err := r.also(appendEvent(nil, moment{mod: max(from, 0)}), appendEvent(nil, moment{mod: to + 1}))
 	if err != nil {
 		return err
@@ -41,32 +71,54 @@ func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *k
 	defer r.done(events)
 	var p part
 	events.First()
-	for n := changesLeast; events.Valid(); n = min(2*n, changesMax) {
+	for n := 1; events.Valid(); {
 		if err := p.readEvents(events, n); err != nil {
 			return wrap(err)
 		}
-		if err := r.readPart(&p, value); err != nil {
+		for i := range p.changes {
+			plan(&p.changes[i])
+		}
+		if err := r.readPart(&p); err != nil {
 			return wrap(err)
 		}
-		for i := range p.changes {
-			c := &p.changes[i]
-			if !c.read {
-				if err := r.readMade(c, value); err != nil {
-					return wrap(err)
-				}
-				c.v = r.v
-			}
-			if r.replaced = c.before; !visit(c.key, &c.v) {
-				return nil
-			}
+		if goOn, err := r.visitPart(&p, visit); !goOn {
+			return wrap(err)
 		}
+		n = p.nextSize(n)
 	}
 	return wrap(events.Error())
 }
 
-// Replaced returns the version before the one that Changes is visiting, as far as its event has it. That saves a
-// watcher that catches up a lookup for each change.
-func (r *reader) Replaced() kv.Stored { return r.replaced }
+// visitPart reads what readPart has left. Those values are copied only if the iterator has to move on.
+func (r *reader) visitPart(p *part, visit func(*made) bool) (goOn bool, err error) {
+	var scratch part
+	for i := range p.changes {
+		c := &p.changes[i]
+		if !c.read {
+			scratch.bytes = r.scratch[:0]
+			err = r.readMade(c, r.it.SeekPrefixGE, &scratch) // unlike SeekGE, it uses the Bloom filters
+			r.scratch = scratch.bytes
+		}
+		if err != nil || !visit(c) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// nextSize returns the size of the part after this one, whose size was n.
+func (p *part) nextSize(n int) int {
+	values, bytes := 0, 0
+	for i := range p.changes {
+		if c := &p.changes[i]; c.value {
+			values, bytes = values+1, bytes+c.v.Length+len(c.before.Value)
+		}
+	}
+	if bytes > values*smallValueBytes {
+		return 1
+	}
+	return min(2*n, changesMax)
+}
 
 // readEvents reads the next n events, or fewer if their keys are long.
 func (p *part) readEvents(events *pebble.Iterator, n int) error {
@@ -98,7 +150,10 @@ func (p *part) keep(b []byte) []byte {
 }
 
 // readPart reads the versions of the part, in the order of keys.
-func (r *reader) readPart(p *part, value bool) error {
+func (r *reader) readPart(p *part) error {
+	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].read }); len(p.order) < 2 {
+		return nil
+	}
 	slices.SortFunc(p.order, func(a, b int) int {
 		if c := bytes.Compare(p.changes[a].key, p.changes[b].key); c != 0 {
 			return c
@@ -110,31 +165,51 @@ func (r *reader) readPart(p *part, value bool) error {
 			return nil
 		}
 		c := &p.changes[i]
-		if err := r.readMade(c, value); err != nil {
+		if err := r.readMade(c, r.it.SeekGE, p); err != nil {
 			return err
 		}
-		if c.v, c.read = r.v, true; value {
-			c.v.Value = p.keep(r.v.Value)
+		if c.read = true; c.previous {
+			c.before.Value = p.keep(c.before.Value)
+		} else {
+			c.v.Value = p.keep(c.v.Value)
 		}
 	}
 	return nil
 }
 
-// readMade reads the version that a change has made.
-func (r *reader) readMade(c *made, value bool) error {
-	r.buf = appendMoment(r.buf[:0], c.key, c.moment)
-	if !r.it.SeekGE(r.buf) {
-		if err := r.it.Error(); err != nil {
-			return err
-		}
-		return errKey(r.buf)
-	}
-	found, err := r.read(r.it, value)
-	if err != nil {
+// readMade reads the versions of a change. The value that it reads last is the iterator's, and p keeps the other.
+func (r *reader) readMade(c *made, seek func([]byte) bool, p *part) error {
+	if err := r.readVersion(c.key, c.moment, c.value, seek); err != nil {
 		return err
 	}
-	if !bytes.Equal(found, c.key) || (moment{r.v.ModRevision, r.v.Sub}) != c.moment {
+	if c.v, c.previous = r.v, c.previous && r.v.Version.Version != 1; !c.previous {
+		return nil
+	}
+	c.v.Value = p.keep(c.v.Value)
+	for r.it.Next() { // a key's older versions follow it
+		found, err := r.read(r.it, false)
+		if err != nil || !bytes.Equal(found, c.key) {
+			return err
+		}
+		if r.v.ModRevision < c.mod {
+			if c.both {
+				err = r.value(r.it)
+			}
+			c.before = r.v
+			return err
+		}
+	}
+	return r.it.Error()
+}
+
+// readVersion reads the version of a key that was made at a moment into r.v. That has to exist.
+func (r *reader) readVersion(key []byte, m moment, value bool, seek func([]byte) bool) error {
+	if r.buf = appendMoment(r.buf[:0], key, m); !seek(r.buf) {
+		return cmp.Or(r.it.Error(), errKey(r.buf))
+	}
+	found, err := r.read(r.it, value)
+	if err == nil && (!bytes.Equal(found, key) || (moment{r.v.ModRevision, r.v.Sub}) != m) {
 		return errKey(r.buf)
 	}
-	return nil
+	return err
 }

@@ -10,13 +10,13 @@ import (
 
 // reader is a kv.DiskReader.
 type reader struct {
-	s        *store
-	current  int64            // revision
-	it       *pebble.Iterator // over the versions
-	others   []*pebble.Iterator
-	buf      []byte
-	v        kv.Stored // what visit is given
-	replaced kv.Stored
+	s       *store
+	current int64            // revision
+	it      *pebble.Iterator // over the versions
+	others  []*pebble.Iterator
+	buf     []byte
+	v       kv.Stored // what visit is given
+	scratch []byte    // a value that has to outlast a move of the iterator
 }
 
 // Read implements kv.Disk.

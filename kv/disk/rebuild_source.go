@@ -202,7 +202,7 @@ func (c *corruptStore) values(request []byte) (b []byte, err error) {
 	defer opened.Close()
 	r := opened.(*reader)
 	for _, w := range wanted {
-		err := r.readMade(&made{moment: moment{w.Now.ModRevision, w.Now.Sub}, key: []byte(w.Key)}, true)
+		err := r.readVersion([]byte(w.Key), moment{w.Now.ModRevision, w.Now.Sub}, true, r.it.SeekGE)
 		if err == nil && bytes.Equal(appendSuffix(nil, &r.v), appendSuffix(nil, &w.Now)) {
 			b = append(append(b, 1), r.v.Value...)
 			continue

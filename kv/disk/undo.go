@@ -58,7 +58,7 @@ func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) 
 		}
 		c, err := parseChange(value)
 		if err == nil {
-			err = r.readMade(&made{moment: m, key: c.key}, false)
+			err = r.readVersion(c.key, m, false, r.it.SeekGE)
 		}
 		if err != nil {
 			return nil, err
