@@ -8,8 +8,8 @@
 // for it. A stream then reads from its own place on, as fast as its client takes what it is given. So a client
 // that stops reading takes no memory for what it misses, and holds up no other client.
 //
-// The hub keeps the newest events for which a client waits, encoded once for all. A stream that lags further reads
-// the store. The watchers of a stream share the events that it has read.
+// The hub keeps the newest events for which a client waits, once for all. A stream that lags further reads
+// the store, unless another one has just read the same. The watchers of a stream share the events that it has read.
 //
 // # What is promised
 //

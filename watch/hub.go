@@ -45,6 +45,7 @@ type Hub struct {
 	streams   map[*Stream]int // streams with watchers, and how many each has
 	previous  int             // how many watchers want previous values
 	tail      tail
+	shared    sharedWindows
 	fresh     []kv.Event // the wanted events that one Advance has found
 	found     int        // their bytes; from tail.max on they are not kept, and streams read them from the store
 
@@ -77,6 +78,9 @@ func (h *Hub) advance() {
 	if h.budget != nil {
 		h.tail.max = int(min(tailBytesMax, max(h.floors.tail, h.budget.Room()/4)))
 	}
+	if h.counters.slow.Load() == 0 {
+		h.shared.all, h.shared.bytes = nil, 0
+	}
 	told, err := h.follower.Next(h.wantsPrevious, look)
 	h.told = told
 	switch {
@@ -90,7 +94,7 @@ func (h *Hub) advance() {
 		h.tail.clear(told + 1)
 	default:
 		for i := range h.fresh {
-			h.tail.add(encode(&h.fresh[i], h.previous > 0))
+			h.tail.add(newEvent(&h.fresh[i], h.previous > 0))
 		}
 		if h.tail.isDue(len(h.streams)) {
 			h.tail.trim(h.firstUnread())
@@ -111,13 +115,6 @@ func (h *Hub) firstUnread() int64 {
 		}
 	}
 	return first
-}
-
-// events is History.Events for streams.
-func (h *Hub) events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
-	h.readers <- struct{}{}
-	defer func() { <-h.readers }()
-	return h.history.Events(from, to, previous, visit)
 }
 
 func (h *Hub) wantsPrevious(key string) (wanted bool) {

@@ -145,7 +145,7 @@ func (s *Stream) plan(g *group) error {
 func (s *Stream) measure(g *group, most int) (total int, each map[*watcher]int, err error) {
 	defer g.resume()
 	each = map[*watcher]int{}
-	err = s.hub.events(g.at, g.at, s.wantsPrevious(g), func(e *kv.Event) bool {
+	err = s.events(g, g.at, func(e *kv.Event) bool {
 		plain, full, largest := memoryOf(e.Key, encodedBytes(e, false)), memoryOf(e.Key, encodedBytes(e, true)), 0
 		g.waitingFor(e.Key, g.at, e.Now.Version == 0, func(w *watcher) {
 			bytes := plain

@@ -61,7 +61,7 @@ func (s *Stream) readCurrent() bool {
 	s.reading = s.current.at
 	s.hub.mu.Unlock()
 	if ok {
-		s.readTail(events)
+		s.readEvents(&s.current, events, s.until)
 	} else {
 		s.readStore(&s.current, s.until)
 	}
@@ -139,17 +139,17 @@ func (r *reading) finish() bool {
 	return true
 }
 
-// readTail finds events for the current watchers in the hub's tail. It copies them: a pointer into the tail would keep
-// all of it in memory for as long as the client does not read.
-func (s *Stream) readTail(events []Event) {
-	r := reading{Stream: s, group: &s.current, to: s.until}
+// readEvents finds events for a group among those that the hub has, up to a revision. It copies them: a pointer into
+// the hub's would keep all of them in memory for as long as the client does not read.
+func (s *Stream) readEvents(g *group, events []Event, to int64) {
+	r := reading{Stream: s, group: g, to: to}
 	for i := 0; i < len(events) && r.next(events[i].Revision); i++ {
 		e := events[i]
 		wanted, previous := r.wanted(e.Key, e.Deleted)
 		if !previous {
-			e.before = nil
+			e.before, e.beforeBytes = nil, 0
 		}
-		if wanted && r.charge(e.Key, len(e.now)+len(e.before)) {
+		if wanted && r.charge(e.Key, e.bytes(true)) {
 			r.events = append(r.events, e)
 		}
 		if r.short { // the rest of the revision is only counted
@@ -157,7 +157,7 @@ func (s *Stream) readTail(events []Event) {
 		}
 	}
 	if !r.finish() {
-		s.current.needs = r.memory
+		g.needs = r.memory
 	}
 }
 
@@ -183,7 +183,7 @@ func (s *Stream) readLate() bool {
 		arrival = max(arrival, w.entered+1)
 	}
 	if s.late.at < arrival {
-		s.readStore(&s.late, arrival-1)
+		s.readShared(arrival - 1)
 		return true
 	}
 	for _, w := range s.arriving {
@@ -196,12 +196,9 @@ func (s *Stream) readLate() bool {
 	return true
 }
 
-// encodeLaterBytes is from which size on an event is encoded after the read. The store may hold its lock during a read,
-// so writes would wait for the copy.
-const encodeLaterBytes = 4 << 10
-
-// readStore finds events for a group in the store, up to a revision, or as many as are enough for now.
-func (s *Stream) readStore(g *group, to int64) {
+// readStore finds events for a group in the store, up to a revision, or as many as are enough for now. It reports
+// whether they are the stream's batch.
+func (s *Stream) readStore(g *group, to int64) (found bool) {
 	from := g.at
 	switch {
 	case g.needs > 0:
@@ -212,32 +209,18 @@ func (s *Stream) readStore(g *group, to int64) {
 		g.stride = 0
 	}
 	r := reading{Stream: s, group: g, to: to}
-	var later []func()
-	err := s.hub.events(g.at, to, s.wantsPrevious(g), func(e *kv.Event) bool {
+	err := s.events(g, to, func(e *kv.Event) bool {
 		if !r.next(e.Now.ModRevision) {
 			return false
 		}
 		wanted, previous := r.wanted(e.Key, e.Now.Version == 0)
-		switch bytes := encodedBytes(e, previous); {
-		case !wanted || !r.charge(e.Key, bytes):
-		case bytes < encodeLaterBytes:
-			r.events = append(r.events, encode(e, previous))
-		default:
-			i, kept := len(r.events), *e
-			r.events = append(r.events, Event{})
-			later = append(later, func() {
-				if !r.short || i < r.whole {
-					r.events[i] = encode(&kept, previous)
-				}
-			})
+		if wanted && r.charge(e.Key, encodedBytes(e, previous)) {
+			r.events = append(r.events, newEvent(e, previous))
 		}
 		return !r.short
 	})
 	if err == nil {
-		for _, encode := range later {
-			encode()
-		}
-		if !r.finish() {
+		if found = r.finish(); !found {
 			err = s.plan(g)
 		}
 		if g.stride *= 2; r.short || r.to < to {
@@ -250,6 +233,7 @@ func (s *Stream) readStore(g *group, to int64) {
 	case err != nil: // the store's disk has failed, and the member stops
 		s.unreadable = true
 	}
+	return found
 }
 
 // overtaken ends the watchers of a group for which a compaction may have forgotten some events.
@@ -280,12 +264,19 @@ func (g *group) waitingFor(key string, revision int64, deleted bool, visit func(
 	})
 }
 
-// wantsPrevious returns for which keys the store has to read the previous value.
-func (s *Stream) wantsPrevious(g *group) kv.Previous {
-	return func(key string) (wanted bool) {
-		if s.previous > 0 {
-			g.ranges.visit(key, func(w *watcher) { wanted = wanted || w.previous && !w.deferred })
-		}
-		return wanted
+// events is History.Events for a group, from where it is.
+func (s *Stream) events(g *group, to int64, visit func(*kv.Event) bool) error {
+	s.hub.readers <- struct{}{}
+	defer func() { <-s.hub.readers }()
+	previous := func(key string) bool { return s.previous > 0 && g.wants(key, true) }
+	if store, ok := s.hub.history.(*kv.Store); ok { // not an interface, which would bypass a wrapper that embeds it
+		return store.EventsOf(func(key string) bool { return g.wants(key, false) }, g.at, to, previous, visit)
 	}
+	return s.hub.history.Events(g.at, to, previous, visit)
+}
+
+// wants reports whether a watcher of the group wants the key, or with previous its previous value.
+func (g *group) wants(key string, previous bool) (wanted bool) {
+	g.ranges.visit(key, func(w *watcher) { wanted = wanted || !w.deferred && (w.previous || !previous) })
+	return wanted
 }

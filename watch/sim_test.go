@@ -76,7 +76,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (answer kv.Re
 	if err := s.truth.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{entry})); err != nil {
 		panic(err)
 	}
-	keep := func(e *kv.Event) { s.history = append(s.history, encode(e, true)) }
+	keep := func(e *kv.Event) { s.history = append(s.history, newEvent(e, true)) }
 	if _, err := s.follower.Next(nil, keep); err != nil {
 		panic(err)
 	}

@@ -18,7 +18,7 @@ type tail struct {
 // eventBytes is about how much memory an event takes besides its encoded bytes.
 const eventBytes = 96
 
-func (e *Event) heldBytes() int { return eventBytes + len(e.Key) + len(e.now) + len(e.before) }
+func (e *Event) heldBytes() int { return eventBytes + len(e.Key) + e.bytes(true) }
 
 func (t *tail) add(e Event) {
 	t.events = append(t.events, e)

@@ -370,7 +370,7 @@ func (w *world) write() {
 	}
 	apply(w.store, batch...)
 	if _, err := f.Next(nil, func(e *kv.Event) {
-		encoded := encode(e, true)
+		encoded := newEvent(e, true)
 		text := func(previous bool) string {
 			return decoded(w.T, Response{Events: []Event{encoded}, Previous: previous})[0]
 		}
