@@ -296,12 +296,30 @@ type overtaken struct {
 	pages, compactions int
 }
 
-func (c *overtaken) Page(r kv.RangeRequest, bytesMax int) (kv.RangeResponse, error) {
+func (c *overtaken) Scan(r kv.RangeRequest, visit func([]byte, *kv.Version) bool) (int64, error) {
 	if c.pages++; c.pages == 2 {
 		c.compactions++
-		return kv.RangeResponse{}, kv.ErrCompacted
+		return 0, kv.ErrCompacted
 	}
-	return c.Store.Page(r, bytesMax)
+	return c.Store.Scan(r, visit)
+}
+
+// TestListScansOncePerPart: each scan opens an iterator.
+func TestListScansOncePerPart(t *testing.T) { simulate(t, testListScansOncePerPart) }
+
+func testListScansOncePerPart(t *testing.T) {
+	s := start(t, nil)
+	fill(t, s, 500, 6000)
+	m, st := *s.Member, &overtaken{Store: s.Store, pages: 2} // so it is never overtaken
+	m.Store = st
+	c := &member.CallContext{Context: t.Context()}
+	if _, err := (&rpc.KVService{Member: &m}).Range(c, everything()); err != nil {
+		t.Fatal(err)
+	}
+	defer c.Encoded.Free()
+	if scans, parts := st.pages-2, len(c.Encoded.KVs); c.Encoded.Keys != 500 || scans > parts+1 {
+		t.Errorf("%d keys in %d parts take %d scans", c.Encoded.Keys, parts, scans)
+	}
 }
 
 // TestCompactionDuringAnswer: a client that asks for the newest revision never hears that it is compacted.

@@ -4,10 +4,9 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/encoding/keyvalue"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -19,7 +18,7 @@ import (
 const (
 	// PartBytes is the size of a part of an encoded response. A part with a larger value is larger.
 	PartBytes = 256 << 10
-	// PageBytes is about how much is read from the store at a time. A response up to this size is not encoded in parts.
+	// PageBytes is about how much is read before encoding starts. A response up to this size is not encoded in parts.
 	PageBytes = 32 << 10
 	// keyOverheadBytes is by how much a key and its value can get longer at most when they are encoded.
 	keyOverheadBytes = 64
@@ -46,14 +45,41 @@ func (p *Encoder) Next() (data []byte, err error) {
 	} else {
 		data = (*partBuffers.Get().(*[]byte))[:0]
 	}
-	for len(p.KVs) > 0 && SpaceFor(p.KVs) <= cap(data)-len(data) {
-		data = appendKeys(data, p.KVs)
-		p.Keys += int64(len(p.KVs))
-		if p.KVs, err = p.Pages.Next(PageBytes); err != nil {
-			return nil, err
+	for i := range p.KVs {
+		data = keyvalue.AppendField(data, kvsField, p.KVs[i].Key, versionOf(&p.KVs[i]))
+	}
+	if p.Keys, p.KVs = p.Keys+int64(len(p.KVs)), nil; p.Pages.Ended {
+		return data, nil
+	}
+	err = p.Pages.scan(func(key []byte, v *kv.Version) bool {
+		space := len(key) + len(v.Value) + keyOverheadBytes
+		switch {
+		case len(p.KVs) > 0:
+			return false
+		case space <= cap(data)-len(data):
+			data = keyvalue.AppendField(data, kvsField, key, (*keyvalue.Version)(v))
+			p.Keys++
+		case p.Pages.covers(int64(space + keyInPageBytes)):
+			p.KVs = []kv.KeyValue{copyOf(key, v)}
+		default:
+			return false
 		}
+		return true
+	})
+	if err == nil && len(p.KVs) == 0 { // the next key is large, and has to be charged
+		p.KVs, err = p.Pages.Next(0)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return data, nil
+}
+
+func versionOf(k *kv.KeyValue) *keyvalue.Version {
+	return &keyvalue.Version{
+		Value: k.Value, CreateRevision: k.CreateRevision, ModRevision: k.ModRevision, Version: k.Version,
+		Lease: k.Lease,
+	}
 }
 
 func SpaceFor(kvs []kv.KeyValue) (bytes int) {
@@ -66,25 +92,13 @@ func SpaceFor(kvs []kv.KeyValue) (bytes int) {
 // EncodedBytes returns the size of the keys in an encoded response.
 func EncodedBytes(kvs []kv.KeyValue) (bytes int64) {
 	for i := range kvs {
-		n := proto.Size(etcdapi.KeyValue(&kvs[i]))
-		bytes += int64(1 + protowire.SizeBytes(n))
+		bytes += int64(keyvalue.FieldBytes(len(kvs[i].Key), versionOf(&kvs[i])))
 	}
 	return bytes
 }
 
 // kvsField is the number of the field kvs in RangeResponse.
 const kvsField = 2
-
-func appendKeys(data []byte, kvs []kv.KeyValue) []byte {
-	var message mvccpb.KeyValue // one for all
-	for i := range kvs {
-		etcdapi.FillKeyValue(&message, &kvs[i])
-		data = protowire.AppendTag(data, kvsField, protowire.BytesType)
-		data = binary.AppendUvarint(data, uint64(proto.Size(&message)))
-		data, _ = proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(data, &message) // cannot fail
-	}
-	return data
-}
 
 // PartPool takes the parts that gRPC has sent.
 type PartPool struct{}

@@ -3,9 +3,9 @@
 package ranges
 
 import (
+	"bytes"
 	"context"
 	"math"
-	"slices"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
@@ -43,72 +43,76 @@ func NewPager(ctx context.Context, s raftnode.Store, r kv.RangeRequest) *Pager {
 }
 
 // Next returns about bytesMax of keys. It returns none only at the end.
-func (p *Pager) Next(bytesMax int) (kvs []kv.KeyValue, err error) {
-	for len(kvs) == 0 && !p.Ended {
-		if kvs, err = p.page(bytesMax); err != nil {
-			return nil, err
+func (p *Pager) Next(bytesMax int) ([]kv.KeyValue, error) {
+	for !p.Ended {
+		before := *p
+		kvs, err := p.page(bytesMax)
+		need := memoryFor(kvs)
+		if err != nil || p.covers(need) {
+			return kvs, err
 		}
-	}
-	return kvs, nil
-}
-
-func (p *Pager) page(bytesMax int) ([]kv.KeyValue, error) {
-	p.Request.Limit = 0
-	if !HasFilters(&p.Request) { // with filters, more keys have to be seen than are wanted
-		p.Request.Limit = p.Wanted
-	}
-	page, err := p.read(bytesMax)
-	if err != nil {
-		return nil, err
-	}
-	p.Seen += page.Count
-	if p.Revision == 0 {
-		p.Revision = page.Revision
-		if p.Request.Revision <= 0 {
-			p.Request.Revision = page.Revision
-		}
-	}
-	if p.Unread = page.More; page.More {
-		last := page.KVs[len(page.KVs)-1].Key
-		p.Request.Key = append(last[:len(last):len(last)], 0)
-	}
-	kvs := page.KVs
-	if HasFilters(&p.Request) {
-		kvs = slices.DeleteFunc(kvs, func(k kv.KeyValue) bool { return !accepts(&p.Request, &k) })
-		if p.More = int64(len(kvs)) > p.Wanted; p.More {
-			kvs = kvs[:p.Wanted]
-		}
-		p.Ended = p.More || !page.More
-	} else {
-		p.More = page.More && int64(len(kvs)) == p.Wanted
-		p.Ended = p.More || !page.More
-	}
-	p.Wanted -= int64(len(kvs))
-	return kvs, nil
-}
-
-// read reads the next page, and charges it if it is larger than those before.
-func (p *Pager) read(bytesMax int) (kv.RangeResponse, error) {
-	for {
-		page, err := p.store.Page(p.Request, bytesMax)
-		need := int64(SpaceFor(page.KVs) + len(page.KVs)*keyInPageBytes)
-		if err != nil || need <= max(p.charged, SmallResponseBytes) {
-			return page, err
-		}
-		if page.More {
+		if p.Unread {
 			need *= 2 // the next page is read while this one is in memory
 		}
 		account, due := memory.Of(p.ctx), need-p.charged
 		if account.Take(due) == nil {
 			p.charged = need
-			return page, nil
+			return kvs, nil
 		}
 		// The page is read again, because many calls that wait with one each would hold what the budget has denied.
+		*p = before
 		if err := account.Await(p.ctx, due); err != nil {
-			return kv.RangeResponse{}, err
+			return nil, err
 		}
 		p.charged = need
 	}
+	return nil, nil
+}
+
+func (p *Pager) covers(bytes int64) bool { return bytes <= max(p.charged, SmallResponseBytes) }
+
+func memoryFor(kvs []kv.KeyValue) int64 { return int64(SpaceFor(kvs) + len(kvs)*keyInPageBytes) }
+
+// page copies the next keys until they take bytesMax, but at least one.
+func (p *Pager) page(bytesMax int) (kvs []kv.KeyValue, err error) {
+	err = p.scan(func(key []byte, v *kv.Version) bool {
+		if len(kvs) > 0 && bytesMax <= 0 {
+			return false
+		}
+		kvs, bytesMax = append(kvs, copyOf(key, v)), bytesMax-len(key)-len(v.Value)-keyOverheadBytes
+		return true
+	})
+	return kvs, err
+}
+
+func copyOf(key []byte, v *kv.Version) kv.KeyValue {
+	both := bytes.Join([][]byte{key, v.Value}, nil)
+	return kv.KeyValue{
+		Key: both[:len(key):len(key)], Value: both[len(key):], CreateRevision: v.CreateRevision,
+		ModRevision: v.ModRevision, Version: v.Version, Lease: v.Lease,
+	}
+}
+
+// scan offers the next keys that the client wants to take. The first one that it refuses stays unread.
+func (p *Pager) scan(take func(key []byte, v *kv.Version) bool) error {
+	p.Unread = false
+	revision, err := p.store.Scan(p.Request, func(key []byte, v *kv.Version) bool {
+		if accepts(&p.Request, v) {
+			if p.More = p.Wanted == 0; p.More || !take(key, v) {
+				p.Unread, p.Request.Key = true, bytes.Clone(key)
+				return false
+			}
+			p.Wanted--
+		}
+		p.Seen++
+		return true
+	})
+	if p.Ended = p.More || !p.Unread; p.Revision == 0 {
+		if p.Revision = revision; p.Request.Revision <= 0 {
+			p.Request.Revision = revision
+		}
+	}
+	return err
 }
 
 // keyInPageBytes is what a key of a page takes as a kv.KeyValue and as a message, besides what SpaceFor counts.
@@ -119,7 +123,7 @@ func HasFilters(r *kv.RangeRequest) bool {
 }
 
 // accepts reports whether a key passes the filters.
-func accepts(r *kv.RangeRequest, k *kv.KeyValue) bool {
+func accepts(r *kv.RangeRequest, k *kv.Version) bool {
 	within := func(n, least, most int64) bool { return (least == 0 || n >= least) && (most == 0 || n <= most) }
 	return within(k.ModRevision, r.MinModRevision, r.MaxModRevision) &&
 		within(k.CreateRevision, r.MinCreateRevision, r.MaxCreateRevision)
