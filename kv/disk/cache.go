@@ -23,6 +23,7 @@ func (f *folder) fitCache(m *pebble.Metrics) {
 	memtables := max((memtablesMax-1)*f.MemtableBytes, int64(m.MemTable.Size))
 	needed := cacheBytesLeast + tableExpansion*m.Total().TablesSize + memtables
 	f.unusedCache.set(f.cache, max(0, f.pebbleCacheBytes()-needed))
+	f.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesLeast+f.MemtableBytes)
 }
 
 // cacheReserve is a part of a cache that holds no blocks. Pebble has no other way to resize one.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -54,7 +55,8 @@ type folder struct {
 	last    uint64            // the highest number so far
 	open    map[uint64]*store // by number; with the last one the folder is closed
 
-	unusedCache cacheReserve
+	unusedCache       cacheReserve
+	valuesExceedCache atomic.Bool
 }
 
 func openFolder(o Options) (*folder, error) { return openFolderWith(o, (*folder).findCurrent) }

@@ -10,13 +10,14 @@ import (
 
 // reader is a kv.DiskReader.
 type reader struct {
-	s       *store
-	current int64            // revision
-	it      *pebble.Iterator // over the versions
-	others  []*pebble.Iterator
-	buf     []byte
-	v       kv.Stored // what visit is given
-	scratch []byte    // a value that has to outlast a move of the iterator
+	s        *store
+	current  int64            // revision
+	it       *pebble.Iterator // over the versions
+	others   []*pebble.Iterator
+	buf      []byte
+	v        kv.Stored       // what visit is given
+	uncached *uncachedValues // nil until it is needed
+	scratch  []byte          // a value that has to outlast a move of the iterator
 }
 
 // Read implements kv.Disk.
@@ -37,7 +38,7 @@ func (s *store) Read() (kv.DiskReader, error) {
 
 // Close implements kv.DiskReader.
 func (r *reader) Close() error {
-	err := r.it.Close()
+	err := errors.Join(r.uncached.close(), r.it.Close())
 	for _, it := range r.others {
 		err = errors.Join(err, it.Close())
 	}
@@ -71,7 +72,12 @@ func (r *reader) read(it *pebble.Iterator, value bool) (key []byte, err error) {
 
 // value reads the value of the version that was just parsed.
 func (r *reader) value(it *pebble.Iterator) (err error) {
-	if r.v.Value, err = it.ValueAndErr(); err != nil {
+	if r.v.Length >= uncachedBytesLeast && r.s.folder.valuesExceedCache.Load() {
+		r.v.Value, err = r.largeValue(it)
+	} else {
+		r.v.Value, err = it.ValueAndErr()
+	}
+	if err != nil {
 		return wrap(err)
 	}
 	if len(r.v.Value) != r.v.Length {

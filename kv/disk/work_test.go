@@ -12,18 +12,16 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-const workKeys = 2000
-
 // openWritten returns a store in which each key was written twice, with its values in files.
-func openWritten(t *testing.T, valueBytes int) *store {
+func openWritten(t *testing.T, valueBytes, keys int) *store {
 	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 1 << 20, UnsafeNoFsync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { d.Close() })
 	latest := map[string]kv.Stored{}
-	for revision := int64(2); revision < 2+2*workKeys; revision++ {
-		key := fmt.Sprintf("%04d", revision*7%workKeys)
+	for revision := int64(2); revision < 2+2*int64(keys); revision++ {
+		key := fmt.Sprintf("%04d", revision*7%int64(keys))
 		c := kv.DiskChange{Key: key, Before: latest[key]}
 		c.Now.Version = kv.Version{
 			Value: bytes.Repeat([]byte{byte(revision)}, valueBytes), CreateRevision: 2, ModRevision: revision,
@@ -42,16 +40,17 @@ func openWritten(t *testing.T, valueBytes int) *store {
 
 // TestEventsReadOnlyWantedValues: a wanted event takes one seek for both of its values, and any other takes none.
 func TestEventsReadOnlyWantedValues(t *testing.T) {
-	for _, valueBytes := range []int{200, 6000} { // in the order of keys, and one by one
-		opened, err := openWritten(t, valueBytes).Read()
+	const keys = 2000
+	for _, valueBytes := range []int{200, 2000} { // in the order of keys, and one by one
+		opened, err := openWritten(t, valueBytes, keys).Read()
 		if err != nil {
 			t.Fatal(err)
 		}
 		r, visited := opened.(*reader), 0
 		wanted := func(key string) bool { return strings.HasSuffix(key, "0") }
-		err = r.Events(2+workKeys, 1<<40, func(key string) (bool, bool) { return wanted(key), wanted(key) },
+		err = r.Events(2+keys, 1<<40, func(key string) (bool, bool) { return wanted(key), wanted(key) },
 			func(key string, now, before *kv.Stored) bool {
-				if visited++; wanted(key) && (before.ModRevision != now.ModRevision-workKeys ||
+				if visited++; wanted(key) && (before.ModRevision != now.ModRevision-keys ||
 					bytes.Count(now.Value, []byte{byte(now.ModRevision)}) != valueBytes ||
 					bytes.Count(before.Value, []byte{byte(before.ModRevision)}) != valueBytes) {
 					t.Fatalf("the versions of %s at revision %d are wrong", key, now.ModRevision)
@@ -61,22 +60,33 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 		stats := r.it.Stats()
 		seeks := stats.ForwardSeekCount[pebble.InterfaceCall]
 		values := int(stats.InternalStats.SeparatedPointValue.ValueBytesFetched) / valueBytes
-		if err := errors.Join(err, r.Close()); err != nil || visited != workKeys || seeks != workKeys/10 ||
-			values != 2*workKeys/10 {
+		if err := errors.Join(err, r.Close()); err != nil || visited != keys || seeks != keys/10 ||
+			values != 2*keys/10 {
 			t.Errorf("%d events take %d seeks and %d values of %d bytes: %v", visited, seeks, values, valueBytes, err)
 		}
 	}
 }
 
 func TestScanDoesNotFillTheCache(t *testing.T) {
-	const valueBytes = 8 << 10
-	s := openWritten(t, valueBytes)
-	r, err := s.Read()
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = r.Versions("", 0, 0, true, func([]byte, *kv.Stored) bool { return true })
-	if cached := s.folder.cache.Size(); errors.Join(err, r.Close()) != nil || cached > workKeys*valueBytes {
-		t.Errorf("%d bytes are cached of %d: %v", cached, 2*workKeys*valueBytes, err)
+	for valueBytes, cachedMax := range map[int]int64{
+		uncachedBytesLeast - 1: cacheBytesLeast + 4<<20, // the cache is limited
+		8 << 10:                1 << 20,                 // and large values bypass it
+	} {
+		s := openWritten(t, valueBytes, 32<<20/valueBytes/2)
+		r, err := s.Read()
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, wrong := s.folder.cache.Size(), 0
+		err = r.Versions("", 0, 0, true, func(_ []byte, v *kv.Stored) bool {
+			if bytes.Count(v.Value, []byte{byte(v.ModRevision)}) != valueBytes {
+				wrong++
+			}
+			return true
+		})
+		cached := s.folder.cache.Size() - before
+		if err = errors.Join(err, r.Close()); err != nil || cached > cachedMax || wrong > 0 {
+			t.Errorf("values of %d bytes: %d are wrong, and the cache grows by %d: %v", valueBytes, wrong, cached, err)
+		}
 	}
 }

@@ -1,0 +1,99 @@
+package disk
+
+import (
+	"context"
+	"reflect"
+	"unsafe"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage"
+	"github.com/cockroachdb/pebble/v2/sstable/blob"
+	sstblock "github.com/cockroachdb/pebble/v2/sstable/block"
+)
+
+// A store whose values exceed the block cache reads large ones into reused buffers. Through the cache, each would be
+// allocated, evict another block, and be collected, which takes as long as reading and decompressing it.
+//
+// Pebble does the same for compactions, but has no option for iterators. So uncachedValues takes the iterator's files
+// from two private fields. If a later Pebble lacks them, values are read through the cache, and a test fails.
+
+// uncachedBytesLeast is from which length on a value has few neighbors in its block that a cache could serve.
+const uncachedBytesLeast = blockBytes / 4
+
+var filesField, readersField = fetcherField[blob.FileMapping]("fileMapping"),
+	fetcherField[blob.ReaderProvider]("readerProvider")
+
+// fetcherField returns a getter for a private field, or nil if there is none of that name and type.
+func fetcherField[T any](name string) func(*blob.ValueFetcher) T {
+	field, ok := reflect.TypeFor[blob.ValueFetcher]().FieldByName(name)
+	if !ok || field.Type != reflect.TypeFor[T]() {
+		return nil
+	}
+	return func(f *blob.ValueFetcher) T { return *(*T)(unsafe.Add(unsafe.Pointer(f), field.Offset)) }
+}
+
+// uncachedValues reads the values of a reader's iterators, which all have the same files. It is closed before them.
+type uncachedValues struct {
+	fetcher blob.ValueFetcher
+	buffers sstblock.BufferPool
+}
+
+// largeValue is it.ValueAndErr. The result is valid until the next call.
+func (r *reader) largeValue(it *pebble.Iterator) ([]byte, error) {
+	v := it.LazyValue()
+	if v.Fetcher == nil || filesField == nil || readersField == nil { // it is in a memtable
+		return it.ValueAndErr()
+	}
+	theirs, ok := v.Fetcher.Fetcher.(*blob.ValueFetcher)
+	if !ok {
+		return it.ValueAndErr()
+	}
+	if r.uncached == nil {
+		u := new(uncachedValues)
+		u.buffers.Init(8) // a fetcher keeps a block of each of five files
+		readers := withBuffers(readersField(theirs).GetValueReader, &u.buffers)
+		u.fetcher.Init(filesField(theirs), readers, sstblock.ReadEnv{})
+		r.uncached = u
+	}
+	value, _, err := r.uncached.fetcher.FetchHandle(context.Background(), v.ValueOrHandle, v.Fetcher.BlobFileID,
+		v.Fetcher.Attribute.ValueLen, nil)
+	return value, err
+}
+
+func (u *uncachedValues) close() error {
+	if u == nil {
+		return nil
+	}
+	defer u.buffers.Release()
+	return u.fetcher.Close()
+}
+
+// readerProvider is a blob.ReaderProvider. It is generic because Pebble does not export the type of a file's number.
+type readerProvider[N any] func(context.Context, N) (blob.ValueReader, func(), error)
+
+func (p readerProvider[N]) GetValueReader(ctx context.Context, file N) (blob.ValueReader, func(), error) {
+	return p(ctx, file)
+}
+
+func withBuffers[N any](get readerProvider[N], buffers *sstblock.BufferPool) readerProvider[N] {
+	return func(ctx context.Context, file N) (blob.ValueReader, func(), error) {
+		r, release, err := get(ctx, file)
+		if err != nil {
+			return nil, nil, err
+		}
+		return bufferedReader{r, buffers}, release, nil
+	}
+}
+
+// bufferedReader leaves only a file's index to the cache.
+type bufferedReader struct {
+	blob.ValueReader
+	buffers *sstblock.BufferPool
+}
+
+func (r bufferedReader) ReadValueBlock(
+	ctx context.Context, env sstblock.ReadEnv, file objstorage.ReadHandle, block sstblock.Handle,
+) (sstblock.BufferHandle, error) {
+	env.BufferPool = r.buffers
+	return r.ValueReader.ReadValueBlock(ctx, env, file, block)
+}
