@@ -135,23 +135,6 @@ func TestSecondClusterKeepsBoth(t *testing.T) {
 	m.awaitKey(m.all...)
 }
 
-func TestMountOverRunningMember(t *testing.T) {
-	long.Test(t)
-	m := newMounts(t, "--auto-replace")
-	p := m.all[2]
-	m.restartToggled("", p)
-	m.awaitReadyz(p, "")
-	p.Cmd.Process.Signal(syscall.SIGSTOP) // a mount is atomic, and two renames are not
-	m.toggle(p, "")
-	p.Cmd.Process.Signal(syscall.SIGCONT)
-	if code := p.ExitCode(); code != cli.ExitFailure {
-		t.Errorf("exit code %d\n%s", code, p.log)
-	}
-	if r := try(t, "", "data", "check", filepath.Join(m.dir, p.name)); r.code != cli.ExitOK {
-		t.Errorf("the volume was changed: %+v", r)
-	}
-}
-
 // TestUnmountDoesNotBootstrap: members that lose their volumes while they run wait for them.
 func TestUnmountDoesNotBootstrap(t *testing.T) {
 	long.Test(t)

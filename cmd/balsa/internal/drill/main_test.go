@@ -184,3 +184,19 @@ func shrunk(p plan, limit time.Duration, fails func(plan) (story string, _ bool)
 	}
 	return p, story
 }
+
+func TestShrunk(t *testing.T) {
+	p := plan{Members: 3, Backup: true, Encrypt: true, AutoReplace: true, Origin: "etcd"}
+	for _, action := range []string{"compact", "wipe disks", "add a member", "recover", "compact", checkAction} {
+		p.Steps = append(p.Steps, step{Action: action, Crash: 1})
+	}
+	got, story := shrunk(p, time.Hour, func(q plan) (string, bool) {
+		text := q.encode()
+		return text, q.AutoReplace && strings.Contains(text, "wipe disks") && strings.Contains(text, "recover")
+	})
+	want := plan{Members: 3, AutoReplace: true}
+	want.Steps = []step{{Action: "wipe disks"}, {Action: "recover"}, {Action: checkAction}}
+	if got.encode() != want.encode() || story != want.encode() {
+		t.Errorf("shrunk to %s, with the story of %s", got.encode(), story)
+	}
+}
