@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"path"
@@ -224,6 +225,9 @@ func checkComplete(s datadir.State) error {
 	case datadir.Unreadable, datadir.Discarding, datadir.Unidentified, datadir.ForeignStore, datadir.RollingBack,
 		datadir.Restoring, datadir.Restored:
 		return s.Condition()
+	}
+	if s.LacksWAL && !s.Mirrored { // before the mirror is created, or the next start would take it for a new directory
+		return datadir.PromisesLost(fmt.Errorf("%s has no segments", path.Join(s.Dir, datadir.WALDir)))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -42,6 +43,11 @@ func TestMemberWithoutWALDoesNotStart(t *testing.T) {
 	for name, lose := range map[string]func(*member) error{
 		"summary deleted": func(m *member) error { return m.fs.Remove(summary) },
 		"summary corrupt": func(m *member) error { return m.fs.Flip(summary, 0, 1) },
+		"temporary file":  func(m *member) error { return m.fs.Rename(summary, "data/wal/wal-0000000000000003.tmp") },
+		"as 0.2.0 has left it": func(m *member) error {
+			return errors.Join(m.fs.Remove(summary), m.fs.Remove("data/history"),
+				directory.RemoveFiles(m.fs, "data/"+datadir.MirrorDir))
+		},
 	} {
 		for _, prefix := range []string{"wal-", "wal-0000000000000001"} {
 			c := newCluster(t, 3).startAll()

@@ -150,7 +150,7 @@ func (s *Shard) take() {
 
 // passTime gives the cores a tick, if it is time for one. Step gives them messages first. So after a pause of the
 // process they hear what arrived meanwhile before they conclude from the time that nobody has spoken. For the same
-// reason a long pause counts as one tick.
+// reason a long pause counts as one tick, besides those that catchUp has delivered.
 func (s *Shard) passTime(now time.Duration) {
 	if now < s.ticked+s.tick {
 		return

@@ -20,7 +20,7 @@ var (
 	}
 )
 
-// History is what a member remembers beyond its WAL. Losing it only weakens the detection.
+// History is what a member remembers beyond its WAL. Losing it weakens the detection, also of a lost WAL.
 type History struct {
 	Starts  []Start     // oldest first
 	Peers   []PeerStamp // in the order of their first stamps

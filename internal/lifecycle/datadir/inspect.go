@@ -74,6 +74,7 @@ type State struct {
 	Successor uint64      // if Fenced: the new cluster
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
 	LacksWAL  bool        // as in NoWAL, whatever the Kind
+	Mirrored  bool        // it has a copy of its identity, which 0.1.0 and 0.2.0 do not write
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
 	Origin       Origin   // of the cluster that it belongs to
@@ -93,6 +94,12 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	s = State{Dir: dir, Replacing: has(ReplacingName), HasEtcdFiles: has(EtcdFilesDir)}
 	if s.Manifest, s.Err = ReadManifest(fsys, dir); s.Err == nil {
 		if err := s.readMarkers(fsys, dir, names); err != nil {
+			return s, err
+		}
+		if s.Mirrored, err = exists(fsys, path.Join(dir, MirrorDir, IdentityName)); err != nil {
+			return s, err
+		}
+		if s.LacksWAL, err = s.lacksWAL(fsys, names); err != nil {
 			return s, err
 		}
 	}
@@ -120,7 +127,6 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	case has(Restore.Work) && isAlmostRestored(fsys, dir):
 		s.Kind = Restored
 	default:
-		s.LacksWAL, err = s.lacksWAL(fsys, has(SummaryName))
 		s.Kind = s.kindWithIdentity()
 	}
 	return s, err
@@ -139,15 +145,21 @@ func isAlmostRestored(fsys vfs.FS, dir string) bool {
 
 // lacksWAL reports whether a directory that had a WAL has no segments. The summary alone would not prove that: a full
 // disk removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
-func (s *State) lacksWAL(fsys vfs.FS, hasSummary bool) (bool, error) {
-	if has, err := hasFile(fsys, s.Dir, Segments); has || err != nil || hasSummary {
-		return !has, err
+func (s *State) lacksWAL(fsys vfs.FS, names []string) (bool, error) {
+	has, err := hasFile(fsys, s.Dir, Segments+"[0-9a-f]") // not a temporary file
+	switch {
+	case has || err != nil:
+		return false, err
+	// Releases without a history leave only the epoch. A current one may have crashed between that and its first WAL.
+	case slices.Contains(names, SummaryName), !s.Mirrored && HasRun(fsys, s.Dir):
+		return true, nil
 	}
-	history, err := ReadHistory(fsys, s.Dir, s.Identity)
+	history, err := historyFile.Read(fsys, s.Dir)
 	if errors.Is(err, ErrCorrupt) {
 		return true, nil
 	}
-	return len(history.Starts) > 0, err
+	// A forced new cluster keeps the incarnation and the WAL.
+	return len(history) >= identityBytes && identityOf(history).Incarnation == s.Incarnation, ioError(err)
 }
 
 func (s *State) kindWithIdentity() Kind {
