@@ -129,6 +129,11 @@ func (d *drill) check() {
 		d.cure()
 	}
 	d.crashIn = nil
+	for _, h := range d.hosts { // a crash that is still due would look like a broken promise
+		if h.server != nil && h.server.crashIn != nil {
+			h.server.crashIn.Store(-1)
+		}
+	}
 	if d.mayFork() {
 		d.mayLowerRevision = d.mayLowerRevision || !d.AutoRestore
 		d.adopt(d.members[0], d.promisedByAutoRestore(), "the faults")
