@@ -18,7 +18,7 @@
 //	                               <----  a byte now and then: a keepalive
 //
 // An idle dialer sends an empty keepalive frame twice per second, and the acceptor acknowledges what it reads with one
-// byte, at most ten times per second. Each side closes the connection after Config.IdleTimeout of silence. That detects
+// byte, about three times per second. Each side closes the connection after Config.IdleTimeout of silence. That detects
 // a peer that lost power, which TCP does not report while little or nothing is written. The byte also shows that
 // packets are being consumed: a peer whose handler is blocked for longer counts as unreachable.
 //

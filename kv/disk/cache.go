@@ -1,8 +1,6 @@
 package disk
 
 import (
-	"sync"
-
 	"github.com/cockroachdb/pebble/v2"
 )
 
@@ -14,29 +12,29 @@ const (
 	tableExpansion = 4
 )
 
-// fitCache limits the cache to what a store of this size needs.
-func (f *folder) fitCache(m *pebble.Metrics) {
+// fitCache limits the cache to what the open stores need. It is given the metrics of this one.
+func (s *store) fitCache(m *pebble.Metrics) {
+	f := s.folder
 	if f.Deterministic || f.SortDir != "" {
 		return
 	}
 	// Pebble takes memtables out of the cache. Without room for one more, each flush would evict all blocks.
 	memtables := max((memtablesMax-1)*f.MemtableBytes, int64(m.MemTable.Size))
-	needed := cacheBytesLeast + tableExpansion*m.Total().TablesSize + memtables
-	f.unusedCache.set(f.cache, max(0, f.pebbleCacheBytes()-needed))
-	f.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesLeast+f.MemtableBytes)
-}
-
-// cacheReserve is a part of a cache that holds no blocks. Pebble has no other way to resize one.
-type cacheReserve struct {
-	mu      sync.Mutex
-	release func()
-}
-
-func (r *cacheReserve) set(cache *pebble.Cache, bytes int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.release != nil {
-		r.release()
+	s.cacheBytes.Store(cacheBytesLeast + tableExpansion*m.Total().TablesSize + memtables)
+	unused := f.pebbleCacheBytes()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, open := range f.open {
+		unused -= open.cacheBytes.Load()
 	}
-	r.release = cache.Reserve(int(bytes))
+	f.reserveCache(max(0, unused))
+	s.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesLeast+f.MemtableBytes)
+}
+
+// reserveCache keeps blocks out of a part of the cache: Pebble has no other way to resize it. The caller holds f.mu.
+func (f *folder) reserveCache(bytes int64) {
+	if f.releaseCache != nil {
+		f.releaseCache()
+	}
+	f.releaseCache = f.cache.Reserve(int(bytes))
 }

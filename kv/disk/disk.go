@@ -24,7 +24,7 @@ type Options struct {
 	FS  vfs.FS // nil: the operating system's
 
 	// CacheBytes is for what is read, and MemtableBytes for what was written and is in no file yet, of which there can
-	// be four. Zero: 256 MiB and 32 MiB.
+	// be four. Zero: 256 MiB and 32 MiB. The cache grows with the keys, and takes that much only in a large store.
 	CacheBytes, MemtableBytes int64
 
 	Logger *slog.Logger // nil: slog.Default
@@ -77,6 +77,9 @@ type store struct {
 	manifestSynced, manifestChecked atomic.Pointer[manifestEnd] // see checkManifest
 
 	written atomic.Int64 // the revision up to which Pebble has all changes
+
+	cacheBytes        atomic.Int64 // see fitCache
+	valuesExceedCache atomic.Bool
 
 	pace   pace
 	counts counts
@@ -291,7 +294,7 @@ func (s *store) readState() error {
 		return err
 	}
 	s.written.Store(s.state.Current)
-	s.folder.fitCache(s.db.Metrics())
+	s.fitCache(s.db.Metrics())
 	return s.readCounts()
 }
 

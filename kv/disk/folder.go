@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -55,8 +54,7 @@ type folder struct {
 	last    uint64            // the highest number so far
 	open    map[uint64]*store // by number; with the last one the folder is closed
 
-	unusedCache       cacheReserve
-	valuesExceedCache atomic.Bool
+	releaseCache func() // see reserveCache
 }
 
 func openFolder(o Options) (*folder, error) { return openFolderWith(o, (*folder).findCurrent) }
@@ -175,7 +173,7 @@ func (f *folder) done(number uint64) (err error) {
 	}
 	if delete(f.open, number); len(f.open) == 0 {
 		f.closeCorrupt()
-		f.unusedCache.set(f.cache, 0)
+		f.reserveCache(0)
 		f.cache.Unref()
 		err = errors.Join(err, f.close())
 	}

@@ -119,7 +119,7 @@ func (s *store) flushEarly(bytes int64) {
 // crowded reports whether writes have to wait. It also tells the rests how far the merges lag.
 func (s *store) crowded() bool {
 	m := s.db.Metrics()
-	s.folder.fitCache(m)
+	s.fitCache(m)
 	s.pace.rests.fitMerges(int64(m.Levels[0].Sublevels), int64(m.DiskSpaceUsage()), s.State().Bytes-s.Trimmed())
 	// A compaction has two descriptors for each sublevel, and holds them whatever the size of the file cache.
 	sublevels := min(sublevelsMax, max(sublevelsLeast, s.folder.cachedFiles/3))

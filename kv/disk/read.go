@@ -72,7 +72,7 @@ func (r *reader) read(it *pebble.Iterator, value bool) (key []byte, err error) {
 
 // value reads the value of the version that was just parsed.
 func (r *reader) value(it *pebble.Iterator) (err error) {
-	if r.v.Length >= uncachedBytesLeast && r.s.folder.valuesExceedCache.Load() {
+	if r.v.Length >= uncachedBytesLeast && r.s.valuesExceedCache.Load() {
 		r.v.Value, err = r.largeValue(it)
 	} else {
 		r.v.Value, err = it.ValueAndErr()
