@@ -74,14 +74,18 @@ func medianText(values []float64) string {
 	return count(median(values))
 }
 
-// ratioText pairs the rounds. It skips those in which the base is zero, as CPU and memory are without /proc.
-func ratioText(values, base []float64) string {
-	var ratios []float64
+// roundRatios pairs the rounds. It skips those in which the base is zero, as CPU and memory are without /proc.
+func roundRatios(values, base []float64) (all []float64) {
 	for i := range min(len(values), len(base)) {
 		if base[i] > 0 {
-			ratios = append(ratios, values[i]/base[i])
+			all = append(all, values[i]/base[i])
 		}
 	}
+	return all
+}
+
+func ratioText(values, base []float64) string {
+	ratios := roundRatios(values, base)
 	switch len(ratios) {
 	case 0:
 		return ""

@@ -114,11 +114,16 @@ func runServer(ctx context.Context, args []string, stdout, stderr io.Writer) err
 	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, floor, and NAME=PATH for a balsa binary; "+
 		"a name that ends with -tls uses mTLS; ratios are to the first")
 	etcd := fs.String("etcd", "", "the `path` of etcd (default: build "+etcdProgram+" from Go modules, once)")
+	chart := fs.String("chart", "", "an SVG `file` for the ratios of the second system to the first in the load day")
 	if err := b.parse(fs, "Compare Balsa's server with etcd: three members of each, by turns.", nil, args); err != nil {
 		return err
 	}
 	if len(b.loads) == 0 || len(list(*systems)) == 0 {
 		return errors.New("-loads and -systems must not be empty")
+	}
+	hasDay := slices.ContainsFunc(b.loads, func(l serverLoad) bool { return l.name == "day" })
+	if *chart != "" && (!hasDay || len(list(*systems)) < 2) {
+		return errNoChart
 	}
 	return b.within(func() error {
 		engines, err := b.engines(ctx, list(*systems), *etcd)
@@ -126,7 +131,14 @@ func runServer(ctx context.Context, args []string, stdout, stderr io.Writer) err
 			return err
 		}
 		defer b.results.write(stdout)
-		return b.measure(ctx, engines)
+		if err := b.measure(ctx, engines); err != nil || *chart == "" {
+			return err
+		}
+		svg, err := b.results.dayChart()
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(*chart, svg, 0o644)
 	})
 }
 

@@ -21,6 +21,7 @@ const (
 	podsPrefix     = registryPrefix + "pods/"
 
 	objectBytesMin, objectBytesMax = 2 << 10, 20 << 10
+	namespaces                     = 50
 	eventBytes                     = 600
 	eventsPerLease                 = 1000 // the API server's default
 	// listPause is the time between two lists, each with a compaction. Kubernetes compacts every five minutes, which no
@@ -52,8 +53,7 @@ func (r *loadRun) kubernetes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	streams, err := r.watchers(ctx, serverMembers, serverMembers, &pb.WatchCreateRequest{Key: []byte(registryPrefix),
-		RangeEnd: prefixEnd(registryPrefix), StartRevision: first + 1, PrevKv: true})
+	streams, err := r.watchers(ctx, serverMembers, serverMembers, watchPrefix(registryPrefix, first))
 	if err != nil {
 		return err
 	}
@@ -84,6 +84,10 @@ func (k *kubeLoad) operate(ctx context.Context) error {
 	case n < 9:
 		return k.createEvent(ctx)
 	}
+	return k.get(ctx, object)
+}
+
+func (k *kubeLoad) get(ctx context.Context, object int) error {
 	response, err := k.client.kv().Range(ctx, &pb.RangeRequest{Key: objectKey(object)})
 	if err == nil && len(response.Kvs) != 1 {
 		return fmt.Errorf("key %s is missing", objectKey(object))
@@ -132,7 +136,7 @@ func (k *kubeLoad) createEvent(ctx context.Context) error {
 			return err
 		}
 	}
-	key := fmt.Appendf(nil, "%sevents/namespace-%02d/pod-%08x.%x", registryPrefix, n%50, rand.Uint32(), n)
+	key := fmt.Appendf(nil, "%sevents/namespace-%02d/pod-%08x.%x", registryPrefix, n%namespaces, rand.Uint32(), n)
 	put := &pb.PutRequest{Key: key, Value: objectValue(eventBytes), Lease: k.lease.Load()}
 	_, created, err := k.compareAndSwap(ctx, put, 0)
 	if err == nil && !created {
@@ -152,21 +156,28 @@ func (k *kubeLoad) grantLease(ctx context.Context) error {
 
 // list reads all objects in pages at one revision, which it returns.
 func (k *kubeLoad) list(ctx context.Context) (int64, error) {
-	kv := k.client.kv()
-	request := &pb.RangeRequest{Key: []byte(podsPrefix), RangeEnd: prefixEnd(podsPrefix), Limit: pageKeys}
-	for listed := 0; ; {
+	listed, revision, err := listPods(ctx, k.client.kv(), pageKeys, false)
+	if err == nil && listed != len(k.revisions) {
+		err = fmt.Errorf("list: got %d objects, want %d", listed, len(k.revisions))
+	}
+	return revision, err
+}
+
+// listPods reads pages of limit objects at one revision, or all objects at once if that is 0.
+func listPods(ctx context.Context, kv pb.KVClient, limit int64, keysOnly bool) (listed int, revision int64, _ error) {
+	request := &pb.RangeRequest{
+		Key: []byte(podsPrefix), RangeEnd: prefixEnd(podsPrefix), Limit: limit, KeysOnly: keysOnly,
+	}
+	for {
 		page, err := kv.Range(ctx, request)
 		if err != nil {
-			return 0, fmt.Errorf("list: %w", err)
+			return 0, 0, fmt.Errorf("list: %w", err)
 		}
 		request.Revision = cmp.Or(request.Revision, page.Header.Revision)
-		if listed += len(page.Kvs); page.More && len(page.Kvs) > 0 {
-			request.Key = append(page.Kvs[len(page.Kvs)-1].Key, 0)
-		} else if listed != len(k.revisions) {
-			return 0, fmt.Errorf("list: got %d objects, want %d", listed, len(k.revisions))
-		} else {
-			return request.Revision, nil
+		if listed += len(page.Kvs); !page.More || len(page.Kvs) == 0 {
+			return listed, request.Revision, nil
 		}
+		request.Key = append(page.Kvs[len(page.Kvs)-1].Key, 0)
 	}
 }
 
@@ -201,8 +212,10 @@ func (k *kubeLoad) listAndCompact(ctx context.Context, stop <-chan struct{}, adm
 }
 
 func objectKey(object int) []byte {
-	return fmt.Appendf(nil, "%snamespace-%02d/pod-%08d", podsPrefix, object%50, object)
+	return fmt.Appendf(nil, "%spod-%08d", namespacePrefix(object%namespaces), object)
 }
+
+func namespacePrefix(n int) string { return fmt.Sprintf("%snamespace-%02d/", podsPrefix, n) }
 
 // objectBytes spreads the sizes evenly on a logarithmic scale, so that small objects are more common than large ones.
 func objectBytes(object int) int {

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"compress/flate"
 	"context"
+	"encoding/xml"
+	"errors"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -39,14 +42,15 @@ func TestServer(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, l := range serverLoads {
-			if !strings.Contains(out, "  "+l.name+", 4 clients ") && !strings.Contains(out, "  "+l.name+" ") {
+			if !strings.Contains(out, "  "+l.name+", 4 clients ") && !strings.Contains(out, "  "+l.name+" ") &&
+				!strings.Contains(out, "  "+l.name+": ") {
 				t.Errorf("the table lacks %s:\n%s", l.name, out)
 			}
 		}
 	})
 	t.Run("TLS, users and profiles", func(t *testing.T) {
 		profiles := t.TempDir()
-		if _, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "get,kubernetes", "-tls", "-users",
+		if _, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "get,kubernetes,day", "-tls", "-users",
 			"-connections", "1", "-profile", profiles); err != nil {
 			t.Fatal(err)
 		}
@@ -219,6 +223,23 @@ func TestServerFlags(t *testing.T) {
 		err := run(context.Background(), strings.Fields(test.args), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q in it", test.args, err, test.want)
+		}
+	}
+}
+
+func TestDayChart(t *testing.T) {
+	var results ratioTable
+	for _, metric := range []string{dayCPU, dayMemory} {
+		results.add(daySection+"idle", metric, "etcd", 4)
+		results.add(daySection+"idle", metric, "balsa", map[string]float64{dayCPU: 1, dayMemory: 6}[metric])
+	}
+	svg, err := results.dayChart()
+	if err := errors.Join(err, xml.Unmarshal(svg, new(any))); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`class="less".*>0.25<`, `class="more".*>1.50<`, ">idle<"} {
+		if !regexp.MustCompile(want).Match(svg) {
+			t.Errorf("the chart lacks %s:\n%s", want, svg)
 		}
 	}
 }
