@@ -52,6 +52,7 @@ var remedies = []remedy{
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
 	{`restore that history`, (*drill).restoreIfLacking},
 	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
+	{`remove that setting`, (*drill).unnameHistory},
 	{`--backup-history`, (*drill).nameHistory},
 	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
 		func(d *drill, _ advice) bool { return d.fixS3() }},
@@ -278,8 +279,14 @@ func (d *drill) promote(a advice) bool {
 }
 
 func (d *drill) nameHistory(advice) bool {
-	flags := []string{"--backup-history", d.history}
-	if d.history == "" || slices.Equal(d.members[0].flags, flags) {
+	return d.history != "" && d.setFlags("--backup-history", d.history)
+}
+
+func (d *drill) unnameHistory(advice) bool { return d.setFlags() }
+
+// setFlags restarts all members with these additional flags, unless they have them.
+func (d *drill) setFlags(flags ...string) bool {
+	if !slices.ContainsFunc(d.members, func(h *host) bool { return !slices.Equal(h.flags, flags) }) {
 		return false
 	}
 	for _, h := range d.members {
