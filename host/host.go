@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"path"
@@ -227,7 +226,7 @@ func checkComplete(s datadir.State) error {
 		return s.Condition()
 	}
 	if s.LacksWAL && !s.Mirrored { // before the mirror is created, or the next start would take it for a new directory
-		return datadir.PromisesLost(fmt.Errorf("%s has no segments", path.Join(s.Dir, datadir.WALDir)))
+		return datadir.PromisesLost(directory.MissingWAL(s.Dir))
 	}
 	return nil
 }

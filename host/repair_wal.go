@@ -26,7 +26,7 @@ func (h *Host) openLog(missing bool) (*wal.Log, error) {
 	case err != nil || summary != "":
 	//mutant:false deleted-wal-starts-empty
 	case missing: // without a summary, wal.Open would start a new log, and this member would vote with it
-		summary, err = h.beginRebuild(options, &wal.CorruptError{File: h.walDir(), Reason: "it has no segments"})
+		summary, err = h.beginRebuild(options, directory.MissingWAL(h.config.Dir))
 	default:
 		log, cause := wal.Open(fsys, h.walDir(), options)
 		if !errors.Is(cause, wal.ErrCorrupt) {

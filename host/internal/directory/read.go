@@ -3,6 +3,7 @@ package directory
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -114,6 +115,9 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	} else if summary != "" {
 		return Stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", datadir.ErrCorrupt, dir)
 	}
+	if s, _ := datadir.Inspect(fsys, dir); s.LacksWAL { // without a summary, it would read as an empty log
+		return Stored{}, MarkCorrupt(MissingWAL(dir))
+	}
 	log, err := wal.Read(fsys, path.Join(dir, datadir.WALDir), wal.Options{
 		ID: o.Incarnation, Recovering: recovering, Summary: path.Join(dir, datadir.SummaryName),
 	})
@@ -126,6 +130,12 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 		return Stored{}, errors.Join(err, log.Close())
 	}
 	return Stored{fsys, dir, log, snapshots}, nil
+}
+
+// MissingWAL is the error for a data directory that had a WAL, and has no segments.
+func MissingWAL(dir string) error {
+	return fmt.Errorf("%w: %s has no segments (if its volume is not mounted, mount it)", wal.ErrCorrupt,
+		path.Join(dir, datadir.WALDir))
 }
 
 // readDir reads a locked data directory.

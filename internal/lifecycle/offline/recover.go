@@ -58,7 +58,7 @@ func (d *Dir) Read() (r recovery.Report, s *Salvaged, _ error) {
 		}
 	}
 	r = recovery.NewReport(readOnly, path, id)
-	r.Groups, r.Corrupt = []recovery.Group{g}, s.corrupt
+	r.Groups, r.Corrupt = []recovery.Group{g}, r.Corrupt || s.corrupt
 	r.Store = &recovery.Store{Auth: s.Store.Auth().Enabled(), Unreadable: s.Losses.Summary()}
 	r.Store.Revision, _ = s.Store.Revision()
 	r.Store.Keys, err = s.Keys()

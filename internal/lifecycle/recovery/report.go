@@ -129,6 +129,7 @@ func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
 	r := Report{
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
 		Fenced: s.Successor != 0, Stopped: len(s.Reverts)+len(s.LostWrites) > 0, Diverged: len(s.Divergences) > 0,
+		Corrupt: s.LacksWAL,
 	}
 	if len(s.LostWrites) > 0 {
 		r.LostWrite = s.LostWrites[0].Committed
