@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // TestRepairedMemberProtectsLostEntry: an entry is committed on n1 and n3, and then corrupted in the WAL of n3. If n3
@@ -45,8 +45,18 @@ func TestMemberWithoutWALDoesNotStart(t *testing.T) {
 		"summary corrupt": func(m *member) error { return m.fs.Flip(summary, 0, 1) },
 		"temporary file":  func(m *member) error { return m.fs.Rename(summary, "data/wal/wal-0000000000000003.tmp") },
 		"as 0.2.0 has left it": func(m *member) error {
-			return errors.Join(m.fs.Remove(summary), m.fs.Remove("data/history"),
-				directory.RemoveFiles(m.fs, "data/"+datadir.MirrorDir))
+			old := memfs.New()
+			err := old.MkdirAll("data")
+			for _, name := range []string{"data/identity", "data/epoch"} {
+				f, failed := m.fs.Open(name)
+				if failed != nil {
+					return failed
+				}
+				content, failed := io.ReadAll(io.NewSectionReader(f, 0, 1<<20))
+				err = errors.Join(err, failed, f.Close(), datadir.WriteFile(old, name, bytes.NewReader(content)))
+			}
+			m.fs = old
+			return err
 		},
 	} {
 		for _, prefix := range []string{"wal-", "wal-0000000000000001"} {

@@ -74,7 +74,7 @@ type State struct {
 	Successor uint64      // if Fenced: the new cluster
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
 	LacksWAL  bool        // as in NoWAL, whatever the Kind
-	Mirrored  bool        // it has a copy of its identity, which 0.1.0 and 0.2.0 do not write
+	Mirrored  bool        // it has MirrorDir, unlike one of 0.1.0 or 0.2.0; a full disk may leave that empty
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
 	Origin       Origin   // of the cluster that it belongs to
@@ -91,12 +91,9 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 		return s, err
 	}
 	has := func(name string) bool { return slices.Contains(names, name) }
-	s = State{Dir: dir, Replacing: has(ReplacingName), HasEtcdFiles: has(EtcdFilesDir)}
+	s = State{Dir: dir, Replacing: has(ReplacingName), Mirrored: has(MirrorDir), HasEtcdFiles: has(EtcdFilesDir)}
 	if s.Manifest, s.Err = ReadManifest(fsys, dir); s.Err == nil {
 		if err := s.readMarkers(fsys, dir, names); err != nil {
-			return s, err
-		}
-		if s.Mirrored, err = exists(fsys, path.Join(dir, MirrorDir, IdentityName)); err != nil {
 			return s, err
 		}
 		if s.LacksWAL, err = s.lacksWAL(fsys, names); err != nil {
