@@ -302,6 +302,7 @@ func (g *Group) noteFeatureLevel() {
 func (g *shardSide) reportMachine() {
 	now := g.report
 	now.VersionInUse, now.LacksState = max(g.CommandVersion(), g.featureLevel.Load()), g.refill.lacks.Load()
+	now.LacksState = now.LacksState || g.fetch.stalled > 2*g.raft.ElectionTicks() // see tickAhead
 	if now != g.report {
 		g.report = now
 		g.raft.ReportMachine(now)

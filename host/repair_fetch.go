@@ -44,6 +44,9 @@ type fetch struct {
 	epoch  uint64
 	ticks  int
 	target raft.Index // the log's last entry when it had caught up; zero until then
+
+	kept    raft.Index // the state machine's applied index, until the core knows that it is committed
+	stalled int        // ticks for which this member has led meanwhile
 }
 
 // beginFetch starts the repair of a group that is being joined.
@@ -58,7 +61,7 @@ func (g *Group) beginFetch(s raft.LogState, epoch uint64) error {
 	}
 	err := errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
 	g.fetch.err.Store(&err)
-	g.fetch.active, g.fetch.former, g.fetch.epoch = true, s.Former, epoch
+	g.fetch.active, g.fetch.former, g.fetch.epoch, g.fetch.kept = true, s.Former, epoch, g.onApplier.kept
 	if len(s.Former.Members.Members) > 0 {
 		g.fetch.members.Store(&raft.ConfigurationAt{Configuration: s.Former.Members})
 	}
@@ -97,6 +100,9 @@ func (g *Group) withFormerMembers(members []raft.Member) []raft.Member {
 // tickFetch asks for entries, and ends the repair once they are durable. Called by the shard.
 func (g *shardSide) tickFetch() {
 	f, h := &g.fetch, g.host
+	if f.kept != 0 {
+		g.tickAhead()
+	}
 	if !f.active {
 		return
 	}
@@ -116,6 +122,17 @@ func (g *shardSide) tickFetch() {
 	h.followMembers(g.Group, s.Configuration.Members)
 	h.repairs.addCaughtUp(g.Group)
 	h.preparer.poke()
+}
+
+// tickAhead makes a repaired leader hand over if it cannot commit. Its state machine is ahead of its commit index, so
+// it has no snapshot to send, and the members that need one may be needed for the quorum.
+func (g *shardSide) tickAhead() {
+	if f := &g.fetch; g.status.CommitIndex >= f.kept {
+		f.kept, f.stalled = 0, 0
+	} else if g.raft.Leader() == g.host.config.ID {
+		f.stalled++
+	}
+	g.reportMachine()
 }
 
 func (g *shardSide) askPeers() {
@@ -140,7 +157,7 @@ func (g *shardSide) askPeers() {
 func (g *shardSide) warnOfRepair() {
 	advice := `start the other members; if all are running, none has the lost entries: run "balsa recover plan"`
 	if g.raft.Leader() != 0 {
-		advice = "wait until it has caught up; if the leader runs 0.2.0 or older, then transfer leadership"
+		advice = "wait until it has caught up; if it makes no progress, restart the leader"
 	}
 	g.host.logger.Warn("repair has not completed", "group", uint64(g.id), "error", g.repairError(), "advice", advice)
 }
