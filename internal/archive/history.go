@@ -155,6 +155,18 @@ func Addresses(c raft.Configuration) (all []string) {
 	return all
 }
 
+// hasMostOf reports whether a full backup's configuration has a majority of some addresses, or there are none.
+func (h *header) hasMostOf(addresses []string) bool {
+	c, _ := raft.DecodeConfiguration(h.Configuration)
+	own, shared := Addresses(c), 0
+	for _, a := range addresses {
+		if slices.Contains(own, a) {
+			shared++
+		}
+	}
+	return len(own) == 0 || len(addresses) == 0 || 2*shared > len(addresses)
+}
+
 // isAt reports whether the history's cluster had one of some addresses. On a transport without any, all clusters have.
 func (h *history) isAt(addresses []string) bool {
 	own := h.addresses()

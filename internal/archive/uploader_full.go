@@ -61,13 +61,13 @@ func (u *Uploader) endFull(requested uint64, err error) {
 
 // due returns why a full backup is due, or nothing, and whether an audit is.
 func (u *Uploader) due() (reason string, audit bool) {
-	term := u.source.Leads()
+	term, here := u.source.Leads(), u.source.Addresses()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.fullReason(term), u.isAuditDue(term)
+	return u.fullReason(term, here), u.isAuditDue(term)
 }
 
-func (u *Uploader) fullReason(term raft.Term) string {
+func (u *Uploader) fullReason(term raft.Term, here []string) string {
 	mayRepair := u.since(u.audited.repairedAt) >= u.audited.repairPause
 	switch {
 	case term == 0 || term != u.term || u.since(u.failedAt) < u.backoff && u.requested == u.served:
@@ -82,6 +82,9 @@ func (u *Uploader) fullReason(term raft.Term) string {
 		return "request"
 	case u.audited.rekey && mayRepair:
 		return "keys"
+	// Only full backups record addresses. Without any in common, a restart would take this cluster for a clone.
+	case !u.full.hasMostOf(here) && u.shipped.Index > u.full.Last.Index:
+		return "members"
 	case u.since(u.full.Last.Time) >= u.options.FullInterval:
 		return "schedule"
 	case u.logBytes >= max(replayParts*int64(u.options.PartBytes), 2*u.full.Bytes):
