@@ -81,8 +81,8 @@ var kinds = map[Kind]struct {
 	Invalid:     {exit: 3},
 	Unreachable: {exit: 2},
 	Removed: {exit: 20, remedy: "If nobody has removed it, check that the other members have their volumes mounted: " +
-		"if they have bootstrapped again, {dir} may have the only copy of the data.\nTo add it back as a new member, " +
-		"move {dir} aside, and start it with --join {endpoints}"},
+		`if they have bootstrapped again or were reverted, {dir} may have the only copy: keep it, and run "balsa ` +
+		"recover plan\".\nTo add it back as a new member, move {dir} aside, and start it with --join {endpoints}"},
 	Fenced: {exit: 20, remedy: "If that command was interrupted on this host, run it again. Otherwise move {dir} " +
 		"aside, because it may have writes that the new cluster lacks, and start this server with --join"},
 	Lost: {21, true, "If its volume is not mounted, mount it, or point --data-dir at it. If another server uses this " +

@@ -45,13 +45,15 @@ var remedies = []remedy{
 	{`use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
-	{`If that cluster has replaced this one`, (*drill).chooseDirectory},
+	{`If that cluster has replaced this one|bootstrapped again or were reverted`, (*drill).chooseDirectory},
 	{`ompare the members' histories`, (*drill).compareHistories},
 	{`balsa recover`, (*drill).recoverIfNoQuorum},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
 	{`restore that history`, (*drill).restoreIfLacking},
 	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
+	{`name that one, or promote (\w{16})`,
+		func(d *drill, a advice) bool { return a.match[1] == d.history && d.promote(a) && d.restartExited(a) }},
 	{`remove that setting`, (*drill).unnameHistory},
 	{`--backup-history`, (*drill).nameHistory},
 	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
@@ -276,6 +278,13 @@ func (d *drill) restoreIfLacking(a advice) bool {
 
 func (d *drill) promote(a advice) bool {
 	return d.run(d.laptop, "backup", "promote", archiveURL, a.match[1]).code == 0
+}
+
+func (d *drill) restartExited(a advice) bool {
+	for _, h := range a.about {
+		d.restart(h)
+	}
+	return true
 }
 
 func (d *drill) nameHistory(advice) bool {

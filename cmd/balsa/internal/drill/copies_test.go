@@ -107,7 +107,7 @@ func (d *drill) homeless() []*write {
 	missing := filter(d.writes, func(w *write) bool { return !w.lost && !w.host.isTest })
 	production := filter(d.hosts, func(h *host) bool { return !h.isTest })
 	for _, h := range production {
-		if len(missing) > 0 {
+		if len(missing) > 0 && h.server != h.wipedUnder { // that one has its data only until it stops
 			missing = d.read(h, true).lacks(missing)
 		}
 	}
