@@ -86,8 +86,8 @@ func (d *drill) wipe(h *host) {
 // wipeRunning is rm -rf under a server.
 func (d *drill) wipeRunning(h *host) {
 	h.disturbed, h.wipedUnder = true, h.server
-	d.wipe(h)
-	if len(d.members) == 1 {
+	wasServing := d.read(h, true) != nil // one that is still starting creates a new directory
+	if d.wipe(h); wasServing && len(d.members) == 1 {
 		d.destroy(func() {
 			if d.sleep(3 * time.Second); h.server == h.wipedUnder && d.write(h) != nil {
 				d.fail(nothingLost, "%s still acknowledges writes, which go to deleted files", h)
