@@ -189,10 +189,6 @@ func (s *starter) run(ctx context.Context) (*server.Server, error) {
 		s.inheritOrigin(ctx, response{})
 	}
 	running, err := s.open(ctx)
-	if err != nil && s.state.Kind == datadir.NoWAL {
-		err = fmt.Errorf("%s has no segments: if its volume is not mounted, mount it: %w",
-			filepath.Join(s.Server.Dir, datadir.WALDir), err)
-	}
 	if running == nil {
 		return nil, err
 	}

@@ -185,7 +185,8 @@ func (d *drill) revert(h *host) {
 
 // restoreOver copies old files over the current ones, as tar and restic do.
 func (d *drill) restoreOver(h *host) {
-	if len(h.copies) == 0 {
+	// The writes on an unmounted WAL disk could not be counted once their directory has another history.
+	if len(h.copies) == 0 || h.unmounted[walMount] != "" {
 		return
 	}
 	d.say("  extract a file backup over the data directory of %s", h)
