@@ -93,10 +93,12 @@ func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, 
 	if len(r.responded) == 0 {
 		r.responded = s.seek(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	for _, peer := range r.responded {
-		ask := func(q string) (wire.Answer, error) { return (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, peer, q) }
+		ask := func(query string) (wire.Answer, error) {
+			ctx, cancel := context.WithTimeout(ctx, askTimeout) // each, or a member that is down would leave no time
+			defer cancel()
+			return (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, peer, query)
+		}
 		if theirs, is, _ := datadir.AskOrigin(ask); is && o.Index == 0 {
 			o, migrated = theirs, true
 		}
