@@ -47,11 +47,12 @@ func (t *ratioTable) dayChart() ([]byte, error) {
 		fmt.Fprintf(&body, `<text x="%d" y="%d" text-anchor="middle">%s</text><path d="M%[1]d %[4]dV%d"/>`+"\n",
 			center, dayChartTop-10, title, dayChartTop-4, y)
 	}
-	title := html.EscapeString(fmt.Sprintf("Phases of a Kubernetes day: %s relative to %s", t.systems[1], t.systems[0]))
+	title := html.EscapeString("Phases of a Kubernetes day: " + t.systems[1] + " relative to " + t.systems[0])
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="%s">`+
 		`<style>%s</style><rect width="100%%" height="100%%" fill="#fff"/>`+"\n"+
 		`<text x="8" y="20" style="font-weight:600">%[3]s</text>`+
-		`<text class="soft" x="%[5]d" y="20" text-anchor="end">Lower is better. Logarithmic scale.</text>`+"\n%s</svg>\n",
+		`<text class="soft" x="%[5]d" y="20" text-anchor="end">Lower is better. Logarithmic scale.</text>`+
+		"\n%s</svg>\n",
 		dayChartWidth, height, title, dayChartStyle, dayChartWidth-8, &body), nil
 }
 

@@ -3,7 +3,6 @@ package directory
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"path"
@@ -134,7 +133,7 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 
 // MissingWAL is the error for a data directory that had a WAL, and has no segments.
 func MissingWAL(dir string) error {
-	return fmt.Errorf("%w: %s has no segments (if its volume is not mounted, mount it)", wal.ErrCorrupt,
+	return errorf("%w: %s has no segments (if its volume is not mounted, mount it)", wal.ErrCorrupt,
 		path.Join(dir, datadir.WALDir))
 }
 
