@@ -225,7 +225,9 @@ func checkComplete(s datadir.State) error {
 		datadir.Restoring, datadir.Restored:
 		return s.Condition()
 	}
-	if s.LacksWAL && !s.Mirrored { // before the mirror is created, or the next start would take it for a new directory
+	// Before the mirror is created, or the next start would take it for a new directory. A fenced one, whose files an
+	// interrupted recovery may have moved, must not be replaced.
+	if s.LacksWAL && !s.Mirrored && s.Successor == 0 {
 		return datadir.PromisesLost(directory.MissingWAL(s.Dir))
 	}
 	return nil

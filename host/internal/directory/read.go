@@ -114,7 +114,9 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 	} else if summary != "" {
 		return Stored{}, errorf("%w: the WAL repair in %s was interrupted: start the member", datadir.ErrCorrupt, dir)
 	}
-	if s, _ := datadir.Inspect(fsys, dir); s.LacksWAL { // without a summary, it would read as an empty log
+	if lacks, err := datadir.LacksWAL(fsys, dir, o.Incarnation); err != nil {
+		return Stored{}, err
+	} else if lacks { // without a summary, it would read as an empty log
 		return Stored{}, MarkCorrupt(MissingWAL(dir))
 	}
 	log, err := wal.Read(fsys, path.Join(dir, datadir.WALDir), wal.Options{

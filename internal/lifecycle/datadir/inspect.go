@@ -96,7 +96,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 		if err := s.readMarkers(fsys, dir, names); err != nil {
 			return s, err
 		}
-		if s.LacksWAL, err = s.lacksWAL(fsys, names); err != nil {
+		if s.LacksWAL, err = LacksWAL(fsys, dir, s.Incarnation); err != nil {
 			return s, err
 		}
 	}
@@ -140,23 +140,24 @@ func isAlmostRestored(fsys vfs.FS, dir string) bool {
 	return err == nil && !slices.Contains(left, IdentityName)
 }
 
-// lacksWAL reports whether a directory that had a WAL has no segments. The summary alone would not prove that: a full
+// LacksWAL reports whether a directory that had a WAL has no segments. The summary alone would not prove that: a full
 // disk removes it, and so does "rm -r wal*". Each start records itself in the history once its WAL exists.
-func (s *State) lacksWAL(fsys vfs.FS, names []string) (bool, error) {
-	has, err := hasFile(fsys, s.Dir, Segments+"[0-9a-f]") // not a temporary file
-	switch {
-	case has || err != nil:
+func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
+	if has, err := hasFile(fsys, dir, Segments+"[0-9a-f]"); has || err != nil { // not a temporary file
 		return false, err
-	// Releases without a history leave only the epoch. A current one may have crashed between that and its first WAL.
-	case slices.Contains(names, SummaryName), !s.Mirrored && HasRun(fsys, s.Dir):
-		return true, nil
 	}
-	history, err := historyFile.Read(fsys, s.Dir)
+	names, err := List(fsys, dir)
+	has := func(name string) bool { return slices.Contains(names, name) }
+	// Releases without a history leave only the epoch. A current one may have crashed between that and its first WAL.
+	if err != nil || has(SummaryName) || !has(MirrorDir) && has(epochFile.Name) {
+		return err == nil, err
+	}
+	history, err := historyFile.Read(fsys, dir)
 	if errors.Is(err, ErrCorrupt) {
 		return true, nil
 	}
 	// A forced new cluster keeps the incarnation and the WAL.
-	return len(history) >= identityBytes && identityOf(history).Incarnation == s.Incarnation, ioError(err)
+	return len(history) >= identityBytes && identityOf(history).Incarnation == incarnation, ioError(err)
 }
 
 func (s *State) kindWithIdentity() Kind {
