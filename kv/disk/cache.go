@@ -18,7 +18,7 @@ func (s *store) fitCache(m *pebble.Metrics) {
 	if f.Deterministic || f.SortDir != "" {
 		return
 	}
-	// Pebble takes memtables out of the cache. Without room for one more, each flush would evict all blocks.
+	// Pebble takes memtables out of the cache. Without space for one more, each flush would evict all blocks.
 	memtables := max((memtablesMax-1)*f.MemtableBytes, int64(m.MemTable.Size))
 	s.cacheBytes.Store(cacheBytesLeast + tableExpansion*m.Total().TablesSize + memtables)
 	unused := f.pebbleCacheBytes()

@@ -3,6 +3,8 @@ package disk
 import (
 	"bytes"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
@@ -25,6 +27,24 @@ func TestCorruptManifestRecord(t *testing.T) {
 		t.Fatalf("the store opens at entry %d of 4", d.State().Index)
 	}
 	if !errors.Is(err, balsa.ErrCorrupt) {
+		t.Fatalf("got %v, want ErrCorrupt", err)
+	}
+}
+
+// TestMixedStores: a file backup that is extracted over a newer directory leaves the files of two stores.
+func TestMixedStores(t *testing.T) {
+	t.Parallel()
+	fs := memfs.New()
+	d := openSmall(t, fs, "d")
+	putMany(t, d, 10)
+	noError(t, errors.Join(d.Sync(), d.Close()))
+	names, err := fs.List("d/store-1")
+	noError(t, err)
+	blob := names[slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, blobSuffix) })]
+	table, err := fs.Create("d/store-1/" + strings.TrimSuffix(blob, blobSuffix) + tableSuffix)
+	noError(t, err)
+	noError(t, table.Close())
+	if _, err := Open(Options{Dir: "d", FS: fs, Deterministic: true}); !errors.Is(err, balsa.ErrCorrupt) {
 		t.Fatalf("got %v, want ErrCorrupt", err)
 	}
 }

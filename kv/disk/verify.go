@@ -23,6 +23,9 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if err != nil {
 		return unreadable(dir, err)
 	}
+	if err := checkFileNumbers(dir, names); err != nil {
+		return err
+	}
 	name, scan, err := readManifest(o.FS, dir)
 	if err != nil {
 		return err
@@ -57,6 +60,19 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if scan.torn {
 		s.logger.Warn("store: ignoring the last record of the MANIFEST; this is normal only after a crash",
 			"file", name, "offset", scan.end, "unlisted-files", orphans)
+	}
+	return nil
+}
+
+// checkFileNumbers rejects a table and a blob file with the same number, which only a mix of two stores has. Pebble
+// would know just one of them, and panic when it needs the other.
+func checkFileNumbers(dir string, names []string) error {
+	names = slices.Sorted(slices.Values(names))
+	for _, name := range names {
+		number, isBlob := strings.CutSuffix(name, blobSuffix)
+		if _, hasTable := slices.BinarySearch(names, number+tableSuffix); isBlob && hasTable {
+			return &damage{dir, fmt.Sprintf("%s and %s are from different stores", name, number+tableSuffix)}
+		}
 	}
 	return nil
 }

@@ -268,7 +268,10 @@ func (d *drill) recoverIfNoQuorum(a advice) bool {
 }
 
 func (d *drill) salvageLastCopy(a advice) bool {
-	return len(d.members) == 1 && d.salvageAndRestore(d.members[0])
+	if len(d.members) == 1 {
+		return d.salvageAndRestore(d.members[0])
+	}
+	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
 }
 
 func (d *drill) restoreIfLacking(a advice) bool {
