@@ -12,7 +12,8 @@ import (
 
 // Events are in the order of changes, and versions in the order of keys. So changes are read in parts: the events of a
 // part, then its versions in the order of keys, which costs a third less. Parts start with one change, and double while
-// their values are small. Copying large ones would cost more than the order saves.
+// little has to be copied: large values would cost more than the order saves. Changes, whose callers read the whole
+// history, keeps only the handle of a large value, and fetches it when it is visited.
 const (
 	changesMax      = 32768
 	changesBytesMax = 4 << 20 // of keys and values; values beyond are read one by one
@@ -36,12 +37,17 @@ type made struct {
 	value    bool // v is wanted with its value
 	previous bool // before is to be looked up, if the event does not suffice
 	both     bool // and is wanted with its value
-	read     bool // nothing is left to read
+	read     bool // nothing is left to seek
+	mayDefer bool // a large value may stay in its file until it is visited
+
+	deferred pebble.LazyValue // such a value; it has no Fetcher otherwise
+	fetcher  pebble.LazyFetcher
 }
 
 // Changes implements kv.DiskReader.
 func (r *reader) Changes(from, to int64, value bool, visit func(key []byte, v *kv.Stored) bool) error {
-	return r.changes(from, to, func(c *made) { c.value = value }, func(c *made) bool { return visit(c.key, &c.v) })
+	return r.changes(from, to, func(c *made) { c.value, c.mayDefer = value, value },
+		func(c *made) bool { return visit(c.key, &c.v) })
 }
 
 // Events implements the eventReader of package kv.
@@ -98,6 +104,8 @@ func (r *reader) visitPart(p *part, visit func(*made) bool) (goOn bool, err erro
 			scratch.bytes = r.scratch[:0]
 			err = r.readMade(c, r.it.SeekPrefixGE, &scratch) // unlike SeekGE, it uses the Bloom filters
 			r.scratch = scratch.bytes
+		} else if c.deferred.Fetcher != nil {
+			err = r.fetch(c.deferred, c.key, &c.v)
 		}
 		if err != nil || !visit(c) {
 			return false, err
@@ -108,13 +116,15 @@ func (r *reader) visitPart(p *part, visit func(*made) bool) (goOn bool, err erro
 
 // nextSize returns the size of the part after this one, whose size was n.
 func (p *part) nextSize(n int) int {
-	values, bytes := 0, 0
+	values, copied := 0, 0
 	for i := range p.changes {
-		if c := &p.changes[i]; c.value {
-			values, bytes = values+1, bytes+c.v.Length+len(c.before.Value)
+		if c := &p.changes[i]; c.deferred.Fetcher != nil {
+			values++
+		} else if c.value {
+			values, copied = values+1, copied+c.v.Length+len(c.before.Value)
 		}
 	}
-	if bytes > values*smallValueBytes {
+	if copied > values*smallValueBytes {
 		return 1
 	}
 	return min(2*n, changesMax)
@@ -151,7 +161,8 @@ func (p *part) keep(b []byte) []byte {
 
 // readPart reads the versions of the part, in the order of keys.
 func (r *reader) readPart(p *part) error {
-	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].read }); len(p.order) < 2 {
+	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].read }); len(p.order) == 0 ||
+		len(p.order) == 1 && !p.changes[p.order[0]].mayDefer {
 		return nil
 	}
 	slices.SortFunc(p.order, func(a, b int) int {
@@ -164,17 +175,36 @@ func (r *reader) readPart(p *part) error {
 		if len(p.bytes) > changesBytesMax {
 			return nil
 		}
-		c := &p.changes[i]
-		if err := r.readMade(c, r.it.SeekGE, p); err != nil {
+		if err := r.readAhead(&p.changes[i], p); err != nil {
 			return err
 		}
-		if c.read = true; c.previous {
+	}
+	return nil
+}
+
+// readAhead reads the versions of a change into p.
+func (r *reader) readAhead(c *made, p *part) error {
+	if c.read = true; !c.mayDefer {
+		err := r.readMade(c, r.it.SeekGE, p)
+		if c.previous {
 			c.before.Value = p.keep(c.before.Value)
 		} else {
 			c.v.Value = p.keep(c.v.Value)
 		}
+		return err
 	}
-	return nil
+	if err := r.readVersion(c.key, c.moment, false, r.it.SeekGE); err != nil {
+		return err
+	}
+	if v := r.it.LazyValue(); r.v.Length > smallValueBytes && blobFetcher(v) != nil {
+		c.v = r.v
+		c.deferred, p.bytes = v.Clone(p.bytes, &c.fetcher) // it is valid until the iterator is closed
+		return nil
+	}
+	err := r.value(r.it)
+	c.v = r.v
+	c.v.Value = p.keep(c.v.Value)
+	return err
 }
 
 // readMade reads the versions of a change. The value that it reads last is the iterator's, and p keeps the other.

@@ -51,8 +51,8 @@ func (g *guard) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	if strings.HasPrefix(g.PathBase(name), manifestPrefix) {
 		f.manifest = name
 	}
-	if g.bulk && isTable(name) {
-		f.buffer = make([]byte, 0, bulkWriteBytes)
+	if isTable(name) {
+		f.buffer = make([]byte, 0, tableWriteBytes)
 	}
 	g.do(func() (err error) {
 		f.File, err = g.FS.Create(name, category)
@@ -118,11 +118,11 @@ type guardedFile struct {
 	category vfs.DiskWriteCategory
 	manifest string // its path, if it is a MANIFEST
 	written  int64
-	buffer   []byte // only for the tables of a bulk load
+	buffer   []byte // only for tables
 }
 
-// bulkWriteBytes is the size of a bulk load's writes. Pebble's own 4 KiB would take half of its time.
-const bulkWriteBytes = 256 << 10
+// tableWriteBytes is the size of a write to a table. Pebble's own 4 KiB would take half of a flush's time.
+const tableWriteBytes = 256 << 10
 
 func (f *guardedFile) write(b []byte) {
 	f.g.do(func() error {
@@ -141,17 +141,18 @@ func (f *guardedFile) flush() {
 // Write lets other goroutines go first. A compaction would keep a CPU for ten milliseconds at a time, and the
 // steps of a write wait for one several times. It may also rest: see rest.go.
 func (f *guardedFile) Write(b []byte) (int, error) {
-	if f.buffer != nil {
-		if len(f.buffer)+len(b) > bulkWriteBytes {
-			f.flush()
-		}
-		f.buffer = append(f.buffer, b...)
-		return len(b), nil
+	if len(f.buffer)+len(b) > cap(f.buffer) {
+		f.flush()
 	}
-	f.write(b)
-	f.written += int64(len(b))
-	runtime.Gosched()
-	f.g.rests.after(f.category, len(b))
+	if len(b) > cap(f.buffer) {
+		f.write(b)
+	} else {
+		f.buffer = append(f.buffer, b...)
+	}
+	if f.written += int64(len(b)); !f.g.bulk {
+		runtime.Gosched()
+		f.g.rests.after(f.category, len(b))
+	}
 	return len(b), nil
 }
 

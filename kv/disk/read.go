@@ -71,17 +71,20 @@ func (r *reader) read(it *pebble.Iterator, value bool) (key []byte, err error) {
 }
 
 // value reads the value of the version that was just parsed.
-func (r *reader) value(it *pebble.Iterator) (err error) {
-	if r.v.Length >= uncachedBytesLeast && r.s.valuesExceedCache.Load() {
-		r.v.Value, err = r.largeValue(it)
+func (r *reader) value(it *pebble.Iterator) error { return r.fetch(it.LazyValue(), it.Key(), &r.v) }
+
+// fetch reads the value of a version. It is valid until the next call, or until the iterator moves.
+func (r *reader) fetch(value pebble.LazyValue, key []byte, v *kv.Stored) (err error) {
+	if v.Length >= uncachedBytesLeast && r.s.valuesExceedCache.Load() {
+		v.Value, err = r.largeValue(value)
 	} else {
-		r.v.Value, err = it.ValueAndErr()
+		v.Value, _, err = value.Value(nil)
 	}
 	if err != nil {
 		return wrap(err)
 	}
-	if len(r.v.Value) != r.v.Length {
-		return errKey(it.Key())
+	if len(v.Value) != v.Length {
+		return errKey(key)
 	}
 	return nil
 }

@@ -38,15 +38,21 @@ type uncachedValues struct {
 	buffers sstblock.BufferPool
 }
 
-// largeValue is it.ValueAndErr. The result is valid until the next call.
-func (r *reader) largeValue(it *pebble.Iterator) ([]byte, error) {
-	v := it.LazyValue()
-	if v.Fetcher == nil || filesField == nil || readersField == nil { // it is in a memtable
-		return it.ValueAndErr()
+// blobFetcher returns nil unless the value is in a blob file.
+func blobFetcher(v pebble.LazyValue) *blob.ValueFetcher {
+	if v.Fetcher == nil {
+		return nil
 	}
-	theirs, ok := v.Fetcher.Fetcher.(*blob.ValueFetcher)
-	if !ok {
-		return it.ValueAndErr()
+	f, _ := v.Fetcher.Fetcher.(*blob.ValueFetcher)
+	return f
+}
+
+// largeValue is v.Value. The result is valid until the next call.
+func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
+	theirs := blobFetcher(v)
+	if theirs == nil || filesField == nil || readersField == nil {
+		value, _, err := v.Value(nil)
+		return value, err
 	}
 	if r.uncached == nil {
 		u := new(uncachedValues)

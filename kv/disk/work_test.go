@@ -67,6 +67,25 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 	}
 }
 
+// TestChangesSeekInKeyOrder: the whole history is read with few loads of blocks of keys, although its values are large.
+func TestChangesSeekInKeyOrder(t *testing.T) {
+	const keys, valueBytes = 4000, 2000
+	opened, err := openWritten(t, valueBytes, keys).Read()
+	noError(t, err)
+	r, next := opened.(*reader), int64(2)
+	err = r.Changes(0, 1<<40, true, func(_ []byte, v *kv.Stored) bool {
+		if v.ModRevision != next || bytes.Count(v.Value, []byte{byte(next)}) != valueBytes {
+			t.Fatalf("got a wrong version for revision %d", next)
+		}
+		next++
+		return true
+	})
+	blocks := r.it.Stats().InternalStats.BlockBytes / blockBytes
+	if err := errors.Join(err, r.Close()); err != nil || next != 2+2*keys || blocks > keys/8 {
+		t.Errorf("%d versions take %d blocks: %v", next-2, blocks, err)
+	}
+}
+
 func TestScanDoesNotFillTheCache(t *testing.T) {
 	for valueBytes, cachedMax := range map[int]int64{
 		uncachedBytesLeast - 1: cacheBytesLeast + 4<<20, // the cache is limited
