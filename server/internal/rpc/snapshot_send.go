@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"hash"
+	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -36,10 +37,11 @@ type blobWriter struct {
 	stopped <-chan struct{} // closed when the member stops
 	urgent  func() bool     // reports whether writes wait for the snapshot's end
 
-	left   int64
-	sum    hash.Hash
-	blob   []byte
-	behind time.Duration // how far the client lags behind urgentBlobTime
+	left    int64
+	sum     hash.Hash
+	hashing sync.WaitGroup // SHA-256 can take as long as reading the store, so it runs beside that
+	blob    []byte
+	behind  time.Duration // how far the client lags behind urgentBlobTime
 }
 
 func (w *blobWriter) Write(p []byte) (written int, err error) {
@@ -51,15 +53,20 @@ func (w *blobWriter) Write(p []byte) (written int, err error) {
 		w.blob = append(w.blob, p[written:written+n]...)
 		written, w.left = written+n, w.left-int64(n)
 		if len(w.blob) == SnapshotBlobBytes || w.left == 0 {
-			w.sum.Write(w.blob)
-			err, w.blob = w.sendBlob(w.blob), nil
+			blob := w.blob
+			w.hashing.Wait()
+			w.hashing.Go(func() { w.sum.Write(blob) })
+			err, w.blob = w.sendBlob(blob), nil
 		}
 	}
 	return written, err
 }
 
 // finish sends the checksum, which etcdctl leaves at the end of the file.
-func (w *blobWriter) finish() error { return w.sendBlob(w.sum.Sum(nil)) }
+func (w *blobWriter) finish() error {
+	w.hashing.Wait()
+	return w.sendBlob(w.sum.Sum(nil))
+}
 
 // sendBlob sends in another goroutine, because only the end of the call interrupts a Send. The caller has pinned the
 // store, so a stalled client would otherwise block the member's shutdown. After an error the call must end.
