@@ -1,94 +1,63 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa"
 )
 
 // backupBench measures continuous backup to a directory, and restores.
 type backupBench struct {
-	serverBench
+	*runner
 	balsa, etcdutl string
-	parts          []string
 	megabytes      []int
 	restoreSize    int
 }
 
-func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	b := &backupBench{serverBench: serverBench{progress: stderr, keys: 10_000, size: valueBytes}}
-	if err := b.parse(args); err != nil {
+func runBackup(ctx context.Context, r *runner, args []string) error {
+	b := &backupBench{runner: r}
+	fs := flag.NewFlagSet("backup", flag.ContinueOnError)
+	names := fs.String("parts", "archive,restore", "a `list` of archive (throughput, lag) and restore (time, memory)")
+	sizes := fs.String("megabytes", "500,1000", "a `list` of sizes to restore")
+	fs.IntVar(&b.restoreSize, "size", 1024, "`bytes` of a restored value")
+	fs.StringVar(&b.balsa, "balsa", "", "the `path` of balsa (default: build the working tree)")
+	fs.StringVar(&b.etcdutl, "etcdutl", "", "the `path` of etcdutl, or none (default: build it from Go modules, once)")
+	defaults := map[string]string{"seconds": "8", "warm-up": "1"}
+	if err := r.parse(fs, "Measure continuous backup, and restores.", defaults, args); err != nil {
 		return err
 	}
-	return b.within(func() (err error) {
+	parts, partsErr := choose("part", *names, []string{"archive", "restore"})
+	var err error
+	b.megabytes, err = numbers("-megabytes", *sizes)
+	if err = cmp.Or(partsErr, err, within("-size", b.restoreSize, 1, mib/2)); err != nil {
+		return err
+	}
+	return r.run(func() (err error) {
 		if b.balsa == "" {
-			b.balsa = filepath.Join(b.work, "balsa")
-			err = buildServer(ctx, checkout, b.balsa)
+			b.balsa, err = r.buildTree(ctx)
 		}
-		if err == nil && slices.Contains(b.parts, "archive") {
-			err = b.archiving(ctx)
-			b.results.write(stdout)
+		if err == nil && slices.Contains(parts, "archive") {
+			err = inRounds(r, []string{"no archive", "archive"}, func(system string, _ int) error {
+				return r.inDirectory(func(dir string) error { return b.puts(ctx, system, dir) })
+			})
 		}
-		if err == nil && slices.Contains(b.parts, "restore") {
-			b.results = ratioTable{}
+		if err == nil && slices.Contains(parts, "restore") {
 			err = b.restores(ctx)
-			b.results.write(stdout)
 		}
 		return err
 	})
 }
 
-func (b *backupBench) parse(args []string) (err error) {
-	fs := flag.NewFlagSet("backup", flag.ContinueOnError)
-	fs.SetOutput(b.progress)
-	parts := fs.String("parts", "archive,restore", "a `list` of archive (throughput, lag) and restore (time, memory)")
-	sizes := fs.String("megabytes", "500,1000", "a `list` of sizes to restore")
-	seconds := fs.Float64("seconds", 8, "how long the puts are measured")
-	fs.IntVar(&b.restoreSize, "size", 1024, "`bytes` of a restored value")
-	fs.IntVar(&b.rounds, "rounds", 3, "how many times each system is measured")
-	fs.StringVar(&b.dir, "dir", os.TempDir(), "the `directory` for temporary data; it must be on a disk")
-	fs.StringVar(&b.balsa, "balsa", "", "the `path` of balsa (default: build the working tree)")
-	fs.StringVar(&b.etcdutl, "etcdutl", "", "the `path` of etcdutl, or none (default: build it from Go modules, once)")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	b.parts, b.length, b.clients, b.connections = list(*parts), secondsOf(*seconds), []int{256}, storeConnections
-	if slices.ContainsFunc(b.parts, func(p string) bool { return p != "archive" && p != "restore" }) {
-		return fmt.Errorf("-parts %q: choose archive, restore or both", *parts)
-	}
-	if b.restoreSize < 1 || b.restoreSize > mib/2 {
-		return fmt.Errorf("-size must be within 1..%d", mib/2)
-	}
-	b.megabytes, err = concurrencies("-megabytes", *sizes)
-	return errors.Join(err, b.check(fs.Args()))
-}
-
-// archiving measures puts without and with an archive.
-func (b *backupBench) archiving(ctx context.Context) error {
-	for round := 1; round <= b.rounds; round++ {
-		for _, system := range inTurns([]string{"no archive", "archive"}, round) {
-			fmt.Fprintf(b.progress, "round %d: puts, %s\n", round, system)
-			if err := b.puts(ctx, system); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (b *backupBench) puts(ctx context.Context, system string) (err error) {
-	dir := filepath.Join(b.work, "puts")
-	defer os.RemoveAll(dir)
+func (b *backupBench) puts(ctx context.Context, system, dir string) (err error) {
 	e, archive := engine{name: system, program: b.balsa, args: []string{"server"}}, filepath.Join(dir, "archive")
 	if system == "archive" {
 		e.args = append(e.args, "--backup-url", archive)
@@ -102,20 +71,21 @@ func (b *backupBench) puts(ctx context.Context, system string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.stop(syscall.SIGKILL)) }()
-	load := storeLoad{do: c.client.putAny(uint64(b.keys), b.size), clients: b.clients[0]}
+	load := storeLoad{do: c.client.putAny(10_000, valueBytes), clients: putClients}
 	run := func(d time.Duration) Result {
 		ctx, cancel := context.WithTimeout(ctx, d)
 		defer cancel()
 		return load.until(ctx)
 	}
-	run(b.length / 8)
+	run(b.warmUp)
 	cpu := c.cpu()
 	r := run(b.length)
-	if r.done == 0 || r.Failed > 0 {
-		return fmt.Errorf("%d puts failed: %s", r.Failed, r.FirstError)
+	if err := cmp.Or(r.err(), ctx.Err()); err != nil {
+		return err
 	}
-	section := fmt.Sprintf("put, %d clients", load.clients)
-	b.results.addResult(section, system, r, us(c.cpu()-cpu)/float64(r.done))
+	section := section{"put", putClients, "clients"}
+	r.CPUusPerOp = us(c.cpu()-cpu) / float64(max(r.done, 1))
+	b.results.addAll(section, system, r.figures())
 	if system != "archive" {
 		return nil
 	}

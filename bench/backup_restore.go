@@ -15,13 +15,11 @@ import (
 const etcdutlProgram = "etcdutl-3.7"
 
 // restores measures backups and restores of each size.
-func (b *backupBench) restores(ctx context.Context) error {
+func (b *backupBench) restores(ctx context.Context) (err error) {
 	if b.etcdutl == "" {
-		dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", etcdutlProgram)
-		if err != nil {
+		if b.etcdutl, err = buildEtcd(ctx, etcdutlProgram); err != nil {
 			return err
 		}
-		b.etcdutl = filepath.Join(dir, etcdutlProgram)
 	}
 	dir := filepath.Join(b.work, "restore")
 	file, archive, target := filepath.Join(dir, "db"), filepath.Join(dir, "archive"), filepath.Join(dir, "target")
@@ -30,20 +28,19 @@ func (b *backupBench) restores(ctx context.Context) error {
 		"snapshot": {b.balsa, "snapshot", "restore", file, "--data-dir", target},
 		"archive":  {b.balsa, "backup", "restore", archive, "--data-dir", target},
 	}
-	if b.results.systems = []string{"etcdutl", "snapshot", "archive"}; b.etcdutl == "none" {
-		b.results.systems = b.results.systems[1:]
+	systems := []string{"etcdutl", "snapshot", "archive"}
+	if b.etcdutl == "none" {
+		systems = systems[1:]
 	}
 	for _, megabytes := range b.megabytes {
 		if err := errors.Join(os.RemoveAll(dir), b.backUp(ctx, megabytes, dir, file, archive)); err != nil {
 			return err
 		}
-		for round := 1; round <= b.rounds; round++ {
-			for _, system := range inTurns(b.results.systems, round) {
-				err := b.command(ctx, fmt.Sprintf("restore of %d MB", megabytes), system, commands[system]...)
-				if err = errors.Join(err, os.RemoveAll(target)); err != nil {
-					return err
-				}
-			}
+		if err := inRounds(b.runner, systems, func(system string, _ int) error {
+			err := b.command(ctx, section{"restore", float64(megabytes), "MB"}, system, commands[system]...)
+			return errors.Join(err, os.RemoveAll(target))
+		}); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -52,7 +49,7 @@ func (b *backupBench) restores(ctx context.Context) error {
 // backUp fills a member in scattered key order. It restarts the member for each kind of backup, which resets its peak
 // memory.
 func (b *backupBench) backUp(ctx context.Context, megabytes int, dir, file, archive string) error {
-	section := fmt.Sprintf("backup of %d MB", megabytes)
+	section := section{"backup", float64(megabytes), "MB"}
 	keys := uint64(megabytes) * 1e6 / uint64(keyBytes+b.restoreSize)
 	fmt.Fprintf(b.progress, "writing %d keys\n", keys)
 	ports, err := freePorts(2)
@@ -90,8 +87,7 @@ func (b *backupBench) backUp(ctx context.Context, megabytes int, dir, file, arch
 }
 
 // command measures a process. It polls the peak memory, because getrusage would include that of this process.
-func (b *backupBench) command(ctx context.Context, section, system string, command ...string) error {
-	fmt.Fprintf(b.progress, "%s: %s\n", section, system)
+func (b *backupBench) command(ctx context.Context, section section, system string, command ...string) error {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

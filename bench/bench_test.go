@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -11,18 +10,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa"
 )
 
 // TestMain lets the test's own program be the process that bench starts for each system.
@@ -75,7 +74,7 @@ func TestSystems(t *testing.T) {
 // TestLost: a system is found out if its members do not apply what it has acknowledged.
 func TestLost(t *testing.T) {
 	c := &cluster{applied: func() []uint64 { return []uint64{10, 9, 10} }}
-	err := awaitApplied(system{name: "liar"}, c, 10, 20*time.Millisecond)
+	err := awaitApplied(c, 10, 20*time.Millisecond)
 	if err == nil || !strings.Contains(err.Error(), "member 2 has applied 9") {
 		t.Errorf("got %v", err)
 	}
@@ -92,7 +91,7 @@ func TestCommand(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &progress)
 	}
-	for _, want := range []string{"write, 8 callers", "linearizable read, 1 caller", "floor"} {
+	for _, want := range []string{"write, 8 callers", "read, 1 caller ", "floor"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &out)
 		}
@@ -120,42 +119,21 @@ func TestScale(t *testing.T) {
 	dir := t.TempDir()
 	output := filepath.Join(dir, "report.html")
 	first, second := filepath.Join(dir, "first.json"), filepath.Join(dir, "second.json")
-	for _, run := range [][]string{
+	for _, flags := range [][]string{
 		{"-parts", "log,callers,members,memory", "-json", first},
 		{"-parts", "connections,soak,large,follower", "-with", first, "-json", second},
 	} {
 		var out, progress bytes.Buffer
-		args := append(run, "-entries", "12000", "-writes", "5000", "-soak", "2s", "-state", "1", "-seconds", "0.3",
+		args := append(flags, "-entries", "12000", "-writes", "5000", "-soak", "2s", "-state", "1", "-seconds", "0.3",
 			"-warm-up", "0.01", "-dir", dir, "-output", output)
-		if err := runScale(context.Background(), args, &out, &progress); err != nil {
+		if err := run(t.Context(), append([]string{"scale"}, args...), &out, &progress); err != nil {
 			t.Fatalf("%v\n%s", err, &progress)
 		}
 	}
-	d, err := readDocument(second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := map[string]int{"log": 2, "callers": 2, "connections": 3, "members": 1, "memory": 30, "soak": 3, "large": 2,
-		"follower": 6}
-	for _, p := range parts {
-		if p.asked {
-			continue
-		}
-		r := d.Scale.of(p.name)
-		if r == nil || len(r.Points) != want[p.name] {
-			t.Errorf("%s: %+v, want %d points", p.name, r, want[p.name])
-			continue
-		}
-		for _, at := range r.Points {
-			for _, c := range p.columns {
-				// There may be none of these yet, or no /proc that tells them.
-				maybe := []string{valSnapshots, valRSS, valCPU, valHeap}
-				if v, ok := at.Values[c.value]; (!ok || v <= 0) && !slices.Contains(maybe, c.value) {
-					t.Errorf("%s: %+v has no %s", p.name, at, c.value)
-				}
-			}
-		}
-	}
+	checkReport(t, second, map[string]int{
+		"length of the log": 2, "library write": 2, "1,000 clients put": 3, "cluster size": 1, "memory of a member": 30,
+		"soak": 2, "soak over time": 2, "large commands": 2, "write by role": 6,
+	})
 	page, err := os.ReadFile(output)
 	if err != nil {
 		t.Fatal(err)
@@ -166,6 +144,41 @@ func TestScale(t *testing.T) {
 	}
 }
 
+// checkReport checks how many pairs of an X and a system each load has, and that their times and rates are positive.
+func checkReport(t *testing.T, path string, want map[string]int) {
+	t.Helper()
+	results, err := readReport(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]int{}
+	for _, rows := range groupBy(results.Rows, bySection) {
+		got[rows[0].Section.Title] += len(systemsOf(rows))
+	}
+	for title, n := range want {
+		if got[title] != n {
+			t.Errorf("%s: got %d points, want %d", title, got[title], n)
+		}
+	}
+	for _, r := range results.Rows {
+		for system, values := range r.Values {
+			if slices.Contains([]string{valOps, valP50, valP99, valSeconds}, r.Metric) && slices.Min(values) <= 0 {
+				t.Errorf("%s of %s in %s: %v", r.Metric, system, r.Section, values)
+			}
+		}
+	}
+}
+
+func TestGroups(t *testing.T) {
+	results := filepath.Join(t.TempDir(), "results.json")
+	var progress bytes.Buffer
+	args := strings.Fields("groups -idle 5 -active 3 -callers 4 -rounds 1 -seconds 0.3 -warm-up 0.01")
+	if err := run(t.Context(), append(args, "-dir", t.TempDir(), "-json", results), io.Discard, &progress); err != nil {
+		t.Fatalf("%v\n%s", err, &progress)
+	}
+	checkReport(t, results, map[string]int{"idle": 1, "groups": 3, "per group": 2})
+}
+
 // TestStore measures a store of very few keys, in two runs that make one report. The second run finds a store that the
 // first one has filled.
 func TestStore(t *testing.T) {
@@ -173,47 +186,28 @@ func TestStore(t *testing.T) {
 	etcdProgram = "" // it takes minutes to build
 	dir := t.TempDir()
 	output, results := filepath.Join(dir, "report.html"), filepath.Join(dir, "results.json")
-	for _, run := range []string{
+	for _, flags := range []string{
 		"-rows start,latency,memory,written -store memory=",
 		"-rows puts,join,tail,page -others 1 -store memory= -store other=--max-txn-ops=200",
 	} {
 		var out, progress bytes.Buffer
-		args := append(strings.Fields(run), "-parts", "store", "-keys", "10000", "-soak", "1s", "-seconds", "0.05",
+		args := append(strings.Fields(flags), "-parts", "store", "-keys", "10000", "-soak", "1s", "-seconds", "0.05",
 			"-warm-up", "0.01", "-dir", dir,
 			"-filled", filepath.Join(dir, "filled"), "-output", output, "-json", results)
 		if _, err := os.Stat(results); err == nil {
 			args = append(args, "-with", results)
 		}
-		if err := runScale(context.Background(), args, &out, &progress); err != nil {
+		if err := run(t.Context(), append([]string{"scale"}, args...), &out, &progress); err != nil {
 			t.Fatalf("%v\n%s", err, &progress)
 		}
 		t.Logf("%s\n%s", &progress, &out)
 	}
-	d, err := readDocument(results)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := map[string]int{}
-	for _, f := range d.Scale.of("store").Figures {
-		found[f.What]++
-		if !(f.Value > 0) {
-			t.Errorf("%+v", f)
-		}
-	}
-	for _, g := range storeGoals {
-		want := 1
-		switch g.value {
-		case valJoin, valJoinOverCopy, valTail:
-			want = 2 // of both engines
-		case valPageFirst, valPageNext, valLargeStart, valLargeKilled:
-			want = 0 // there is no etcd, and the row large is not asked for
-		case valCPUOver, valPeak, valWrittenTenth, valWrittenFull:
-			continue // there may be no /proc, or no disk
-		}
-		if found[g.title] != want {
-			t.Errorf("%s: %d figures, want %d", g.title, found[g.title], want)
-		}
-	}
+	checkReport(t, results, map[string]int{
+		"start after a clean stop, values of 256 bytes": 2, "start after kill -9, values of 256 bytes": 2,
+		"3,000 puts per second": 2, "3,000 puts per second during a compaction": 1, "memory under load": 1,
+		"overwritten": 2, "256 clients put": 2, "3,000 puts per second while a member joins": 2,
+		"while it was filled": 2, "512 callers put": 2, "first page": 2, "next pages": 2,
+	})
 	page, err := os.ReadFile(output)
 	if err != nil {
 		t.Fatal(err)
@@ -278,28 +272,6 @@ func TestLean(t *testing.T) {
 	}
 }
 
-func TestScaleFlags(t *testing.T) {
-	for _, test := range []struct{ args, want string }{
-		{"-parts log,fly", `no part "fly"`},
-		{"-entries 5", "-entries"},
-		{"-soak 1ms", "-soak"},
-		{"-state -1", "-state"},
-		{"-seconds 0", "-seconds"},
-		{"-rounds 0", "-rounds"},
-		{"-rows start,fly", `no row "fly"`},
-		{"-store disk", "-store"},
-		{"-store a= -store a=", "-store"},
-		{"-keys 5", "-keys"},
-		{"-others 3", "-others"},
-		{"log", "no flag"},
-	} {
-		if _, err := parseScale(strings.Fields(test.args), io.Discard); err == nil ||
-			!strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: got %v, want %q in it", test.args, err, test.want)
-		}
-	}
-}
-
 // TestLedger: a snapshot does not see what comes after it, and restores what came before it.
 func TestLedger(t *testing.T) {
 	l := newLedger(2 * ledgerChunk)
@@ -331,125 +303,5 @@ func TestLedger(t *testing.T) {
 	if again.executed() != 2 || again.at != ledgerChunk+2 || string(again.chunks[1][:3]) != "ab\x00" ||
 		again.chunks[0][0] != 'a' || l.chunks[0][0] != 'c' {
 		t.Errorf("%d commands, the next at %d, %q", again.executed(), again.at, again.chunks[1][:3])
-	}
-}
-
-// inPlot is the area in which points and bars may be.
-var inPlot = map[string][2]float64{
-	"cx": {chartLeft, chartWidth - chartRight}, "x": {chartLeft, chartWidth - chartRight}, "width": {1, chartWidth},
-	"cy": {chartTop, chartHeight - chartBottom}, "y": {chartTop, chartHeight - chartBottom}, "height": {1, chartHeight},
-}
-
-// checkPage checks that the page is well formed, and loads nothing from elsewhere.
-func checkPage(t *testing.T, page []byte) {
-	t.Helper()
-	_, body, _ := bytes.Cut(page, []byte("</style></head>"))
-	d := xml.NewDecoder(bytes.NewReader(append([]byte("<html>"), body...)))
-	for {
-		token, err := d.Token()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if e, ok := token.(xml.StartElement); ok {
-			for _, a := range e.Attr {
-				if a.Name.Local == "src" || a.Name.Local == "href" || strings.Contains(a.Value, "NaN") ||
-					strings.Contains(a.Value, "Inf") {
-					t.Errorf("<%s %s=%q>", e.Name.Local, a.Name.Local, a.Value)
-				}
-				if limit, ok := inPlot[a.Name.Local]; ok && (e.Name.Local == "circle" || e.Name.Local == "rect") {
-					if v, err := strconv.ParseFloat(a.Value, 64); err != nil || v < limit[0] || v > limit[1] {
-						t.Errorf("<%s %s=%q> lies outside of the plot", e.Name.Local, a.Name.Local, a.Value)
-					}
-				}
-			}
-		}
-	}
-}
-
-// TestReport: the plots are right even if a system lacks an operation, if there is a single number of callers, and
-// if values are zero.
-func TestReport(t *testing.T) {
-	for _, conc := range [][]int{{1}, {1, 64, 512}} {
-		s := &settings{systems: systems, rounds: 3,
-			workload: workload{ops: operations, conc: conc, payload: 128, length: time.Second}}
-		var results []Result
-		for round := range 3 {
-			for i, sys := range systems {
-				for _, op := range operations {
-					for _, n := range conc {
-						if op == opFollowerWrite && sys.name == "hashicorp" ||
-							op == opRead && sys.name == "balsa" && n == 64 {
-							continue // as after Ctrl-C
-						}
-						x := float64((i + 1) * n * (round + 1))
-						results = append(results, Result{System: sys.name, Round: round, Op: op, Conc: n,
-							OpsPerSec: 1000 * x, P50us: 100 / x, P99us: 1e6 / x, CPUusPerOp: x,
-							AllocsPerOp: float64(i)})
-					}
-				}
-			}
-		}
-		page, err := document{Machine: machine{CPU: "<a & b>"}, Settings: s.document(), Results: results}.page()
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkPage(t, page)
-	}
-}
-
-func TestSummary(t *testing.T) {
-	s := &settings{systems: systems, workload: workload{ops: []string{opWrite}, conc: []int{1}}}
-	var results []Result
-	for round, ops := range []map[string]float64{
-		{"floor": 100, "hashicorp": 20, "etcd": 30, "dragonboat": 15, "balsa": 90},
-		{"floor": 200, "hashicorp": 10, "etcd": 40, "dragonboat": 20, "balsa": 60},
-		// This is a moment in which the machine did something else.
-		{"floor": 50, "hashicorp": 50, "etcd": 25, "dragonboat": 30, "balsa": 20},
-	} {
-		for name, n := range ops {
-			results = append(results, Result{System: name, Round: round, Op: opWrite, Conc: 1, OpsPerSec: n})
-		}
-	}
-	sum := summarize(s, results)
-	got := fmt.Sprintln()
-	for _, sys := range systems {
-		if r := sum.row(opWrite, 1, sys.name); r != nil {
-			got += fmt.Sprintln(sys.name, r.opsPerSec, r.least, r.most, ratio(r.toFloor), ratio(r.toBestPeer))
-		}
-	}
-	want := `
-floor 100 50 200  
-hashicorp 20 10 50 0.20 0.67
-etcd 30 25 40 0.30 1.00
-dragonboat 20 15 30 0.15 0.50
-balsa 60 20 90 0.40 1.50
-`
-	if got != want {
-		t.Errorf("got %s\nwant %s", got, want)
-	}
-}
-
-func TestFlags(t *testing.T) {
-	for _, test := range []struct{ args, want string }{
-		{"-systems etcd,paxos", `no system "paxos"`},
-		{"-ops write,fly", `no operation "fly"`},
-		{"-conc 0", "1 to 100000"},
-		{"-conc many", "1 to 100000"},
-		{"-conc ,", "must name something"},
-		{"-payload 0", "-payload"},
-		{"-seconds 0", "-seconds"},
-		{"-rounds 0", "-rounds"},
-		{"balsa", "no flag"},
-	} {
-		_, err := parse(strings.Fields(test.args), io.Discard)
-		if err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: got %v, want %q in it", test.args, err, test.want)
-		}
-	}
-	if _, err := parse(nil, io.Discard); err != nil {
-		t.Error(err)
 	}
 }

@@ -17,6 +17,13 @@ func buildServer(ctx context.Context, tree, program string) error {
 	return buildGo(ctx, filepath.Join(tree, "cmd", "balsa"), program)
 }
 
+// buildTree builds the balsa binary from the checkout, and returns its path.
+func (r *runner) buildTree(ctx context.Context) (string, error) {
+	fmt.Fprintln(r.progress, "building the working tree")
+	program := filepath.Join(r.work, "balsa")
+	return program, buildServer(ctx, checkout, program)
+}
+
 func buildGo(ctx context.Context, dir, program string) error {
 	program, err := filepath.Abs(program)
 	if err != nil {
@@ -28,10 +35,10 @@ func buildGo(ctx context.Context, dir, program string) error {
 	return nil
 }
 
-// buildEtcd returns the path of etcd. The first call on a machine builds it from Go modules, which takes minutes.
-func buildEtcd(ctx context.Context) (string, error) {
-	dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", etcdProgram)
-	return filepath.Join(dir, etcdProgram), err
+// buildEtcd returns the path of one of etcd's programs. The first call on a machine builds it, which takes minutes.
+func buildEtcd(ctx context.Context, program string) (string, error) {
+	dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", program)
+	return filepath.Join(dir, program), err
 }
 
 // runIn runs a command in dir, and returns its output.

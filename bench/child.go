@@ -1,94 +1,66 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 )
 
-// childSpec says what a process does that scale starts. The process writes points as lines of JSON.
+// childSpec says what a child process measures. The process prints points as lines of JSON.
 type childSpec struct {
-	Kind    string // log, members, soak, member, idle or active
-	Dir     string
-	Entries []uint64 // log: the lengths at which it is measured
-	Voters  int      // members
-	State   int      // soak: bytes of the state machine
-	WarmUp  time.Duration
-	Length  time.Duration
+	Kind           string // see runChild
+	Dir            string
+	Entries        []uint64 // log: the lengths at which it is measured
+	Voters         int      // members
+	State          int      // soak: bytes of the state machine
+	WarmUp, Length time.Duration
 
 	// These are for the kind member, one of three processes. The member that leads makes the writes.
 	Member       balsa.NodeID
 	Members      []balsa.Member
 	Writes, Step uint64
 
-	// These are for the kinds idle and active, of many groups.
-	Series          string // whose they are
+	// These are for the kinds with many groups.
+	Section         section
+	System          string
 	Groups, Callers int
 }
 
-// childCommand is the first argument of such a process.
+func (s childSpec) String() string { return fmt.Sprintf("%s: %s", s.Section, s.System) }
+
+// point is what a child process has measured of one system in one section.
+type point struct {
+	Section section
+	System  string
+	Figures figures
+}
+
+// childCommand is the first argument of a child process.
 const childCommand = "scale-child"
 
-// child starts such a process, in a folder of its own, and passes on its points.
-func (s *scale) child(ctx context.Context, spec childSpec, takes time.Duration, emit func(point)) error {
-	dir, err := os.MkdirTemp(s.dir, "balsa-scale-*")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	spec.Dir = dir
-	ctx, cancel := context.WithTimeout(ctx, 4*takes+time.Minute) // a cluster that hangs must end, too
+// child runs a child process, and reports its points. setup is about how long it takes apart from its load.
+func (r *runner) child(ctx context.Context, spec childSpec, setup time.Duration) error {
+	spec.WarmUp, spec.Length = r.warmUp, cmp.Or(spec.Length, r.length)
+	ctx, cancel := context.WithTimeout(ctx, 4*(setup+spec.WarmUp+spec.Length)+time.Minute) // for a cluster that hangs
 	defer cancel()
-	cmd, err := childProcess(ctx, spec)
-	if err != nil {
-		return err
-	}
-	var said bytes.Buffer // its errors
-	cmd.Stderr = &said
-	lines, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	err = readPoints(lines, emit)
-	err = errors.Join(err, cmd.Wait(), ctx.Err())
-	if err != nil && said.Len() > 0 {
-		err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(said.Bytes()))
-	}
-	return err
+	return r.inDirectory(func(dir string) error {
+		spec.Dir = dir
+		return errors.Join(readOutput(r.childProcess(ctx, spec), r.addPoint), ctx.Err())
+	})
 }
 
-func childProcess(ctx context.Context, spec childSpec) (*exec.Cmd, error) {
-	program, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	text, err := json.Marshal(spec)
-	return exec.CommandContext(ctx, program, childCommand, string(text)), err
-}
+func (r *runner) addPoint(p point) { r.results.addAll(p.Section, p.System, p.Figures) }
 
-func readPoints(r io.Reader, emit func(point)) error {
-	for scanner := bufio.NewScanner(r); scanner.Scan(); {
-		var p point
-		if err := json.Unmarshal(scanner.Bytes(), &p); err != nil {
-			return err
-		}
-		emit(p)
-	}
-	return nil
+func (r *runner) childProcess(ctx context.Context, spec childSpec) *exec.Cmd {
+	text, _ := json.Marshal(spec) // it has only numbers and strings
+	return r.benchProcess(ctx, "", childCommand, string(text))
 }
 
 // runChild does what the childSpec in its input says.
@@ -101,20 +73,16 @@ func runChild(args []string, stdin io.Reader, stdout io.Writer) error {
 		return err
 	}
 	encoder := json.NewEncoder(stdout)
-	var mu sync.Mutex
 	var failed error
-	emit := func(p point) {
-		mu.Lock()
-		defer mu.Unlock()
-		failed = errors.Join(failed, encoder.Encode(p))
-	}
+	emit := func(p point) { failed = errors.Join(failed, encoder.Encode(p)) }
 	err := map[string]func() error{
-		"log":     func() error { return growLog(spec, emit) },
-		"members": func() error { return manyMembers(spec, emit) },
-		"soak":    func() error { return soak(spec, emit) },
-		"member":  func() error { return oneMember(spec, stdin, emit) },
-		"idle":    func() error { return idleGroups(spec, emit) },
-		"active":  func() error { return activeGroups(spec, emit) },
+		"log":        func() error { return growLog(spec, emit) },
+		"members":    func() error { return manyMembers(spec, emit) },
+		"soak":       func() error { return soak(spec, emit) },
+		"member":     func() error { return oneMember(spec, stdin, emit) },
+		"idle":       func() error { return idleGroups(spec, emit) },
+		"active":     func() error { return activeGroups(spec, startBalsaGroups, emit) },
+		"dragonboat": func() error { return activeGroups(spec, startDragonboatGroups, emit) },
 	}[spec.Kind]()
 	return errors.Join(err, failed)
 }
@@ -130,7 +98,7 @@ func growLog(spec childSpec, emit func(point)) (err error) {
 	}
 	c := b.cluster()
 	defer func() { err = errors.Join(err, c.close()) }()
-	made := &commands{payload: 128}
+	made := &commands{payload: commandBytes}
 	write := c.operation(opWrite, made.next)
 	acknowledged := uint64(0)
 	for _, n := range spec.Entries {
@@ -146,27 +114,19 @@ func growLog(spec childSpec, emit func(point)) (err error) {
 		}
 		r := drive(write, scaleConc, length)
 		acknowledged += r.done
-		p := resultPoint(ownName, float64(n), r)
-		p.Values[valLog] = float64(b.leader.Status().LogBytes) / mib
-		emit(p)
+		all := r.figures()
+		all["the leader's WAL, MiB"] = float64(b.leader.Status().LogBytes) / mib
+		emit(point{section{"length of the log", float64(n), "entries"}, balsaSystem.title, all})
+		if err := r.err(); err != nil {
+			return err
+		}
 	}
-	return awaitApplied(system{name: ownName}, c, acknowledged, callTimeout)
+	return awaitApplied(c, acknowledged, callTimeout)
 }
 
 // fill makes n writes, as fast as the cluster takes them.
 func fill(write func(context.Context) error, n uint64) error {
-	var claimed atomic.Uint64
-	var all sync.WaitGroup
-	errs := make([]error, fillConc)
-	for i := range fillConc {
-		all.Go(func() {
-			for claimed.Add(1) <= n && errs[i] == nil {
-				errs[i] = write(context.Background())
-			}
-		})
-	}
-	all.Wait()
-	return errors.Join(errs...)
+	return forEach(int(n), fillConc, func(int) error { return write(context.Background()) })
 }
 
 // manyMembers measures a cluster with many members.
@@ -177,11 +137,11 @@ func manyMembers(spec childSpec, emit func(point)) (err error) {
 	}
 	c := b.cluster()
 	defer func() { err = errors.Join(err, c.close()) }()
-	made := &commands{payload: 128}
+	made := &commands{payload: commandBytes}
 	write := c.operation(opWrite, made.next)
 	warm, r := drive(write, scaleConc, spec.WarmUp), drive(write, scaleConc, spec.Length)
-	p := resultPoint(ownName, float64(spec.Voters), r)
-	p.Values[valCPUMember] = r.CPUusPerOp / float64(spec.Voters)
-	emit(p)
-	return awaitApplied(system{name: ownName}, c, warm.done+r.done, callTimeout)
+	all := r.figures()
+	all["CPU per operation and member, us"] = r.CPUusPerOp / float64(spec.Voters)
+	emit(point{section{"cluster size", float64(spec.Voters), "members"}, balsaSystem.title, all})
+	return cmp.Or(r.err(), awaitApplied(c, warm.done+r.done, callTimeout))
 }

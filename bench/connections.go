@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,36 +29,32 @@ const connectionClients = 1000
 const steadyRate = 4000
 
 // steadyName is the name of the series of Balsa at steadyRate.
-var steadyName = fmt.Sprintf("Balsa, %s a second", count(steadyRate))
+var steadyName = fmt.Sprintf("Balsa at %s per second", number(steadyRate))
 
 // runConnections measures the floor first. Then it builds the program, starts its "dev", and measures that with
 // its "bench".
-func (s *scale) runConnections(ctx context.Context, emit func(point)) error {
-	dir, err := os.MkdirTemp(s.dir, "balsa-scale-*")
+func (s *scale) runConnections(ctx context.Context) error {
+	program, err := s.buildTree(ctx)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	program := filepath.Join(dir, "balsa")
-	if err := buildServer(ctx, checkout, program); err != nil {
-		return err
-	}
-	if err := s.measureFloor(ctx, program, dir, emit); err != nil {
-		return err
-	}
+	return cmp.Or(s.inDirectory(func(dir string) error { return s.measureFloor(ctx, program, dir) }),
+		s.inDirectory(func(dir string) error { return s.measureDev(ctx, program, dir) }))
+}
+
+func (s *scale) measureDev(ctx context.Context, program, dir string) error {
 	server, endpoints, err := startDev(ctx, program, dir)
 	if err != nil {
 		return err
 	}
-	err = s.measureConnections(ctx, ownName, program, server, endpoints, emit)
+	err = s.measureConnections(ctx, balsaSystem.title, program, server, endpoints)
 	if err == nil {
-		err = s.measureConnections(ctx, steadyName, program, server, endpoints, emit, "--rate",
-			strconv.Itoa(steadyRate))
+		err = s.measureConnections(ctx, steadyName, program, server, endpoints, "--rate", strconv.Itoa(steadyRate))
 	}
 	return errors.Join(err, server.Process.Signal(syscall.SIGTERM), server.Wait())
 }
 
-func (s *scale) measureFloor(ctx context.Context, program, dir string, emit func(point)) error {
+func (s *scale) measureFloor(ctx context.Context, program, dir string) error {
 	floor, err := floorEngine(0)
 	if err != nil {
 		return err
@@ -70,14 +67,14 @@ func (s *scale) measureFloor(ctx context.Context, program, dir string, emit func
 	if err != nil {
 		return err
 	}
-	err = s.measureConnections(ctx, floorName, program, c.members[0].cmd, c.members[0].address(), emit)
+	err = s.measureConnections(ctx, floor.name, program, c.members[0].cmd, c.members[0].address())
 	return errors.Join(err, c.stop(syscall.SIGKILL))
 }
 
 // measureConnections measures a server over each number of connections. limits are further flags for "balsa
 // bench".
 func (s *scale) measureConnections(ctx context.Context, name, program string, server *exec.Cmd, endpoints string,
-	emit func(point), limits ...string) error {
+	limits ...string) error {
 	for i, n := range connectionCounts {
 		// In the first run the heap grows, and connections are made for the first time.
 		if i == 0 {
@@ -95,13 +92,13 @@ func (s *scale) measureConnections(ctx context.Context, name, program string, se
 		if err != nil {
 			return fmt.Errorf("%d connections: %w", n, err)
 		}
-		p := point{Series: name, X: float64(n), Values: map[string]float64{
-			valOps: r.PerSecond, valP50: r.Latency.P50, valP99: r.Latency.P99, valFailed: float64(r.Failed),
-		}}
-		if before > 0 {
-			p.Values[valCPU] = us(max(0, processCPU(server.Process.Pid)-before-connecting)) / max(r.Requests, 1)
+		if r.Failed > 0 {
+			return fmt.Errorf("%d connections: %v puts failed", n, r.Failed)
 		}
-		emit(p)
+		s.results.addAll(section{"1,000 clients put", float64(n), "connections"}, name, figures{
+			valOps: r.PerSecond, valP50: r.Latency.P50, valP99: r.Latency.P99,
+			valCPU: us(max(0, processCPU(server.Process.Pid)-before-connecting)) / max(r.Requests, 1),
+		})
 	}
 	return nil
 }

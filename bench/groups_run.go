@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,15 +14,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-)
-
-// These are the names of the values of many groups.
-const (
-	valCore       = "percentOfACore"
-	valMember     = "memberKB"
-	valDisk       = "diskTimesEntries"
-	valGoroutines = "goroutines"
-	valFiles      = "openFiles"
 )
 
 const (
@@ -138,19 +130,20 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 	cpu := cpuTime()
 	start = time.Now()
 	time.Sleep(spec.Length)
-	p := point{Series: ownName, X: float64(spec.Groups), Values: map[string]float64{
-		valCore:       100 * float64(cpuTime()-cpu) / float64(time.Since(start)),
-		valMember:     float64(heapBytes()-before) / 1000 / float64(spec.Groups*len(b.hosts)),
-		valGoroutines: float64(runtime.NumGoroutine()), valSeconds: began.Seconds(),
-	}}
+	all := figures{
+		"CPU, % of a core":      100 * float64(cpuTime()-cpu) / float64(time.Since(start)),
+		"memory per member, KB": float64(heapBytes()-before) / 1000 / float64(spec.Groups*len(b.hosts)),
+		"goroutines":            float64(runtime.NumGoroutine()),
+		"time to create them, with a dozen entries each, s": began.Seconds(),
+	}
 	if files, err := os.ReadDir("/proc/self/fd"); err == nil {
-		p.Values[valFiles] = float64(len(files))
+		all["open files"] = float64(len(files))
 	}
 	disk := 0.0
 	for _, h := range b.hosts {
 		disk += float64(h.Status().LogBytes)
 	}
-	p.Values[valDisk] = disk / float64(spec.Groups*len(b.hosts)*dozen*128)
+	all["WAL bytes per byte of their entries"] = disk / float64(spec.Groups*len(b.hosts)*dozen*128)
 	serve := func(context.Context) error {
 		nodes, _, err := b.join(balsa.GroupID(spec.Groups) + balsa.GroupID(newGroup.Add(1)))
 		if err != nil {
@@ -164,8 +157,8 @@ func idleGroups(spec childSpec, emit func(point)) (err error) {
 		one.call(context.Background(), serve, time.Now())
 	}
 	r := seen([]caller{one}, time.Second)
-	p.Values[valP50], p.Values[valP99] = r.P50us, r.P99us
-	emit(p)
+	all["time until a new group serves, p50, us"], all["time until a new group serves, p99, us"] = r.P50us, r.P99us
+	emit(point{section{"idle", float64(spec.Groups), "groups"}, balsaSystem.title, all})
 	return one.err
 }
 
@@ -192,24 +185,17 @@ func awaitQuiet(length time.Duration) {
 }
 
 // activeGroups measures writes to a number of groups, each at its leader.
-func activeGroups(spec childSpec, emit func(point)) (err error) {
-	start := startBalsaGroups
-	if spec.Series != ownName {
-		start = startDragonboatGroups
-	}
+func activeGroups(spec childSpec, start func(dir string, n int) (*cluster, error), emit func(point)) (err error) {
 	c, err := start(spec.Dir, spec.Groups)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
-	made := &commands{payload: 128}
+	made := &commands{payload: commandBytes}
 	write := c.operation(opWrite, made.next)
 	warm, r := drive(write, spec.Callers, spec.WarmUp), drive(write, spec.Callers, spec.Length)
-	emit(resultPoint(spec.Series, float64(spec.Groups), r))
-	if r.Failed > 0 {
-		return fmt.Errorf("%d calls failed: %s", r.Failed, r.FirstError)
-	}
-	return awaitApplied(system{name: spec.Series}, c, warm.done+r.done, callTimeout)
+	emit(point{spec.Section, spec.System, r.figures()})
+	return cmp.Or(r.err(), awaitApplied(c, warm.done+r.done, callTimeout))
 }
 
 func startBalsaGroups(dir string, n int) (*cluster, error) {

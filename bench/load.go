@@ -20,16 +20,11 @@ const callTimeout = 10 * time.Second
 // Result is one run: one system, one operation, and a number of callers. Each caller waits for its answer before
 // it calls again.
 type Result struct {
-	System      string  `json:"system"`
-	Round       int     `json:"round"`
 	Op          string  `json:"op"`
 	Conc        int     `json:"concurrency"`
-	Payload     int     `json:"payloadBytes"`
 	OpsPerSec   float64 `json:"opsPerSecond"`
 	P50us       float64 `json:"p50us"`
 	P99us       float64 `json:"p99us"`
-	P999us      float64 `json:"p999us"`
-	MaxUs       float64 `json:"maxUs"`
 	CPUusPerOp  float64 `json:"cpuUsPerOp"`  // of the whole process: of three members and the callers
 	BytesPerOp  float64 `json:"bytesPerOp"`  // allocated on the heap, of the whole process
 	AllocsPerOp float64 `json:"allocsPerOp"` // of the whole process
@@ -38,6 +33,24 @@ type Result struct {
 
 	done uint64 // operations that succeeded
 }
+
+func (r Result) err() error {
+	if r.Failed > 0 {
+		return fmt.Errorf("%d operations failed, the first with: %s", r.Failed, r.FirstError)
+	}
+	return nil
+}
+
+func (r Result) figures() figures {
+	all := figures{valOps: r.OpsPerSec, valP50: r.P50us, valP99: r.P99us, valCPU: r.CPUusPerOp}
+	if r.AllocsPerOp > 0 { // they are not known for a server
+		all[valAllocs], all["bytes allocated per operation"] = r.AllocsPerOp, r.BytesPerOp
+	}
+	return all
+}
+
+// commandBytes is the size of a command, unless a flag or a load says otherwise.
+const commandBytes = 128
 
 // commands makes commands of one size, no two of them equal. Each has memory of its own, as in a program: a system
 // that keeps the command pays for that.
@@ -93,7 +106,7 @@ func seen(callers []caller, took time.Duration) Result {
 	}
 	r.done = uint64(h.Count())
 	r.OpsPerSec = float64(h.Count()) / took.Seconds()
-	r.P50us, r.P99us, r.P999us, r.MaxUs = us(h.Quantile(0.5)), us(h.Quantile(0.99)), us(h.Quantile(0.999)), us(h.Max())
+	r.P50us, r.P99us = us(h.Quantile(0.5)), us(h.Quantile(0.99))
 	return r
 }
 
@@ -168,17 +181,17 @@ func measure(s system, dir string, w workload, report func(Result) error) (err e
 			if op != opRead {
 				acknowledged += warm.done + r.done
 			}
-			r.System, r.Op, r.Payload = s.name, op, w.payload
+			r.Op = op
 			if err := report(r); err != nil {
 				return err
 			}
 		}
 	}
-	return awaitApplied(s, c, acknowledged, callTimeout)
+	return awaitApplied(c, acknowledged, callTimeout)
 }
 
 // awaitApplied waits until every member has applied what was acknowledged. Only then do the figures count.
-func awaitApplied(s system, c *cluster, acknowledged uint64, timeout time.Duration) error {
+func awaitApplied(c *cluster, acknowledged uint64, timeout time.Duration) error {
 	if c.applied == nil {
 		return nil
 	}
@@ -189,8 +202,8 @@ func awaitApplied(s system, c *cluster, acknowledged uint64, timeout time.Durati
 			continue
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s: %d writes were acknowledged, but member %d has applied %d",
-				s.name, acknowledged, i+1, c.applied()[i])
+			return fmt.Errorf("%d writes were acknowledged, but member %d has applied %d",
+				acknowledged, i+1, c.applied()[i])
 		}
 		time.Sleep(time.Millisecond)
 	}

@@ -41,8 +41,8 @@ func describeMachine(dir string) (machine, error) {
 }
 
 func (m machine) String() string {
-	s := fmt.Sprintf("%s, %d cores, %s, %s; a write of 4 KiB and its sync take %s in %s",
-		m.CPU, m.Cores, m.OS, m.Go, micros(m.SyncUs), m.Dir)
+	s := fmt.Sprintf("%s, %d cores, %s, %s; a write of 4 KiB and its sync take %s us in %s",
+		m.CPU, m.Cores, m.OS, m.Go, number(m.SyncUs), m.Dir)
 	if m.SyncUs < syncFastUs {
 		s += "\nThat is no disk: name a folder on one with -dir, or what is measured is memory."
 	}

@@ -1,176 +1,226 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
-	"html"
+	"io"
+	"maps"
 	"math"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"text/tabwriter"
 )
 
-// The page loads nothing from elsewhere: no script, no font, no picture.
-const reportStyle = `
-:root { color-scheme: light dark; --text: #1a1a1a; --back: #fff; --rule: #ddd; --soft: #666 }
-@media (prefers-color-scheme: dark) { :root { --text: #e8e8e8; --back: #16181b; --rule: #383c42; --soft: #a0a4aa } }
-body { font: 15px/1.5 system-ui, sans-serif; color: var(--text); background: var(--back); max-width: 1180px;
-  margin: 2em auto; padding: 0 1em }
-h1, h2 { line-height: 1.2 } h2 { margin-top: 2.5em }
-.plots { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(100%, 480px), 1fr)); gap: 1em }
-svg { width: 100%; height: auto; fill: none }
-svg text { fill: var(--text); font-size: 12px } svg .title { font-size: 15px; font-weight: 600 }
-svg .axis { fill: var(--soft) }
-@media (max-width: 620px) { svg text { font-size: 16px } svg .title { font-size: 19px } }
-svg .rule { stroke: var(--rule) } svg g path { stroke-width: 2 } svg g .range { stroke-width: 1.5; opacity: .6 }
-.floor { --c: #8a8f98 } .hashicorp { --c: #d55e00 } .etcd { --c: #009e73 } .dragonboat { --c: #cc79a7 }
-.balsa { --c: #2b7fd4 }
-.s1 { --c: #2b7fd4 } .s2 { --c: #d55e00 } .s3 { --c: #009e73 }
-svg .goal { stroke: var(--soft); stroke-width: 1.5; stroke-dasharray: 2 4 }
-figure { margin: 0 } figcaption { padding-left: 15% } summary { cursor: pointer; color: var(--soft) }
-svg g path { stroke: var(--c) } svg g circle, svg g rect { fill: var(--c) } svg .floor path { stroke-dasharray: 5 4 }
-svg .balsa path { stroke-width: 3 }
-.key span { margin-right: 1.5em; white-space: nowrap }
-.key i { display: inline-block; width: .9em; height: .9em; border-radius: 50%; background: var(--c);
-  margin-right: .4em; vertical-align: -.1em }
-.wide { overflow-x: auto } table { border-collapse: collapse; font-variant-numeric: tabular-nums; margin: 1em 0 }
-th, td { padding: .25em .8em; text-align: right; border-bottom: 1px solid var(--rule); white-space: nowrap }
-th:first-child, td:first-child { text-align: left }
-tr.balsa td { font-weight: 600 } caption { text-align: left; font-weight: 600; padding: .5em 0 }
-.soft { color: var(--soft) }
-`
+// report collects figures round by round. It shows their medians, and their ratios to those of the first system.
+type report struct {
+	Runs []origin
+	Rows []*row
+}
 
-// page makes the page. It has the comparison of the systems and the results of scale, as far as they exist.
-func (d document) page() ([]byte, error) {
-	var b strings.Builder
-	pageHead(&b)
-	if len(d.Results) > 0 {
-		s, err := d.Settings.settings()
-		if err != nil {
-			return nil, err
+// origin says how and where figures were measured.
+type origin struct {
+	Command string
+	Machine machine
+}
+
+// section names a load. Sections that differ only in X are plotted together.
+type section struct {
+	Title string
+	X     float64 `json:",omitempty"`
+	Unit  string  `json:",omitempty"` // of X, in the plural; empty if there is no X
+}
+
+func (s section) String() string {
+	switch {
+	case s.Unit == "":
+		return s.Title
+	case s.X == 1:
+		return fmt.Sprintf("%s, 1 %s", s.Title, strings.TrimSuffix(s.Unit, "s"))
+	}
+	return fmt.Sprintf("%s, %s %s", s.Title, number(s.X), s.Unit)
+}
+
+type row struct {
+	Section section
+	Metric  string // with its unit
+	Systems []string
+	Values  map[string][]float64 // by system, one for each round
+}
+
+// figures are values by their metric.
+type figures map[string]float64
+
+// The metrics of most loads, in the order in which they are shown.
+const (
+	valOps     = "operations per second"
+	valP50     = "p50 latency, us"
+	valP99     = "p99 latency, us"
+	valCPU     = "CPU per operation, us"
+	valAllocs  = "allocations per operation"
+	valSeconds = "time, s"
+	valRSS     = "resident memory, MiB"
+)
+
+var usualMetrics = []string{valOps, valP50, valP99, valCPU, valAllocs, valSeconds, valRSS}
+
+func (t *report) add(s section, metric, system string, value float64) {
+	i := slices.IndexFunc(t.Rows, func(r *row) bool { return r.Section == s && r.Metric == metric })
+	if i < 0 {
+		i, t.Rows = len(t.Rows), append(t.Rows, &row{Section: s, Metric: metric, Values: map[string][]float64{}})
+	}
+	r := t.Rows[i]
+	r.Systems, r.Values[system] = appendNew(r.Systems, system), append(r.Values[system], value)
+}
+
+func (t *report) addAll(s section, system string, all figures) {
+	others := slices.Sorted(maps.Keys(all))
+	for _, metric := range appendNew(slices.Clone(usualMetrics), others...) {
+		if value, ok := all[metric]; ok {
+			t.add(s, metric, system, value)
 		}
-		comparison(&b, d.Machine, s, summarize(s, d.Results))
 	}
-	if d.Scale != nil {
-		b.WriteString("<h1>What grows, and what it costs then</h1>\n")
-		paragraph(&b, "Balsa, with what there is more of: entries, callers, connections, members, bytes, time. "+
-			"Measured by \"go run . scale\", in processes of their own.")
-		if len(d.Scale.Parts) > 0 {
-			origin(&b, d.Scale.Parts[0].Machine)
+}
+
+// merge adds the figures of a later run, which replace those of the same sections.
+func (t *report) merge(later *report) {
+	t.Rows = slices.DeleteFunc(t.Rows, func(old *row) bool {
+		return slices.ContainsFunc(later.Rows, func(r *row) bool { return r.Section == old.Section })
+	})
+	t.Runs, t.Rows = append(t.Runs, later.Runs...), append(t.Rows, later.Rows...)
+}
+
+// readReport reads a file of -json. Without a path, the report is empty.
+func readReport(path string) (*report, error) {
+	t := &report{}
+	if path == "" {
+		return t, nil
+	}
+	b, err := os.ReadFile(path)
+	if err == nil && (json.Unmarshal(b, t) != nil || len(t.Rows) == 0) {
+		err = fmt.Errorf("-json of this version has not written %s: measure again", path)
+	}
+	return t, err
+}
+
+// groupBy returns the rows for each key, in the order in which the keys first appear.
+func groupBy[K comparable](rows []*row, key func(*row) K) (groups [][]*row) {
+	for _, r := range rows {
+		if i := slices.IndexFunc(groups, func(g []*row) bool { return key(g[0]) == key(r) }); i >= 0 {
+			groups[i] = append(groups[i], r)
+		} else {
+			groups = append(groups, []*row{r})
 		}
-		d.Scale.sections(&b)
 	}
-	b.WriteString("</body></html>\n")
-	return []byte(b.String()), nil
+	return groups
 }
 
-func pageHead(b *strings.Builder) {
-	fmt.Fprintf(b, "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"/><meta name=\"viewport\" "+
-		"content=\"width=device-width, initial-scale=1\"/>"+
-		"<title>Balsa, measured</title><style>%s</style></head><body>\n", reportStyle)
+func byTitle(r *row) string    { return r.Section.Title }
+func bySection(r *row) section { return r.Section }
+
+func systemsOf(rows []*row) (all []string) {
+	for _, r := range rows {
+		all = appendNew(all, r.Systems...)
+	}
+	return all
 }
 
-// origin says on which machine the figures were measured.
-func origin(b *strings.Builder, m machine) {
-	paragraph(b, fmt.Sprintf("%s. %s. %s.", m.Time, m, strings.Join(m.Versions, ", ")))
+func appendNew[T comparable](all []T, more ...T) []T {
+	for _, v := range more {
+		if !slices.Contains(all, v) {
+			all = append(all, v)
+		}
+	}
+	return all
 }
 
-// comparison compares the systems with each other.
-func comparison(b *strings.Builder, m machine, s *settings, sum *summary) {
-	b.WriteString("<h1>Balsa beside its peers</h1>\n")
-	paragraph(b, "Three members in one process, each with its own log, connected over loopback; every write is "+
-		"synced by a majority before it is acknowledged. Callers wait for each answer before they call again. The "+
-		"floor is the same disks and sockets with no protocol. CPU and allocations are the whole process's: three "+
-		"members and the callers.")
-	paragraph(b, fmt.Sprintf("Commands of %d bytes; %d rounds, interleaved, of %v a run; figures are medians of the "+
-		"rounds, plots show the least and the most.", s.workload.payload, s.rounds, s.workload.length))
-	origin(b, m)
-	for _, op := range sum.ops {
-		sum.section(b, op)
+const legend = "Medians of the rounds. Ratios to the first system within a round: median (lowest..highest)."
+
+// table returns the cells of a section, with a header.
+func table(rows []*row) [][]string {
+	systems := systemsOf(rows)
+	cells := [][]string{{rows[0].Section.String(), systems[0]}}
+	for _, system := range systems[1:] {
+		cells[0] = append(cells[0], system, "ratio")
 	}
+	for _, r := range rows {
+		base := r.Values[systems[0]]
+		line := []string{r.Metric, medianText(base)}
+		for _, system := range systems[1:] {
+			line = append(line, medianText(r.Values[system]), ratioText(r.Values[system], base))
+		}
+		cells = append(cells, line)
+	}
+	return cells
 }
 
-func paragraph(b *strings.Builder, text string) {
-	fmt.Fprintf(b, "<p class=\"soft\">%s</p>\n", html.EscapeString(text))
-}
-
-// section has everything about one operation.
-func (s *summary) section(b *strings.Builder, op string) {
-	title := opTitle(op)
-	fmt.Fprintf(b, "<h2>%s</h2>\n<p class=\"key\">", html.EscapeString(strings.ToUpper(title[:1])+title[1:]))
-	for _, sys := range s.having(op) {
-		fmt.Fprintf(b, `<span class="%s"><i></i>%s</span>`, sys.name, html.EscapeString(sys.title))
+func (t *report) writeText(w io.Writer) {
+	width := 0
+	for _, r := range t.Rows {
+		width = max(width, len(r.Section.String()), len(r.Metric)+2)
 	}
-	b.WriteString("</p>\n<div class=\"plots\">\n")
-	throughput := s.chart(op, "Throughput", "operations a second", count, func(r *row) float64 { return r.opsPerSec })
-	for i, sys := range s.having(op) {
-		throughput.series[i].least = s.values(op, sys, func(r *row) float64 { return r.least })
-		throughput.series[i].most = s.values(op, sys, func(r *row) float64 { return r.most })
-	}
-	b.WriteString(throughput.lines())
-	b.WriteString(s.chart(op, "Latency, median", "time of an operation", micros,
-		func(r *row) float64 { return r.p50us }).lines())
-	b.WriteString(s.chart(op, "Latency, 99th percentile", "time of an operation", micros,
-		func(r *row) float64 { return r.p99us }).lines())
-	b.WriteString(s.chart(op, "CPU an operation", "microseconds of CPU", short,
-		func(r *row) float64 { return r.cpuUsPerOp }).lines())
-	b.WriteString(s.chart(op, "Allocations an operation", "allocations", short,
-		func(r *row) float64 { return r.allocsPer }).bars())
-	b.WriteString(s.chart(op, "Bytes allocated an operation", "bytes", count,
-		func(r *row) float64 { return r.bytesPerOp }).bars())
-	b.WriteString("</div>\n")
-	for _, conc := range s.conc {
-		s.table(b, op, conc)
-	}
-}
-
-func (s *summary) table(b *strings.Builder, op string, conc int) {
-	fmt.Fprintf(b, "<div class=\"wide\"><table><caption>%s</caption><tr>", callers(conc))
-	for _, h := range tableHead {
-		fmt.Fprintf(b, "<th>%s</th>", h)
-	}
-	b.WriteString("</tr>\n")
-	for _, sys := range s.systems {
-		if r := s.row(op, conc, sys.name); r != nil {
-			fmt.Fprintf(b, "<tr class=\"%s\"><td>%s</td>", sys.name, html.EscapeString(sys.title))
-			for _, cell := range r.cells() {
-				fmt.Fprintf(b, "<td>%s</td>", cell)
+	fmt.Fprintln(w, legend)
+	columns := tabwriter.NewWriter(w, 10, 0, 2, ' ', tabwriter.AlignRight)
+	defer columns.Flush()
+	for _, load := range groupBy(t.Rows, byTitle) {
+		sections := groupBy(load, bySection)
+		if len(sections) > pointsMax {
+			fmt.Fprintf(columns, "\n%s: see the plots of -output\n", load[0].Section.Title)
+			continue
+		}
+		for _, rows := range sections {
+			fmt.Fprintln(columns)
+			for i, line := range table(rows) {
+				label := strings.Repeat("  ", min(i, 1)) + line[0]
+				fmt.Fprintf(columns, "%-*s\t%s\t\n", width, label, strings.Join(line[1:], "\t"))
 			}
-			b.WriteString("</tr>\n")
 		}
 	}
-	b.WriteString("</table></div>\n")
 }
 
-// having returns the systems that have the operation.
-func (s *summary) having(op string) (all []system) {
-	for _, sys := range s.systems {
-		if slices.ContainsFunc(s.conc, func(conc int) bool { return s.row(op, conc, sys.name) != nil }) {
-			all = append(all, sys)
+func medianText(values []float64) string {
+	if len(values) == 0 {
+		return ""
+	}
+	return number(median(values))
+}
+
+// roundRatios pairs the rounds. It skips those in which the base is zero, as CPU and memory are without /proc.
+func roundRatios(values, base []float64) (all []float64) {
+	for i := range min(len(values), len(base)) {
+		if base[i] > 0 {
+			all = append(all, values[i]/base[i])
 		}
 	}
 	return all
 }
 
-func (s *summary) chart(op, title, yTitle string, y func(float64) string, get func(*row) float64) chart {
-	c := chart{title: title, yTitle: yTitle, y: y, xTitle: "callers", xText: count}
-	for _, n := range s.conc {
-		c.x = append(c.x, float64(n))
+func ratioText(values, base []float64) string {
+	ratios := roundRatios(values, base)
+	switch len(ratios) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf("%.2f", ratios[0])
 	}
-	for _, sys := range s.having(op) {
-		c.series = append(c.series, series{name: sys.title, class: sys.name, values: s.values(op, sys, get)})
-	}
-	return c
+	return fmt.Sprintf("%.2f (%.2f..%.2f)", median(ratios), slices.Min(ratios), slices.Max(ratios))
 }
 
-func (s *summary) values(op string, sys system, get func(*row) float64) (all []float64) {
-	for _, conc := range s.conc {
-		v := math.NaN()
-		if r := s.row(op, conc, sys.name); r != nil {
-			v = get(r)
-		}
-		all = append(all, v)
-	}
-	return all
+// median returns the median of one value or more.
+func median(all []float64) float64 {
+	all = slices.Sorted(slices.Values(all))
+	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 }
 
-// short returns a small number without digits that do not matter.
-func short(n float64) string { return fmt.Sprintf("%.4g", n) }
+// number returns three significant digits of a small number, and a large one with commas.
+func number(n float64) string {
+	if n < 100 {
+		return fmt.Sprintf("%.3g", n)
+	}
+	s := strconv.FormatInt(int64(math.Round(n)), 10)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}

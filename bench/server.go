@@ -6,43 +6,28 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // serverBench compares servers of the etcd API. Each system is three processes with default settings, which start with
 // empty directories in each round. The clients share the machine with them.
 type serverBench struct {
-	loads          []serverLoad
-	clients        []int // sorted
-	connections    int
-	keys, size     int
-	warmUp, length time.Duration
-	rounds         int
-	tls, users     bool
-	dir            string
-	profile        string // the directory for CPU profiles; none if empty
-
-	work     string // a temporary directory in dir
-	progress io.Writer
-	results  ratioTable
+	*runner
+	loads       []serverLoad
+	clients     []int // sorted
+	connections int
+	keys, size  int
+	tls, users  bool
+	profile     string // the directory for CPU profiles; none if empty
 }
 
-// parse adds the flags that server and compare share to fs, and parses args. defaults are the flags in which a
-// command differs from server.
+// parse adds the flags that server and compare share to fs, and parses args.
 func (b *serverBench) parse(fs *flag.FlagSet, about string, defaults map[string]string, args []string) error {
-	fs.SetOutput(b.progress)
-	fs.Usage = func() {
-		fmt.Fprintf(b.progress, "%s\n\nLoads:\n", about)
-		for _, l := range serverLoads {
-			fmt.Fprintf(b.progress, "  %-16s%s\n", l.name, l.about)
-		}
-		fmt.Fprint(b.progress, "\nFlags:\n")
-		fs.PrintDefaults()
+	about += "\n\nLoads:\n"
+	for _, l := range serverLoads {
+		about += fmt.Sprintf("  %-16s%s\n", l.name, l.about)
 	}
 	loads := fs.String("loads", "put,get,txn,watch,kubernetes", "a `list` of loads, or all")
 	clients := fs.String("clients", "1,64,256",
@@ -50,66 +35,23 @@ func (b *serverBench) parse(fs *flag.FlagSet, about string, defaults map[string]
 	fs.IntVar(&b.connections, "connections", 9, "how many gRPC connections the clients share, over all members")
 	fs.IntVar(&b.keys, "keys", 10_000, "how many keys there are")
 	fs.IntVar(&b.size, "size", valueBytes, "`bytes` of a value; kubernetes has its own sizes")
-	seconds := fs.Float64("seconds", 2, "how long each load is measured")
-	warmUp := fs.Float64("warm-up", 0.5, "how many `seconds` each load runs before that")
-	fs.IntVar(&b.rounds, "rounds", 3, "how many times each system is measured")
 	fs.BoolVar(&b.tls, "tls", false, "use mTLS for clients and peers")
 	fs.BoolVar(&b.users, "users", false, "enable authentication, and send the requests as a user with a role")
-	fs.StringVar(&b.dir, "dir", os.TempDir(), "the `directory` for temporary data; it must be on a disk")
 	fs.StringVar(&b.profile, "profile", "", "a `directory` for a CPU profile of each member under each load")
-	for name, value := range defaults {
-		f := fs.Lookup(name)
-		f.DefValue = value
-		if err := f.Value.Set(value); err != nil {
-			return err
-		}
-	}
-	if err := fs.Parse(args); err != nil {
+	if err := b.runner.parse(fs, about, defaults, args); err != nil {
 		return err
 	}
-	b.length, b.warmUp = secondsOf(*seconds), secondsOf(*warmUp)
 	var loadsErr, clientsErr error
-	b.loads, loadsErr = loadsNamed(*loads)
-	b.clients, clientsErr = concurrencies("-clients", *clients)
-	return errors.Join(loadsErr, clientsErr, b.check(fs.Args()))
+	if b.loads = serverLoads; *loads != "all" {
+		b.loads, loadsErr = choose("load", *loads, serverLoads)
+	}
+	b.clients, clientsErr = numbers("-clients", *clients)
+	return cmp.Or(loadsErr, clientsErr, within("-connections", b.connections, 1, 10_000),
+		within("-keys", b.keys, 10, 1e9), within("-size", b.size, 1, mib))
 }
 
-func (b *serverBench) check(more []string) error {
-	switch {
-	case len(more) > 0:
-		return fmt.Errorf("%q is not a flag: see -help", more[0])
-	case len(b.clients) == 0:
-		return errors.New("-clients must list a number")
-	case b.connections < 1 || b.connections > 10_000:
-		return errors.New("-connections must be within 1..10000")
-	case b.keys < 10 || b.keys > 1e9:
-		return errors.New("-keys must be within 10..1000000000")
-	case b.size < 1 || b.size > mib:
-		return fmt.Errorf("-size must be within 1..%d", mib)
-	case b.length <= 0 || b.warmUp < 0 || b.length+b.warmUp > time.Hour:
-		return errors.New("-seconds must be positive, -warm-up not negative, and their sum at most an hour")
-	case b.rounds < 1:
-		return errors.New("-rounds must be at least 1")
-	}
-	return nil
-}
-
-// within calls do while the temporary directory b.work exists.
-func (b *serverBench) within(do func() error) (err error) {
-	m, err := describeMachine(b.dir)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(b.progress, m)
-	if b.work, err = os.MkdirTemp(b.dir, "balsa-bench-*"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(b.work)
-	return do()
-}
-
-func runServer(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	b := &serverBench{progress: stderr}
+func runServer(ctx context.Context, r *runner, args []string) error {
+	b := &serverBench{runner: r}
 	fs := flag.NewFlagSet("server", flag.ContinueOnError)
 	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, floor, and NAME=PATH for a balsa binary; "+
 		"a name that ends with -tls uses mTLS; ratios are to the first")
@@ -125,12 +67,11 @@ func runServer(ctx context.Context, args []string, stdout, stderr io.Writer) err
 	if *chart != "" && (!hasDay || len(list(*systems)) < 2) {
 		return errNoChart
 	}
-	return b.within(func() error {
+	return r.run(func() error {
 		engines, err := b.engines(ctx, list(*systems), *etcd)
 		if err != nil {
 			return err
 		}
-		defer b.results.write(stdout)
 		if err := b.measure(ctx, engines); err != nil || *chart == "" {
 			return err
 		}
@@ -158,15 +99,13 @@ func (b *serverBench) engines(ctx context.Context, systems []string, etcd string
 		case kind == "etcd":
 			if e = (engine{program: cmp.Or(path, etcd)}); e.program == "" {
 				fmt.Fprintf(b.progress, "building %s, unless it is cached\n", etcdProgram)
-				e.program, err = buildEtcd(ctx)
+				e.program, err = buildEtcd(ctx, etcdProgram)
 			}
 		case kind == "floor":
 			e, err = floorEngine(b.size)
 		case path != "":
 		case kind == "balsa":
-			fmt.Fprintln(b.progress, "building the working tree")
-			e.program = filepath.Join(b.work, "balsa")
-			err = buildServer(ctx, checkout, e.program)
+			e.program, err = b.buildTree(ctx)
 		default:
 			err = fmt.Errorf("unknown system %q: use etcd, balsa, floor or NAME=PATH", name)
 		}
@@ -195,23 +134,15 @@ func (b *serverBench) measure(ctx context.Context, engines []engine) error {
 			groups = append(groups, []serverLoad{l})
 		}
 	}
-	for round := 1; round <= b.rounds; round++ {
-		for _, loads := range groups {
-			for _, e := range inTurns(engines, round) {
-				if err := b.measureCluster(ctx, e, round, loads); err != nil {
-					return fmt.Errorf("%s, round %d: %w", e.name, round, err)
-				}
-			}
+	for _, loads := range groups {
+		if len(loads) == 0 {
+			continue
+		}
+		if err := inRounds(b.runner, engines, func(e engine, round int) error {
+			return b.inDirectory(func(dir string) error { return b.measureCluster(ctx, e, dir, round, loads) })
+		}); err != nil {
+			return err
 		}
 	}
 	return nil
-}
-
-// inTurns reverses the order in every second round, so that a drift in the machine's speed favours no system.
-func inTurns[T any](systems []T, round int) []T {
-	systems = slices.Clone(systems)
-	if round%2 == 0 {
-		slices.Reverse(systems)
-	}
-	return systems
 }

@@ -23,6 +23,8 @@ type engine struct {
 	certs   *certificates // nil: no TLS
 }
 
+func (e engine) String() string { return e.name }
+
 const (
 	// serverTimeout is how long a server may take to start or to stop. It may have to read gigabytes.
 	serverTimeout = 10 * time.Minute

@@ -64,7 +64,7 @@ func (r *loadRun) day(ctx context.Context) (err error) {
 		{"compaction", d.compact},
 		{"watched deletes", d.delete},
 	} {
-		r.section = daySection + phase.name
+		r.section = section{Title: daySection + phase.name}
 		if err := d.measure(ctx, phase.run); err != nil {
 			return err
 		}

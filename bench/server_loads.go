@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -42,19 +41,7 @@ var serverLoads = []serverLoad{
 	{"leases", "keepalives for 100,000 leases of 60 s", (*loadRun).leases, false, false},
 }
 
-func loadsNamed(names string) (loads []serverLoad, err error) {
-	if names == "all" {
-		return serverLoads, nil
-	}
-	for _, name := range list(names) {
-		i := slices.IndexFunc(serverLoads, func(l serverLoad) bool { return l.name == name })
-		if i < 0 || slices.ContainsFunc(loads, func(l serverLoad) bool { return l.name == name }) {
-			return nil, fmt.Errorf("unknown or repeated load %q: -help lists the loads", name)
-		}
-		loads = append(loads, serverLoads[i])
-	}
-	return loads, nil
-}
+func (l serverLoad) String() string { return l.name }
 
 const serverMembers = 3
 
@@ -67,22 +54,18 @@ type loadRun struct {
 	root, user     bearerToken // empty without -users
 
 	load       string
-	concurrent int    // clients
-	section    string // of the results
+	concurrent int // clients
+	section    section
 }
 
 // measureCluster starts a cluster, and runs loads on it.
-func (b *serverBench) measureCluster(ctx context.Context, e engine, round int, loads []serverLoad) (err error) {
+func (b *serverBench) measureCluster(ctx context.Context, e engine, dir string, round int, loads []serverLoad) (
+	err error) {
 	floor := slices.Contains(e.args, floorCommand)
 	loads = slices.DeleteFunc(slices.Clone(loads), func(l serverLoad) bool { return floor && !l.floor })
 	if len(loads) == 0 {
 		return nil
 	}
-	dir, err := os.MkdirTemp(b.work, "cluster-*")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
 	ports, err := freePorts(2 * serverMembers)
 	if err != nil {
 		return err
@@ -142,15 +125,15 @@ func (r *loadRun) runShared(ctx context.Context, loads []serverLoad) error {
 			}
 		}
 	}
-	r.section = "resident memory of all members"
+	r.section = section{Title: "resident memory of all members"}
 	r.record("nearly idle, MiB", idle)
 	r.record("after the loads above, MiB", r.residentMiB())
 	return nil
 }
 
 func (r *loadRun) run(ctx context.Context, l serverLoad, clients int) error {
-	r.load, r.concurrent, r.section = l.name, clients, l.name
-	fmt.Fprintf(r.progress, "round %d of %d: %s: %s, -clients %d\n", r.round, r.rounds, r.system, l.name, clients)
+	r.load, r.concurrent, r.section = l.name, clients, section{Title: l.name}
+	fmt.Fprintf(r.progress, "  %s, -clients %d\n", l.name, clients)
 	ctx, cancel := context.WithCancel(ctx) // ends the load's streams and connections
 	defer cancel()
 	if err := l.run(r, ctx); err != nil {
@@ -177,19 +160,13 @@ func (r *loadRun) drive(ctx context.Context, do func(context.Context) error, len
 	timed, cancel := context.WithTimeout(ctx, length)
 	defer cancel()
 	result := storeLoad{do: do, clients: r.concurrent}.until(timed)
-	if result.Failed > 0 {
-		return result, fmt.Errorf("%d operations failed, the first with: %s", result.Failed, result.FirstError)
-	}
-	return result, context.Cause(ctx)
+	return result, cmp.Or(result.err(), context.Cause(ctx))
 }
 
 // throughput warms up, and measures do. drain, unless it is nil, waits for the work that the successful operations have
 // left to watchers. Its CPU time counts, or a server would look cheaper the more its watchers lag.
 func (r *loadRun) throughput(ctx context.Context, do func(context.Context) error, drain func(done int64) error) error {
-	r.section = fmt.Sprintf("%s, %d clients", r.load, r.concurrent)
-	if r.concurrent == 1 {
-		r.section = r.load + ", 1 client"
-	}
+	r.section = section{r.load, float64(r.concurrent), "clients"}
 	phase := func(length time.Duration) (Result, error) {
 		result, err := r.drive(ctx, do, length)
 		if err == nil && drain != nil {
@@ -207,7 +184,8 @@ func (r *loadRun) throughput(ctx context.Context, do func(context.Context) error
 	if err = cmp.Or(err, profiled()); err != nil {
 		return err
 	}
-	r.results.addResult(r.section, r.system, result, us(cpu)/float64(max(result.done, 1)))
+	result.CPUusPerOp = us(cpu) / float64(max(result.done, 1))
+	r.results.addAll(r.section, r.system, result.figures())
 	return nil
 }
 

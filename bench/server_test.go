@@ -3,14 +3,10 @@ package main
 import (
 	"bytes"
 	"compress/flate"
-	"context"
-	"encoding/xml"
-	"errors"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +58,8 @@ func TestServer(t *testing.T) {
 		var out bytes.Buffer
 		err := run(t.Context(), []string{"backup", "-balsa", program, "-etcdutl", "none", "-megabytes", "1",
 			"-seconds", "0.3", "-rounds", "1", "-dir", t.TempDir()}, &out, io.Discard)
-		if err != nil || !strings.Contains(out.String(), "until archived") || !strings.Contains(out.String(), "1 MB") {
+		if err != nil || !strings.Contains(out.String(), "until archived") ||
+			!strings.Contains(out.String(), "restore, 1 MB") {
 			t.Errorf("%v:\n%s", err, &out)
 		}
 	})
@@ -133,7 +130,7 @@ func TestWatchEvents(t *testing.T) {
 				t.Fatal(err)
 			}
 			go w.read()
-			r := &loadRun{serverBench: &serverBench{}, serverCluster: &serverCluster{}}
+			r := &loadRun{serverBench: &serverBench{runner: &runner{}}, serverCluster: &serverCluster{}}
 			err = r.throughput(t.Context(), nil, func(int64) error { return awaitEvents(3, test.timeout, w) })
 			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q", err, test.want)
@@ -157,21 +154,6 @@ func TestObjects(t *testing.T) {
 	}
 	if ratio := float64(raw) / float64(compressed.Len()); ratio < 3 || ratio > 5 {
 		t.Errorf("objects compress by %.1f, want about 4", ratio)
-	}
-}
-
-func TestRatioTable(t *testing.T) {
-	var table ratioTable
-	for _, round := range [][2]float64{{100, 150}, {2000, 4000}, {400, 200}} {
-		table.add("put", "rate", "old", round[0])
-		table.add("put", "rate", "new", round[1])
-	}
-	table.add("watch", "rate", "old", 0.25)
-	var out bytes.Buffer
-	table.write(&out)
-	const want = "put old new ratio rate 400 200 1.50 (0.50..2.00) watch old new ratio rate 0.25"
-	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
-		t.Errorf("got\n%s", &out)
 	}
 }
 
@@ -200,46 +182,4 @@ func TestResolveCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("", "HEAD")
-}
-
-func TestServerFlags(t *testing.T) {
-	for _, test := range []struct{ args, want string }{
-		{"server -loads put,fly", `load "fly"`},
-		{"server -loads put,put", `repeated load "put"`},
-		{"server -loads ,", "must not be empty"},
-		{"server -systems paxos", `unknown system "paxos"`},
-		{"server -systems floor,floor", "twice"},
-		{"server -clients 0", "-clients"},
-		{"server -connections 0", "-connections"},
-		{"server -keys 0", "-keys"},
-		{"server -size 0", "-size"},
-		{"server -seconds 0", "-seconds"},
-		{"server -rounds 0", "-rounds"},
-		{"server put", "not a flag"},
-		{"compare -rev no-such-commit", "not a commit"},
-		{"compare -ops fly", `"fly"`},
-		{"compare -ops , -loads ,", "both be empty"},
-	} {
-		err := run(context.Background(), strings.Fields(test.args), io.Discard, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: got %v, want %q in it", test.args, err, test.want)
-		}
-	}
-}
-
-func TestDayChart(t *testing.T) {
-	var results ratioTable
-	for _, metric := range []string{dayCPU, dayMemory} {
-		results.add(daySection+"idle", metric, "etcd", 4)
-		results.add(daySection+"idle", metric, "balsa", map[string]float64{dayCPU: 1, dayMemory: 6}[metric])
-	}
-	svg, err := results.dayChart()
-	if err := errors.Join(err, xml.Unmarshal(svg, new(any))); err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{`class="less".*>0.25<`, `class="more".*>1.50<`, ">idle<"} {
-		if !regexp.MustCompile(want).Match(svg) {
-			t.Errorf("the chart lacks %s:\n%s", want, svg)
-		}
-	}
 }

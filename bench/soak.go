@@ -13,6 +13,8 @@ import (
 // soakWindows is into how many windows a soak is divided, if each lasts at least a second.
 const soakWindows = 60
 
+var wholeSoak = section{Title: "soak"}
+
 // soakCaller is one goroutine that writes without a pause.
 type soakCaller struct {
 	mu   sync.Mutex
@@ -59,7 +61,7 @@ func soak(spec childSpec, emit func(point)) (err error) {
 	}
 	c := b.cluster()
 	defer func() { err = errors.Join(err, c.close()) }()
-	made := &commands{payload: 128}
+	made := &commands{payload: commandBytes}
 	write := c.operation(opWrite, made.next)
 	warm := drive(write, fillConc, spec.WarmUp)
 
@@ -93,16 +95,21 @@ func soak(spec childSpec, emit func(point)) (err error) {
 		for _, l := range ledgers {
 			snapshots += l.snapshots.Load()
 		}
-		emit(point{Series: ownName, X: math.Round(now.Sub(start).Seconds()), Values: map[string]float64{
-			valOps: float64(h.Count()) / now.Sub(since).Seconds(),
-			valP50: us(h.Quantile(0.5)), valP99: us(h.Quantile(0.99)), valSnapshots: float64(snapshots),
-			valRatio: us(whole.Quantile(0.99)) / max(us(whole.Quantile(0.5)), 1e-3),
-		}})
+		all := histogramFigures(&h, now.Sub(since))
+		all["snapshots so far, of all members"] = float64(snapshots)
+		emit(point{section{"soak over time", math.Round(now.Sub(start).Seconds()), "seconds"}, balsaSystem.title, all})
 		since = next
 	}
 	running.Wait()
 	if err != nil {
 		return err
 	}
-	return awaitApplied(system{name: ownName}, c, warm.done+uint64(whole.Count()), callTimeout)
+	emit(point{wholeSoak, balsaSystem.title, histogramFigures(&whole, spec.Length)})
+	return awaitApplied(c, warm.done+uint64(whole.Count()), callTimeout)
+}
+
+func histogramFigures(h *latency.Histogram, took time.Duration) figures {
+	return figures{
+		valOps: float64(h.Count()) / took.Seconds(), valP50: us(h.Quantile(0.5)), valP99: us(h.Quantile(0.99)),
+	}
 }

@@ -34,22 +34,17 @@ type joinRun struct {
 func (r *storeRun) join(ctx context.Context) error {
 	return r.each(func(e engine) error {
 		keys, others := r.store.keys, r.store.others
-		if err := r.needRoom(float64(others+1) * float64(keys) * (keyBytes + joinValue)); err != nil {
+		if err := r.needSpace(float64(others+1) * float64(keys) * (keyBytes + joinValue)); err != nil {
 			return err
 		}
-		dir, remove, err := r.scratch()
-		if err != nil {
-			return err
-		}
-		defer remove()
-		return r.with(ctx, e, dir, others, func(c *serverCluster) error {
+		return r.withEmpty(ctx, e, others, func(c *serverCluster) error {
 			if _, err := r.fill(ctx, c, keys, joinValue); err != nil {
 				return err
 			}
 			if err := c.settle(ctx); err != nil {
 				return err
 			}
-			empty := &serverProcess{engine: e, name: "empty", dir: filepath.Join(dir, "empty"),
+			empty := &serverProcess{engine: e, name: "empty", dir: c.members[0].dir + "-empty",
 				port: r.port + portStep*others, cluster: []string{"--join", "http://" + c.members[0].address()}}
 			defer empty.stop(syscall.SIGKILL) // the others are stopped later, and need no majority for that
 			j := &joinRun{storeRun: r, engine: e, cluster: c, empty: empty}
@@ -78,10 +73,8 @@ func (j *joinRun) timeJoin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	values[valJoinOverCopy] = values[valSeconds] / copied.Seconds()
-	j.tell("a voter after %.1f s; a plain copy of the %s GB takes %.1f s; the ratio is %.2f",
-		values[valSeconds], short(float64(bytes)/1e9), copied.Seconds(), values[valJoinOverCopy])
-	j.point(j.engine, "3,000 puts per second while a member joins", j.store.keys, values)
+	values["size of the store, GB"], values["time of a plain copy, s"] = float64(bytes)/1e9, copied.Seconds()
+	j.record(j.engine, "3,000 puts per second while a member joins", j.store.keys, values)
 	if err := j.leave(ctx, id); err != nil {
 		return err
 	}
@@ -180,7 +173,6 @@ func (j *joinRun) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	j.tell("it was filled in %.0f s, with %s puts a second", during[valSeconds], count(during[valOps]))
 	if _, err := j.puts(ctx, "with one member more", j.joinLength()); err != nil {
 		return err
 	}
@@ -191,8 +183,8 @@ func (j *joinRun) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	during[valJoin] = during[valOps] / ((before + after) / 2)
-	j.point(j.engine, "while it was filled", j.store.keys, during)
+	during["throughput, relative to before and after"] = during[valOps] / ((before + after) / 2)
+	j.record(j.engine, "while it was filled", j.store.keys, during)
 	return nil
 }
 
@@ -206,19 +198,19 @@ func (j *joinRun) puts(ctx context.Context, what string, length time.Duration) (
 	if err != nil {
 		return 0, err
 	}
-	j.point(j.engine, what, j.store.keys, values)
+	j.record(j.engine, what, j.store.keys, values)
 	return values[valOps], nil
 }
 
 // whileFilled starts the newcomer, and measures the load until it votes.
-func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values map[string]float64, id uint64, err error) {
+func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values figures, id uint64, err error) {
 	if err = j.empty.start(ctx); err == nil && j.cores != nil {
 		err = confine(j.empty.cmd.Process.Pid, j.cores)
 	}
 	if err != nil {
 		return nil, 0, err
 	}
-	joined, cancel := context.WithTimeout(ctx, serverTimeout+at(j.store.keys, 1000))
+	joined, cancel := context.WithTimeout(ctx, serverTimeout+time.Duration(j.store.keys)*time.Millisecond)
 	defer cancel()
 	failed := make(chan error, 1)
 	go func() {
@@ -236,7 +228,7 @@ func (j *joinRun) whileFilled(ctx context.Context, l storeLoad) (values map[stri
 		return nil, 0, err
 	}
 	values[valSeconds] = time.Since(start).Seconds()
-	values[valNewcomer] = processCPU(j.empty.cmd.Process.Pid).Seconds() / values[valSeconds]
+	values["CPU cores of the new member"] = processCPU(j.empty.cmd.Process.Pid).Seconds() / values[valSeconds]
 	return values, id, nil
 }
 

@@ -58,7 +58,7 @@ func sleep(ctx context.Context, d time.Duration) {
 
 // measure measures a load, after a warm-up, and what it costs the members.
 func (r *storeRun) measure(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	map[string]float64, error) {
+	figures, error) {
 	warm, cancel := context.WithTimeout(ctx, r.warmUp)
 	l.until(warm)
 	cancel()
@@ -66,7 +66,7 @@ func (r *storeRun) measure(ctx context.Context, c *serverCluster, l storeLoad, l
 }
 
 func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	map[string]float64, error) {
+	figures, error) {
 	measured, cancel := context.WithTimeout(ctx, length)
 	defer cancel()
 	cpu, own := c.cpu(), cpuTime()
@@ -75,19 +75,19 @@ func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad
 	if result.done == 0 {
 		return nil, fmt.Errorf("no call has succeeded: %s", result.FirstError)
 	}
+	result.CPUusPerOp = us(c.cpu()-cpu) / float64(result.done)
+	values := result.figures()
+	values["client's CPU per operation, us"] = us(own) / float64(result.done)
 	if result.Failed > 0 {
 		r.tell("%d calls FAILED: %s", result.Failed, result.FirstError)
+		values["FAILED calls"] = float64(result.Failed)
 	}
-	values := resultPoint("", 0, result).Values
-	delete(values, valAllocs)
-	values[valCPU] = us(c.cpu()-cpu) / float64(result.done)
-	values[valClientCPU] = us(own) / float64(result.done)
 	return values, ctx.Err()
 }
 
 // measureCompacting measures a long load, which would fill the memory or the disk with history.
 func (r *storeRun) measureCompacting(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	map[string]float64, error) {
+	figures, error) {
 	compacting, stop := context.WithCancel(ctx)
 	compacted := make(chan error, 1)
 	go func() { compacted <- c.client.compactEvery(compacting, min(compactionPause, length/4)) }()

@@ -13,13 +13,12 @@ import (
 func (r *storeRun) pages(ctx context.Context) error {
 	engines := r.engines
 	if etcdProgram != "" {
-		program, err := buildEtcd(ctx)
+		program, err := buildEtcd(ctx, etcdProgram)
 		if err != nil {
 			return err
 		}
 		engines = append([]engine{{name: "etcd", program: program, args: []string{noQuota}}}, engines...)
 	}
-	var etcd map[string]float64
 	for _, e := range engines {
 		keys := r.store.keys / 10
 		dir, err := r.fillStore(ctx, e, keys, valueBytes)
@@ -31,20 +30,8 @@ func (r *storeRun) pages(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			times := map[string]float64{valPageFirst: first.P50us, valPageNext: next.P50us}
-			if e.name == "etcd" {
-				etcd = times
-			}
-			for _, page := range []struct {
-				what, value string
-				result      Result
-			}{{"first page", valPageFirst, first}, {"next pages", valPageNext, next}} {
-				values := map[string]float64{valP50: page.result.P50us, valP99: page.result.P99us}
-				if etcd != nil && e.name != "etcd" {
-					values[page.value] = times[page.value] / etcd[page.value]
-				}
-				r.point(e, page.what, keys, values)
-			}
+			r.record(e, "first page", keys, figures{valP50: first.P50us, valP99: first.P99us})
+			r.record(e, "next pages", keys, figures{valP50: next.P50us, valP99: next.P99us})
 			return nil
 		}); err != nil {
 			return fmt.Errorf("%s: %w", e.name, err)

@@ -3,55 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"syscall"
 	"time"
 )
 
-// These are the names of values that only the part store has. The second group has a goal each: see storeGoals.
-const (
-	valSeconds   = "seconds"
-	valClientCPU = "clientCPUusPerOp"
-	valWritten   = "writtenPerByte" // bytes written to disk for each byte of a key or value that was put
-	valNewcomer  = "newcomerCores"  // that a member takes while it is filled
-
-	valPutsOver     = "putsOverMemory"
-	valCPUOver      = "cpuOverMemory"
-	valStart        = "startSeconds"
-	valStartKilled  = "startAfterKillSeconds"
-	valLargeStart   = "largeStartSeconds"
-	valLargeKilled  = "largeStartAfterKillSeconds"
-	valP99Keys      = "p99OverFewKeys"
-	valP99Compact   = "p99CompactingOverQuiet"
-	valPeak         = "peakRSSMiB"
-	valWrittenTenth = "writtenPerByteTenth"
-	valWrittenFull  = "writtenPerByteFull"
-	valJoin         = "writesWhileJoining"
-	valJoinOverCopy = "joinOverPlainCopy"
-	valTail         = "p99OverP50Full"
-	valPageFirst    = "firstPageOverEtcd"
-	valPageNext     = "nextPagesOverEtcd"
-)
-
-// storeGoals are in the order of the rows. The sizes are those of ten million keys.
-var storeGoals = []goal{
-	{valPutsOver, "puts a second, 256 clients, over those with the memory store", 0.8, true},
-	{valCPUOver, "CPU a put, over that with the memory store", 1.35, false},
-	{valStart, "seconds to start with 10 million keys (3 GB), after a clean stop", 1, false},
-	{valStartKilled, "seconds to start with 10 million keys (3 GB), after kill -9", 5, false},
-	{valP99Keys, "put p99 with 10 million keys, over that with 10 thousand", 1.5, false},
-	{valP99Compact, "put p99 during a compaction, over that before", 2, false},
-	{valPeak, "most MiB resident with 10 million keys", 1.1 * 1024, false},
-	{valWrittenTenth, "bytes written a byte put, 1 million keys", 5, false},
-	{valWrittenFull, "bytes written a byte put, 10 million keys", 8, false},
-	{valJoin, "writes while an empty member is filled with 10 GB, over those without it", 0.8, true},
-	{valJoinOverCopy, "time until an empty member with 10 GB votes, over that of a plain copy", 3, false},
-	{valTail, "put p99 over p50, 512 callers, a state of 1 GB, over five minutes", goalTail, false},
-	{valPageFirst, "time of the first 500 keys of a million and their count, over etcd's", 1, false},
-	{valPageNext, "time of the next pages, over etcd's", 1, false},
-	{valLargeStart, "seconds to start with 30 GB (values of 16 KiB), after a clean stop", 5, false},
-	{valLargeKilled, "seconds to start with 30 GB (values of 16 KiB), after kill -9", 5, false},
-}
+// valWritten is the write amplification: bytes written to disk for each byte of a key or value that was put.
+const valWritten = "write amplification"
 
 const (
 	putClients = 256
@@ -62,46 +21,23 @@ const (
 	// compactionPause is the time between compactions of a long load. Kubernetes' is five minutes.
 	compactionPause = 30 * time.Second
 	nextPages       = 9
-	// fillRate and overwriteRate are keys a second on a slow machine, for estimates.
-	fillRate, overwriteRate = 60_000, 30_000
-	// joinRate is how many bytes a second a new member is sent, about.
-	joinRate = 100 * mib
 )
 
 // etcdProgram is built by conformance/build.sh. The row page leaves etcd out if it is empty.
 var etcdProgram = "etcd-3.7"
 
 var storeRows = []storeRow{
-	{"puts", "256 clients put over random keys of 10 thousand; three members", false, (*storeRun).puts,
-		func(s *scale) time.Duration { return time.Duration(s.rounds) * (s.window() + s.warmUp + 3*time.Second) }},
-	{"fill", "one member gets all keys, in transactions of 128", false, (*storeRun).fillAll,
-		func(s *scale) time.Duration { return at(s.store.keys, fillRate) }},
-	{"start", "that member starts after a clean stop, and after kill -9", false, (*storeRun).start,
-		func(s *scale) time.Duration { return at(s.store.keys/50, overwriteRate) + 20*time.Second }},
-	{"latency", "3,000 puts a second with few keys, with all, and during a compaction", false,
-		(*storeRun).latency, func(s *scale) time.Duration {
-			return at(s.store.keys/10, overwriteRate) + 3*(s.longWindow()+s.warmUp) + 5*time.Second
-		}},
-	{"memory", "memory with all keys, 3,000 puts a second and 16 clients that get", false, (*storeRun).resident,
-		func(s *scale) time.Duration { return 2*s.window() + 5*time.Second }},
-	{"written", "what is written to disk while random keys are overwritten", false, (*storeRun).bytesWritten,
-		func(s *scale) time.Duration {
-			return at(s.store.keys/10, fillRate) + at(s.store.keys*33/40, overwriteRate) + 20*time.Second
-		}},
-	{"join", "an empty member joins, and gets 10 GB", false, (*storeRun).join,
-		func(s *scale) time.Duration {
-			return at(s.store.keys, fillRate/4) + 3*at(s.store.keys*joinValue, joinRate) + 5*s.joinLength()
-		}},
-	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", false, (*storeRun).tail,
-		func(s *scale) time.Duration { return s.soak + at(s.store.keys*3/10, fillRate) + s.warmUp }},
-	{"page", "pages of 500 keys of a million, beside etcd", false, (*storeRun).pages,
-		func(s *scale) time.Duration { return 2*at(s.store.keys/10, fillRate) + 2*s.window() }},
-	{"large", "one member with 30 GB starts", true, (*storeRun).large,
-		func(s *scale) time.Duration { return at(s.largeKeys()*20, fillRate) }},
+	{"puts", "256 clients put over random keys of 10 thousand; three members", (*storeRun).puts},
+	{"fill", "one member gets all keys, in transactions of 128", (*storeRun).fillAll},
+	{"start", "that member starts after a clean stop, and after kill -9", (*storeRun).start},
+	{"latency", "3,000 puts per second with few keys, with all, and during a compaction", (*storeRun).latency},
+	{"memory", "memory with all keys, 3,000 puts per second and 16 clients that get", (*storeRun).resident},
+	{"written", "what is written to disk while random keys are overwritten", (*storeRun).bytesWritten},
+	{"join", "an empty member joins, and gets 10 GB", (*storeRun).join},
+	{"tail", "512 callers with a state of 1 GB, for as long as -soak says; three members", (*storeRun).tail},
+	{"page", "pages of 500 keys of a million, beside etcd", (*storeRun).pages},
+	{"large", "one member with 30 GB starts", (*storeRun).large},
 }
-
-// at returns how long n keys take at a rate.
-func at(n uint64, rate float64) time.Duration { return secondsOf(float64(n) / rate) }
 
 // window is how long the measurements of this part are.
 func (s *scale) window() time.Duration { return 5 * s.length }
@@ -124,58 +60,20 @@ func (r *storeRun) with(ctx context.Context, e engine, dir string, members int, 
 	return errors.Join(use(c), c.stop(syscall.SIGTERM))
 }
 
-// scratch returns a new folder for a cluster that no other row uses.
-func (r *storeRun) scratch() (dir string, remove func(), err error) {
-	dir, err = os.MkdirTemp(r.dir, r.row+"-*")
-	return dir, func() { os.RemoveAll(dir) }, err
+// withEmpty is with for a cluster that no other row uses.
+func (r *storeRun) withEmpty(ctx context.Context, e engine, members int, use func(*serverCluster) error) error {
+	return r.inDirectory(func(dir string) error { return r.with(ctx, e, dir, members, use) })
 }
 
 func (r *storeRun) puts(ctx context.Context) error {
-	found := map[string][]map[string]float64{} // by the engine, in each round
-	keys := r.fewKeys()
-	for range r.rounds {
-		if err := r.each(func(e engine) error {
-			dir, remove, err := r.scratch()
-			if err != nil {
-				return err
-			}
-			defer remove()
-			return r.with(ctx, e, dir, 3, func(c *serverCluster) error {
-				values, err := r.measure(ctx, c, storeLoad{do: c.client.putAny(keys, valueBytes), clients: putClients},
-					r.window())
-				found[e.name] = append(found[e.name], values)
-				return err
-			})
-		}); err != nil {
+	return inRounds(r.runner, r.engines, func(e engine, _ int) error {
+		return r.withEmpty(ctx, e, 3, func(c *serverCluster) error {
+			load := storeLoad{do: c.client.putAny(r.fewKeys(), valueBytes), clients: putClients}
+			values, err := r.measure(ctx, c, load, r.window())
+			r.record(e, "256 clients put", r.fewKeys(), values)
 			return err
-		}
-	}
-	base := found[memoryEngine]
-	if base == nil || len(r.engines) == 1 {
-		r.tell("nothing to compare with: name two servers with -store, one of them %s", memoryEngine)
-	}
-	for _, e := range r.engines {
-		// of returns the median of the rounds.
-		of := func(get func(round int) float64) float64 {
-			var all []float64
-			for round := range r.rounds {
-				all = append(all, get(round))
-			}
-			return median(all)
-		}
-		rounds, values := found[e.name], map[string]float64{}
-		for name := range rounds[0] {
-			values[name] = of(func(i int) float64 { return rounds[i][name] })
-		}
-		if base != nil && e.name != memoryEngine {
-			values[valPutsOver] = of(func(i int) float64 { return rounds[i][valOps] / base[i][valOps] })
-			if values[valCPU] > 0 { // there may be no /proc
-				values[valCPUOver] = of(func(i int) float64 { return rounds[i][valCPU] / base[i][valCPU] })
-			}
-		}
-		r.point(e, "256 clients put", keys, values)
-	}
-	return nil
+		})
+	})
 }
 
 func (r *storeRun) fillAll(ctx context.Context) error {
@@ -193,11 +91,7 @@ func (r *storeRun) start(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			clean, killed := valStart, valStartKilled
-			if keys != r.store.keys {
-				clean, killed = valSeconds, valSeconds
-			}
-			if err := r.starts(ctx, e, dir, keys, valueBytes, clean, killed); err != nil {
+			if err := r.starts(ctx, e, dir, keys, valueBytes); err != nil {
 				return err
 			}
 		}
@@ -214,18 +108,17 @@ func (r *storeRun) large(ctx context.Context) error {
 		if r.store.filled == "" {
 			defer os.RemoveAll(dir)
 		}
-		return r.starts(ctx, e, dir, r.largeKeys(), largeValue, valLargeStart, valLargeKilled)
+		return r.starts(ctx, e, dir, r.largeKeys(), largeValue)
 	})
 }
 
 // starts measures how long a member takes from its start to its first answer. Before kill -9 some keys are written, so
 // that the log has what the store may not have yet. The files are still in the page cache, as after an upgrade.
-func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64, size int,
-	clean, killed string) error {
+func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64, size int) error {
 	for _, last := range []struct {
-		signal      syscall.Signal
-		what, value string
-	}{{syscall.SIGTERM, "start after a clean stop", clean}, {syscall.SIGKILL, "start after kill -9", killed}} {
+		signal syscall.Signal
+		what   string
+	}{{syscall.SIGTERM, "start after a clean stop"}, {syscall.SIGKILL, "start after kill -9"}} {
 		c, err := r.open(ctx, e, dir, 1)
 		if err != nil {
 			return err
@@ -241,9 +134,8 @@ func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64
 			return err
 		}
 		took := time.Since(starting)
-		r.tell("%s: the stop has taken %v", last.what, stopped.Round(time.Millisecond))
-		r.point(e, last.what, keys, map[string]float64{valSeconds: took.Seconds(), last.value: took.Seconds(),
-			valRSS: c.residentMiB()})
+		r.record(e, fmt.Sprintf("%s, values of %d bytes", last.what, size), keys,
+			figures{valSeconds: took.Seconds(), "time to stop, s": stopped.Seconds(), valRSS: c.residentMiB()})
 		if err := c.stop(syscall.SIGTERM); err != nil {
 			return err
 		}
@@ -254,7 +146,6 @@ func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64
 func (r *storeRun) latency(ctx context.Context) error {
 	return r.each(func(e engine) error {
 		few, all := r.fewKeys(), r.store.keys
-		p99 := 0.0
 		for _, keys := range []uint64{few, all} {
 			dir, err := r.fillStore(ctx, e, keys, valueBytes)
 			if err != nil {
@@ -266,11 +157,7 @@ func (r *storeRun) latency(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				if keys == all {
-					quiet[valP99Keys] = quiet[valP99] / p99
-				}
-				p99 = quiet[valP99]
-				r.point(e, "3,000 puts a second", keys, quiet)
+				r.record(e, "3,000 puts per second", keys, quiet)
 				if keys == few {
 					return nil
 				}
@@ -284,8 +171,7 @@ func (r *storeRun) latency(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				during[valP99Compact] = during[valP99] / p99
-				r.point(e, "the same, from a compaction on", keys, during)
+				r.record(e, "3,000 puts per second during a compaction", keys, during)
 				return nil
 			}); err != nil {
 				return err
@@ -313,15 +199,10 @@ func (r *storeRun) resident(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			pid := c.members[0].cmd.Process.Pid
 			delete(values, valCPU) // it has the gets, too
 			values[valRSS] = c.residentMiB()
-			if peak := procField(pid, "status", "VmHWM:"); peak > 0 {
-				values[valPeak] = peak / 1024
-			}
-			r.tell("meanwhile %s gets a second, p50 %s, p99 %s", count(gets.OpsPerSec), micros(gets.P50us),
-				micros(gets.P99us))
-			r.point(e, "memory under load", keys, values)
+			values["peak memory, MiB"], values["gets per second"] = peakMiB(c.members[0].cmd), gets.OpsPerSec
+			r.record(e, "memory under load", keys, values)
 			return nil
 		})
 	})
@@ -332,19 +213,16 @@ func (r *storeRun) resident(ctx context.Context) error {
 func (r *storeRun) bytesWritten(ctx context.Context) error {
 	const ops, clients = 16, 64
 	return r.each(func(e engine) error {
-		for _, size := range []struct {
-			keys  uint64
-			value string
-		}{{r.store.keys / 10, valWrittenTenth}, {r.store.keys, valWrittenFull}} {
-			dir, err := r.fillStore(ctx, e, size.keys, valueBytes)
+		for _, keys := range []uint64{r.store.keys / 10, r.store.keys} {
+			dir, err := r.fillStore(ctx, e, keys, valueBytes)
 			if err != nil {
 				return err
 			}
 			if err := r.with(ctx, e, dir, 1, func(c *serverCluster) error {
-				next, order := uint64(0), scattered(size.keys)
+				next, order := uint64(0), scattered(keys)
 				overwrite := func(n uint64) error {
 					for end := next + n; next < end; {
-						step := min(end-next, size.keys/10)
+						step := min(end-next, keys/10)
 						from := next
 						err := c.client.putAll(ctx, step, valueBytes, ops, clients,
 							func(i uint64) uint64 { return order(from + i) })
@@ -355,21 +233,18 @@ func (r *storeRun) bytesWritten(ctx context.Context) error {
 					}
 					return c.settle(ctx)
 				}
-				if err := overwrite(size.keys / 4); err != nil {
+				if err := overwrite(keys / 4); err != nil {
 					return err
 				}
 				start, cpu, written := time.Now(), c.cpu(), c.written()
-				puts := size.keys / 2
+				puts := keys / 2
 				if err := overwrite(puts); err != nil {
 					return err
 				}
 				ratio := (c.written() - written) / float64(puts*(keyBytes+valueBytes))
-				values := map[string]float64{valWritten: ratio, valCPU: us(c.cpu()-cpu) / float64(puts),
+				values := figures{valWritten: ratio, valCPU: us(c.cpu()-cpu) / float64(puts),
 					valSeconds: time.Since(start).Seconds()}
-				if ratio > 0 { // there may be no /proc
-					values[size.value] = ratio
-				}
-				r.point(e, "overwritten", size.keys, values)
+				r.record(e, "overwritten", keys, values)
 				return nil
 			}); err != nil {
 				return err
@@ -394,15 +269,10 @@ func (c *serverCluster) settle(ctx context.Context) error {
 func (r *storeRun) tail(ctx context.Context) error {
 	return r.each(func(e engine) error {
 		keys := r.store.keys / 10
-		if err := r.needRoom(3 * float64(keys) * (keyBytes + joinValue)); err != nil {
+		if err := r.needSpace(3 * float64(keys) * (keyBytes + joinValue)); err != nil {
 			return err
 		}
-		dir, remove, err := r.scratch()
-		if err != nil {
-			return err
-		}
-		defer remove()
-		return r.with(ctx, e, dir, 3, func(c *serverCluster) error {
+		return r.withEmpty(ctx, e, 3, func(c *serverCluster) error {
 			if _, err := r.fill(ctx, c, keys, joinValue); err != nil {
 				return err
 			}
@@ -411,8 +281,7 @@ func (r *storeRun) tail(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			values[valTail] = values[valP99] / values[valP50]
-			r.point(e, "512 callers put", keys, values)
+			r.record(e, "512 callers put", keys, values)
 			return nil
 		})
 	})

@@ -2,42 +2,33 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"strings"
 )
 
-// system is a system that can be measured.
+// system is a Raft library that can be measured.
 type system struct {
 	name    string // in the flag -systems
-	title   string // in tables and plots
+	title   string // in the report
 	modules []string
 	start   func(dir string) (*cluster, error)
 	program string // the build of this command that measures it; empty: the running one
-	onlyIf  bool   // it is measured only if it is named
 }
 
-// systems are all systems, in the order in which they run.
+func (s system) String() string { return s.name }
+
+var (
+	floorSystem = system{name: "floor", title: "floor", start: startFloor}
+	balsaSystem = system{name: "balsa", title: "Balsa", start: startBalsa}
+)
+
 var systems = []system{
-	{name: "floor", title: "floor", start: startFloor},
+	floorSystem, balsaSystem,
+	{name: "balsa-tls", title: "Balsa with TLS", start: startBalsaTLS},
 	{name: "hashicorp", title: "hashicorp/raft",
 		modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"}, start: startHashicorp},
 	{name: "etcd", title: "etcd/raft", modules: []string{"go.etcd.io/raft/v3", "go.etcd.io/etcd/server/v3"},
 		start: startEtcd},
 	{name: "dragonboat", title: "dragonboat", modules: []string{"github.com/lni/dragonboat/v4"},
 		start: startDragonboat},
-	{name: "balsa", title: "Balsa", start: startBalsa},
-	{name: "balsa-tls", title: "Balsa with TLS", start: startBalsaTLS, onlyIf: true},
-}
-
-func systemNamed(name string) (system, error) {
-	var names []string
-	for _, s := range systems {
-		if s.name == name {
-			return s, nil
-		}
-		names = append(names, s.name)
-	}
-	return system{}, fmt.Errorf("there is no system %q: choose of %s", name, strings.Join(names, ", "))
 }
 
 // cluster is three members that run in this process. If the system does not have an operation, the function is

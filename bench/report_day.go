@@ -21,21 +21,21 @@ const dayChartStyle = `text { font: 13px system-ui, sans-serif; fill: #1a1a1a } 
 var errNoChart = errors.New("-chart needs -loads day, and two systems")
 
 // dayChart draws the ratios of the second system to the first in the phases of the load day, as an SVG file.
-func (t *ratioTable) dayChart() ([]byte, error) {
+func (t *report) dayChart() ([]byte, error) {
 	var body strings.Builder
-	height := 0
+	height, systems := 0, systemsOf(t.Rows)
 	for column, metric := range []string{dayCPU, dayMemory} {
 		const panel = (dayChartWidth - dayLabelWidth) / 2
 		center, y := dayLabelWidth+column*panel+panel/2, dayChartTop
-		for _, r := range t.rows {
-			phase, ok := strings.CutPrefix(r.section, daySection)
-			if !ok || r.metric != metric || len(t.systems) < 2 {
+		for _, r := range t.Rows {
+			phase, ok := strings.CutPrefix(r.Section.Title, daySection)
+			if !ok || r.Metric != metric || len(systems) < 2 {
 				continue
 			}
 			if column == 0 {
 				fmt.Fprintf(&body, `<text x="8" y="%d">%s</text>`, y+13, phase)
 			}
-			if all := roundRatios(r.values[t.systems[1]], r.values[t.systems[0]]); len(all) > 0 {
+			if all := roundRatios(r.Values[systems[1]], r.Values[systems[0]]); len(all) > 0 {
 				body.WriteString(ratioBar(center, y, median(all)))
 			}
 			y += dayRowPitch
@@ -47,7 +47,7 @@ func (t *ratioTable) dayChart() ([]byte, error) {
 		fmt.Fprintf(&body, `<text x="%d" y="%d" text-anchor="middle">%s</text><path d="M%[1]d %[4]dV%d"/>`+"\n",
 			center, dayChartTop-10, title, dayChartTop-4, y)
 	}
-	title := html.EscapeString("Phases of a Kubernetes day: " + t.systems[1] + " relative to " + t.systems[0])
+	title := html.EscapeString("Phases of a Kubernetes day: " + systems[1] + " relative to " + systems[0])
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="%s">`+
 		`<style>%s</style><rect width="100%%" height="100%%" fill="#fff"/>`+"\n"+
 		`<text x="8" y="20" style="font-weight:600">%[3]s</text>`+
