@@ -83,7 +83,7 @@ func (b *backupBench) puts(ctx context.Context, system, dir string) (err error) 
 	if err := cmp.Or(r.err(), ctx.Err()); err != nil {
 		return err
 	}
-	section := section{"put", putClients, "clients"}
+	section := section{"put with an archive", putClients, "clients"}
 	r.CPUusPerOp = us(c.cpu()-cpu) / float64(max(r.done, 1))
 	b.results.addAll(section, system, r.figures())
 	if system != "archive" {

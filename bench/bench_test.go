@@ -131,7 +131,7 @@ func TestScale(t *testing.T) {
 		}
 	}
 	checkReport(t, second, map[string]int{
-		"length of the log": 2, "library write": 2, "1,000 clients put": 3, "cluster size": 1, "memory of a member": 30,
+		"length of the log": 2, "concurrency": 2, "1,000 clients put": 3, "cluster size": 1, "memory of a member": 30,
 		"soak": 2, "soak over time": 2, "large commands": 2, "write by role": 6,
 	})
 	page, err := os.ReadFile(output)

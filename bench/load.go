@@ -25,6 +25,7 @@ type Result struct {
 	OpsPerSec   float64 `json:"opsPerSecond"`
 	P50us       float64 `json:"p50us"`
 	P99us       float64 `json:"p99us"`
+	P999us      float64 `json:"p999us"`
 	CPUusPerOp  float64 `json:"cpuUsPerOp"`  // of the whole process: of three members and the callers
 	BytesPerOp  float64 `json:"bytesPerOp"`  // allocated on the heap, of the whole process
 	AllocsPerOp float64 `json:"allocsPerOp"` // of the whole process
@@ -42,7 +43,7 @@ func (r Result) err() error {
 }
 
 func (r Result) figures() figures {
-	all := figures{valOps: r.OpsPerSec, valP50: r.P50us, valP99: r.P99us, valCPU: r.CPUusPerOp}
+	all := figures{valOps: r.OpsPerSec, valP50: r.P50us, valP99: r.P99us, valP999: r.P999us, valCPU: r.CPUusPerOp}
 	if r.AllocsPerOp > 0 { // they are not known for a server
 		all[valAllocs], all["bytes allocated per operation"] = r.AllocsPerOp, r.BytesPerOp
 	}
@@ -106,7 +107,7 @@ func seen(callers []caller, took time.Duration) Result {
 	}
 	r.done = uint64(h.Count())
 	r.OpsPerSec = float64(h.Count()) / took.Seconds()
-	r.P50us, r.P99us = us(h.Quantile(0.5)), us(h.Quantile(0.99))
+	r.P50us, r.P99us, r.P999us = us(h.Quantile(0.5)), us(h.Quantile(0.99)), us(h.Quantile(0.999))
 	return r
 }
 

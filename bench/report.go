@@ -57,13 +57,14 @@ const (
 	valOps     = "operations per second"
 	valP50     = "p50 latency, us"
 	valP99     = "p99 latency, us"
+	valP999    = "p99.9 latency, us"
 	valCPU     = "CPU per operation, us"
 	valAllocs  = "allocations per operation"
 	valSeconds = "time, s"
 	valRSS     = "resident memory, MiB"
 )
 
-var usualMetrics = []string{valOps, valP50, valP99, valCPU, valAllocs, valSeconds, valRSS}
+var usualMetrics = []string{valOps, valP50, valP99, valP999, valCPU, valAllocs, valSeconds, valRSS}
 
 func (t *report) add(s section, metric, system string, value float64) {
 	i := slices.IndexFunc(t.Rows, func(r *row) bool { return r.Section == s && r.Metric == metric })
@@ -83,12 +84,20 @@ func (t *report) addAll(s section, system string, all figures) {
 	}
 }
 
-// merge adds the figures of a later run, which replace those of the same sections.
+// merge adds the figures of a later run, which replace those of the same loads.
 func (t *report) merge(later *report) {
 	t.Rows = slices.DeleteFunc(t.Rows, func(old *row) bool {
-		return slices.ContainsFunc(later.Rows, func(r *row) bool { return r.Section == old.Section })
+		return slices.ContainsFunc(later.Rows, func(r *row) bool { return byTitle(r) == byTitle(old) })
 	})
 	t.Runs, t.Rows = append(t.Runs, later.Runs...), append(t.Rows, later.Rows...)
+}
+
+func (t *report) writeJSON(path string) error {
+	b, err := json.MarshalIndent(t, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
 // readReport reads a file of -json. Without a path, the report is empty.
@@ -99,7 +108,7 @@ func readReport(path string) (*report, error) {
 	}
 	b, err := os.ReadFile(path)
 	if err == nil && (json.Unmarshal(b, t) != nil || len(t.Rows) == 0) {
-		err = fmt.Errorf("-json of this version has not written %s: measure again", path)
+		err = fmt.Errorf("%s is not a -json report of this version: measure again", path)
 	}
 	return t, err
 }
@@ -135,6 +144,11 @@ func appendNew[T comparable](all []T, more ...T) []T {
 	return all
 }
 
+// isTimeSeries reports whether a load's sections are too many for tables, and only show a trend.
+func isTimeSeries(sections [][]*row) bool {
+	return len(sections) > pointsMax && sections[0][0].Section.Unit == "seconds"
+}
+
 const legend = "Medians of the rounds. Ratios to the first system within a round: median (lowest..highest)."
 
 // table returns the cells of a section, with a header.
@@ -165,7 +179,7 @@ func (t *report) writeText(w io.Writer) {
 	defer columns.Flush()
 	for _, load := range groupBy(t.Rows, byTitle) {
 		sections := groupBy(load, bySection)
-		if len(sections) > pointsMax {
+		if isTimeSeries(sections) {
 			fmt.Fprintf(columns, "\n%s: see the plots of -output\n", load[0].Section.Title)
 			continue
 		}

@@ -17,7 +17,7 @@ const (
 	chartTop, chartBottom   = 36, 52
 )
 
-// pointsMax is how many values of X get a table and a label each. More of them are a time series.
+// pointsMax is how many values of X get a label each.
 const pointsMax = 12
 
 // axis maps values to positions. It is logarithmic if they span more than logarithmicSpan, and else starts at zero.

@@ -44,7 +44,7 @@ func (t *report) page() []byte {
 		if len(sections) > 1 {
 			writePlots(b, load)
 		}
-		if len(sections) <= pointsMax {
+		if !isTimeSeries(sections) {
 			for _, rows := range sections {
 				writeTable(b, table(rows))
 			}

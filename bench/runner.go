@@ -39,7 +39,7 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 	}
 	seconds := fs.Float64("seconds", 2, "how long each load is measured")
 	warmUp := fs.Float64("warm-up", 0.5, "how many `seconds` each load runs before that")
-	fs.IntVar(&r.rounds, "rounds", 3, "how many times each system is measured")
+	fs.IntVar(&r.rounds, "rounds", 3, "how many times each system of a comparison is measured")
 	fs.StringVar(&r.dir, "dir", os.TempDir(), "the `directory` for temporary data; it must be on a disk")
 	fs.StringVar(&r.output, "output", "", "an HTML `file` for the report, with plots; none if empty")
 	fs.StringVar(&r.json, "json", "", "a `file` for the figures of all rounds")
@@ -86,8 +86,7 @@ func (r *runner) run(measure func() error) error {
 	r.results.writeText(r.stdout)
 	earlier.merge(&r.results)
 	if r.json != "" {
-		b, encodeErr := json.MarshalIndent(earlier, "", "  ")
-		err = errors.Join(err, cmp.Or(encodeErr, os.WriteFile(r.json, append(b, '\n'), 0o644)))
+		err = errors.Join(err, earlier.writeJSON(r.json))
 	}
 	if r.output != "" {
 		fmt.Fprintf(r.progress, "The report with plots is in %s\n", r.output)

@@ -15,7 +15,7 @@ func TestFlags(t *testing.T) {
 		{"-conc many", "1 to 100000"},
 		{"-conc ,", "must list a number"},
 		{"-payload 0", "-payload"},
-		{"-with main.go", "has not written main.go"},
+		{"-with main.go", "main.go is not a -json report"},
 		{"balsa", "not a flag"},
 		{"scale -parts log,fly", `part "fly"`},
 		{"scale -entries 5", "-entries"},

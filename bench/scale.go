@@ -107,8 +107,10 @@ func (s *scale) runLog(ctx context.Context) error {
 }
 
 func (s *scale) runCallers(ctx context.Context) error {
-	return s.libraries(ctx, []system{floorSystem, balsaSystem}, s.workload([]string{opWrite}, callerCounts...),
-		byOperation)
+	w := s.workload([]string{opWrite}, callerCounts...)
+	return s.libraries(ctx, []system{floorSystem, balsaSystem}, w, func(sys system, result Result) (section, string) {
+		return section{"concurrency", float64(result.Conc), "callers"}, sys.title
+	})
 }
 
 func (s *scale) runMembers(ctx context.Context) error {

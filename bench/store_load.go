@@ -80,8 +80,8 @@ func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad
 	values["client's CPU per operation, us"] = us(own) / float64(result.done)
 	if result.Failed > 0 {
 		r.tell("%d calls FAILED: %s", result.Failed, result.FirstError)
-		values["FAILED calls"] = float64(result.Failed)
 	}
+	values["failed calls"] = float64(result.Failed)
 	return values, ctx.Err()
 }
 

@@ -202,6 +202,7 @@ func (r *storeRun) resident(ctx context.Context) error {
 			delete(values, valCPU) // it has the gets, too
 			values[valRSS] = c.residentMiB()
 			values["peak memory, MiB"], values["gets per second"] = peakMiB(c.members[0].cmd), gets.OpsPerSec
+			values["p50 latency of gets, us"], values["p99 latency of gets, us"] = gets.P50us, gets.P99us
 			r.record(e, "memory under load", keys, values)
 			return nil
 		})

@@ -13,7 +13,12 @@ type system struct {
 	program string // the build of this command that measures it; empty: the running one
 }
 
-func (s system) String() string { return s.name }
+func (s system) String() string {
+	if s.program != "" { // another commit
+		return s.title
+	}
+	return s.name
+}
 
 var (
 	floorSystem = system{name: "floor", title: "floor", start: startFloor}
