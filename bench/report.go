@@ -151,9 +151,9 @@ func isTimeSeries(sections [][]*row) bool {
 
 const legend = "Medians of the rounds. Ratios to the first system within a round: median (lowest..highest)."
 
-// table returns the cells of a section, with a header.
-func table(rows []*row) [][]string {
-	systems := systemsOf(rows)
+// table returns the cells of one section of a load, with a header. Its systems are in the same order in all sections.
+func table(load, rows []*row) [][]string {
+	systems := slices.DeleteFunc(systemsOf(load), func(s string) bool { return !slices.Contains(systemsOf(rows), s) })
 	cells := [][]string{{rows[0].Section.String(), systems[0]}}
 	for _, system := range systems[1:] {
 		cells[0] = append(cells[0], system, "ratio")
@@ -185,7 +185,7 @@ func (t *report) writeText(w io.Writer) {
 		}
 		for _, rows := range sections {
 			fmt.Fprintln(columns)
-			for i, line := range table(rows) {
+			for i, line := range table(load, rows) {
 				label := strings.Repeat("  ", min(i, 1)) + line[0]
 				fmt.Fprintf(columns, "%-*s\t%s\t\n", width, label, strings.Join(line[1:], "\t"))
 			}

@@ -46,7 +46,7 @@ func (t *report) page() []byte {
 		}
 		if !isTimeSeries(sections) {
 			for _, rows := range sections {
-				writeTable(b, table(rows))
+				writeTable(b, table(load, rows))
 			}
 		}
 	}
