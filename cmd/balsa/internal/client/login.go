@@ -19,6 +19,10 @@ type Login struct {
 	User, password string // flags; user may have the password after a colon, until check
 	jwt            string // a token signed by a third party
 
+	// loggingIn has a *sync.Mutex for each endpoint. With one for all, a member that is cut off would hold up the
+	// requests to the others, which would then seem to be down.
+	loggingIn sync.Map
+
 	mu    sync.Mutex
 	token string // from the last Authenticate
 	// authDisabled is set if authentication was disabled at that time. The command then continues anonymously.
@@ -109,18 +113,24 @@ func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.Cl
 
 // withToken returns ctx with the user's token. It logs in if there is no token, or if another is requested.
 func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, another bool) (context.Context, error) {
+	turn, _ := l.loggingIn.LoadOrStore(conn.Target(), new(sync.Mutex))
+	turn.(*sync.Mutex).Lock()
+	defer turn.(*sync.Mutex).Unlock()
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.jwt == "" && (another || l.token == "" && !l.authDisabled) {
+	token, known := l.token, l.token != "" || l.authDisabled
+	l.mu.Unlock()
+	if l.jwt == "" && (another || !known) {
 		r, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.password})
-		l.authDisabled = err != nil && IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled)
-		if err != nil && !l.authDisabled {
+		if err != nil && !IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled) {
 			return nil, err
 		}
-		l.token = r.GetToken()
+		token = r.GetToken()
+		l.mu.Lock()
+		l.token, l.authDisabled = token, err != nil
+		l.mu.Unlock()
 	}
-	if l.token == "" {
+	if token == "" {
 		return ctx, nil
 	}
-	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, l.token), nil
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token), nil
 }
