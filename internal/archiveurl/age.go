@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"filippo.io/age"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // HasPrivateKey reports whether text contains an age private key, and so must not be printed.
@@ -52,7 +53,7 @@ func readRecipients(item string) ([]age.Recipient, error) {
 	if recipients, err := age.ParseRecipients(strings.NewReader(item)); err == nil {
 		return recipients, nil
 	}
-	text, err := os.ReadFile(item)
+	text, err := textfile.Read(item)
 	if err != nil {
 		return nil, fmt.Errorf("a recipient is neither a valid key nor a readable file (%v): %s", err, advice)
 	}
@@ -71,7 +72,7 @@ func decrypter(file string) (func(io.Reader) (io.Reader, error), error) {
 	if HasPrivateKey(file) {
 		return nil, errors.New("the identity is a private key: put it in a file, and pass the file's name")
 	}
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the age identity file: %v", err)
 	}
@@ -83,10 +84,10 @@ func decrypter(file string) (func(io.Reader) (io.Reader, error), error) {
 	return func(r io.Reader) (io.Reader, error) { return age.Decrypt(r, identities...) }, nil
 }
 
-// trimLines removes the blanks and the byte order mark that editors add, and age rejects.
+// trimLines removes the blanks that editors add, and age rejects.
 func trimLines(text []byte) io.Reader {
 	var out bytes.Buffer
-	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+	for line := range bytes.Lines(text) {
 		out.Write(bytes.TrimSpace(line))
 		out.WriteByte('\n')
 	}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -130,7 +131,7 @@ func dialer(simulated, direct endpoint.DialFunc) endpoint.DialFunc {
 }
 
 func readCABundle(file string) (*x509.CertPool, error) {
-	pem, err := os.ReadFile(file)
+	pem, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the CA bundle for S3: %v", err)
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE; for an " +
@@ -68,7 +70,7 @@ func readSharedCredentials() (v credentials.Value, err error) {
 		}
 		name = filepath.Join(home, ".aws", "credentials")
 	}
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name)
 	if err != nil {
 		return v, err
 	}

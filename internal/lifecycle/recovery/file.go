@@ -1,14 +1,12 @@
 package recovery
 
 import (
-	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"unicode/utf16"
 
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 )
 
@@ -42,7 +40,7 @@ func (f File) Encode() []byte {
 
 // Decode parses and verifies a file.
 func Decode(b []byte) (f File, err error) {
-	switch err := json.Unmarshal(toUTF8(b), &f); {
+	switch err := json.Unmarshal(textfile.Decode(b), &f); {
 	case f.Version > fileVersion:
 		return f, errors.New("a newer version of Balsa wrote it: use the same version on all hosts")
 	case err != nil:
@@ -55,18 +53,4 @@ func Decode(b []byte) (f File, err error) {
 		return f, errors.New("the plan is inconsistent: create it again")
 	}
 	return f, nil
-}
-
-// toUTF8 undoes what Windows editors and PowerShell's redirection do to a text.
-func toUTF8(b []byte) []byte {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(b) >= 2 && order.Uint16(b) == 0xfeff {
-			var units []uint16
-			for b = b[2:]; len(b) >= 2; b = b[2:] {
-				units = append(units, order.Uint16(b))
-			}
-			return []byte(string(utf16.Decode(units)))
-		}
-	}
-	return bytes.TrimPrefix(b, []byte("\ufeff"))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.
@@ -36,6 +38,11 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 	case <-in.Ctx.Done():
 		return 0, ErrInterrupted
 	}
+}
+
+// TextInput returns standard input as UTF-8, for passwords and commands. Values must not go through it.
+func (a *App) TextInput(ctx context.Context) io.Reader {
+	return textfile.NewReader(&InterruptibleReader{ctx, a.Stdin})
 }
 
 // StdinIsTerminal reports whether standard input is interactive.

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // AskPassword prompts on the terminal with echo off.
@@ -52,9 +54,11 @@ func readLine(from io.Reader) (string, error) {
 // standard input.
 func (a *App) NewPassword(ctx context.Context, user string, interactive bool) (string, error) {
 	if !interactive || !a.StdinIsTerminal() {
-		password, err := readLine(&InterruptibleReader{ctx, a.Stdin})
+		password, err := readLine(a.TextInput(ctx))
 		if err == nil && password == "" {
 			err = InputError("no password for %s on standard input: pass it as one line", user)
+		} else if err == nil && textfile.CheckUTF8([]byte(password)) != nil {
+			err = InputError("the password for %s on standard input is not valid UTF-8: convert it", user)
 		}
 		return password, err
 	}

@@ -44,7 +44,7 @@ You can compare version, create and mod (numbers), value (text) and lease
 				fmt.Fprintln(a.Stderr, "Type the transaction, with an empty line after each section. Ctrl-C cancels.")
 				prompt = func(s string) { fmt.Fprintln(a.Stderr, s) }
 			}
-			r, err := readTxn(&cli.InterruptibleReader{Ctx: cmd.Context(), R: a.Stdin}, prompt)
+			r, err := readTxn(a.TextInput(cmd.Context()), prompt)
 			if errors.Is(err, cli.ErrInterrupted) {
 				return cli.ErrInterrupted
 			}

@@ -27,7 +27,7 @@ func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, f
 	ctx, cancel := context.WithCancel(ctx)
 	defer all.wait.Wait()
 	defer cancel()
-	lines := bufio.NewScanner(&cli.InterruptibleReader{Ctx: ctx, R: a.Stdin})
+	lines := bufio.NewScanner(a.TextInput(ctx))
 	lines.Buffer(nil, txnLineBytesMax)
 	for lines.Scan() {
 		if err := all.line(ctx, lines.Text()); err != nil {

@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -30,7 +29,7 @@ type configFile struct {
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
 // several items can be a list, or text with commas. What etcd silently ignores is a warning.
 func readConfigFile(path string) (values map[string]sourcedValue, warnings []string, err error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, nil, cli.InputError("--config-file: %w", err)
 	}
@@ -46,7 +45,7 @@ func (f *configFile) warn(format string, args ...any) {
 }
 
 func (f *configFile) parse(b []byte) error {
-	if json.Valid(bytes.TrimPrefix(b, []byte("\ufeff"))) { // the YAML parser lacks JSON's escape for a slash
+	if json.Valid(b) { // the YAML parser lacks JSON's escape for a slash
 		b = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(b)))
 	}
 	document, err := f.firstDocument(afterKey.ReplaceAll(b, []byte("$1 ")))
@@ -77,11 +76,8 @@ var (
 
 // diagnoseSyntax returns the likely reason why a file does not parse, where YAML's own error would mislead.
 func diagnoseSyntax(b []byte) error {
-	isUTF16 := bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff"))
-	if !isUTF16 && !utf8.Valid(b) {
-		valid := bytes.ToValidUTF8(b, []byte("\x00"))
-		return fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8",
-			lineOf(valid, bytes.IndexByte(valid, 0)))
+	if err := textfile.CheckUTF8(b); err != nil {
+		return err
 	}
 	if at := variable.FindIndex(b); at != nil {
 		return fmt.Errorf(`line %d sets an environment variable: load the file into the environment (systemd: `+

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,7 +20,7 @@ func authApplyCommand(a *cli.App) *cobra.Command {
 	cmd := newCommand(a, "auth", "apply FILE", "Create or update users and roles from a file", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
-		text, err := os.ReadFile(args[0])
+		text, err := textfile.Read(args[0])
 		if err != nil {
 			return cli.InputError("%w", err)
 		}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.yaml.in/yaml/v3"
 )
@@ -108,9 +108,12 @@ func (p policy) readPasswords() (map[string]string, error) {
 		if u.PasswordFile == "" {
 			continue
 		}
-		text, err := os.ReadFile(u.PasswordFile)
+		text, err := textfile.Read(u.PasswordFile)
 		if err != nil {
 			return nil, fmt.Errorf("password of user %s: %w", name, err)
+		}
+		if err := textfile.CheckUTF8(text); err != nil { // gRPC would reject it after other changes
+			return nil, fmt.Errorf("password of user %s: %s: %w", name, u.PasswordFile, err)
 		}
 		if passwords[name] = strings.TrimRight(string(text), "\r\n"); passwords[name] == "" {
 			return nil, fmt.Errorf("%s is empty: put the password of user %s there", u.PasswordFile, name)

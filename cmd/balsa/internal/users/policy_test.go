@@ -1,6 +1,8 @@
 package users
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -38,4 +40,20 @@ func FuzzPolicy(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(_ *testing.T, text []byte) { parsePolicy(text) })
+}
+
+func TestReadPasswords(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "password")
+	for content, want := range map[string]string{
+		"pw\n": "pw", "\ufeffpw\r\n": "pw", "\xff\xfep\x00w\x00\r\x00\n\x00": "pw", " p w ": " p w ",
+		"p\x00w\x00": "", "p\xe4w": "", "\ufeff\r\n": "",
+	} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := policy{Users: map[string]user{"ann": {PasswordFile: path}}}.readPasswords()
+		if got["ann"] != want || (err != nil) != (want == "") {
+			t.Errorf("%q: got %q (%v), want %q", content, got["ann"], err, want)
+		}
+	}
 }
