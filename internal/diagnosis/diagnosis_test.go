@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -219,4 +220,25 @@ func FuzzDiagnose(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestNotChecked(t *testing.T) {
+	all := healthy()
+	if got := Diagnose(surveyOf(all), Options{}).NotChecked; got != nil {
+		t.Errorf("with all reports: %v", got)
+	}
+	all[1].Partial = true
+	for _, test := range []struct {
+		survey Survey
+		want   string
+	}{
+		{surveyOf(all[:2]), `of n3 no response.* of n2 etcd and Balsa 0.2.0.*{insecure --ignore}`},
+		{surveyOf(all[:1]).QuorumOnly(), `of n2 and n3 no response.* of n1 .*log in.*changes there is no leader`},
+		{Survey{}, `no member responds`},
+	} {
+		got := fmt.Sprint(Diagnose(test.survey, Options{Ignore: []string{"insecure"}}).NotChecked)
+		if !regexp.MustCompile(test.want).MatchString(got) {
+			t.Errorf("got %s, want %s", got, test.want)
+		}
+	}
 }

@@ -118,6 +118,12 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 		}
 		fmt.Fprintln(p.W, "   See", f.Docs)
 	}
+	if len(d.NotChecked) > 0 {
+		fmt.Fprintln(p.W, "\nNot checked:")
+	}
+	for _, o := range d.NotChecked {
+		p.Paragraph("- ", plainText(fmt.Sprintf("%s (%s)", o.What, o.Reason)))
+	}
 	if id := d.Cluster; id.ID != 0 {
 		fmt.Fprintln(p.W)
 		name := id.ID.String()

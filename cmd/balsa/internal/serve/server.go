@@ -36,7 +36,7 @@ corrupt files from the other members.
 Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
 removed from the cluster, 21 data directory lost, 22 corrupt data that cannot be
 repaired. After 20, 21 or 22, a restart fails in the same way until you follow
-the advice in the error: see docs/operate/startup.md.`
+the advice in the error: see docs/operate/member-stopped.md.`
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if showVersion {
 			PrintVersion(a)

@@ -1,0 +1,37 @@
+package diagnosis
+
+// Omission is something that could not be checked. Without it, the lack of a finding would pass for a clean result.
+type Omission struct {
+	What   string `json:"what"`
+	Reason string `json:"reason"`
+}
+
+// ownState is what only a member's complete report shows.
+const ownState = "disk, latency, clock, certificates, backup and settings"
+
+func (c *cluster) omissions(ignored []string) (all []Omission) {
+	if c.newest == nil {
+		return []Omission{{"anything but the errors of the endpoints", "no member responds"}}
+	}
+	ofMembers := func(reason string, keep func(*member) bool) {
+		if members := c.filter(keep); len(members) > 0 {
+			all = append(all, Omission{sprintf("the %s of %s", ownState, list(titles(members))), reason})
+		}
+	}
+	isPartial := func(m *member) bool { return m.runs() && m.seen.Report.Partial }
+	ofMembers("no response", func(m *member) bool { return !m.runs() })
+	ofMembers("etcd and Balsa 0.2.0 or older do not report them",
+		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
+	ofMembers("no complete report was available, as when nobody can log in without a quorum",
+		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
+	if c.leader == nil {
+		all = append(all, Omission{"membership changes", "there is no leader"})
+	}
+	if foreign := c.foreign(); len(foreign) > 0 {
+		all = append(all, Omission{"the members behind " + list(foreign), "they belong to another cluster"})
+	}
+	if len(ignored) > 0 {
+		all = append(all, Omission{list(ignored), "--ignore"})
+	}
+	return all
+}
