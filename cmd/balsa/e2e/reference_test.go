@@ -35,6 +35,7 @@ const referenceHead = `# Command-line reference
 | %d | the server canceled a watch, for example because its start revision was compacted |
 | %d | 'balsa server': the member was removed from the cluster |
 | %d | 'balsa server': the member has lost its data directory, and must be replaced |
+| %d | 'balsa server' and 'balsa data': the data is corrupt, or has diverged |
 
 'balsa lock NAME COMMAND' exits with the code of COMMAND.
 
@@ -62,7 +63,7 @@ func TestCLIReference(t *testing.T) {
 func cliReference() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, strings.ReplaceAll(referenceHead, "'", "`"), cli.ExitOK, cli.ExitFailure, cli.ExitConnect,
-		cli.ExitInput, cli.ExitCanceled, cli.ExitRemoved, cli.ExitReplaced)
+		cli.ExitInput, cli.ExitCanceled, cli.ExitRemoved, cli.ExitReplaced, cli.ExitCorrupt)
 	a, shared := clitest.NewApp(nil), &cobra.Command{}
 	client.AddFlags(a, shared, &client.Client{})
 	writeFlags(&b, flagRows(shared))
