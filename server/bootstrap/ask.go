@@ -82,13 +82,13 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 	if s.found(); len(s.others()) == 0 {
 		return s.overhear(ctx), nil
 	}
-	return s.askFounders(ctx), nil
+	return s.askInitialMembers(ctx), nil
 }
 
-// askFounders finds out whether the cluster that this server is about to bootstrap exists already.
-func (s *starter) askFounders(ctx context.Context) response {
+// askInitialMembers finds out whether the cluster that this server is about to bootstrap exists already.
+func (s *starter) askInitialMembers(ctx context.Context) response {
 	known, ok := newest(s.askAt(ctx, s.others(), askTimeout))
-	p, self := known.place, s.Server.ID
+	p, self := known.lookup, s.Server.ID
 	switch member := uint64(p.Member); {
 	case !ok: // most likely they have not started yet
 		return response{peers: startup.Silent}
@@ -129,27 +129,27 @@ func (s *starter) askExisting(ctx context.Context) response {
 		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
 			"members; or use --join")
 	}
-	answers := s.askAt(ctx, s.others(), joinTimeout)
-	best, ok := newest(answers)
+	replies := s.askAt(ctx, s.others(), joinTimeout)
+	best, ok := newest(replies)
 	var failures []string
-	for _, a := range answers {
+	for _, a := range replies {
 		if a.err != nil {
 			failures = append(failures, a.err.Error())
-		} else if a.place.Cluster != best.place.Cluster {
+		} else if a.lookup.Cluster != best.lookup.Cluster {
 			return negative(startup.OtherCluster, "--initial-cluster names members of two clusters: %s is in %x, %s "+
-				"in %x", best.peer, best.place.Cluster, a.peer, a.place.Cluster)
+				"in %x", best.peer, best.lookup.Cluster, a.peer, a.lookup.Cluster)
 		}
 	}
 	if slices.Sort(failures); !ok {
 		return negative(startup.Silent, "no other member of --initial-cluster is reachable: %s",
 			strings.Join(failures, "; "))
 	}
-	if best.place.Member == 0 {
+	if best.lookup.Member == 0 {
 		return negative(startup.Unlisted, "cluster %x has no member at %s: add it with \"balsa members add\" or "+
-			"\"etcdctl member add\" first, or use --join, which does that too", best.place.Cluster,
+			"\"etcdctl member add\" first, or use --join, which does that too", best.lookup.Cluster,
 			strings.Join(s.PeerURLs, ","))
 	}
-	r := s.listed(best.place.Cluster, uint64(best.place.Member), best.place.Incarnation != 0)
+	r := s.listed(best.lookup.Cluster, uint64(best.lookup.Member), best.lookup.Incarnation != 0)
 	r.responded = []string{best.peer}
 	return r
 }
@@ -168,7 +168,7 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		return s.listed(all.Cluster, m.ID, true), nil
 	case m != nil: // it may have run too briefly to publish its name
 		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
-		return s.listed(all.Cluster, m.ID, uint64(known.place.Member) == m.ID && known.place.Incarnation != 0), nil
+		return s.listed(all.Cluster, m.ID, uint64(known.lookup.Member) == m.ID && known.lookup.Incarnation != 0), nil
 	}
 	return response{peers: startup.Unlisted}, nil
 }
@@ -220,7 +220,8 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 }
 
 // askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this
-// member cannot vote until a leader has told it. A majority that started such a repair would never elect one.
+// member cannot vote until a leader has reported that position. A majority that started such a repair would never elect
+// one.
 func (s *starter) askForRepair(ctx context.Context) response {
 	peers, endKnown := s.readSummary()
 	own := s.state.Identity
@@ -238,10 +239,10 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		return p, err
 	}
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
-		if a.place.Cluster == own.ClusterID && a.place.Version > 0 {
+		if a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0 {
 			return response{peers: startup.Known}
-		} else if a.err == nil && lineage.Replaces(a.place.Cluster, own.ClusterID) {
-			return response{peers: startup.Successor, cluster: a.place.Cluster}
+		} else if a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
+			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}
 	if len(peers) == 0 {
@@ -276,16 +277,16 @@ func (s *starter) askForReplacement(ctx context.Context) response {
 	if len(s.PeerURLs) == 0 && own.Member != 0 {
 		return response{peers: startup.Known}
 	}
-	answers := s.askAt(ctx, peers, askTimeout)
-	for _, a := range answers {
-		if a.err == nil && own.Member != 0 && lineage.Replaces(a.place.Cluster, own.ClusterID) {
-			return response{peers: startup.Successor, cluster: a.place.Cluster}
+	replies := s.askAt(ctx, peers, askTimeout)
+	for _, a := range replies {
+		if a.err == nil && own.Member != 0 && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
+			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}
-	known, ok := newest(slices.DeleteFunc(answers, func(a answer) bool {
-		return a.place.Version == 0 || a.place.Cluster != cmp.Or(own.ClusterID, a.place.Cluster)
+	known, ok := newest(slices.DeleteFunc(replies, func(a peerReply) bool {
+		return a.lookup.Version == 0 || a.lookup.Cluster != cmp.Or(own.ClusterID, a.lookup.Cluster)
 	}))
-	switch p := known.place; {
+	switch p := known.lookup; {
 	case len(peers)+len(s.Join) == 0:
 		return response{peers: startup.None}
 	case !ok:

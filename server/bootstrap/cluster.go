@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// cluster is a cluster that exists. It is asked at the addresses where its servers answer clients.
+// cluster is an existing cluster. It is queried at the client addresses of its servers.
 type cluster struct {
 	endpoints []string // as in Config.Join
 	timeout   time.Duration
@@ -38,7 +38,7 @@ func (c cluster) dial(ctx context.Context, endpoint string) (*grpc.ClientConn, e
 
 const dialTimeout = 2 * time.Second
 
-// Roster is the members of a cluster, as one of its servers tells them to clients.
+// Roster is the member list of a cluster, as one of its servers reports it to clients.
 type Roster struct {
 	Cluster uint64
 	Members []*pb.Member
@@ -122,7 +122,7 @@ func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *gr
 		}
 		err = do(ctx, conn)
 		conn.Close()
-		// A learner, or a server without a leader, has done nothing. Another server may answer.
+		// A learner, or a server without a leader, has done nothing. Another server may serve the request.
 		if !isOneOf(err, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader) {
 			return err
 		}

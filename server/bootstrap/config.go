@@ -22,7 +22,7 @@ type Config struct {
 	// AdvertisePeer and Seek.
 	Server server.Config
 	// PeerURLs are where the other members reach this server. They try the first one first. A server with a data
-	// folder needs none.
+	// directory needs none.
 	PeerURLs []string
 	// InitialCluster are the members of a new cluster as it first starts or, with Existing, the current members.
 	// Only Name and PeerURLs of each count. By default it is this server alone.
@@ -31,7 +31,7 @@ type Config struct {
 	Token string
 	// Existing: this server was added to a cluster that exists, and InitialCluster names members of it.
 	Existing bool
-	// Join names servers of an existing cluster by the addresses where they answer clients: host:port, or with TLS
+	// Join names servers of an existing cluster by their client addresses: host:port, or with TLS
 	// https://host:port. This server is added to that cluster, unless it is a member already.
 	Join []string
 	// JoinTLS returns the configuration with which to speak TLS to such a server. By default it needs a certificate
@@ -94,7 +94,7 @@ func peerURLs(in []string) (out []string, err error) {
 }
 
 // Check returns an error that says what is wrong with InitialCluster. Its text is the end of a sentence that
-// begins with the setting's name. Only a first start needs InitialCluster: see the package's rules.
+// starts with the setting's name. Only a first start needs InitialCluster: see the package's rules.
 func (c Config) Check() error {
 	c, err := c.normal()
 	if u := c.undialable(); err != nil && u != "" {
@@ -138,7 +138,7 @@ func containsURL(all []string, peerURL string) bool {
 	return slices.ContainsFunc(all, func(u string) bool { return sameHost(u) == sameHost(peerURL) })
 }
 
-// sameHost takes localhost for 127.0.0.1, which it is on every machine.
+// sameHost treats localhost as 127.0.0.1, which it is on every host.
 func sameHost(peerURL string) string {
 	if transport.IsSocket(addressOf(peerURL)) {
 		return peerURL // localhost:1 and 127.0.0.1:1 are two files
@@ -161,8 +161,8 @@ func (c Config) Members() (members []server.Member, self uint64) {
 	return members, self
 }
 
-// Founder returns which member of a new cluster this server will be, for backup.Restore. The data folder that
-// Restore makes is then opened with the same Config.
+// Founder returns this server's configuration as an initial member of a new cluster, for backup.Restore. The data
+// directory that Restore makes is then opened with the same Config.
 func (c Config) Founder() (balsa.Config, error) {
 	if len(c.Join) > 0 || c.Existing {
 		return balsa.Config{}, invalid("a joining server gets its data from the cluster, so it cannot also restore " +

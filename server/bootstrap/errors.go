@@ -13,13 +13,14 @@ import (
 type Reason int
 
 const (
-	// Invalid: a setting is wrong, or contradicts the cluster or the data folder.
+	// Invalid: a setting is wrong, or contradicts the cluster or the data directory.
 	Invalid Reason = iota + 1
-	// Unreachable: no server has answered that could say which member this is.
+	// Unreachable: no server has responded that could say which member this is.
 	Unreachable
 	// Removed: the cluster has no such member any more. The next start ends in the same way.
 	Removed
-	// FolderLost: the cluster knows this member with another data folder. The next start ends in the same way.
+	// FolderLost: the data directory was lost; the cluster knows this member with another one. The next start fails in
+	// the same way.
 	FolderLost
 	// Diverged: this member's state differs from the majority's. The next start ends in the same way.
 	Diverged

@@ -62,7 +62,7 @@ func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
 func testJoinInVain(t *testing.T) {
 	c := testConfig(t, "a")
 	ctx := serverenv.With(t.Context(), serverenv.Env{Network: memnet.New().Host("a")})
-	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), began: time.Now()}
+	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), started: time.Now()}
 	defer s.standby.Close()
 	s.state.Kind = datadir.Empty
 	wait := startup.Decision{Action: startup.Wait, Condition: condition.Unreachable, Limit: 2 * waitPause}
@@ -82,7 +82,7 @@ func testJoinInVain(t *testing.T) {
 	}
 }
 
-// testConfig is the configuration of a server that begins a cluster of its own.
+// testConfig is the configuration of a server that bootstraps a cluster of its own.
 func testConfig(t *testing.T, name string) Config {
 	peer := loopback.Address(t)
 	return Config{

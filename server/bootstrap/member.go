@@ -93,7 +93,7 @@ func (m *Member) mostSayRemoved(ctx context.Context, st balsa.Status) bool {
 	}
 	no := 0
 	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
-		if a.err == nil && a.place.Cluster == st.Cluster && a.place.Version > 0 && a.place.Member != st.ID {
+		if a.err == nil && a.lookup.Cluster == st.Cluster && a.lookup.Version > 0 && a.lookup.Member != st.ID {
 			no++
 		}
 	}

@@ -34,7 +34,7 @@ type starter struct {
 	Config
 	log     *slog.Logger
 	standby *standby.Standby
-	began   time.Time
+	started time.Time
 
 	inspected datadir.State
 	state     datadir.State // inspected, or Unusable
@@ -54,7 +54,7 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	c.Server.Logger = cmp.Or(c.Server.Logger, slog.Default())
-	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), began: time.Now()}
+	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), started: time.Now()}
 	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
 	s.wasMember, _ = startup.IsSupervised(ctx)
 	defer s.standby.Close()
@@ -138,7 +138,7 @@ func (s *starter) act(ctx context.Context, d startup.Decision, r response) (*ser
 		return s.run(ctx)
 	}
 	cause := cmp.Or(r.cause, s.state.Condition(), errors.New("the data directory is empty, but its cluster exists"))
-	if d.Action == startup.Wait && (d.Limit == 0 || time.Since(s.began) < d.Limit) {
+	if d.Action == startup.Wait && (d.Limit == 0 || time.Since(s.started) < d.Limit) {
 		if own, ok := errors.AsType[*condition.Condition](s.state.Condition()); ok && r.cause != nil {
 			cause = fmt.Errorf("%w; %w", own.Cause, r.cause)
 		}
@@ -171,7 +171,7 @@ func (s *starter) open(ctx context.Context) (*server.Server, error) {
 	s.standby.Close()
 	running, err := server.Open(datadir.WithInspected(ctx, s.inspected), s.Server)
 	if condition.Of(err).Replaceable() && s.unusable == nil {
-		s.unusable, s.began, s.recheck = err, time.Now(), false
+		s.unusable, s.started, s.recheck = err, time.Now(), false
 		return nil, nil
 	}
 	return running, err
@@ -274,17 +274,17 @@ func (s *starter) replace(ctx context.Context, r response) (*server.Server, erro
 	}
 }
 
-// lookFirst finds what would keep the server from starting, before the cluster is told about it.
+// lookFirst finds what would keep the server from starting, before the cluster learns about it.
 func (s *starter) lookFirst(ctx context.Context) error {
 	s.standby.Close()
 	if err := standby.CanListen(ctx, s.Server); err != nil {
 		return err
 	}
-	return probeFolder(s.Server.Dir)
+	return probeDir(s.Server.Dir)
 }
 
-// probeFolder fails if no data can be written to the folder. It leaves the folder as it was, there or not.
-func probeFolder(dir string) error {
+// probeDir fails if no data can be written to the directory. It leaves the directory as it was, present or not.
+func probeDir(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		defer os.Remove(dir)
 	}

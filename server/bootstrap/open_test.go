@@ -20,9 +20,9 @@ import (
 
 const patience = 30 * time.Second
 
-// founders returns the configurations of a new cluster's first members. Each has its own copy of the list of
+// initialMembers returns the configurations of a new cluster's initial members. Each has its own copy of the list of
 // members.
-func founders(t *testing.T, names ...string) (all []Config) {
+func initialMembers(t *testing.T, names ...string) (all []Config) {
 	var initial []server.Member
 	for _, name := range names {
 		c := testConfig(t, name)
@@ -79,7 +79,7 @@ func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) err
 	}
 }
 
-// replace puts a new member at the URL in the place of the member id.
+// replace replaces the member id with a new member at the URL.
 func replace(t *testing.T, at Config, id uint64, peerURL string) (added uint64) {
 	t.Helper()
 	call(t, at, func(ctx context.Context, cluster pb.ClusterClient) error {
@@ -102,12 +102,12 @@ func isFree(t *testing.T, address string) {
 	l.Close()
 }
 
-// TestReplacedServerIsRefused: another member has taken a server's place, and the server is started again with its
-// old command and an empty folder. It is refused before it serves any client, wherever the new member is.
+// TestReplacedServerIsRefused: another member has replaced a server, and the server is started again with its
+// old command and an empty directory. It is rejected before it serves any client, wherever the new member is.
 func TestReplacedServerIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, sameURL := range []bool{false, true} {
-		cs := founders(t, "a", "b", "c")
+		cs := initialMembers(t, "a", "b", "c")
 		a, b, c := start(t, cs[0]), start(t, cs[1]), start(t, cs[2])
 		awaitReady(t, a, b, c)
 		peerURL := cs[2].PeerURLs[0]
@@ -143,7 +143,7 @@ func TestReplacedServerIsRefused(t *testing.T) {
 // TestNothingChangesBeforeItCanStart: a server that cannot start does not become a member first.
 func TestNothingChangesBeforeItCanStart(t *testing.T) {
 	t.Parallel()
-	cs := founders(t, "a")
+	cs := initialMembers(t, "a")
 	a := start(t, cs[0])
 	awaitReady(t, a)
 	taken := cs[0].Server.ListenClients[0]
@@ -170,10 +170,10 @@ func TestNothingChangesBeforeItCanStart(t *testing.T) {
 	}
 }
 
-// TestSpellings: members that were given the same addresses in different spellings begin one cluster.
+// TestSpellings: members that were given the same addresses in different spellings bootstrap one cluster.
 func TestSpellings(t *testing.T) {
 	t.Parallel()
-	cs := founders(t, "a", "b", "c")
+	cs := initialMembers(t, "a", "b", "c")
 	for i := range cs[1].InitialCluster {
 		m := &cs[1].InitialCluster[i]
 		m.PeerURLs = []string{strings.Replace(m.PeerURLs[0], "http", "HTTP", 1) + "/"}
@@ -181,20 +181,20 @@ func TestSpellings(t *testing.T) {
 	awaitReady(t, start(t, cs[0]), start(t, cs[1]), start(t, cs[2]))
 }
 
-// TestOtherFounders: two first members were given different clusters, and neither cluster has begun.
+// TestOtherFounders: two initial members were given different clusters, and neither is bootstrapped yet.
 func TestOtherFounders(t *testing.T) {
 	t.Parallel()
-	cs := founders(t, "a", "b", "c")
+	cs := initialMembers(t, "a", "b", "c")
 	start(t, cs[0])
 	cs[1].Token = "another"
 	expectError(t, cs[1], Invalid, "was started with a different member list or token")
 }
 
-// TestFolderDecides: after the first start, the settings for the cluster's beginning do not matter, not even
-// before the cluster has begun.
+// TestFolderDecides: after the first start, the bootstrap settings do not matter, not even
+// before the cluster is bootstrapped.
 func TestFolderDecides(t *testing.T) {
 	t.Parallel()
-	cs := founders(t, "a", "b", "c")
+	cs := initialMembers(t, "a", "b", "c")
 	forget := func(c *Config) {
 		c.Server.Name, c.Token, c.PeerURLs, c.InitialCluster = "renamed", "another", nil, nil
 	}
@@ -208,10 +208,10 @@ func TestFolderDecides(t *testing.T) {
 	awaitReady(t, start(t, cs[0]), start(t, cs[1]))
 }
 
-// TestAnyPeerURLLeadsToAMember: no server answers at the first of a member's URLs.
+// TestAnyPeerURLLeadsToAMember: no server responds at the first of a member's URLs.
 func TestAnyPeerURLLeadsToAMember(t *testing.T) {
 	t.Parallel()
-	cs := founders(t, "a", "b", "c")
+	cs := initialMembers(t, "a", "b", "c")
 	urls := []string{"http://" + loopback.Address(t), cs[2].PeerURLs[0]}
 	cs[2].PeerURLs = urls
 	for i := range cs {

@@ -15,7 +15,7 @@ import (
 
 // If a cluster was bootstrapped with one member and has grown since, the settings of that member name no peer. With an
 // empty data directory it would bootstrap a second cluster with the same ID, and acknowledge writes that no other
-// member has. But its former peers keep dialing it. So before it bootstraps, it listens for them (ADR 32).
+// member has. But its previous peers keep dialing it. So before it bootstraps, it listens for them (ADR 32).
 
 const (
 	// overhearTime is longer than the peers' backoff between two dials, also after a host has been down.
@@ -27,7 +27,7 @@ const (
 	overhearStep = 10 * time.Millisecond
 )
 
-// overhearWait returns how long this server listens for former peers. It depends on the peer URLs, because those are
+// overhearWait returns how long this server listens for previous peers. It depends on the peer URLs, because those are
 // what peers dial: a server that listens on 0.0.0.0 or behind a proxy may be reached from anywhere.
 func (c Config) overhearWait() (wait time.Duration) {
 	if c.Server.UnsafeNoFsync || transport.AnyPort(c.Server.ListenPeer) {
@@ -62,19 +62,19 @@ func (s *starter) overhear(ctx context.Context) response {
 		s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
 			"for", wait.String())
 	}
-	isFormerPeer := func(h wire.Hello) bool {
+	isPreviousPeer := func(h wire.Hello) bool {
 		return s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && h.From != h.To
 	}
 	step := time.NewTicker(overhearStep)
 	defer step.Stop()
-	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isFormerPeer); wait -= overhearStep {
+	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isPreviousPeer); wait -= overhearStep {
 		<-step.C
 	}
 	if !s.wasMember {
 		port.Close() // it waits for the handshakes, or a slow one would hide a peer that has dialed in time
 	}
 	for _, h := range port.Callers() {
-		if isFormerPeer(h) {
+		if isPreviousPeer(h) {
 			r := s.listed(h.ClusterID, s.Server.ID, true)
 			r.responded = []string{h.Address}
 			return r

@@ -12,20 +12,20 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// answer is what a member says about this server's place in its cluster, or why it says nothing.
-type answer struct {
-	peer  string
-	place balsa.Place
-	err   error
+// peerReply is a peer's response to a membership lookup for this server, or the error of that lookup.
+type peerReply struct {
+	peer   string
+	lookup balsa.Place
+	err    error
 }
 
 // askAt asks members, at their peer addresses, for the member at this server's URLs.
-func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []answer {
+func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
 	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.Place, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
-			place, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, about)
+			lookup, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindPlace(ctx, peer, about)
 			if i == 0 || best.Member == 0 {
-				best, err = place, failure
+				best, err = lookup, failure
 			}
 		}
 		return best, err
@@ -52,27 +52,27 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.Place, error
 func askAll(
 	ctx context.Context, peers []string, timeout time.Duration,
 	ask func(ctx context.Context, peer string) (balsa.Place, error),
-) (all []answer) {
+) (all []peerReply) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answers := make(chan answer, len(peers))
+	replies := make(chan peerReply, len(peers))
 	for _, peer := range peers {
 		go func() {
-			place, err := ask(ctx, peer)
-			answers <- answer{peer, place, err}
+			lookup, err := ask(ctx, peer)
+			replies <- peerReply{peer, lookup, err}
 		}()
 	}
 	for range peers {
-		all = append(all, <-answers)
+		all = append(all, <-replies)
 	}
 	return all
 }
 
-// newest returns the answer of the member with the latest configuration. If two members disagree, that one is
+// newest returns the reply of the member with the latest configuration. If two members disagree, that one is
 // right.
-func newest(answers []answer) (best answer, ok bool) {
-	for _, a := range answers {
-		if a.err == nil && (!ok || a.place.Version > best.place.Version) {
+func newest(replies []peerReply) (best peerReply, ok bool) {
+	for _, a := range replies {
+		if a.err == nil && (!ok || a.lookup.Version > best.lookup.Version) {
 			best, ok = a, true
 		}
 	}
@@ -81,11 +81,11 @@ func newest(answers []answer) (best answer, ok bool) {
 
 // seek returns addresses at which other members may be, wherever they were before. It is server.Config.Seek.
 func (s *starter) seek(ctx context.Context) []string {
-	places := slices.Clone(s.Config.others())
+	addresses := slices.Clone(s.Config.others())
 	if len(s.Join) > 0 {
-		places = append(places, s.toJoin(askTimeout).peerAddresses(ctx)...)
+		addresses = append(addresses, s.toJoin(askTimeout).peerAddresses(ctx)...)
 	}
-	return places
+	return addresses
 }
 
 // askOrigin reports whether the cluster was migrated from etcd, as far as its members know.

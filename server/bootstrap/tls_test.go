@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// TestMembersWithTLS: a server finds its place by asking members that speak TLS. A first member that has lost its
-// folder hears them.
+// TestMembersWithTLS: a server looks up its membership at members that use TLS. An initial member that has lost its
+// data directory detects their connections.
 func TestMembersWithTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -45,7 +45,7 @@ func TestMembersWithTLS(t *testing.T) {
 	expectError(t, one, FolderLost, "is empty, but the cluster knows the member at https://")
 }
 
-// TestServerChangesToTLS: a server whose URLs begin with https from now on is the same member as before.
+// TestServerChangesToTLS: a server whose URLs start with https from now on is the same member as before.
 func TestServerChangesToTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
