@@ -8,5 +8,5 @@
 // Keys may have any bytes. In the log they are text on one line: a byte that cannot be printed is \xNN, and a backslash
 // is doubled. So each key has a text of its own.
 //
-// The lines have no place for a value, a password or a token. An Entry is all that a caller can log.
+// A log line has no field for a value, a password or a token. An Entry is all that a caller can log.
 package audit

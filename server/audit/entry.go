@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// Entry is a call, or the beginning or the end of one that lasts. Fields that are empty are not in the log.
+// Entry is a call, or the start or the end of a long-running call. Fields that are empty are not in the log.
 type Entry struct {
 	Time time.Time
-	// Event is "begin" or "end" for a call that lasts, and for a watch. Stream tells such calls from each other, and
+	// Event is "begin" or "end" for a long-running call, and for a watch. Stream distinguishes such calls, and
 	// Watch the watches of a call.
 	Event  string
 	Stream int64
@@ -51,7 +51,7 @@ type Outcome string
 const (
 	// OK: the call did what it was to do.
 	OK Outcome = "ok"
-	// Refused: the server did not do it, and said why.
+	// Refused: the server rejected the call, and gave a reason.
 	Refused Outcome = "refused"
 	// Failed: the call ran out of time, or its client left, or the server failed. A write may have had its effect.
 	Failed Outcome = "failed"

@@ -45,7 +45,7 @@ func (e *Entry) firstLine(member string) []byte {
 	return line
 }
 
-// TestLongKeysDiffer: keys that are truncated to the same text are told apart.
+// TestLongKeysDiffer: keys that are truncated to the same text remain distinguishable.
 func TestLongKeysDiffer(t *testing.T) {
 	t.Parallel()
 	key := []byte(strings.Repeat("k", textBytesMax) + "1")

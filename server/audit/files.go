@@ -19,15 +19,15 @@ const filesMax = 8
 
 // files are the files of a log. They have whole lines only.
 type files struct {
-	path    string // empty for the standard output, and for pipes and devices
-	eachMax int64  // bytes of a file
-	room    func(bytes int64) error
+	path       string // empty for the standard output, and for pipes and devices
+	eachMax    int64  // bytes of a file
+	checkSpace func(bytes int64) error
 
 	file *os.File // nil after a failure
 	size int64
 }
 
-func openFiles(path string, bytes int64, room func(int64) error) (*files, error) {
+func openFiles(path string, bytes int64, checkSpace func(int64) error) (*files, error) {
 	if path == "-" {
 		return &files{file: os.Stdout}, nil
 	}
@@ -37,7 +37,7 @@ func openFiles(path string, bytes int64, room func(int64) error) (*files, error)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
-	f := &files{path: path, eachMax: bytes / filesMax, room: room}
+	f := &files{path: path, eachMax: bytes / filesMax, checkSpace: checkSpace}
 	if err := f.open(); err != nil {
 		return nil, fmt.Errorf("audit: %w", err)
 	}
@@ -80,14 +80,14 @@ func wholeLines(file *os.File, size int64) (int64, error) {
 	return size - int64(rest), file.Truncate(size - int64(rest))
 }
 
-// write writes as many of the lines as the current file has room for. It returns how many bytes of whole lines are
+// write writes as many of the lines as fit in the current file. It returns how many bytes of whole lines are
 // there.
 func (f *files) write(lines []byte) (int, error) {
 	if f.path == "" {
 		return f.file.Write(lines)
 	}
-	if f.room != nil {
-		if err := f.room(int64(len(lines))); err != nil {
+	if f.checkSpace != nil {
+		if err := f.checkSpace(int64(len(lines))); err != nil {
 			return 0, err
 		}
 	}
@@ -124,7 +124,7 @@ func (f *files) reopen() error {
 	return f.open()
 }
 
-// rotate gives each file the next number, and begins a new one.
+// rotate gives each file the next number, and starts a new one.
 func (f *files) rotate() error {
 	f.close()
 	for n := filesMax - 2; n >= 0; n-- {

@@ -18,9 +18,9 @@ type Config struct {
 	Bytes int64
 	// Member is the server's id. It is in every line.
 	Member string
-	// Room returns why so many bytes must not be written now, or nil. It may be nil.
+	// Room is the free space check. It returns why that many bytes must not be written now, or nil. It may be nil.
 	Room func(bytes int64) error
-	// Logger is told when the log cannot be written.
+	// Logger receives the failures to write the log.
 	Logger *slog.Logger
 }
 
@@ -53,7 +53,7 @@ type Log struct {
 	mu    sync.Mutex
 	queue []byte // whole lines
 	lines int64  // how many are in it
-	lost  int64  // how many came after them, and had no room
+	lost  int64  // how many came after them, and did not fit
 	over  bool   // run takes no more
 }
 
@@ -151,7 +151,7 @@ func (l *Log) wait(d time.Duration) bool {
 	return true
 }
 
-// take returns what is in the queue, and leaves the memory of the batch in its place.
+// take returns what is in the queue, and reuses the memory of the batch as the new queue.
 func (l *Log) take(empty []byte, last bool) (batch []byte, lines int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,24 +15,24 @@ import (
 	"time"
 )
 
-// testLog is a log in a folder of its own.
+// testLog is a log in a directory of its own.
 type testLog struct {
 	*Log
 	t    *testing.T
 	path string
 	says bytes.Buffer          // what the server's own log has; read after synctest.Wait
-	full atomic.Pointer[error] // the disk has no room, and says this
+	full atomic.Pointer[error] // the disk is full, and returns this error
 }
 
 func open(t *testing.T, change func(*Config)) *testLog {
 	l := &testLog{t: t, path: filepath.Join(t.TempDir(), "new", "audit.log")}
-	room := func(int64) error {
+	checkSpace := func(int64) error {
 		if why := l.full.Load(); why != nil {
 			return *why
 		}
 		return nil
 	}
-	c := Config{File: l.path, Bytes: BytesMin, Member: "m", Room: room,
+	c := Config{File: l.path, Bytes: BytesMin, Member: "m", Room: checkSpace,
 		Logger: slog.New(slog.NewTextHandler(&l.says, nil))}
 	if change != nil {
 		change(&c)
@@ -142,7 +142,7 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// TestSmallerLog: a log that may be smaller from now on gives back its room at the next start.
+// TestSmallerLog: a log that may be smaller from now on frees the excess space at the next start.
 func TestSmallerLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestSmallerLog(t *testing.T) {
 	})
 }
 
-// TestFullDisk: while the disk has no room nothing waits, memory is bounded, and the log says what it lacks.
+// TestFullDisk: while the disk is full nothing blocks, memory is bounded, and the log reports what is missing.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -201,9 +201,9 @@ func TestCloseOnAFullDisk(t *testing.T) {
 		why := errors.New("no room")
 		l.full.Store(&why)
 		l.add(1, 10)
-		began := time.Now()
+		started := time.Now()
 		l.Close()
-		if took := time.Since(began); took > closeTimeout {
+		if took := time.Since(started); took > closeTimeout {
 			t.Errorf("it took %v", took)
 		}
 		synctest.Wait()
@@ -214,7 +214,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	})
 }
 
-// TestTornLine: after a crash of the machine the last line may be half there. jq would stop at it.
+// TestTornLine: after a host crash the last line may be incomplete. jq would stop at it.
 func TestTornLine(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -238,7 +238,7 @@ func TestTornLine(t *testing.T) {
 	})
 }
 
-// TestMovedLog: people's own tools move logs away, and expect a new file in their place.
+// TestMovedLog: people's own tools move logs away, and expect a new file at the same path.
 func TestMovedLog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -299,7 +299,7 @@ func TestLargeEntries(t *testing.T) {
 	}
 }
 
-// TestClosedPipe: lines count as missing at once, and the next reader is told how many.
+// TestClosedPipe: lines count as missing at once, and the next reader learns how many.
 func TestClosedPipe(t *testing.T) {
 	t.Parallel()
 	r, w, err := os.Pipe()
