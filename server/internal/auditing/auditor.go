@@ -105,9 +105,9 @@ func (a *Auditor) CallEnded(c *rpcinfo.Call) {
 		return
 	}
 	of, _ := c.Ctx.Value(auditedKey{}).(*auditedStream)
-	request, begun := c.Request, false
+	request, started := c.Request, false
 	if of != nil {
-		begun, request = of.ended()
+		started, request = of.ended()
 	}
 	outcome := outcomeOf(c.Err, of != nil)
 	if !a.Wants(c.Method, request, outcome) {
@@ -118,7 +118,7 @@ func (a *Auditor) CallEnded(c *rpcinfo.Call) {
 	if outcome != audit.OK {
 		e.Code, e.Error = etcdapi.CodeOf(c.Err).String(), status.Convert(c.Err).Message()
 	}
-	if begun {
+	if started {
 		e.Event, e.Stream = "end", of.number
 	} else {
 		describeRequest(&e, request, c.Response)

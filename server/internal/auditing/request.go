@@ -18,8 +18,8 @@ func describeRequest(e *audit.Entry, request, response any) {
 	case *pb.DeleteRangeRequest:
 		e.Range = audit.Range{Key: r.Key, End: r.RangeEnd}
 	case *pb.TxnRequest:
-		answer, _ := response.(*pb.TxnResponse)
-		e.Operations = appendOperations(nil, r, answer)
+		resp, _ := response.(*pb.TxnResponse)
+		e.Operations = appendOperations(nil, r, resp)
 	case *concurrencypb.LockRequest:
 		e.Key = r.Name
 	case *concurrencypb.CampaignRequest:
@@ -82,16 +82,16 @@ func describeChange(e *audit.Entry, request, response any) {
 
 // appendOperations appends a transaction's compares and the operations of the branch that was taken, or of both
 // branches if it was rejected.
-func appendOperations(all []audit.Operation, r *pb.TxnRequest, answer *pb.TxnResponse) []audit.Operation {
+func appendOperations(all []audit.Operation, r *pb.TxnRequest, resp *pb.TxnResponse) []audit.Operation {
 	for _, c := range r.Compare {
 		all = append(all, audit.Operation{Name: "compare", Range: audit.Range{Key: c.GetKey(), End: c.GetRangeEnd()}})
 	}
 	for i, branch := range [][]*pb.RequestOp{r.Success, r.Failure} {
-		if answer != nil && answer.Succeeded != (i == 0) {
+		if resp != nil && resp.Succeeded != (i == 0) {
 			continue
 		}
 		for j, op := range branch {
-			all = appendOperation(all, op, answer, j)
+			all = appendOperation(all, op, resp, j)
 		}
 	}
 	return all

@@ -18,7 +18,7 @@ type auditedStream struct {
 	number int64
 
 	mu             sync.Mutex
-	begun          bool          // the log has an entry for the start, or for a watch of this call
+	started        bool          // the log has an entry for the start, or for a watch of this call
 	request        any           // the only one, if the client sends only one
 	pendingWatches []audit.Range // create requests without a response yet; bounded by the requests that may wait
 }
@@ -52,13 +52,13 @@ func (s *auditedStream) RecvMsg(m any) error {
 	}
 	switch r := m.(type) {
 	case *pb.WatchRequest:
-		s.begun = true
+		s.started = true
 		if create := r.GetCreateRequest(); create != nil {
 			s.pendingWatches = append(s.pendingWatches, audit.Range{Key: create.Key, End: create.RangeEnd})
 		}
 	default:
-		if !s.begun {
-			s.begun = true
+		if !s.started {
+			s.started = true
 			s.add("begin", func(e *audit.Entry) { describeRequest(e, m, nil) })
 		}
 	}
@@ -97,10 +97,10 @@ func (s *auditedStream) watch(r *pb.WatchResponse) {
 }
 
 // ended returns whether the call's start was logged, and its request if it has only one.
-func (s *auditedStream) ended() (begun bool, request any) {
+func (s *auditedStream) ended() (started bool, request any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.begun, s.request
+	return s.started, s.request
 }
 
 // add logs what has happened in the call.

@@ -59,17 +59,17 @@ var ErrNotEnoughStarted = rpctypes.ErrGRPCMemberNotEnoughStarted
 
 // ChangeError returns the client's error for a membership change that failed or may have failed.
 func ChangeError(ctx context.Context, err error) error {
-	var refused *balsa.ChangeError
-	if !errors.As(err, &refused) {
+	var rejected *balsa.ChangeError
+	if !errors.As(err, &rejected) {
 		return ProposeError(ctx, err)
 	}
-	switch refused.Reason {
+	switch rejected.Reason {
 	case balsa.ChangeUnreachable:
 		return rpctypes.ErrGRPCUnhealthy
 	case balsa.ChangeNotReady:
 		return rpctypes.ErrGRPCLearnerNotReady
 	}
-	return status.Error(codes.FailedPrecondition, "balsa: "+refused.Detail)
+	return status.Error(codes.FailedPrecondition, "balsa: "+rejected.Detail)
 }
 
 // TransferError returns the client's error for a failed leadership transfer. Its code makes clients not retry, because

@@ -14,7 +14,7 @@ func UnaryMethod[Request, Response any](
 	service, name string, handle func(context.Context, *Request) (*Response, error),
 ) grpc.MethodDesc {
 	call := func(ctx context.Context, r any) (any, error) { return handle(ctx, r.(*Request)) }
-	answer := func(
+	handler := func(
 		srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
 	) (any, error) {
 		r := new(Request)
@@ -26,7 +26,7 @@ func UnaryMethod[Request, Response any](
 		}
 		return interceptor(ctx, r, &grpc.UnaryServerInfo{Server: srv, FullMethod: "/" + service + "/" + name}, call)
 	}
-	return grpc.MethodDesc{MethodName: name, Handler: answer}
+	return grpc.MethodDesc{MethodName: name, Handler: handler}
 }
 
 // JSONMethod describes a method whose request and response are JSON documents: see package grpcjson.

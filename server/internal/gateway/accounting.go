@@ -207,7 +207,7 @@ func invokeCharged(
 ) error {
 	c := httpCallOf(ctx)
 	if rpcinfo.Classes[method] != grpcmem.Short {
-		if err := c.beginStream(method); err != nil {
+		if err := c.startStream(method); err != nil {
 			return err
 		}
 	}
@@ -220,14 +220,14 @@ func streamCharged(
 	options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	c := httpCallOf(ctx)
-	if err := c.beginStream(method); err != nil {
+	if err := c.startStream(method); err != nil {
 		return nil, err
 	}
 	return open(ctx, d, conn, method, append(options, grpc.ForceCodecV2(&httpCodec{httpCall: c, streams: true}))...)
 }
 
-// beginStream moves the fixed cost of a long-running call out of the budget for short calls.
-func (c *httpCall) beginStream(method string) error {
+// startStream moves the fixed cost of a long-running call out of the budget for short calls.
+func (c *httpCall) startStream(method string) error {
 	if err := c.gateway.budget.Meter.TakeStream(rpcinfo.Classes[method], httpStreamBytes); err != nil {
 		return c.gateway.budget.ClientErrorAs(membudget.RejectedRequest, err)
 	}

@@ -161,11 +161,11 @@ func (q *extraRoute) serve(mux *runtime.ServeMux, conn *grpc.ClientConn, w http.
 		return
 	}
 	io.Copy(io.Discard, r.Body) // net/http notices that a client goes away only after the end of the body
-	answer := q.call
+	invoke := q.call
 	if q.isStream {
-		answer = q.stream
+		invoke = q.stream
 	}
-	md, forward, err := answer(ctx, conn, request)
+	md, forward, err := invoke(ctx, conn, request)
 	ctx = runtime.NewServerMetadataContext(ctx, md)
 	if err != nil {
 		runtime.HTTPError(ctx, mux, out, w, r, err)

@@ -48,9 +48,9 @@ func serveWebsocket(conn *websocket.Conn, r *http.Request, h http.Handler) {
 	}()
 	request := r.Clone(ctx)
 	request.Method, request.Header, request.Body, request.ContentLength = http.MethodPost, websocketHeader(r), body, -1
-	answer := &messageWriter{conn: conn, header: http.Header{}}
-	h.ServeHTTP(answer, request)
-	answer.end()
+	writer := &messageWriter{conn: conn, header: http.Header{}}
+	h.ServeHTTP(writer, request)
+	writer.end()
 	cancel()
 	body.Close()
 	conn.Close()

@@ -10,7 +10,7 @@ const (
 	// Election: Member won Term after the previous leader failed. Duration is the time without a known leader.
 	Election Kind = "election"
 	// Transfer: the previous leader transferred leadership to Member, for example at a clean shutdown. Only voters can
-	// tell, so a learner records an Election.
+	// detect this, so a learner records an Election.
 	Transfer Kind = "transfer"
 	// FirstLeader: Member is the first leader that this process has seen. Its election may be long ago.
 	FirstLeader Kind = "first-leader"

@@ -42,7 +42,7 @@ type Observer struct {
 	polled       bool
 }
 
-// NewObserver returns an observer. name returns a member's name, and transferred reports whether a term began with a
+// NewObserver returns an observer. name returns a member's name, and transferred reports whether a term started with a
 // leadership transfer. Neither may block.
 func NewObserver(r *Recorder, name func(member uint64) string, transferred func(term uint64) bool) *Observer {
 	return &Observer{recorder: r, name: name, transferred: transferred}

@@ -123,7 +123,7 @@ func TestMorningAfter(t *testing.T) {
 		file := &memoryFile{}
 		m := startMember(t, file)
 		m.work(20 * time.Minute)
-		began := time.Now()
+		started := time.Now()
 		m.write(7 * time.Second)
 		m.work(20 * time.Minute)
 		crashed, _ := file.read()
@@ -145,15 +145,15 @@ func TestMorningAfter(t *testing.T) {
 		if s := r.Stalls[0]; s.Cause != "There was no quorum without n1" || s.End.Sub(s.At) < 30*time.Minute {
 			t.Errorf("the downtime: %+v", s)
 		}
-		if s := r.Stalls[1]; s.Cause != "A WAL fsync on n1 took 7.0 s" || s.At.Sub(began).Abs() > fineInterval {
-			t.Errorf("the stall at %v: %+v", began, s)
+		if s := r.Stalls[1]; s.Cause != "A WAL fsync on n1 took 7.0 s" || s.At.Sub(started).Abs() > fineInterval {
+			t.Errorf("the stall at %v: %+v", started, s)
 		}
 		fsyncs := seriesOf(t, r, "fsyncMax")
 		at := func(when time.Time) *float64 { return fsyncs[int64(when.Sub(r.From).Seconds())/r.StepSeconds] }
-		if peak := at(began.Add(7 * time.Second)); peak == nil || int(*peak) != 7000 {
+		if peak := at(started.Add(7 * time.Second)); peak == nil || int(*peak) != 7000 {
 			t.Error("the chart lacks the stall")
 		}
-		if at(began.Add(35*time.Minute)) != nil || at(began.Add(2*time.Hour)) == nil {
+		if at(started.Add(35*time.Minute)) != nil || at(started.Add(2*time.Hour)) == nil {
 			t.Error("the chart must have a gap for the downtime, and only there")
 		}
 	})

@@ -89,7 +89,7 @@ func resample(tier []point, g Grid) []point {
 			continue
 		}
 		// Jitter can make two points end in one step, and none in the one before. That must not look like downtime.
-		if began := p.at - p.values[colSpan]/1000; i > 0 && steps[i-1].at == 0 && began < g.From+i*g.Step-g.Step/2 {
+		if started := p.at - p.values[colSpan]/1000; i > 0 && steps[i-1].at == 0 && started < g.From+i*g.Step-g.Step/2 {
 			steps[i-1] = p
 		}
 		steps[i].add(p)

@@ -22,5 +22,5 @@ func (l *lagging) member() *member.Member {
 	}
 }
 
-// patience is how long a test waits for something that takes milliseconds on a machine with time for it.
+// patience is how long a test waits for something that takes milliseconds on an idle host.
 const patience = 30 * time.Second

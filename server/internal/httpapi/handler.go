@@ -60,7 +60,7 @@ func (s *endpoints) orPage(probes *http.ServeMux) http.Handler {
 	})
 }
 
-// noPage responds like etcd, but tells a person with a browser where the console is.
+// noPage responds like etcd, but points a browser to the console.
 func noPage(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/" || !strings.Contains(r.Header.Get("Accept"), "text/html") {
 		http.NotFound(w, r)
@@ -73,8 +73,8 @@ func noPage(w http.ResponseWriter, r *http.Request) {
 
 func newMux(routes map[string]http.HandlerFunc) *http.ServeMux {
 	mux := http.NewServeMux()
-	for path, answer := range routes {
-		mux.HandleFunc(path, answer)
+	for path, serve := range routes {
+		mux.HandleFunc(path, serve)
 	}
 	return mux
 }

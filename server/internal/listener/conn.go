@@ -162,7 +162,7 @@ func withConn(h http.Handler) http.Handler {
 		defer c.Use().Unuse()
 		sniffed.headers.held.Store(0)
 		if c != nil && r.ProtoMajor == 2 {
-			if !c.budget.beginStream(c) {
+			if !c.budget.startStream(c) {
 				bytes := RejectedStreamBytes + headerMapBytes(r.Header)
 				c.charge(bytes)
 				defer afterStream(w, func() { c.charge(-bytes) })

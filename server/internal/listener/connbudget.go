@@ -14,7 +14,7 @@ import (
 // ConnBudget bounds the connections of all client listeners together, by file descriptors and by memory. It is safe
 // for concurrent use.
 //
-// A new connection is always admitted, and an older one is evicted to make room: see victim. If the budget rejected new
+// A new connection is always admitted, and an older one is evicted for it: see victim. If the budget rejected new
 // connections instead, the first client to fill it would lock out all others, and the probes.
 type ConnBudget struct {
 	BytesMax int64
@@ -26,7 +26,7 @@ type ConnBudget struct {
 	countMax    int
 	conns       list.List // of *clientConn, oldest first
 	bytes       int64
-	streamBytes int64 // see beginStream
+	streamBytes int64 // see startStream
 	holders     map[string]*connHolder
 	rejected    []*clientConn // those of conns that are over their client's limit, oldest first
 	evictions   int64
@@ -180,10 +180,10 @@ func (b *ConnBudget) remove(c *clientConn) {
 	}
 }
 
-// beginStream reserves memory for a request on an HTTP/2 connection that net/http serves. The first is paid for with
+// startStream reserves memory for a request on an HTTP/2 connection that net/http serves. The first is paid for with
 // the connection. The others share half as much as the connections have, and an address gets no more than it leaves
-// free. If beginStream reports true, the caller calls endStream.
-func (b *ConnBudget) beginStream(c *clientConn) bool {
+// free. If startStream reports true, the caller calls endStream.
+func (b *ConnBudget) startStream(c *clientConn) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c.streams > 0 {

@@ -130,13 +130,13 @@ func TestHTTP2StreamsAreBounded(t *testing.T) {
 	b := testConnBudget(math.MaxInt)
 	greedy, probe, other := admitFake(b, "a", nil), admitFake(b, "a", nil), admitFake(b, "b", nil)
 	n := 0
-	for n < http2StreamsMax && b.beginStream(greedy) {
+	for n < http2StreamsMax && b.startStream(greedy) {
 		n++
 	}
 	if want := 1 + (8<<20)/HTTP2StreamBytes; n != want {
 		t.Errorf("%d requests, want %d", n, want)
 	}
-	if !b.beginStream(probe) || !b.beginStream(other) || !b.beginStream(other) {
+	if !b.startStream(probe) || !b.startStream(other) || !b.startStream(other) {
 		t.Error("the others are locked out")
 	}
 	for _, c := range append(slices.Repeat([]*clientConn{greedy}, n), probe, other, other) {

@@ -14,7 +14,7 @@ import (
 )
 
 // TestSlowBodies: the server does not wait for a client that stops in the middle of its body. It keeps a client
-// that waits long for its answer.
+// that waits long for its response.
 func TestSlowBodies(t *testing.T) { synctest.Test(t, testSlowBodies) }
 
 func testSlowBodies(t *testing.T) {

@@ -103,19 +103,19 @@ func (d Listener) handshake(c net.Conn) (net.Conn, error) {
 	if d.TLS == nil {
 		return c, nil
 	}
-	begun := &replayConn{Conn: c, prefix: make([]byte, 1)}
-	if _, err := io.ReadFull(c, begun.prefix); err != nil {
+	peeked := &replayConn{Conn: c, prefix: make([]byte, 1)}
+	if _, err := io.ReadFull(c, peeked.prefix); err != nil {
 		return nil, io.EOF // the client sent nothing, which is not worth logging
 	}
-	if begun.prefix[0] != tlsHandshakeByte {
+	if peeked.prefix[0] != tlsHandshakeByte {
 		if d.plaintext {
-			return begun, nil
+			return peeked, nil
 		}
 		io.WriteString(c, needsTLS)
 		linger(c)
 		return nil, errNoTLS
 	}
-	handshake := &handshakeConn{replayConn: begun, counted: clientConnAt(c.RemoteAddr())}
+	handshake := &handshakeConn{replayConn: peeked, counted: clientConnAt(c.RemoteAddr())}
 	handshake.counted.charge(tlsConnBytes)
 	secure := tls.Server(handshake, d.TLS)
 	if err := secure.Handshake(); err != nil {

@@ -52,7 +52,7 @@ func testCerts(t *testing.T) (server, client *certs.Files) {
 	return load("server"), load("client")
 }
 
-// TestDoors: what an address can look like, and what the member then answers there and tells others.
+// TestDoors: the forms of a listen address, and what the member then serves there and advertises.
 func TestDoors(t *testing.T) {
 	long.Test(t)
 	files, client := testCerts(t)
@@ -102,7 +102,7 @@ func TestDoors(t *testing.T) {
 	}
 }
 
-// TestHTTPWithAndWithoutTLS: probes are answered on one port with and without TLS, if both URLs are named.
+// TestHTTPWithAndWithoutTLS: probes are served on one port with and without TLS, if both URLs are named.
 func TestHTTPWithAndWithoutTLS(t *testing.T) {
 	files, client := testCerts(t)
 	address := loopback.Address(t)
@@ -110,14 +110,14 @@ func TestHTTPWithAndWithoutTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	strangers := NewRejections(slog.Default())
+	rejections := NewRejections(slog.Default())
 	s := NewHTTP(http.HandlerFunc(func(w http.ResponseWriter,
 		r *http.Request) {
 		fmt.Fprint(w, rpcinfo.VerifiedCommonName(r.TLS))
 	}),
-		strangers)
+		rejections)
 	served := make(chan error)
-	go func() { served <- s.Serve(all[0].HTTP(strangers)) }()
+	go func() { served <- s.Serve(all[0].HTTP(rejections)) }()
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}
 	for url, want := range map[string]string{"http://" + address: "", "https://" + address: "client"} {
 		r, err := web.Get(url)
@@ -165,11 +165,11 @@ func enters(t *testing.T, d Listener, secure *tls.Config) bool {
 		close(sent)
 	}()
 	defer func() { accepted.Close(); <-sent }()
-	greeted, err := d.handshake(accepted)
+	established, err := d.handshake(accepted)
 	if err != nil {
 		return false
 	}
-	heard, _ := io.ReadAll(greeted)
+	heard, _ := io.ReadAll(established)
 	return string(heard) == "GET"
 }
 
@@ -201,7 +201,7 @@ func TestSocketLeftBehind(t *testing.T) {
 	}
 }
 
-// TestManyStrangers: the log has some of them, and says how many there were.
+// TestManyStrangers: the log has some of the rejected connections, and reports their total.
 func TestManyStrangers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder

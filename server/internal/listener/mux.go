@@ -27,7 +27,7 @@ type Mux struct {
 	rejections *Rejections
 	GRPC, HTTP *Queue
 
-	closed context.Context // done once Close has begun
+	closed context.Context // done once Close has been called
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
 	mu     sync.Mutex // orders take and Close
@@ -80,37 +80,37 @@ func (s *Mux) route(c net.Conn) {
 	// Without this, Close would wait for clients that send nothing.
 	unhook := context.AfterFunc(s.closed, func() { c.SetDeadline(time.Now()) })
 	c.SetDeadline(time.Now().Add(HandshakeTimeout))
-	greeted, err := s.Listener.handshake(c)
+	established, err := s.Listener.handshake(c)
 	if err != nil {
 		s.rejections.record(c.RemoteAddr().String(), err)
 		unhook()
 		c.Close()
 		return
 	}
-	seen, isHTTP2, err := sniff(greeted)
+	seen, isHTTP2, err := sniff(established)
 	if !unhook() || err != nil {
 		c.Close()
 		return
 	}
 	c.SetDeadline(time.Time{})
-	told := &sniffedConn{replayConn: replayConn{greeted, seen}}
+	sniffed := &sniffedConn{replayConn: replayConn{established, seen}}
 	mayBeHTTP := false
-	if secure, ok := greeted.(*tls.Conn); ok {
+	if secure, ok := established.(*tls.Conn); ok {
 		state := secure.ConnectionState()
-		told.tls = &state
+		sniffed.tls = &state
 		mayBeHTTP = state.NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
 	}
 	to, bytes := s.HTTP, int64(httpConnBytes)
 	switch {
 	case isHTTP2 && mayBeHTTP:
-		told.relay, bytes = newGRPCRelay(told, s.GRPC), http2ConnBytes
+		sniffed.relay, bytes = newGRPCRelay(sniffed, s.GRPC), http2ConnBytes
 	case isHTTP2:
 		to, bytes = s.GRPC, GRPCConnBytes
 	default:
-		told.headers.conn = clientConnAt(c.RemoteAddr())
+		sniffed.headers.conn = clientConnAt(c.RemoteAddr())
 	}
 	clientConnAt(c.RemoteAddr()).charge(bytes)
-	to.Push(told)
+	to.Push(sniffed)
 }
 
 // start runs f in a goroutine that Close waits for.

@@ -145,7 +145,7 @@ func writeGRPCStatus(w http.ResponseWriter, prefix string, code codes.Code, mess
 	w.Header().Set(prefix+"Grpc-Message", message)
 }
 
-// rejectStream responds to a request for which ConnBudget.beginStream has no memory.
+// rejectStream responds to a request for which ConnBudget.startStream has no memory.
 func rejectStream(w http.ResponseWriter, r *http.Request) {
 	text := rpctypes.ErrorDesc(rpctypes.ErrGRPCRequestTooManyRequests) +
 		": concurrent HTTP/2 requests have reached their memory limit: send fewer at once, or raise --memory"

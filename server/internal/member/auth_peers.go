@@ -29,10 +29,10 @@ func (s *Member) tokenRemainingAtPeers(ctx context.Context, token string) time.D
 	for i, m := range members {
 		if m.ID != balsa.NodeID(s.Config.ID) {
 			asked.Go(func() {
-				var answer durationpb.Duration
+				var resp durationpb.Duration
 				conn, err := s.Peers.Conn(m.ID)
-				if err == nil && conn.Invoke(ctx, "/balsa.Tokens/Left", wrapperspb.String(token), &answer) == nil {
-					left[i] = answer.AsDuration()
+				if err == nil && conn.Invoke(ctx, "/balsa.Tokens/Left", wrapperspb.String(token), &resp) == nil {
+					left[i] = resp.AsDuration()
 				}
 			})
 		}

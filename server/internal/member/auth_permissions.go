@@ -211,7 +211,7 @@ func (s *Member) permitsPart(ctx context.Context, a *auth.State, request any) er
 		return nil
 	}
 	who := authn.IdentityOf(ctx)
-	if who == nil { // the call began while authentication was off, or this member did not know that it is on
+	if who == nil { // the call started while authentication was off, or this member did not know that it is on
 		who = s.identify(ctx, a)
 	}
 	return s.Permits(a, who, rpcinfo.PerMessage, request)

@@ -62,9 +62,10 @@ func (s *Member) watchCertificates(ctx context.Context) {
 
 func (e *expiryMonitor) check(now time.Time) {
 	e.config.earliestExpiries(func(side string, c *x509.Certificate) {
-		told := e.warned[side]
+		lastWarning := e.warned[side]
 		hasEnded := !now.Before(c.NotAfter)
-		isNews := !c.Equal(told.of) || hasEnded && told.at.Before(c.NotAfter) || now.Sub(told.at) >= expiryReminder
+		isNews := !c.Equal(lastWarning.of) || hasEnded && lastWarning.at.Before(c.NotAfter) ||
+			now.Sub(lastWarning.at) >= expiryReminder
 		if !expiresSoon(c, now) || !isNews {
 			return
 		}

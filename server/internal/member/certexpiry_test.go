@@ -14,11 +14,11 @@ import (
 func TestCertificatesThatEnd(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
-	began := time.Now()
+	started := time.Now()
 	made := func(name string, from, days int) *x509.Certificate {
 		return &x509.Certificate{
 			Raw: []byte(name), Subject: pkix.Name{CommonName: name},
-			NotBefore: began.Add(time.Duration(from) * day), NotAfter: began.Add(time.Duration(from+days) * day),
+			NotBefore: started.Add(time.Duration(from) * day), NotAfter: started.Add(time.Duration(from+days) * day),
 		}
 	}
 	inUse := []*x509.Certificate{made("long", 0, 5000), made("year", 0, 365)}
@@ -41,7 +41,7 @@ func TestCertificatesThatEnd(t *testing.T) {
 			inUse[1] = made("next", 399, 100)
 		}
 		log.Reset()
-		e.check(began.Add(time.Duration(step.day * float64(day))))
+		e.check(started.Add(time.Duration(step.day * float64(day))))
 		level, name, _ := strings.Cut(step.lines, " ")
 		if got := log.String(); strings.Count(got, "\n") != min(len(step.lines), 1) ||
 			!strings.Contains(got, level) || !strings.Contains(got, name) {

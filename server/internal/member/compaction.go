@@ -96,12 +96,12 @@ func (s *Member) compactOld(ctx context.Context) {
 	if c == nil {
 		return
 	}
-	begun := time.Now() // time.Since goes by the monotonic clock
+	started := time.Now() // time.Since goes by the monotonic clock
 	ticker := time.NewTicker(c.interval())
 	defer ticker.Stop()
 	for {
 		current, compacted := s.Store.Revision()
-		if to := c.step(time.Since(begun), current); to > 0 && s.isLeader() {
+		if to := c.step(time.Since(started), current); to > 0 && s.isLeader() {
 			if to <= compacted || s.Compact(ctx, to) {
 				c.compactedAt(to)
 			}

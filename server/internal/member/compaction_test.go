@@ -41,10 +41,10 @@ func TestCompactorKeepsItsWindow(t *testing.T) {
 // compacting is a member of the simulated cluster.
 type compacting struct {
 	*compactor
-	begun time.Duration // by true time
-	ahead time.Duration // of its clock, of true time
-	next  time.Duration // when it looks again
-	jumps int
+	started time.Duration // by true time
+	ahead   time.Duration // of its clock, of true time
+	next    time.Duration // when it looks again
+	jumps   int
 }
 
 // TestCompactorsOfACluster: members restart, lead one after another, look late, and have clocks that jump. The
@@ -57,11 +57,11 @@ func TestCompactorsOfACluster(t *testing.T) {
 			time.Hour}[r.IntN(3)])
 		interval := newCompactor(Config{CompactionPeriod: period}).interval()
 		var members [3]*compacting
-		begin := func(i int, now time.Duration) {
-			members[i] = &compacting{compactor: newCompactor(Config{CompactionPeriod: period}), begun: now, next: now}
+		startMember := func(i int, now time.Duration) {
+			members[i] = &compacting{compactor: newCompactor(Config{CompactionPeriod: period}), started: now, next: now}
 		}
 		for i := range members {
-			begin(i, 0)
+			startMember(i, 0)
 		}
 		revisionAt := func(at time.Duration) int64 { return 1 + int64(at/(interval/4)) }
 		leader, compacted := 0, int64(0)
@@ -69,7 +69,7 @@ func TestCompactorsOfACluster(t *testing.T) {
 		for now := time.Duration(0); now < 20*period; now += interval / 8 {
 			switch r.IntN(2000) {
 			case 0:
-				begin(r.IntN(3), now)
+				startMember(r.IntN(3), now)
 				lastRestart = now
 			case 1:
 				m := members[r.IntN(3)]
@@ -83,7 +83,7 @@ func TestCompactorsOfACluster(t *testing.T) {
 					continue
 				}
 				m.next += interval + time.Duration(r.Int64N(int64(interval/8)))
-				to := m.step(now-m.begun+m.ahead, revisionAt(now))
+				to := m.step(now-m.started+m.ahead, revisionAt(now))
 				if len(m.seen) > samplesMax+2 {
 					t.Fatalf("seed %d: %d revisions are remembered", seed, len(m.seen))
 				}

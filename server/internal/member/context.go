@@ -14,7 +14,7 @@ import (
 type CallContext struct {
 	context.Context
 	Began         time.Time
-	Term          uint64          // the term that this member knew when the call began
+	Term          uint64          // the term that this member knew when the call started
 	Identity      *authn.Identity // nil while authentication is off
 	ReadIndexTook time.Duration   // how long a read waited until this member was fresh enough; 0 for writes
 	// Encoded is a large range response. It replaces the handler's response.

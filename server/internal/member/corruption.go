@@ -106,13 +106,13 @@ func (s *Member) Compare(ctx context.Context, revision int64, patience time.Dura
 	for i := range all[1:] {
 		asked.Go(func() { all[i+1].ask(asking, s.Peers, revision) })
 	}
-	began := time.Now()
+	started := time.Now()
 	own, err := s.LocalHashKV(ctx, revision)
 	if err != nil {
 		return comparison{}, err
 	}
 	all[0].HashKVResponse = own
-	late := time.AfterFunc(patience+(slowerHash-1)*time.Since(began), cancel)
+	late := time.AfterFunc(patience+(slowerHash-1)*time.Since(started), cancel)
 	defer late.Stop()
 	asked.Wait()
 	return judge(all), nil
@@ -289,7 +289,7 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 		case err == nil && len(c.Same) > 1 && s.Node.Behind() == nil:
 			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
 			return nil
-		case err == nil && !c.anyAnswer():
+		case err == nil && !c.anyResponded():
 			log.Info("initial corruption check skipped: no other member is reachable")
 			return nil
 		}
@@ -304,8 +304,8 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 	}
 }
 
-// anyAnswer reports whether another member responded.
-func (c comparison) anyAnswer() bool {
+// anyResponded reports whether another member responded.
+func (c comparison) anyResponded() bool {
 	return len(c.Same)+len(c.differing) > 1 || c.anyLagging()
 }
 

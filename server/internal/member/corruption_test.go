@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// hashOf is a member's answer: a hash, and the revision and compaction at which it was made.
+// hashOf is a member's response: a hash, and the revision and compaction at which it was made.
 func hashOf(id balsa.NodeID, hash uint32, revision, compacted int64) memberHash {
 	return memberHash{member: id, reached: true,
 		HashKVResponse: kv.HashKVResponse{Hash: hash, HashRevision: revision, CompactRevision: compacted}}

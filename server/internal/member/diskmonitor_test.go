@@ -22,7 +22,7 @@ func (f *fakeDisk) measure(string) (resources.DiskSpace, error) {
 	return resources.DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
-// inDiskTest runs test with a member whose disk has room at first.
+// inDiskTest runs test with a member whose disk has free space at first.
 func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	t.Helper()
 	f := &fakeDisk{}
@@ -40,8 +40,8 @@ func (q *quotaTest) mustSay(n int, text string) {
 	}
 }
 
-// TestDiskAlarm: a warning comes first, then the alarm. It ends when there is clearly room again, and has been for a
-// while. Deletes go on.
+// TestDiskAlarm: a warning comes first, then the alarm. It ends when there is clearly enough free space again, and has
+// been for a while. Deletes go on.
 func TestDiskAlarm(t *testing.T) {
 	put := kv.Command{Put: &kv.PutRequest{Key: []byte("b")}}
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
@@ -63,7 +63,7 @@ func TestDiskAlarm(t *testing.T) {
 		if err := q.checkQuota(q.Context(), del); err != nil {
 			q.Errorf("a delete on a full disk: %v", err)
 		}
-		f.free.Store(fakeReserve + 1000) // that is not clearly room
+		f.free.Store(fakeReserve + 1000) // that is not clearly enough free space
 		q.mustBe(time.Hour, 1)
 		f.free.Store(2 * fakeReserve)
 		q.mustBe(recoveredFor-quotaEvery, 1)
@@ -72,7 +72,7 @@ func TestDiskAlarm(t *testing.T) {
 	})
 }
 
-// TestDiskWithoutAlarm: while no alarm can be raised, a member whose disk is short refuses by itself.
+// TestDiskWithoutAlarm: while no alarm can be raised, a member whose disk is low on space rejects writes by itself.
 func TestDiskWithoutAlarm(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.n.fails = errors.New("no log today")
@@ -88,7 +88,8 @@ func TestDiskWithoutAlarm(t *testing.T) {
 	})
 }
 
-// TestPassLead: a leader whose disk is short hands over to a voter that answers and has no alarm itself.
+// TestPassLead: a leader whose disk is low on space transfers leadership to a voter that responds and has no alarm
+// itself.
 func TestPassLead(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 		q.ask(2, false, true)
@@ -122,7 +123,7 @@ func TestCompactWhenShort(t *testing.T) {
 		{2 * fakeReserve, worth - 1, 0, 0},
 		{2 * fakeReserve, worth, 0, 1},
 		{fakeReserve / 2, worth, 0, 1}, // also when there is an alarm
-		{worth, worth, 0, 0},           // there is no room for the snapshot itself
+		{worth, worth, 0, 0},           // there is no space for the snapshot itself
 	} {
 		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
 			q.fill(50)

@@ -93,13 +93,13 @@ func (s *Member) capLevels(ctx context.Context, capped bool) error {
 	if err := s.SetDowngrade(ctx, capped); err != nil {
 		return err
 	}
-	var told sync.WaitGroup
+	var notified sync.WaitGroup
 	st := s.Node.Status()
 	for _, m := range st.Members {
 		if m.ID == st.ID {
 			continue
 		}
-		told.Go(func() {
+		notified.Go(func() {
 			err := raftnode.CallLevels(ctx, s.Node, m.ID, "Cap", wrapperspb.Bool(capped), &emptypb.Empty{})
 			if err != nil && !errors.Is(err, balsa.ErrNoConversation) {
 				s.Config.Logger.Warn("failed to send downgrade state to member",
@@ -107,7 +107,7 @@ func (s *Member) capLevels(ctx context.Context, capped bool) error {
 			}
 		})
 	}
-	told.Wait()
+	notified.Wait()
 	return nil
 }
 

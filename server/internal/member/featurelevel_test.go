@@ -81,8 +81,8 @@ func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 	return nil, syscall.ECONNREFUSED
 }
 
-// TestNewClusterPublishesNothingWithoutItsLevel: a founder that cannot confirm the level tries again. If it published
-// itself, the cluster would no longer be new, and would wait for all members.
+// TestNewClusterPublishesNothingWithoutItsLevel: an initial member that cannot confirm the level tries again. If it
+// published itself, the cluster would no longer be new, and would wait for all members.
 func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	n := &silentPeer{}
 	m := &Member{Node: n, Store: n, levels: newLevels(), Timeout: patience}
@@ -92,7 +92,7 @@ func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 }
 
 // TestRefusalIsRemembered: however many clients try for the first time, the members are asked once, and again only
-// after a while. Each client is told about the level of its own command.
+// after a while. Each client's error names the level of its own command.
 func TestRefusalIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &oldPeer{}

@@ -64,8 +64,8 @@ func TestPublishedByAServerThatLags(t *testing.T) {
 	}
 }
 
-// TestRemovedWhileOthersRemoveIt: another client's removal of the same member is under way. It seems to make this
-// one superfluous, but it may still be given up for a third change. So the call answers only when the member is
+// TestRemovedWhileOthersRemoveIt: another client's removal of the same member is in flight. It seems to make this
+// one superfluous, but it may still be given up for a third change. So the call returns only when the member is
 // really removed.
 func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 	t.Parallel()
@@ -103,7 +103,7 @@ func TestChangeDuringARemoval(t *testing.T) {
 }
 
 // TestPromotedOnlyWhenReady: a learner that has not caught up would be a voter without a log, and the cluster
-// might wait for it. Its promotion is refused, and does not happen later.
+// might wait for it. Its promotion is rejected, and does not happen later.
 func TestPromotedOnlyWhenReady(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}

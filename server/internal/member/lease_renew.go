@@ -73,18 +73,18 @@ func (s *Member) renew(ctx context.Context, ids []int64) ([]int64, error) {
 	}
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
 		each := make([]*lease.Renewal, len(open))
-		for i, place := range open {
-			each[i] = &lease.Renewal{ID: ids[place]}
+		for i, index := range open {
+			each[i] = &lease.Renewal{ID: ids[index]}
 		}
 		if s.renewAtLessor(waiting, each) == nil {
 			left := open[:0]
-			for i, place := range open {
+			for i, index := range open {
 				switch each[i].Err {
 				case nil:
-					ttls[place] = each[i].TTL
+					ttls[index] = each[i].TTL
 				case kv.ErrLeaseNotFound:
 				default:
-					left = append(left, place)
+					left = append(left, index)
 				}
 			}
 			if open = left; len(open) == 0 {
@@ -212,11 +212,11 @@ func (p *forwarder) forward(ctx context.Context, calls []*renewals) error {
 	}
 	for _, r := range calls {
 		for _, one := range r.each {
-			answer, err := p.stream.Recv()
+			resp, err := p.stream.Recv()
 			if err != nil {
 				return err
 			}
-			switch one.TTL = answer.TTL; answer.TTL {
+			switch one.TTL = resp.TTL; resp.TTL {
 			case 0:
 				one.Err = kv.ErrLeaseNotFound
 			case TTLNotYet:

@@ -23,7 +23,7 @@ type lessor struct {
 	store   raftnode.Store
 	metrics *metrics.Metrics
 	core    *lease.Lessor
-	begun   time.Time
+	started time.Time
 	// timeout bounds the proposals and reads that the core requests. After that the core decides what to do next.
 	timeout time.Duration
 	start   func(func())
@@ -34,7 +34,7 @@ type lessor struct {
 
 func newLessor(config Config, n raftnode.Node, st raftnode.Store, start func(func())) *lessor {
 	return &lessor{
-		node: n, store: st, metrics: config.Metrics, start: start, begun: time.Now(),
+		node: n, store: st, metrics: config.Metrics, start: start, started: time.Now(),
 		timeout: 2 * config.ElectionTimeout,
 		core: lease.New(lease.Config{
 			Member: config.ID, ClockDrift: config.ClockDrift, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
@@ -50,7 +50,7 @@ func (l *lessor) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case r := <-l.calls:
-			l.begin(r)
+			l.submit(r)
 		case p := <-l.ended:
 			l.core.Ended(l.clock(), p)
 		case err := <-l.read:
@@ -64,7 +64,7 @@ func (l *lessor) run(ctx context.Context) {
 	}
 }
 
-func (l *lessor) clock() time.Duration { return time.Since(l.begun) }
+func (l *lessor) clock() time.Duration { return time.Since(l.started) }
 
 // term is the term in which this member is the leader, or 0.
 func (l *lessor) term() uint64 {
@@ -74,8 +74,8 @@ func (l *lessor) term() uint64 {
 	return 0
 }
 
-// begin gives the core all renewals that are waiting, so that they share one read.
-func (l *lessor) begin(r *renewals) {
+// submit passes all queued renewals to the core, so that they share one read.
+func (l *lessor) submit(r *renewals) {
 	for {
 		for _, one := range r.each {
 			one.Owner = r
@@ -100,7 +100,7 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 					l.metrics.Expired.Inc()
 				}
 			}
-			tell(ctx, l.ended, p)
+			notify(ctx, l.ended, p)
 		})
 	}
 	if e.Read {
@@ -108,7 +108,7 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 			waiting, cancel := context.WithTimeout(ctx, l.timeout)
 			defer cancel()
 			_, err := l.node.Read(waiting, balsa.Linearizable)
-			tell(ctx, l.read, err)
+			notify(ctx, l.read, err)
 		})
 	}
 	for _, one := range e.Answered {
@@ -122,8 +122,8 @@ func (l *lessor) carryOut(ctx context.Context, e lease.Effects) {
 	}
 }
 
-// tell sends unless ctx has ended, after which there is no receiver.
-func tell[T any](ctx context.Context, to chan<- T, what T) {
+// notify sends unless ctx has ended, after which there is no receiver.
+func notify[T any](ctx context.Context, to chan<- T, what T) {
 	select {
 	case to <- what:
 	case <-ctx.Done():

@@ -208,11 +208,11 @@ func (s *Member) ChangeMembers(ctx context.Context, decide func(r Roster, again 
 		if err = s.Node.ChangeMembers(waiting, change); err == nil {
 			return nil
 		}
-		var refused *balsa.ChangeError
-		stale := errors.As(err, &refused) && refused.Reason == balsa.ChangeStale
+		var rejected *balsa.ChangeError
+		stale := errors.As(err, &rejected) && rejected.Reason == balsa.ChangeStale
 		if !stale && !errors.Is(err, balsa.ErrSuperseded) {
-			if refused != nil {
-				s.setReason(ctx, refused.Detail)
+			if rejected != nil {
+				s.setReason(ctx, rejected.Detail)
 			}
 			return etcdapi.ChangeError(ctx, err)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// TestPublishedAnew: a member that answers clients at other URLs than before publishes them.
+// TestPublishedAnew: a member that serves clients at other URLs than before publishes them.
 func TestPublishedAnew(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
@@ -27,16 +27,16 @@ func TestPublishedAnew(t *testing.T) {
 	}
 }
 
-// flakyNode refuses the first proposals.
+// flakyNode rejects the first proposals.
 type flakyNode struct {
 	raftnode.Node
-	refuse atomic.Int32
-	calls  atomic.Int32
+	rejectsLeft atomic.Int32
+	calls       atomic.Int32
 }
 
 func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 	n.calls.Add(1)
-	if n.refuse.Add(-1) >= 0 {
+	if n.rejectsLeft.Add(-1) >= 0 {
 		return balsa.Result[kv.Response]{}, balsa.ErrUnknownOutcome
 	}
 	return n.Node.Propose(ctx, c)
@@ -84,7 +84,7 @@ func TestPublishRetries(t *testing.T) {
 	}
 	defer inner.Close()
 	n := &flakyNode{Node: inner}
-	n.refuse.Store(2)
+	n.rejectsLeft.Store(2)
 	m := &Member{Config: config, Node: n, Store: st, Metrics: &metrics.Metrics{},
 		levels: newLevels(), Timeout: 5e9}
 	if !m.publish(context.Background()) {
@@ -112,7 +112,7 @@ func TestPublishRetries(t *testing.T) {
 	}
 	m.Store, m.Node = st, n
 	m.Config.Name = "other"
-	n.refuse.Store(1 << 30)
+	n.rejectsLeft.Store(1 << 30)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if m.publish(ctx) {

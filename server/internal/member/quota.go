@@ -95,9 +95,9 @@ func (s *Member) checkQuota(ctx context.Context, command kv.Command) error {
 		if growth == 0 {
 			return true
 		}
-		room := s.Quota.Disk.Status()
-		room.Needs += kept // the disk's reserve is for writes of the size of a request
-		return s.Quota.fits(s.Store.Size()+growth) && !room.IsInsufficient()
+		diskStatus := s.Quota.Disk.Status()
+		diskStatus.Needs += kept // the disk's reserve is for writes of the size of a request
+		return s.Quota.fits(s.Store.Size()+growth) && !diskStatus.IsInsufficient()
 	}
 	if s.Store.Refuses(command) == nil && fits() {
 		return nil
@@ -239,7 +239,7 @@ func (k *quotaMonitor) checkOwnAlarm(ctx context.Context) {
 	fits := func() bool {
 		return k.View.Learner() || k.Quota.fits(k.Store.Size()) && !k.Quota.Disk.Refresh().IsInsufficient()
 	}
-	hasRoom := func() bool {
+	hasSpace := func() bool {
 		return k.View.Learner() || k.Quota.hasRecovered(k.Store.Size()) && k.Quota.Disk.Refresh().IsAmple()
 	}
 	raised := slices.Contains(k.Store.QuotaAlarms(), k.Config.ID)
@@ -249,11 +249,11 @@ func (k *quotaMonitor) checkOwnAlarm(ctx context.Context) {
 		if !fits() && k.catchUp(ctx) && !fits() {
 			k.raise(ctx)
 		}
-	case !hasRoom():
+	case !hasSpace():
 		k.recoveredSince = time.Time{}
 	case k.recoveredSince.IsZero():
 		k.recoveredSince = time.Now()
-	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasRoom():
+	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasSpace():
 		k.disarm(ctx, k.Config.ID, "space is available again")
 	}
 }

@@ -29,7 +29,7 @@ type ownNode struct {
 	fails  error
 
 	connected atomic.Pointer[[]balsa.Connection]
-	passedTo  atomic.Uint64 // whom the lead was handed over to
+	passedTo  atomic.Uint64 // the target of the leadership transfer
 	compacted atomic.Int64  // how often
 	closed    atomic.Bool
 }
@@ -169,7 +169,7 @@ func (q *quotaTest) mustBe(after time.Duration, want ...uint64) {
 }
 
 // TestQuotaAlarmEndsByItself: the alarm comes with the first write that does not fit, or when writes through other
-// members have made the store grow. It ends when there has been room for a while.
+// members have made the store grow. It ends when there has been free space for a while.
 func TestQuotaAlarmEndsByItself(t *testing.T) {
 	big := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota/10)}}
 	inQuotaTest(t, func(q *quotaTest) {
@@ -186,7 +186,7 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 			kv.Command{DeleteRange: &kv.DeleteRangeRequest{Key: []byte("k")}}); err != nil {
 			q.Errorf("in a full store a delete is refused: %v", err)
 		}
-		q.mustBe(time.Hour, 1) // 95 % is no room
+		q.mustBe(time.Hour, 1) // 95 % still counts as full
 		if q.n.st.Trim() {
 			q.Fatal("there is something to trim")
 		}
@@ -206,7 +206,7 @@ func TestQuotaAlarmEndsByItself(t *testing.T) {
 	})
 }
 
-// TestAlarmByHandStays: an alarm that a person has raised stays however much room there is, also if the quota
+// TestAlarmByHandStays: an alarm that a person has raised stays however much free space there is, also if the quota
 // raises it too.
 func TestAlarmByHandStays(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
@@ -227,8 +227,8 @@ func TestAlarmByHandStays(t *testing.T) {
 	})
 }
 
-// TestLeaderEndsAlarmsOfOthers: a member that is removed, or does not answer for long, does not hold up the
-// cluster for ever. A member that answers ends its alarm itself.
+// TestLeaderEndsAlarmsOfOthers: a member that is removed, or does not respond for long, does not hold up the
+// cluster for ever. A member that responds ends its alarm itself.
 func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
 		q.n.set(2, false)
@@ -239,7 +239,7 @@ func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 		q.n.set(1, false)
 		q.mustBe(2*quotaEvery, 2, 3)
 		q.mustBe(silentFor-3*quotaEvery, 2, 3)
-		q.n.set(2, false) // a new leader counts from the beginning
+		q.n.set(2, false) // a new leader counts from zero
 		q.mustBe(2*quotaEvery, 2, 3)
 		q.n.set(1, false)
 		q.mustBe(silentFor-2*quotaEvery, 2, 3)
@@ -248,17 +248,17 @@ func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 	})
 }
 
-// TestQuotaWithoutAlarm: if the alarm cannot be raised, a member refuses writes by itself, and no client waits for
+// TestQuotaWithoutAlarm: if the alarm cannot be raised, a member rejects writes by itself, and no client waits for
 // the next attempt.
 func TestQuotaWithoutAlarm(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
 		q.fill(99)
 		q.n.fails = errors.New("no log today")
 		for range 100 {
-			began := time.Now()
+			started := time.Now()
 			put := kv.Command{Put: &kv.PutRequest{Key: []byte("b"), Value: make([]byte, testQuota)}}
-			if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(began) > 0 {
-				q.Fatalf("%v after %v", err, time.Since(began))
+			if err := q.checkQuota(q.Context(), put); err != rpctypes.ErrGRPCNoSpace || time.Since(started) > 0 {
+				q.Fatalf("%v after %v", err, time.Since(started))
 			}
 		}
 		if n := strings.Count(q.said.String(), "failed to raise"); n != 1 {

@@ -136,13 +136,13 @@ func (o *oldBytes) refresh(compacted int64) <-chan struct{} {
 	o.scanned, o.cancel = make(chan struct{}), cancel
 	o.start(func() {
 		defer cancel()
-		began, bytes := time.Now(), int64(0)
+		started, bytes := time.Now(), int64(0)
 		WeighKeys(ctx, o.store, "", "", func(w kv.Weight) { bytes += w.Old })
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		close(o.scanned)
 		o.bytes, o.compacted, o.scanned = bytes, compacted, nil
-		o.until = time.Now().Add(max(oldBytesKeptMin, oldBytesKept*time.Since(began)))
+		o.until = time.Now().Add(max(oldBytesKeptMin, oldBytesKept*time.Since(started)))
 	})
 	return o.scanned
 }

@@ -85,7 +85,7 @@ func (s *Member) ResponseBytesMax() int64 {
 // acquireResponseBytes charges a response to a client. It waits briefly for the client to read other responses. A
 // response of any size is allowed if it is the only one.
 func (s *Member) acquireResponseBytes(ctx context.Context, c *clientlimit.Client, bytes int64) error {
-	began := time.Now()
+	started := time.Now()
 	for {
 		held, limit := c.Held[clientlimit.ResponseBytes].Load(), s.ResponseBytesMax()
 		if held == 0 || limit < 0 || held+bytes <= limit {
@@ -94,7 +94,7 @@ func (s *Member) acquireResponseBytes(ctx context.Context, c *clientlimit.Client
 			}
 			continue
 		}
-		if time.Since(began) >= memory.Wait {
+		if time.Since(started) >= memory.Wait {
 			return s.Clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
 		}
 		select {

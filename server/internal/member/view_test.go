@@ -22,7 +22,7 @@ func (n *terms) Status() balsa.Status {
 	return s
 }
 
-// TestTermDoesNotFall: two requests ask the node at once, and the one with the older answer notes it last.
+// TestTermDoesNotFall: two requests ask the node at once, and the one with the older response records it last.
 func TestTermDoesNotFall(t *testing.T) {
 	t.Parallel()
 	v := NewView(&terms{next: []balsa.Term{5, 5, 7, 6}})

@@ -176,7 +176,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 	var collected, evicted time.Time
 	logged := ratelog.Limiter{Single: true}
 	pause := collectAfter
-	var told, seen int64
+	var reported, seen int64
 	for period := measureEvery; wakeup.Wait(ctx, period); {
 		if period = measureEvery; b.Held() == 0 && time.Since(collected) > time.Second {
 			period *= 2 // an idle member wakes that often anyway
@@ -187,9 +187,9 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 			b.measured(now)
 		} else if (all > seen || b.tight() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
 			seen = all
-			began := time.Now()
+			started := time.Now()
 			b.collect()
-			pause = max(collectAfter, collectShare*time.Since(began))
+			pause = max(collectAfter, collectShare*time.Since(started))
 		}
 		if time.Since(evicted) >= stalledAfter {
 			if clients := b.EvictStalled(); len(clients) > 0 {
@@ -198,14 +198,14 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 			}
 			evicted = time.Now()
 		}
-		if all == told {
+		if all == reported {
 			continue
 		}
 		if _, ok := logged.Allow(); ok {
-			log.Warn("rejected calls at the memory limit", "calls", all-told,
+			log.Warn("rejected calls at the memory limit", "calls", all-reported,
 				"limit-bytes", b.Limit, "live-bytes", now.live, "held-bytes", b.Held(),
 				"room-bytes", b.Room(), "refuses", shedding(b.Shedding.Load()).String())
-			told = all
+			reported = all
 		}
 	}
 }

@@ -63,22 +63,22 @@ func TestAwait(t *testing.T) {
 		}
 		b.Take(room)
 		time.AfterFunc(memory.Wait/2, func() { b.Give(room) })
-		began := time.Now()
-		if !await(room) || time.Since(began) > memory.Wait/2+20*time.Millisecond {
-			t.Errorf("200 MiB were there after %v", time.Since(began))
+		started := time.Now()
+		if !await(room) || time.Since(started) > memory.Wait/2+20*time.Millisecond {
+			t.Errorf("200 MiB were there after %v", time.Since(started))
 		}
-		began = time.Now()
-		if await(1<<20) || time.Since(began) < memory.Wait {
-			t.Errorf("waited %v for others", time.Since(began))
+		started = time.Now()
+		if await(1<<20) || time.Since(started) < memory.Wait {
+			t.Errorf("waited %v for others", time.Since(started))
 		}
-		began = time.Now()
-		if await(room+1) || time.Since(began) > 0 {
-			t.Errorf("waited %v for more than there is", time.Since(began))
+		started = time.Now()
+		if await(room+1) || time.Since(started) > 0 {
+			t.Errorf("waited %v for more than there is", time.Since(started))
 		}
 	})
 }
 
-// TestShedding: the nearer the limit, the more calls are refused, and what the cluster needs goes on.
+// TestShedding: the nearer the limit, the more calls are rejected, and what the cluster needs goes on.
 func TestShedding(t *testing.T) {
 	b := fakeBudget(&heap{})
 	for _, test := range []struct {
@@ -101,7 +101,7 @@ func TestShedding(t *testing.T) {
 	}
 }
 
-// TestSheddingEnds: while calls are refused nothing is allocated, so the garbage collector has no reason to run. The
+// TestSheddingEnds: while calls are rejected nothing is allocated, so the garbage collector has no reason to run. The
 // budget has one.
 func TestSheddingEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

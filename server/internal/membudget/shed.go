@@ -47,13 +47,13 @@ var (
 
 // Admit returns an error if calls of the method are being shed.
 func (b *Budget) Admit(name string) error {
-	refuses := shedding(b.Shedding.Load())
+	level := shedding(b.Shedding.Load())
 	switch {
-	case refuses == shedNothing:
+	case level == shedNothing:
 	case rpcinfo.LargeReads[name]:
 		b.Rejected[rejectedRead].Add(1)
 		return errReadsShed
-	case refuses == ShedWrites && rpcinfo.Methods[name] != nil && rpcinfo.Methods[name].Effect == rpcinfo.Grows:
+	case level == ShedWrites && rpcinfo.Methods[name] != nil && rpcinfo.Methods[name].Effect == rpcinfo.Grows:
 		b.Rejected[RejectedWrite].Add(1)
 		return errWritesShed
 	}

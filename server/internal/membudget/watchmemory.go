@@ -50,7 +50,7 @@ const (
 
 // eventsCapacity is how much of a capacity events may take. The rest is for the encoded responses, which are charged
 // while the events are held: without it all streams could wait for each other.
-func eventsCapacity(room int64) int64 { return room / 3 * 2 }
+func eventsCapacity(capacity int64) int64 { return capacity / 3 * 2 }
 
 // Take implements watch.Budget.
 func (m *WatchMemory) Take(bytes int64) bool {
@@ -71,8 +71,8 @@ func (m *WatchMemory) Give(bytes int64) {
 	m.Events.Add(-bytes)
 }
 
-// Room implements watch.Budget. It is the recent peak: a large delete lowers the capacity just when watchers read it,
-// and they would be ended for events that fit a moment later.
+// Room implements watch.Budget. It is the recent peak capacity: a large delete lowers the capacity just when watchers
+// read it, and they would be ended for events that fit a moment later.
 func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Room(), m.peak.Load())) }
 
 // Sample records the budget's capacity. One goroutine calls it once per second.
@@ -87,16 +87,16 @@ func WatcherCost(key, end []byte) int64 { return watcherBytes + 2*int64(len(key)
 
 // AddWatcher charges for a watcher or its stream, or returns the client's error.
 func (m *WatchMemory) AddWatcher(bytes int64) error {
-	room := max(m.Budget.Room(), watchersBytesMin)
+	capacity := max(m.Budget.Room(), watchersBytesMin)
 	if bytes >= largeWatcherBytes {
-		room /= 2
+		capacity /= 2
 	}
-	if held := m.Watchers.Add(bytes); held > room {
+	if held := m.Watchers.Add(bytes); held > capacity {
 		m.Watchers.Add(-bytes)
 		m.Budget.Rejected[RejectedRequest].Add(1)
 		return status.Errorf(codes.ResourceExhausted, "balsa: memory limit: watchers take %s, and this one would "+
 			"exceed the %s for them: cancel watchers, use shorter keys, or raise --memory",
-			memory.Text(held-bytes), memory.Text(room))
+			memory.Text(held-bytes), memory.Text(capacity))
 	}
 	return nil
 }
@@ -114,11 +114,12 @@ const (
 var errWatchStalled = status.Error(codes.ResourceExhausted, "balsa: memory limit: this member has no memory for the "+
 	"next events of this watch: watch again later or at another member, or raise --memory")
 
-// Stall is one stream's wait for memory. It is bounded, or a client could not tell it from keys that never change.
+// Stall is one stream's wait for memory. It is bounded, or a client could not distinguish it from keys that never
+// change.
 type Stall struct {
 	*WatchMemory
-	began, moved time.Time // when the wait began, and when another stream was last seen to get memory
-	seen         uint64    // WatchMemory.served at that time
+	started, moved time.Time // when the wait started, and when another stream was last seen to get memory
+	seen           uint64    // WatchMemory.served at that time
 }
 
 // Next is Stream.Next. If again is not nil, the stream waits for memory, and the caller calls next again when that
@@ -126,7 +127,7 @@ type Stall struct {
 func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, again <-chan time.Time, err error) {
 	r, ok = stream.Next()
 	if !stream.Stalled() {
-		s.began = time.Time{}
+		s.started = time.Time{}
 		return r, ok, nil, nil
 	}
 	pause, err := s.pause()
@@ -139,8 +140,8 @@ func (s *Stall) Next(stream *watch.Stream) (r watch.Response, ok bool, again <-c
 // pause returns how long to wait before the next attempt, or the client's error if the stream has waited too long.
 func (s *Stall) pause() (time.Duration, error) {
 	now := time.Now()
-	if s.began.IsZero() {
-		s.began, s.moved = now, now
+	if s.started.IsZero() {
+		s.started, s.moved = now, now
 	}
 	if served := s.served.Load(); served != s.seen {
 		s.seen, s.moved = served, now
@@ -148,7 +149,7 @@ func (s *Stall) pause() (time.Duration, error) {
 	if now.Sub(s.moved) > collectAfter {
 		s.remeasure(now)
 	}
-	waited := now.Sub(s.began)
+	waited := now.Sub(s.started)
 	if now.Sub(s.moved) > stallMax || waited > stallTurnsMax {
 		s.Budget.Rejected[RejectedResponse].Add(1)
 		return 0, errWatchStalled

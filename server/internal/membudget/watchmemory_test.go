@@ -13,13 +13,13 @@ func TestStallEnds(t *testing.T) {
 	for others, want := range map[uint64]time.Duration{0: stallMax, 1: stallTurnsMax} {
 		synctest.Test(t, func(t *testing.T) {
 			var now heap
-			s, began := Stall{WatchMemory: &WatchMemory{Budget: fakeBudget(&now)}}, time.Now()
+			s, started := Stall{WatchMemory: &WatchMemory{Budget: fakeBudget(&now)}}, time.Now()
 			pause, err := s.pause()
 			for ; err == nil; pause, err = s.pause() {
 				time.Sleep(pause)
 				s.served.Add(others)
 			}
-			if took := time.Since(began); took < want || took > want+time.Second || !etcdapi.IsMemoryError(err) {
+			if took := time.Since(started); took < want || took > want+time.Second || !etcdapi.IsMemoryError(err) {
 				t.Errorf("after %v, want %v: %v", took, want, err)
 			}
 			if (now.collections > 0) != (others == 0) || now.collections > 5 {
@@ -29,7 +29,7 @@ func TestStallEnds(t *testing.T) {
 	}
 }
 
-// TestWatchersAreBounded: watchers with long keys leave room for ordinary ones, and those are bounded too.
+// TestWatchersAreBounded: watchers with long keys leave memory for ordinary ones, and those are bounded too.
 func TestWatchersAreBounded(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
 	m.Budget.SetRoom(40 << 20)

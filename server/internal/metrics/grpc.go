@@ -118,7 +118,7 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 }
 
 // Register registers all methods of the gRPC server before the first call. Then each value is in /metrics from the
-// beginning. If a value appeared only with the first error, Prometheus would see no rise.
+// start. If a value appeared only with the first error, Prometheus would see no rise.
 func (c *callMetrics) Register(g *grpc.Server) {
 	for service, info := range g.GetServiceInfo() {
 		for _, method := range info.Methods {
@@ -310,9 +310,9 @@ func (s *countedStream) count(messages prometheus.Counter, way string, err error
 }
 
 // ObserveRange records the latency and the result of a read from the store.
-func (m *Metrics) ObserveRange(began time.Time, err error) {
+func (m *Metrics) ObserveRange(started time.Time, err error) {
 	if m.ranges[0] != nil {
-		m.ranges[btoi(err == nil)].Observe(time.Since(began).Seconds())
+		m.ranges[btoi(err == nil)].Observe(time.Since(started).Seconds())
 	}
 }
 

@@ -247,9 +247,9 @@ func (m *Metrics) ObserveProgress(p balsa.Progress) {
 const slowApply = 100 * time.Millisecond
 
 // ObserveApply is called for each command that the store has applied: see kv.Store.Observe.
-func (m *Metrics) ObserveApply(c kv.Command, refused error, took time.Duration) {
+func (m *Metrics) ObserveApply(c kv.Command, rejected error, took time.Duration) {
 	success := 1
-	if refused != nil {
+	if rejected != nil {
 		success = 0
 	}
 	m.applies[opOf(&c)][success].Observe(took.Seconds())
@@ -257,7 +257,7 @@ func (m *Metrics) ObserveApply(c kv.Command, refused error, took time.Duration) 
 		m.slowApplies.Inc()
 	}
 	switch {
-	case refused != nil:
+	case rejected != nil:
 	case c.LeaseGrant != nil:
 		m.granted.Inc()
 		m.leaseTTLs.Observe(float64(c.LeaseGrant.TTL))

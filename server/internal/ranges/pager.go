@@ -93,7 +93,7 @@ func copyOf(key []byte, v *kv.Version) kv.KeyValue {
 	}
 }
 
-// scan offers the next keys that the client wants to take. The first one that it refuses stays unread.
+// scan calls take for the next keys that the client wants. The first key that take rejects stays unread.
 func (p *Pager) scan(take func(key []byte, v *kv.Version) bool) error {
 	p.Unread = false
 	revision, err := p.store.Scan(p.Request, func(key []byte, v *kv.Version) bool {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestAuditLeavesRoom: the log must not be what makes the cluster refuse writes. On a disk of its own it may take all.
+// TestAuditLeavesRoom: the log must not be what makes the cluster reject writes. On a disk of its own it may take all.
 func TestAuditLeavesRoom(t *testing.T) {
 	t.Parallel()
 	d := NewDisk(t.TempDir())

@@ -79,7 +79,7 @@ func (r DiskStatus) String() string {
 // Disk monitors the file systems of a data directory. The zero value measures nothing and rejects nothing.
 type Disk struct {
 	Dir               string
-	Measure           func(folder string) (DiskSpace, error)
+	Measure           func(dir string) (DiskSpace, error)
 	NextSnapshotBytes func() int64 // about how many bytes the next snapshot takes
 	MergeBytes        func() int64 // about how much the store rewrites before it frees space; nil: nothing
 	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
@@ -122,16 +122,16 @@ func (d *Disk) Refresh() DiskStatus {
 func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 	var own DiskSpace // of the data directory itself
 	for _, name := range diskDirs {
-		folder := filepath.Join(d.Dir, name)
-		space, err := d.Measure(folder)
-		for name == "" && errors.Is(err, fs.ErrNotExist) && folder != filepath.Dir(folder) {
-			folder = filepath.Dir(folder) // the data directory will be created here
-			space, err = d.Measure(folder)
+		dir := filepath.Join(d.Dir, name)
+		space, err := d.Measure(dir)
+		for name == "" && errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+			dir = filepath.Dir(dir) // the data directory will be created here
+			space, err = d.Measure(dir)
 		}
 		if err != nil {
 			continue // it does not exist, or the system does not report it
 		}
-		r := DiskStatus{DiskSpace: space, Dir: folder, Needs: space.Reserve(), Known: true, fullSnapshots: next > 0}
+		r := DiskStatus{DiskSpace: space, Dir: dir, Needs: space.Reserve(), Known: true, fullSnapshots: next > 0}
 		switch {
 		case name == "":
 			own = space
@@ -143,7 +143,7 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 		}
 		if name == snapshotsDir {
 			r.Needs += next
-			r.transient = min(transientBytes(folder), next)
+			r.transient = min(transientBytes(dir), next)
 		}
 		if !shortest.Known || r.Surplus() < shortest.Surplus() {
 			shortest = r
@@ -154,8 +154,8 @@ func (d *Disk) Tightest(next int64) (shortest DiskStatus) {
 
 // transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
 // while a snapshot is written or received, and until its predecessor is removed.
-func transientBytes(folder string) int64 {
-	files, _ := os.ReadDir(folder)
+func transientBytes(dir string) int64 {
+	files, _ := os.ReadDir(dir)
 	var all, largest int64
 	for _, f := range files {
 		if at, err := f.Info(); err == nil { // otherwise it is gone

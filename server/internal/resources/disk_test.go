@@ -17,8 +17,8 @@ func (f *fakeDisk) measure(string) (DiskSpace, error) {
 	return DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
 
-// TestNextSnapshotNeedsRoom: what counts is the room beside the next snapshot. One that is being written has taken a
-// part of that, and one that is about to be removed gives it back.
+// TestNextSnapshotNeedsRoom: what counts is the free space beyond the next snapshot. One that is being written has
+// taken a part of that, and one that is about to be removed gives it back.
 func TestNextSnapshotNeedsRoom(t *testing.T) {
 	f := &fakeDisk{}
 	d := &Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: func() int64 { return 1000 }}
@@ -44,7 +44,7 @@ func TestNextSnapshotNeedsRoom(t *testing.T) {
 	}
 }
 
-// TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not begun, or is given up.
+// TestSnapshotsSpareTheLog: a snapshot that would fill the disk is not started, or is aborted.
 func TestSnapshotsSpareTheLog(t *testing.T) {
 	const size = 10 << 20
 	f := &fakeDisk{}
@@ -89,7 +89,7 @@ func TestOffersRaiseNoAlarm(t *testing.T) {
 	}
 }
 
-// TestRealDisk: the system tells how much room there is, also for a folder that is still to be made.
+// TestRealDisk: the system reports the free space, also for a directory that does not exist yet.
 func TestRealDisk(t *testing.T) {
 	r := NewDisk(filepath.Join(t.TempDir(), "not", "there")).Tightest(1000)
 	if !r.Known {

@@ -23,11 +23,11 @@ const (
 type FsyncProbe struct {
 	Dir string // the data directory
 
-	mu    sync.Mutex
-	began time.Time
-	ended time.Time       // zero while a probe runs
-	took  []time.Duration // of each fsync so far
-	done  chan struct{}
+	mu      sync.Mutex
+	started time.Time
+	ended   time.Time       // zero while a probe runs
+	took    []time.Duration // of each fsync so far
+	done    chan struct{}
 }
 
 // Latency returns the result of a recent probe, or none if the file system does not support probes.
@@ -44,7 +44,7 @@ func (p *FsyncProbe) Latency(ctx context.Context) diagnosis.Latency {
 	l := diagnosis.Latency{Count: diagnosis.SamplesMin}
 	switch {
 	case p.ended.IsZero():
-		l.Mean = time.Since(p.began) / time.Duration(len(p.took)+1)
+		l.Mean = time.Since(p.started) / time.Duration(len(p.took)+1)
 		l.P50, l.P99 = l.Mean, l.Mean
 	case len(p.took) > diagnosis.SamplesMin:
 		took := slices.Sorted(slices.Values(p.took[1:])) // the first one has allocated the block
@@ -63,10 +63,10 @@ func (p *FsyncProbe) start() (done <-chan struct{}, wait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.done == nil || !p.ended.IsZero() && time.Since(p.ended) > probeKept {
-		p.began, p.ended, p.took, p.done = time.Now(), time.Time{}, nil, make(chan struct{})
+		p.started, p.ended, p.took, p.done = time.Now(), time.Time{}, nil, make(chan struct{})
 		go p.run()
 	}
-	return p.done, probeWait - time.Since(p.began)
+	return p.done, probeWait - time.Since(p.started)
 }
 
 func (p *FsyncProbe) run() {

@@ -17,10 +17,10 @@ func timeFsyncs(dir string, n int, took func(time.Duration)) {
 	}
 	defer f.Close()
 	for block := make([]byte, 4096); n > 0; n-- {
-		began := time.Now()
+		started := time.Now()
 		if _, err := f.WriteAt(block, 0); err != nil || syscall.Fdatasync(int(f.Fd())) != nil {
 			return
 		}
-		took(time.Since(began))
+		took(time.Since(started))
 	}
 }

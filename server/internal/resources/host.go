@@ -24,12 +24,12 @@ func leastMemory(limits ...memlimit.Provider) int64 {
 
 // OpenFiles returns the number of open file descriptors, if the system reports it.
 func OpenFiles() (n int, ok bool) {
-	folder, err := os.Open("/proc/self/fd")
+	dir, err := os.Open("/proc/self/fd")
 	if err != nil {
 		return 0, false
 	}
-	defer folder.Close()
-	names, err := folder.Readdirnames(-1)
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
 	return len(names) - 1, err == nil // without the directory itself
 }
 

@@ -5,9 +5,9 @@ package resources
 import "syscall"
 
 // measureDisk returns the space available to this process on the file system of a directory.
-func measureDisk(folder string) (DiskSpace, error) {
+func measureDisk(dir string) (DiskSpace, error) {
 	var at syscall.Statfs_t
-	if err := syscall.Statfs(folder, &at); err != nil {
+	if err := syscall.Statfs(dir, &at); err != nil {
 		return DiskSpace{}, err
 	}
 	return spaceOf(&at), nil

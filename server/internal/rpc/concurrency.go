@@ -104,15 +104,15 @@ func (q *queues) enter(
 	if err != nil {
 		return nil, err
 	}
-	place, err := queue.Join(context.WithoutCancel(ctx), lease, value)
+	entry, err := queue.Join(context.WithoutCancel(ctx), lease, value)
 	if err != nil {
 		return nil, err
 	}
-	if ctx.Err() != nil && !place.Found {
-		queue.Leave(context.WithoutCancel(ctx), place) // if this fails, the key goes with its lease
+	if ctx.Err() != nil && !entry.Found {
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
 		return nil, context.Cause(ctx)
 	}
-	return place, nil
+	return entry, nil
 }
 
 // queueError is the error with which a call ends. Whatever has gone wrong in the cluster, clients of etcd get its
@@ -145,7 +145,7 @@ func queueMethod[Request, Response any](
 func inQueue[Request, Response any](
 	ctx context.Context, s *queues, r *Request, handle func(context.Context, *Request) (*Response, error),
 ) (*Response, error) {
-	ctx, done, err := s.beginWait(ctx)
+	ctx, done, err := s.startWait(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -168,9 +168,9 @@ func queueKeyValue(kv *mvccpb.KeyValue) *concurrencypb.KeyValue {
 	}
 }
 
-// beginWait is BeginStream for a call that alternates between reading and watching, as locks and elections do. Its
+// startWait is BeginStream for a call that alternates between reading and watching, as locks and elections do. Its
 // context has a separate account, which queues.Watch empties, while the request stays charged to the call's.
-func (s *queues) beginWait(ctx context.Context) (_ context.Context, done func(), err error) {
+func (s *queues) startWait(ctx context.Context) (_ context.Context, done func(), err error) {
 	account := &memory.Account{}
 	account.Open(&s.Budget.Budget)
 	ctx, end, err := s.BeginStream(memory.With(ctx, account))

@@ -42,46 +42,46 @@ func (s *electionService) campaign(
 	ctx context.Context, r *concurrencypb.CampaignRequest,
 ) (*concurrencypb.CampaignResponse, error) {
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
-	place, err := s.enter(ctx, queue, r.Lease, r.Value)
+	entry, err := s.enter(ctx, queue, r.Lease, r.Value)
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Equal(place.Value, r.Value) { // the client stood for election before, with another value
-		_, err = queue.Replace(ctx, place, r.Value)
+	if !bytes.Equal(entry.Value, r.Value) { // the client stood for election before, with another value
+		_, err = queue.Replace(ctx, entry, r.Value)
 	}
-	if err == nil && !place.First {
-		err = queue.Wait(ctx, place)
+	if err == nil && !entry.First {
+		err = queue.Wait(ctx, entry)
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), place) // if this fails, the key goes with its lease
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
 		return nil, err
 	}
 	return &concurrencypb.CampaignResponse{
-		Header: queueHeader(place.Header),
-		Leader: &concurrencypb.LeaderKey{Name: r.Name, Key: place.Key, Rev: place.Revision, Lease: place.Lease},
+		Header: queueHeader(entry.Header),
+		Leader: &concurrencypb.LeaderKey{Name: r.Name, Key: entry.Key, Rev: entry.Revision, Lease: entry.Lease},
 	}, nil
 }
 
-// placeOf returns the queue and the place of a key that campaign has returned.
-func (s *electionService) placeOf(
+// entryOf returns the queue and the queue entry of a key that campaign has returned.
+func (s *electionService) entryOf(
 	ctx context.Context, k *concurrencypb.LeaderKey,
 ) (*concurrency.Queue, *concurrency.Place, error) {
 	if k == nil {
 		return nil, nil, errNoLeaderKey
 	}
 	lease, err := s.lease(ctx, k.Lease, k.Key, nil)
-	place := &concurrency.Place{Key: k.Key, Revision: k.Rev, Lease: lease}
-	return concurrency.NewQueue(s.queues, string(k.Name)), place, err
+	entry := &concurrency.Place{Key: k.Key, Revision: k.Rev, Lease: lease}
+	return concurrency.NewQueue(s.queues, string(k.Name)), entry, err
 }
 
 func (s *electionService) proclaim(
 	ctx context.Context, r *concurrencypb.ProclaimRequest,
 ) (*concurrencypb.ProclaimResponse, error) {
-	queue, place, err := s.placeOf(ctx, r.Leader)
+	queue, entry, err := s.entryOf(ctx, r.Leader)
 	if err != nil {
 		return nil, err
 	}
-	header, err := queue.Replace(ctx, place, r.Value)
+	header, err := queue.Replace(ctx, entry, r.Value)
 	if err != nil {
 		return nil, err
 	}
@@ -91,11 +91,11 @@ func (s *electionService) proclaim(
 func (s *electionService) resign(
 	ctx context.Context, r *concurrencypb.ResignRequest,
 ) (*concurrencypb.ResignResponse, error) {
-	queue, place, err := s.placeOf(ctx, r.Leader)
+	queue, entry, err := s.entryOf(ctx, r.Leader)
 	if err != nil {
 		return nil, err
 	}
-	header, err := queue.Leave(ctx, place)
+	header, err := queue.Leave(ctx, entry)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (s *electionService) observe(stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(r); err != nil {
 		return err
 	}
-	ctx, done, err := s.beginWait(stream.Context())
+	ctx, done, err := s.startWait(stream.Context())
 	if err != nil {
 		return err
 	}

@@ -69,9 +69,9 @@ func (s *Interceptor) extraUnreadBytes(request any) int64 {
 	return 0
 }
 
-// beginCall counts a call against its client's limits, or returns why it is rejected. A non-nil err is returned
+// admitCall counts a call against its client's limits, or returns why it is rejected. A non-nil err is returned
 // unchanged. The request is nil for streaming RPCs. The caller calls clientlimit.EndCall when the call has ended.
-func (s *Interceptor) beginCall(
+func (s *Interceptor) admitCall(
 	ctx context.Context, method string, request any, err error,
 ) (*clientlimit.Client, error) {
 	if err != nil || strings.HasPrefix(method, "/grpc.health.") {
@@ -110,7 +110,7 @@ func (s *Interceptor) interceptUnary(
 	if err == nil {
 		of.Identity, err = s.Authorize(ctx, counted.Method, request, nil)
 	}
-	client, err := s.beginCall(of, info.FullMethod, request, err)
+	client, err := s.admitCall(of, info.FullMethod, request, err)
 	defer clientlimit.EndCall(client)
 	if err == nil {
 		client.CountUnsent(of.Memory)
@@ -162,7 +162,7 @@ func (s *Interceptor) interceptStream(
 	defer metered.Leave()
 	defer listener.ConnOf(stream.Context()).Use().Unuse()
 	stream = &meteredStream{stream, s, metered}
-	counted, began := s.Metrics.Calls.CallStarted(info.FullMethod), time.Now()
+	counted, started := s.Metrics.Calls.CallStarted(info.FullMethod), time.Now()
 	var err error
 	if counted != nil {
 		stream = s.Metrics.Calls.CountStream(stream, counted)
@@ -170,13 +170,13 @@ func (s *Interceptor) interceptStream(
 		err = s.admit(stream.Context(), counted.Method, nil)
 	}
 	stream = s.Config.Audit.WrapStream(stream, info.FullMethod)
-	client, err := s.beginCall(stream.Context(), info.FullMethod, nil, err)
+	client, err := s.admitCall(stream.Context(), info.FullMethod, nil, err)
 	defer clientlimit.EndCall(client)
 	if err == nil {
 		client.CountUnsent(metered)
 		err = s.Budget.ClientError(handle(srv, stream))
 	}
-	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod, Took: time.Since(began), Err: err}, counted)
+	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: info.FullMethod, Took: time.Since(started), Err: err}, counted)
 	return err
 }
 

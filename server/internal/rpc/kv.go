@@ -27,14 +27,14 @@ func (s *KVService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRes
 	if err := s.AwaitReadable(ctx, r.Serializable); err != nil {
 		return nil, err
 	}
-	began := time.Now()
+	started := time.Now()
 	if c, ok := ctx.(*member.CallContext); ok && ranges.InKeyOrder(&request) {
 		response, err := s.rangeInOrder(c, request)
-		s.Metrics.ObserveRange(began, err)
+		s.Metrics.ObserveRange(started, err)
 		return response, err
 	}
 	got, done, err := s.rangeWhole(ctx, request)
-	s.Metrics.ObserveRange(began, err)
+	s.Metrics.ObserveRange(started, err)
 	if err != nil {
 		return nil, err
 	}

@@ -30,29 +30,29 @@ func (s *lockService) description() *grpc.ServiceDesc {
 // lock responds once the client holds the lock. If the client disconnects first, its key is deleted.
 func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*concurrencypb.LockResponse, error) {
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
-	place, err := s.enter(ctx, queue, r.Lease, nil)
+	entry, err := s.enter(ctx, queue, r.Lease, nil)
 	if err != nil {
 		return nil, err
 	}
-	header := place.Header
-	if !place.First {
-		if header, err = s.awaitTurn(ctx, queue, place); err != nil {
+	header := entry.Header
+	if !entry.First {
+		if header, err = s.awaitTurn(ctx, queue, entry); err != nil {
 			return nil, err
 		}
 	}
-	return &concurrencypb.LockResponse{Header: queueHeader(header), Key: place.Key}, nil
+	return &concurrencypb.LockResponse{Header: queueHeader(header), Key: entry.Key}, nil
 }
 
 func (s *lockService) awaitTurn(
-	ctx context.Context, queue *concurrency.Queue, place *concurrency.Place,
+	ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place,
 ) (*pb.ResponseHeader, error) {
-	err := queue.Wait(ctx, place)
+	err := queue.Wait(ctx, entry)
 	var got *pb.RangeResponse
 	if err == nil {
-		got, err = s.Range(ctx, &pb.RangeRequest{Key: place.Key})
+		got, err = s.Range(ctx, &pb.RangeRequest{Key: entry.Key})
 	}
 	if err != nil {
-		queue.Leave(context.WithoutCancel(ctx), place) // if this fails, the key goes with its lease
+		queue.Leave(context.WithoutCancel(ctx), entry) // if this fails, the key goes with its lease
 		return nil, err
 	}
 	if len(got.Kvs) == 0 { // the lease has ended meanwhile

@@ -21,7 +21,7 @@ func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.
 	for {
 		response, err := s.rangeOnce(c, r)
 		if errors.Is(err, kv.ErrCompacted) && r.Revision <= 0 && c.Err() == nil {
-			continue // the client has asked for the newest revision, and that was the newest when the call began
+			continue // the client has asked for the newest revision, and that was the newest when the call started
 		}
 		return response, etcdapi.ClientError(err)
 	}

@@ -76,7 +76,7 @@ func (s *KVService) sendParts(
 	p := &ranges.Encoder{Pages: pages, KVs: kvs}
 	for {
 		part := &ranges.Response{Rest: &pb.RangeResponse{}, InStream: true}
-		// A stream that has begun waits longer for memory than a new call.
+		// A stream that has started waits longer for memory than a new call.
 		need := int64(max(ranges.PartBytes, ranges.SpaceFor(p.KVs)))
 		err := membudget.AwaitResponse(ctx, true, func() error { return memory.Of(ctx).Reserve(ctx, need) })
 		if err == nil {

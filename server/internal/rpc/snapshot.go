@@ -58,14 +58,14 @@ func (s *snapshotter) Send(stream grpc.ServerStreamingServer[pb.SnapshotResponse
 	case <-ctx.Done():
 		return etcdapi.ContextError(ctx)
 	}
-	began, r := time.Now(), s.Store.Revisions()
+	started, r := time.Now(), s.Store.Revisions()
 	defer r.Close()
 	size, err := s.sendHistory(stream, r)
 	log := s.Config.Logger.With("client", rpcinfo.ClientAddress(ctx), "revision", r.Current,
-		"took", time.Since(began).Round(time.Millisecond).String())
+		"took", time.Since(started).Round(time.Millisecond).String())
 	if err == nil {
 		log.Info("sent snapshot to client", "size-bytes", size)
-		s.History.Record(history.Event{Kind: history.SnapshotSaved, Duration: time.Since(began)})
+		s.History.Record(history.Event{Kind: history.SnapshotSaved, Duration: time.Since(started)})
 		return nil
 	}
 	log.Warn("failed to send snapshot to client", "error", err)

@@ -72,7 +72,7 @@ func (w *blobWriter) finish() error {
 // store, so a stalled client would otherwise block the member's shutdown. After an error the call must end.
 func (w *blobWriter) sendBlob(blob []byte) error {
 	r := &pb.SnapshotResponse{Blob: blob, RemainingBytes: uint64(w.left), Version: etcdapi.ClusterVersion}
-	sent, began := make(chan error, 1), time.Now()
+	sent, started := make(chan error, 1), time.Now()
 	w.start(func() { sent <- w.send(r) })
 	select {
 	case err := <-sent:
@@ -86,7 +86,7 @@ func (w *blobWriter) sendBlob(blob []byte) error {
 	case <-w.ctx.Done():
 		return etcdapi.ContextError(w.ctx)
 	}
-	if w.behind = max(0, w.behind+time.Since(began)-urgentBlobTime); w.behind > snapshotStallMax {
+	if w.behind = max(0, w.behind+time.Since(started)-urgentBlobTime); w.behind > snapshotStallMax {
 		return errTooSlow
 	}
 	return nil

@@ -111,7 +111,7 @@ func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb
 }
 
 func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) {
-	began := time.Now()
+	started := time.Now()
 	all := usage.NewPrefixes(q)
 	count := func(w kv.Weight) {
 		u := usage.Counts{usage.Keys: 1, usage.Bytes: w.Bytes, usage.OldBytes: w.Old}
@@ -127,7 +127,7 @@ func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) 
 		return nil, etcdapi.ContextError(ctx)
 	}
 	now := time.Now()
-	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(began)))}, nil
+	return &space{q, all.Result(1), now, now.Add(max(spaceKeptMin, spaceKept*now.Sub(started)))}, nil
 }
 
 // afterPrefix returns the first text that comes after all texts with the prefix, or nothing if there is none.

@@ -59,14 +59,14 @@ func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
 	members := s.Node.Status().Members
-	answer := &usagepb.MembersAnswer{Asked: s.Config.ID, Members: make([]*usagepb.MemberState, len(members))}
+	resp := &usagepb.MembersAnswer{Asked: s.Config.ID, Members: make([]*usagepb.MemberState, len(members))}
 	var asked sync.WaitGroup
 	for i, m := range members {
-		asked.Go(func() { answer.Members[i] = s.stateOf(ctx, m) })
+		asked.Go(func() { resp.Members[i] = s.stateOf(ctx, m) })
 	}
 	asked.Wait()
 	published := s.Store.Members()
-	for i, m := range answer.Members {
+	for i, m := range resp.Members {
 		m.Id, m.Learner = uint64(members[i].ID), member.IsLearner(members[i])
 		for _, a := range published {
 			if a.ID == m.Id {
@@ -75,9 +75,9 @@ func (s *states) ask(ctx context.Context) *usagepb.MembersAnswer {
 		}
 	}
 	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
-		answer.Alarms = append(answer.Alarms, &usagepb.Alarm{MemberId: a.MemberID, Type: a.Alarm.String()})
+		resp.Alarms = append(resp.Alarms, &usagepb.Alarm{MemberId: a.MemberID, Type: a.Alarm.String()})
 	}
-	return answer
+	return resp
 }
 
 // stateOf returns a member's state, or why it is unavailable.

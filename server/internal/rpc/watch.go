@@ -167,7 +167,7 @@ func (w *watchStream) create(r *pb.WatchCreateRequest) error {
 	bytes := membudget.WatcherCost(r.Key, r.RangeEnd)
 	err := w.mayWatch(r)
 	if err == nil {
-		err = w.watching.begin(bytes)
+		err = w.watching.admit(bytes)
 	}
 	if err != nil {
 		revision, _ := w.Store.Revision()

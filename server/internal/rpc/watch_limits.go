@@ -23,8 +23,8 @@ func (s *watchService) watching(ctx context.Context) clientWatches {
 	return clientWatches{clients: s.Clients, client: s.Clients.Of(ctx), memory: s.WatchMemory, open: map[int64]int64{}}
 }
 
-// begin charges a new watcher, or returns why it is rejected. The caller then calls created or undo.
-func (w *clientWatches) begin(bytes int64) error {
+// admit charges a new watcher, or returns why it is rejected. The caller then calls created or undo.
+func (w *clientWatches) admit(bytes int64) error {
 	err := w.clients.Take(w.client, clientlimit.Watches, 1)
 	if err == nil {
 		if err = w.memory.AddWatcher(bytes); err != nil {

@@ -25,7 +25,7 @@ func GatewayMetadata(_ context.Context, r *http.Request) metadata.MD {
 	return metadata.Pairs(MetadataAddress, r.RemoteAddr, MetadataCertificate, VerifiedCommonName(r.TLS))
 }
 
-// VerifiedCommonName returns the common name in a client's certificate, if a CA vouches for it.
+// VerifiedCommonName returns the common name in a client's certificate, if it was verified against a CA.
 func VerifiedCommonName(t *tls.ConnectionState) string {
 	if t == nil || len(t.VerifiedChains) == 0 {
 		return ""

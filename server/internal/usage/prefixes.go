@@ -61,7 +61,7 @@ func (q *Query) cuts(ends []int, key string) []int {
 	return ends
 }
 
-// wordLength is the length of the letters at the beginning of a name, and of the punctuation mark after them. It
+// wordLength is the length of the letters at the start of a name, and of the punctuation mark after them. It
 // is 0 if the name ends there, or if there are fewer than two letters: these are then as good as a digit.
 func wordLength(name string) int {
 	isLetter := func(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= 0x80 }
@@ -79,7 +79,7 @@ func wordLength(name string) int {
 }
 
 // prefixes adds up keys by their prefixes. The keys come in their order, so all keys of a prefix come one after
-// the other. When another prefix begins, the sum of the last one is known, and is kept only if it is heavy. So the
+// the other. When another prefix starts, the sum of the last one is known, and is kept only if it is heavy. So the
 // memory for this does not grow with the number of keys.
 type prefixes struct {
 	Query

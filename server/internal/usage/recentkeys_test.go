@@ -78,7 +78,7 @@ func TestManyRequestsAreSampled(t *testing.T) {
 	})
 }
 
-// TestRequestsOfTransactions: the operations that were executed count.
+// TestRequestsOfTransactions: the operations that were applied count.
 func TestRequestsOfTransactions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
