@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/server"
 )
 
-// startTimeout is far longer than a start takes, so that an overloaded machine fails no test.
+// startTimeout is far longer than a start takes, so that an overloaded host fails no test.
 const startTimeout = time.Minute
 
 // Start starts an empty server and returns its client URL, such as http://127.0.0.1:41873. The server accepts writes

@@ -81,10 +81,10 @@ func testAuditLog(t *testing.T) {
 		"Grpc-Metadata-" + rpcinfo.MetadataCertificate} {
 		r.Header.Set(name, "c2VjcmV0") // "secret": the client may say so, and is not believed
 	}
-	if answer, err := httpClient(t).Do(r); err != nil {
+	if resp, err := httpClient(t).Do(r); err != nil {
 		t.Fatal(err)
 	} else {
-		answer.Body.Close()
+		resp.Body.Close()
 	}
 	got := end()
 	want := ""
@@ -127,7 +127,7 @@ func testAuditLog(t *testing.T) {
 	}
 }
 
-// TestAuditedWatches: the log says since when and until when a client was told of which keys.
+// TestAuditedWatches: the log records from when until when a client watched which keys.
 func TestAuditedWatches(t *testing.T) { simulate(t, testAuditedWatches) }
 
 func testAuditedWatches(t *testing.T) {
@@ -174,10 +174,10 @@ func TestAuditCalls(t *testing.T) {
 				c := caller{t, s.conn}
 				c.call("Put", `key: "a"`)
 				c.call("Range", `key: "a"`)
-				c.call("Put", ``) // refused
+				c.call("Put", ``) // rejected
 				c.call("Txn", `success: {request_range: {key: "a"}}`)
 				c.call("Txn", `success: {request_put: {key: "a"}}`)
-				c.call("MoveLeader", `targetID: 5`) // refused
+				c.call("MoveLeader", `targetID: 5`) // rejected
 				snapshot, err := pb.NewMaintenanceClient(s.conn).Snapshot(t.Context(), &pb.SnapshotRequest{})
 				for err == nil {
 					_, err = snapshot.Recv()
@@ -200,8 +200,8 @@ func TestAuditCalls(t *testing.T) {
 	}
 }
 
-// TestAuditedRefusals: locks and elections, and logins of users without a password, are refused with the code Unknown,
-// as in etcd. The log has them among the refusals all the same.
+// TestAuditedRefusals: locks and elections, and logins of users without a password, are rejected with the code Unknown,
+// as in etcd. The log still records them as rejected.
 func TestAuditedRefusals(t *testing.T) { simulate(t, testAuditedRefusals) }
 
 func testAuditedRefusals(t *testing.T) {
@@ -224,7 +224,7 @@ func testAuditedRefusals(t *testing.T) {
 	}
 }
 
-// TestAuditThatCannotBe: a server that was told to log calls does not start without the log.
+// TestAuditThatCannotBe: a server that is configured to log calls does not start without the log.
 func TestAuditThatCannotBe(t *testing.T) {
 	t.Parallel()
 	for text, change := range map[string]func(*Config){

@@ -82,14 +82,14 @@ func testCertificates(t *testing.T) {
 		}
 		cert := showing(t, ca, "ann")
 		overHTTP := httpsClient(t, &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: pool})
-		answer, err := overHTTP.Post("https://"+l.Addr().String()+"/v3/kv/range", "",
+		resp, err := overHTTP.Post("https://"+l.Addr().String()+"/v3/kv/range", "",
 			strings.NewReader(`{"key":"YQ=="}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
-		if answer.StatusCode != http.StatusBadRequest {
-			t.Errorf("a certificate counts for a call over HTTP: %s", answer.Status)
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusBadRequest {
+			t.Errorf("a certificate counts for a call over HTTP: %s", resp.Status)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (c caller) login(user, password string) (token string) {
 func TestUsersAtEveryMember(t *testing.T) { simulate(t, testUsersAtEveryMember) }
 
 func testUsersAtEveryMember(t *testing.T) {
-	first := startFounder(t, nil)
+	first := startInitialMember(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
 	_, root, ann := servers[0].withUsers(t)
 	at := func(i int) caller { return caller{t, servers[i%3].conn} }
@@ -119,8 +119,8 @@ func TestUsersOverHTTP(t *testing.T) { simulate(t, testUsersOverHTTP) }
 func testUsersOverHTTP(t *testing.T) {
 	s := start(t, nil)
 	s.withUsers(t)
-	_, answer := post(t, s.address(), "/v3/auth/authenticate", `{"name":"ann","password":"a"}`)
-	_, token, _ := strings.Cut(answer, `"token":"`)
+	_, resp := post(t, s.address(), "/v3/auth/authenticate", `{"name":"ann","password":"a"}`)
+	_, token, _ := strings.Cut(resp, `"token":"`)
 	token, _, _ = strings.Cut(token, `"`)
 	for header, want := range map[string]int{
 		token: http.StatusOK, "Bearer " + token: http.StatusOK, "": http.StatusBadRequest, "x": http.StatusUnauthorized,
@@ -210,7 +210,7 @@ func testWatchLosesItsRight(t *testing.T) {
 	}
 }
 
-// TestWatchFromBeforeUsers: a watch that began while authentication was off ends with a code upon which clients begin
+// TestWatchFromBeforeUsers: a watch that started while authentication was off ends with a code upon which clients start
 // it again, and say then who they are.
 func TestWatchFromBeforeUsers(t *testing.T) { simulate(t, testWatchFromBeforeUsers) }
 
@@ -237,7 +237,7 @@ func (s *testServer) delayPuts(
 	}
 }
 
-// TestWriteOfLostRight: a write that was on its way when its right was taken away is not executed.
+// TestWriteOfLostRight: a write that was in flight when its permission was revoked is not applied.
 func TestWriteOfLostRight(t *testing.T) { simulate(t, testWriteOfLostRight) }
 
 func testWriteOfLostRight(t *testing.T) {
@@ -248,12 +248,12 @@ func testWriteOfLostRight(t *testing.T) {
 	arrived, goOn := make(chan struct{}), make(chan struct{})
 	f := s.delayPuts(arrived, goOn)
 	s.node.propose.Store(&f)
-	answer := make(chan string, 1)
-	go func() { answer <- c.call("Put", `key:"k"`, "token", ann) }()
+	resp := make(chan string, 1)
+	go func() { resp <- c.call("Put", `key:"k"`, "token", ann) }()
 	<-arrived
 	c.mustCall("RoleRevokePermission", `role:"reader" key:"k"`, "token", root)
 	close(goOn)
-	if got := <-answer; got != denied {
+	if got := <-resp; got != denied {
 		t.Errorf("%s", got)
 	}
 	if got := c.mustCall("Range", `key:"k" count_only:true`, "token", root); strings.Contains(got, "count") {
@@ -270,18 +270,18 @@ func testSlowPasswords(t *testing.T) {
 	for range cap(s.Passwords.Working) {
 		s.Passwords.Working <- struct{}{}
 	}
-	answer := make(chan string, 1)
-	go func() { answer <- c.call("Authenticate", `name:"ann" password:"wrong"`) }()
+	resp := make(chan string, 1)
+	go func() { resp <- c.call("Authenticate", `name:"ann" password:"wrong"`) }()
 	eventually(t, "a login that waits", func() bool { return len(s.Passwords.Waiting) == 1 })
 	c.mustCall("Put", `key:"k"`, "token", root)
 	c.login("ann", "a") // it was right a moment ago
 	select {
-	case got := <-answer:
+	case got := <-resp:
 		t.Errorf("%s", got)
 	case <-time.After(10 * time.Millisecond):
 	}
 	<-s.Passwords.Working
-	if got := <-answer; !strings.Contains(got, "authentication failed, invalid user ID or password") {
+	if got := <-resp; !strings.Contains(got, "authentication failed, invalid user ID or password") {
 		t.Errorf("%s", got)
 	}
 }

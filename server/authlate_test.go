@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// refusesStrangers fails the test if somebody who has not said who he is can make one of the calls.
-func (s *testServer) refusesStrangers(t *testing.T, calls ...string) {
+// rejectsUnauthenticated fails the test if an unauthenticated client can make one of the calls.
+func (s *testServer) rejectsUnauthenticated(t *testing.T, calls ...string) {
 	t.Helper()
 	for name := range rpcinfo.Methods {
 		if method := path.Base(name); strings.Contains(" "+strings.Join(calls, " ")+" ", " "+method+" ") {
@@ -58,9 +58,9 @@ func testStrangersAfterAStart(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	for _, method := range []string{"Snapshot", "MemberRemove", "Compact", "LeaseGrant", "Put"} {
-		all.Go(func() { s.refusesStrangers(t, method) })
+		all.Go(func() { s.rejectsUnauthenticated(t, method) })
 	}
-	synctest.Wait() // the calls have begun
+	synctest.Wait() // the calls have started
 	open(t, configs[1])
 	c := caller{t, s.conn}
 	for got := ""; !strings.HasPrefix(got, "header"); {
@@ -113,7 +113,7 @@ func testStrangersAtAMemberThatLags(t *testing.T) {
 		"LeaseKeepAlive",
 	} {
 		rights.late.Store(true)
-		s.refusesStrangers(t, method)
+		s.rejectsUnauthenticated(t, method)
 	}
 	for _, call := range [][2]string{
 		{"Put", `key:"a"`}, {"Txn", `success:{request_put:{key:"a"}}`}, {"DeleteRange", `key:"a"`},
@@ -136,7 +136,7 @@ func (l *lateKeys) VisitLeaseKeys(id int64, visit func(string) bool) {
 	}
 }
 
-// TestLeaseKeysAreForReaders: the keys in the answer count, and not those that this member knew before it.
+// TestLeaseKeysAreForReaders: the keys in the response count, and not those that this member knew before it.
 func TestLeaseKeysAreForReaders(t *testing.T) { simulate(t, testLeaseKeysAreForReaders) }
 
 func testLeaseKeysAreForReaders(t *testing.T) {
@@ -186,7 +186,7 @@ func testRenewalsThroughAMemberThatLags(t *testing.T) {
 	id := newHolder(t, all[follows]).grant(60)
 	_, root, _ := all[1-follows].withUsers(t)
 	rights[follows].late.Store(true)
-	stranger := make(chan error, 1)
+	anonymous := make(chan error, 1)
 	go func() {
 		stream, err := pb.NewLeaseClient(all[follows].conn).LeaseKeepAlive(t.Context())
 		if err == nil {
@@ -195,15 +195,15 @@ func testRenewalsThroughAMemberThatLags(t *testing.T) {
 		if err == nil {
 			_, err = stream.Recv()
 		}
-		stranger <- err
+		anonymous <- err
 	}()
 	select {
-	case err := <-stranger:
+	case err := <-anonymous:
 		t.Fatalf("it is answered by a member that does not know better: %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
 	rights[follows].late.Store(false)
-	if err := <-stranger; status.Convert(err).Message() != "etcdserver: user name is empty" {
+	if err := <-anonymous; status.Convert(err).Message() != "etcdserver: user name is empty" {
 		t.Errorf("a lease is renewed without a user: %v", err)
 	}
 	c := caller{t, all[follows].conn}

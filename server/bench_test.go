@@ -12,15 +12,15 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// These benchmarks measure this package alone: the node answers at once. Handler is without gRPC, and call is with
+// These benchmarks measure this package alone: the node responds at once. Handler is without gRPC, and call is with
 // it.
 
 func benchServer(b *testing.B) *testServer {
 	s := start(b, nil)
-	answer := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
+	respond := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
 		return balsa.Result[kv.Response]{Value: kv.Response{Put: &kv.PutResponse{Revision: 7}}}, nil
 	}
-	s.node.propose.Store(&answer)
+	s.node.propose.Store(&respond)
 	return s
 }
 

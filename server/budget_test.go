@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestSheddingOverGRPC: the refusal arrives as it was meant, before the request was read.
+// TestSheddingOverGRPC: the rejection arrives as it was meant, before the request was read.
 func TestSheddingOverGRPC(t *testing.T) { simulate(t, testSheddingOverGRPC) }
 
 func testSheddingOverGRPC(t *testing.T) {

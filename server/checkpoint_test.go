@@ -41,18 +41,18 @@ func (d *bulkFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 func TestCheckpointHasBacklog(t *testing.T) {
 	disk := &bulkFiles{}
 	open := func() (kv.Disk, error) { return disk, nil }
-	_, machine, err := openStore(Config{OpenStore: open, StoreCacheBytes: 1 << 20})
+	_, sm, err := openStore(Config{OpenStore: open, StoreCacheBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range []balsa.Index{6, 7} { // the first batch is written at once
 		grant := kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: int64(i), TTL: 60}}
 		batch := []balsa.Entry[kv.Command, kv.Response]{{Index: i, Term: 1, Command: grant}}
-		if err := machine.Apply(slices.Values(batch)); err != nil || disk.committed != 6 {
+		if err := sm.Apply(slices.Values(batch)); err != nil || disk.committed != 6 {
 			t.Fatalf("after entry %d the disk is at entry %d, want 6: %v", i, disk.committed, err)
 		}
 	}
-	if _, err := machine.(diagnosedStore).Checkpoints().Checkpoint(); err != nil || disk.checkpointed != 7 {
+	if _, err := sm.(diagnosedStore).Checkpoints().Checkpoint(); err != nil || disk.checkpointed != 7 {
 		t.Errorf("the checkpoint is at entry %d, want 7: %v", disk.checkpointed, err)
 	}
 }

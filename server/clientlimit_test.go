@@ -34,8 +34,8 @@ func dialLazy(t *testing.T, s *testServer) *grpc.ClientConn {
 	return dial(t, s.address(), grpc.WithStaticStreamWindowSize(64<<10), grpc.WithStaticConnWindowSize(64<<10))
 }
 
-// expectRefused checks that a client was refused, and told of the setting.
-func expectRefused(t *testing.T, s *testServer, of clientlimit.Resource, err error) {
+// expectRejected checks that a client was rejected with an error that names the setting.
+func expectRejected(t *testing.T, s *testServer, of clientlimit.Resource, err error) {
 	t.Helper()
 	text, setting := fmt.Sprint(err), "--"+clientlimit.ResourceInfo[of].Setting
 	if !strings.Contains(text, "etcdserver: too many requests: this client, 127.0.0.1, ") ||
@@ -47,7 +47,8 @@ func expectRefused(t *testing.T, s *testServer, of clientlimit.Resource, err err
 	}
 }
 
-// TestClientConnections: a client that opens too many connections is told so, whatever it speaks, and others come in.
+// TestClientConnections: a client that opens too many connections gets an error in any protocol, and others are
+// admitted.
 func TestClientConnections(t *testing.T) { simulate(t, testClientConnections) }
 
 func testClientConnections(t *testing.T) {
@@ -68,10 +69,10 @@ func testClientConnections(t *testing.T) {
 	}
 	c := dialTCP(t, s.address())
 	fmt.Fprint(c, "GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
-	answer, err := io.ReadAll(c)
-	if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 429 ") ||
-		!strings.HasSuffix(string(answer), "--max-client-connections\n") {
-		t.Errorf("over HTTP: %q %v", answer, err)
+	resp, err := io.ReadAll(c)
+	if err != nil || !strings.HasPrefix(string(resp), "HTTP/1.1 429 ") ||
+		!strings.HasSuffix(string(resp), "--max-client-connections\n") {
+		t.Errorf("over HTTP: %q %v", resp, err)
 	}
 	if code, text := httpGet(t, s, "/livez"); code != 200 {
 		t.Errorf("a probe from the same address: %d %s", code, text)
@@ -88,7 +89,7 @@ func testClientConnections(t *testing.T) {
 }
 
 // TestClientConnectionsWithTLS: a client that speaks TLS gets the reason, too. The log and a metric have it, whatever
-// else was refused just before.
+// else was rejected just before.
 func TestClientConnectionsWithTLS(t *testing.T) { simulate(t, testClientConnectionsWithTLS) }
 
 func testClientConnectionsWithTLS(t *testing.T) {
@@ -118,7 +119,7 @@ func testClientConnectionsWithTLS(t *testing.T) {
 	}
 }
 
-// TestClientStreams: a client with too many calls under way is refused the next one, and others are answered.
+// TestClientStreams: if a client has too many calls in flight, its next one is rejected, and others are served.
 func TestClientStreams(t *testing.T) { simulate(t, testClientStreams) }
 
 func testClientStreams(t *testing.T) {
@@ -136,13 +137,13 @@ func testClientStreams(t *testing.T) {
 		return err
 	}
 	err := put(s.conn)
-	expectRefused(t, s, clientlimit.Streams, err)
+	expectRejected(t, s, clientlimit.Streams, err)
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("the code is %v", status.Code(err))
 	}
-	if code, answer := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 429 ||
-		!strings.Contains(answer, "--max-client-streams") {
-		t.Errorf("over HTTP it is the same client, and gets %d %s", code, answer)
+	if code, resp := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 429 ||
+		!strings.Contains(resp, "--max-client-streams") {
+		t.Errorf("over HTTP it is the same client, and gets %d %s", code, resp)
 	}
 	if err := put(dialFrom(t, s, "127.0.0.2")); err != nil {
 		t.Errorf("another client: %v", err)
@@ -155,7 +156,7 @@ func testClientStreams(t *testing.T) {
 	eventually(t, "after the others have ended", func() bool { return put(s.conn) == nil })
 }
 
-// TestClientWatches: a client with too many watches is refused the next one. The others go on.
+// TestClientWatches: if a client has too many watches, its next one is rejected. The others go on.
 func TestClientWatches(t *testing.T) { simulate(t, testClientWatches) }
 
 func testClientWatches(t *testing.T) {
@@ -172,11 +173,11 @@ func testClientWatches(t *testing.T) {
 	create(t, first, "a")
 	create(t, first, "a")
 	create(t, second, "a")
-	refused := create(t, second, "a")
-	if !refused.Canceled {
+	rejected := create(t, second, "a")
+	if !rejected.Canceled {
 		t.Fatal("a fourth watch")
 	}
-	expectRefused(t, s, clientlimit.Watches, fmt.Errorf("%s", refused.CancelReason))
+	expectRejected(t, s, clientlimit.Watches, fmt.Errorf("%s", rejected.CancelReason))
 	other, err := pb.NewWatchClient(dialFrom(t, s, "127.0.0.2")).Watch(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -201,7 +202,7 @@ func testClientWatches(t *testing.T) {
 	}
 }
 
-// create asks for a watch and returns the answer.
+// create asks for a watch and returns the response.
 func create(t *testing.T, w pb.Watch_WatchClient, key string) *pb.WatchResponse {
 	t.Helper()
 	err := w.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
@@ -253,13 +254,14 @@ func testClientRequestRateIsEnforced(t *testing.T) {
 	if err := get(s.conn); err != nil {
 		t.Error(err)
 	}
-	expectRefused(t, s, clientlimit.RequestRate, get(s.conn))
+	expectRejected(t, s, clientlimit.RequestRate, get(s.conn))
 	if err := get(dialFrom(t, s, "127.0.0.2")); err != nil {
 		t.Errorf("another client: %v", err)
 	}
 }
 
-// TestClientAnswers: a client that does not read is refused further reads. Others read, and it can write.
+// TestClientAnswers: if a client does not read responses, its further reads are rejected. Others read, and it can
+// write.
 func TestClientAnswers(t *testing.T) { simulate(t, testClientAnswers) }
 
 func testClientAnswers(t *testing.T) {
@@ -297,7 +299,7 @@ func testClientAnswers(t *testing.T) {
 	if err == nil {
 		_, err = parts.Recv()
 	}
-	expectRefused(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, clientlimit.ResponseBytes, err)
 	cancel()
 	eventually(t, "nothing is left of them", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
 
@@ -313,7 +315,7 @@ func testClientAnswers(t *testing.T) {
 		stream.CloseSend() // and nobody reads
 	}
 	eventually(t, "the answers wait", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
-	expectRefused(t, s, clientlimit.ResponseBytes, get(s.conn))
+	expectRejected(t, s, clientlimit.ResponseBytes, get(s.conn))
 	if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
 		t.Errorf("a write: %v", err)
 	}
@@ -326,7 +328,7 @@ func testClientAnswers(t *testing.T) {
 	})
 }
 
-// TestSmallReadsBesideALargeAnswer: an answer may be larger than the bound if it is the only one. Its client reads
+// TestSmallReadsBesideALargeAnswer: a response may be larger than the bound if it is the only one. Its client reads
 // single keys and counts meanwhile, but not without an end.
 func TestSmallReadsBesideALargeAnswer(t *testing.T) {
 	simulate(t, testSmallReadsBesideALargeAnswer)
@@ -363,17 +365,17 @@ func testSmallReadsBesideALargeAnswer(t *testing.T) {
 		}
 	}
 	_, err = kv.Range(t.Context(), everything)
-	expectRefused(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, clientlimit.ResponseBytes, err)
 
-	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any answer can be: these are many
+	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any response can be: these are many
 	_, err = kv.Range(t.Context(), one)
-	expectRefused(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, clientlimit.ResponseBytes, err)
 	if _, err := kv.Range(t.Context(), count); err != nil {
 		t.Errorf("a count takes no memory: %v", err)
 	}
 }
 
-// TestClientAnswersOverHTTP: a user who does not read answers over HTTP is refused further reads there.
+// TestClientAnswersOverHTTP: if a user does not read responses over HTTP, further reads there are rejected.
 func TestClientAnswersOverHTTP(t *testing.T) { simulate(t, testClientAnswersOverHTTP) }
 
 func testClientAnswersOverHTTP(t *testing.T) {
@@ -390,11 +392,11 @@ func testClientAnswersOverHTTP(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("Authorization", root)
-		answer, err := httpClient(t).Do(r)
+		resp, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return answer
+		return resp
 	}
 	unread := ask()
 	defer unread.Body.Close()

@@ -36,7 +36,7 @@ func (l *load) repeat(n int, what string, do func(ctx context.Context) error) {
 				case codes.Unavailable, codes.Canceled: // closed: clients try another member
 					time.Sleep(time.Millisecond)
 				case codes.FailedPrecondition, codes.NotFound, codes.Aborted:
-					// The lead was not handed over: this member does not lead, is alone, or another took over.
+					// Leadership was not transferred: this member does not lead, is alone, or another took over.
 					time.Sleep(time.Millisecond)
 				default:
 					l.t.Errorf("%s: %v", what, err)
@@ -47,7 +47,7 @@ func (l *load) repeat(n int, what string, do func(ctx context.Context) error) {
 	}
 }
 
-// on begins calls of many kinds to server i. The lead is to move to the member next.
+// on starts calls of many kinds to server i. Leadership is to move to the member next.
 func (l *load) on(s *testServer, i int, next uint64) {
 	kv, cluster := pb.NewKVClient(s.conn), pb.NewClusterClient(s.conn)
 	maintenance := pb.NewMaintenanceClient(s.conn)
@@ -68,7 +68,7 @@ func (l *load) on(s *testServer, i int, next uint64) {
 		_, err := maintenance.Status(ctx, &pb.StatusRequest{})
 		return err
 	})
-	l.repeat(1, "move leader", func(ctx context.Context) error { // refused if there is no other member
+	l.repeat(1, "move leader", func(ctx context.Context) error { // rejected if there is no other member
 		_, err := maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: next})
 		return err
 	})
@@ -92,7 +92,7 @@ func testCloseUnderLoad(t *testing.T) {
 	// With latency, calls are in flight at every moment, and the clock advances although the clients never pause.
 	simulationOf(t).network.BothWays(localHost, localHost, memnet.Link{Delay: time.Millisecond})
 	for _, members := range []int{1, 3} {
-		first := startFounder(t, func(c *Config) {
+		first := startInitialMember(t, func(c *Config) {
 			c.Pprof, c.ElectionTimeout, c.HeartbeatInterval = true, 300*time.Millisecond, 30*time.Millisecond
 		})
 		servers := []*testServer{first}
@@ -106,7 +106,7 @@ func testCloseUnderLoad(t *testing.T) {
 		eventually(t, "load", func() bool { return l.calls.Load() > int64(200*members) })
 
 		var closing sync.WaitGroup
-		begun := time.Now()
+		started := time.Now()
 		for _, s := range servers {
 			closing.Go(func() {
 				if err := s.Close(); err != nil {
@@ -118,7 +118,7 @@ func testCloseUnderLoad(t *testing.T) {
 		l.stop.Store(true)
 		l.callers.Wait()
 		// Closing takes up to two election timeouts for the leadership transfer, and closeGrace for calls.
-		if took := time.Since(begun); took > 2*first.config.ElectionTimeout+closeGrace {
+		if took := time.Since(started); took > 2*first.config.ElectionTimeout+closeGrace {
 			t.Errorf("%d members: Close and the last call took %v", members, took)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestMemberCompacts: a member that is told to keep a moment of history compacts by itself. It is no failure
+// TestMemberCompacts: a member that is configured to keep a moment of history compacts by itself. It is no failure
 // if clients compact as well.
 func TestMemberCompacts(t *testing.T) { simulate(t, testMemberCompacts) }
 

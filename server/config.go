@@ -191,8 +191,8 @@ type Config struct {
 	SlowRequest time.Duration
 
 	// AuditLog is the file to which client calls are logged as JSON lines, or - for standard output. By default there
-	// is no audit log. AuditCalls selects the calls (see AuditKinds); writes and refusals by default. AuditLogBytes
-	// limits the total size of the file and its rotated copies; 1 GiB by default.
+	// is no audit log. AuditCalls selects the calls (see AuditKinds); writes and rejected calls by default.
+	// AuditLogBytes limits the total size of the file and its rotated copies; 1 GiB by default.
 	AuditLog      string
 	AuditCalls    []string
 	AuditLogBytes int64
@@ -388,7 +388,8 @@ func (c Config) Cluster() uint64 {
 	return first.Cluster()
 }
 
-// Founder returns the configuration with which the member's Raft node bootstraps the cluster, for balsa.RestoreFolder.
+// Founder returns the initial member configuration, with which the Raft node bootstraps the cluster, for
+// balsa.RestoreFolder.
 func (c Config) Founder() balsa.Config {
 	return balsa.Config{Dir: c.Dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID, Members: c.peers()}
 }
@@ -505,21 +506,21 @@ func (c Config) progress(p balsa.Progress) {
 // seek returns further addresses at which the other members may be: all of their peer URLs, of which Raft knows
 // one, and what config.Seek finds.
 func (c Config) seek(env serverenv.Env, st raftnode.Store) func(context.Context) []string {
-	return func(ctx context.Context) (places []string) {
+	return func(ctx context.Context) (addresses []string) {
 		for _, m := range st.Members() {
 			if m.ID != c.ID {
-				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
+				addresses = append(addresses, etcdapi.PeerAddresses(m.PeerURLs)...)
 			}
 		}
 		for _, m := range c.Members {
 			if m.ID != c.ID {
-				places = append(places, etcdapi.PeerAddresses(m.PeerURLs)...)
+				addresses = append(addresses, etcdapi.PeerAddresses(m.PeerURLs)...)
 			}
 		}
 		if c.Seek != nil {
-			places = append(places, c.Seek(serverenv.With(ctx, env))...)
+			addresses = append(addresses, c.Seek(serverenv.With(ctx, env))...)
 		}
-		slices.Sort(places)
-		return slices.Compact(places)
+		slices.Sort(addresses)
+		return slices.Compact(addresses)
 	}
 }

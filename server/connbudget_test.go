@@ -109,12 +109,12 @@ func testUnfinishedHeadersAreCharged(t *testing.T) {
 	conn := dialTCP(t, s.address())
 	const lines = 8000
 	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
-	for began := time.Now(); ; time.Sleep(time.Millisecond) {
+	for started := time.Now(); ; time.Sleep(time.Millisecond) {
 		charged, _, _ := s.Conns.Usage()
 		if charged >= lines*listener.HeaderLineBytes {
 			break
 		}
-		if time.Since(began) > patience {
+		if time.Since(started) > patience {
 			t.Fatalf("%d bytes are charged for %d lines", charged, lines)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 func startThree(t *testing.T, change func(*Config)) []*testServer {
 	t.Helper()
 	var all []*testServer
-	for _, c := range foundersOf(t, 3) {
+	for _, c := range initialMembersOf(t, 3) {
 		if change != nil {
 			change(&c)
 		}
@@ -176,12 +176,12 @@ func testComparedAtStart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	begin := time.Now()
+	started := time.Now()
 	alone, err := openPublic(t, all[2].config)
 	if err != nil {
 		t.Fatalf("alone: %v", err)
 	}
-	if took := time.Since(begin); took != 0 {
+	if took := time.Since(started); took != 0 {
 		t.Errorf("it waited %v for members that do not run", took)
 	}
 	if err := alone.Close(); err != nil {

@@ -20,7 +20,8 @@ const (
 	diskReminder     = 10 * time.Minute
 )
 
-// WaitsForRoom is the prefix of the /readyz response while a member waits in AwaitRoom. The reason follows it.
+// WaitsForRoom is the prefix of the /readyz response while a member waits for free space in AwaitRoom. The reason
+// follows it.
 const WaitsForRoom = "[-]disk failed: "
 
 // IsDiskFull reports whether an error from Open or Server.Err was caused by a full disk.
@@ -75,15 +76,15 @@ func newDiskWaiter(c Config, cause error) *diskWaiter {
 func (w *diskWaiter) wait(ctx context.Context, atLeast time.Duration) error {
 	tick := time.NewTicker(diskPollInterval)
 	defer tick.Stop()
-	var told time.Time
-	for began := time.Now(); ; {
+	var lastWarned time.Time
+	for started := time.Now(); ; {
 		r := w.disk.Tightest(w.next)
-		if r.Surplus() >= 0 && time.Since(began) >= atLeast {
+		if r.Surplus() >= 0 && time.Since(started) >= atLeast {
 			w.log.Info("disk space recovered; starting member", r.LogAttrs()...)
 			return nil
 		}
-		if time.Since(told) >= diskReminder {
-			told = time.Now()
+		if time.Since(lastWarned) >= diskReminder {
+			lastWarned = time.Now()
 			w.log.Warn("the disk is full; this member starts automatically once space is freed. The cluster stays "+
 				"available if the other members have a quorum", r.LogAttrs()...)
 		}

@@ -24,24 +24,24 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
-func waitingRoomOf(t *testing.T, f *fakeDisk) *diskWaiter {
+func diskWaiterOf(t *testing.T, f *fakeDisk) *diskWaiter {
 	return &diskWaiter{disk: &resources.Disk{Dir: t.TempDir(), Measure: f.measure}, log: slog.New(slog.DiscardHandler)}
 }
 
-// TestAwaitRoom: the wait ends once the reserve is free, or with the context, and lasts as long as it is told to.
+// TestAwaitRoom: the wait ends once the reserve is free, or with the context, and lasts as long as requested.
 func TestAwaitRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeDisk{}
-		w := waitingRoomOf(t, f)
+		w := diskWaiterOf(t, f)
 		time.AfterFunc(time.Hour, func() { f.free.Store(fakeReserve - 1) })
 		time.AfterFunc(2*time.Hour-diskPollInterval/2, func() { f.free.Store(fakeReserve) })
-		began := time.Now()
-		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(began) != 2*time.Hour {
-			t.Errorf("after %v: %v", time.Since(began), err)
+		started := time.Now()
+		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(started) != 2*time.Hour {
+			t.Errorf("after %v: %v", time.Since(started), err)
 		}
-		began = time.Now()
-		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(began) != time.Minute {
-			t.Errorf("with room, after %v: %v", time.Since(began), err)
+		started = time.Now()
+		if err := w.wait(t.Context(), time.Minute); err != nil || time.Since(started) != time.Minute {
+			t.Errorf("with room, after %v: %v", time.Since(started), err)
 		}
 		w.next = 1 << 20
 		if r := w.disk.Tightest(w.next); r.Surplus() >= 0 {
@@ -69,11 +69,11 @@ func TestRoomToComeBack(t *testing.T) {
 	}
 }
 
-// TestWaitingRoomAnswers: probes are told that the process lives, and why it is not ready.
+// TestWaitingRoomAnswers: probes report that the process is alive, and why it is not ready.
 func TestWaitingRoomAnswers(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(3 << 20)
-	h := waitingRoomOf(t, f).probes().handler()
+	h := diskWaiterOf(t, f).probes().handler()
 	for _, test := range []struct {
 		path string
 		code int
@@ -95,14 +95,14 @@ func TestWaitingRoomAnswers(t *testing.T) {
 	}
 }
 
-// TestWaitingRoomAddresses: while a member waits, its addresses answer HTTP and refuse gRPC. Then they are free.
+// TestWaitingRoomAddresses: while a member waits, its addresses serve HTTP and reject gRPC. Then they are free.
 func TestWaitingRoomAddresses(t *testing.T) { simulate(t, testWaitingRoomAddresses) }
 
 func testWaitingRoomAddresses(t *testing.T) {
 	config := testConfig(t)
 	config.ListenClients = []string{freeAddress(t)}
 	config.ListenHTTP = []string{freeAddress(t)}
-	w := waitingRoomOf(t, &fakeDisk{}).probes()
+	w := diskWaiterOf(t, &fakeDisk{}).probes()
 	w.open(config)
 	for _, address := range append(config.ListenHTTP, config.ListenClients...) {
 		r, err := httpClient(t).Get("http://" + address + "/livez")
@@ -125,7 +125,7 @@ func testWaitingRoomAddresses(t *testing.T) {
 	open(t, config)
 }
 
-// TestWaitingRoomWithTLS: probes with TLS hear that the member lives, also where it answers those without.
+// TestWaitingRoomWithTLS: probes with TLS report that the member is alive, also where it serves those without.
 func TestWaitingRoomWithTLS(t *testing.T) { simulate(t, testWaitingRoomWithTLS) }
 
 func testWaitingRoomWithTLS(t *testing.T) {
@@ -135,7 +135,7 @@ func testWaitingRoomWithTLS(t *testing.T) {
 		env: testConfig(t).env, ClientTLS: files.Accept(),
 		ListenClients: both(freeAddress(t)), ListenHTTP: both(freeAddress(t)),
 	}
-	w := waitingRoomOf(t, &fakeDisk{}).probes()
+	w := diskWaiterOf(t, &fakeDisk{}).probes()
 	w.open(config)
 	defer w.close()
 	web := httpsClient(t, client.Dial("127.0.0.1"))
@@ -151,7 +151,7 @@ func testWaitingRoomWithTLS(t *testing.T) {
 	}
 }
 
-// TestOpenOnAFullDisk: a member whose disk is full is not opened, and the error says how much room it needs.
+// TestOpenOnAFullDisk: a member whose disk is full is not opened, and the error says how much free space it needs.
 func TestOpenOnAFullDisk(t *testing.T) {
 	f := &fakeDisk{}
 	f.free.Store(15 << 20)

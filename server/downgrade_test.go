@@ -65,7 +65,7 @@ func TestDowngradeToOldRelease(t *testing.T) {
 func TestDowngradeAtLevel1(t *testing.T) { simulate(t, testDowngradeAtLevel1) }
 
 func testDowngradeAtLevel1(t *testing.T) {
-	s := startFounder(t, atLevel1(t))
+	s := startInitialMember(t, atLevel1(t))
 	s.join(t, true).shutDown(t)
 	const success, inProgress = `version:"3.7"`, "etcdserver: cluster has a downgrade job in progress"
 	for _, step := range [][3]string{

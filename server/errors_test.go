@@ -82,7 +82,7 @@ func testReadErrors(t *testing.T) {
 				t.Errorf("%s %s after %v:\ngot  %s\nwant %s", call[0], call[1], test.err, got, test.want)
 			}
 		}
-		// Reads that need no other member are answered without one.
+		// Reads that need no other member are served without one.
 		for _, call := range [][2]string{
 			{"Range", `key:"a" serializable:true`}, {"Txn", `success:{request_range:{key:"a" serializable:true}}`},
 			{"MemberList", ``}, {"Status", ``},
@@ -183,7 +183,7 @@ func testLimits(t *testing.T) {
 	if got != want {
 		t.Errorf("a transaction: %s", got)
 	}
-	// gRPC itself refuses a request that is far over the limit.
+	// gRPC itself rejects a request that is far over the limit.
 	got = c.call("Put", put(etcdapi.GRPCOverheadBytes+2000))
 	if !strings.HasPrefix(got, "ResourceExhausted: grpc: received message larger than max") {
 		t.Errorf("far more: %s", got)

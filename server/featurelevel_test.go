@@ -36,9 +36,9 @@ func (s *testServer) grant(t *testing.T, id int64) error {
 	return err
 }
 
-// mustRefuse checks that no lease is granted, and that the error says why. An earlier refusal may still count for
+// mustReject checks that no lease is granted, and that the error says why. An earlier rejection may still count for
 // a moment.
-func (s *testServer) mustRefuse(t *testing.T, want string) {
+func (s *testServer) mustReject(t *testing.T, want string) {
 	t.Helper()
 	var err error
 	defer func() {
@@ -106,7 +106,8 @@ func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 	}
 }
 
-// crashBeforePublish runs the founders until each is known to have started, and stops them before any has published.
+// crashBeforePublish runs the initial members until each is known to have started, and stops them before any has
+// published.
 func crashBeforePublish(t *testing.T, configs []Config) []Config {
 	var nodes []raftnode.Node
 	for _, c := range configs {
@@ -129,15 +130,15 @@ func crashBeforePublish(t *testing.T, configs []Config) []Config {
 	return configs
 }
 
-// TestNewClusterNeedsOnlyAQuorum: two of three founders have all features when they are ready.
+// TestNewClusterNeedsOnlyAQuorum: two of three initial members have all features when they are ready.
 func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 	t.Parallel()
-	for name, founders := range map[string]func(*testing.T) []Config{
-		"one never starts": func(t *testing.T) []Config { return foundersOf(t, 3) },
-		"one dies at once": func(t *testing.T) []Config { return crashBeforePublish(t, foundersOf(t, 3)) },
+	for name, initialMembers := range map[string]func(*testing.T) []Config{
+		"one never starts": func(t *testing.T) []Config { return initialMembersOf(t, 3) },
+		"one dies at once": func(t *testing.T) []Config { return crashBeforePublish(t, initialMembersOf(t, 3)) },
 		"restored from level 1, and one dies at once": func(t *testing.T) []Config {
 			useRealFiles(t) // package backup reads and writes only those
-			old, configs := start(t, atLevel1(t)), foundersOf(t, 3)
+			old, configs := start(t, atLevel1(t)), initialMembersOf(t, 3)
 			old.put(t)
 			old.shutDown(t)
 			for _, c := range configs {
@@ -154,7 +155,7 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
-				for _, s := range openReady(t, founders(t)[:2]...) {
+				for _, s := range openReady(t, initialMembers(t)[:2]...) {
 					s.mustHaveAllFeatures(t)
 				}
 			})
@@ -169,7 +170,7 @@ func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
 }
 
 func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
-	one := startFounder(t, func(c *Config) {
+	one := startInitialMember(t, func(c *Config) {
 		atLevel1(t)(c)
 		c.MaxLearners = 3
 	})
@@ -186,7 +187,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
 		t.Errorf("revoked a lease that there is not: %v", err)
 	}
-	one.mustRefuse(t, fmt.Sprintf("start %s (%x), which does not respond (", down.config.Name, down.config.ID))
+	one.mustReject(t, fmt.Sprintf("start %s (%x), which does not respond (", down.config.Name, down.config.ID))
 	down = openReady(t, down.config)[0]
 	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
 	down.shutDown(t)
@@ -231,7 +232,7 @@ type releasedServer struct {
 	*proctest.Process
 }
 
-// startReleased starts the member of a configuration of foundersOf as another program.
+// startReleased starts the member of a configuration of initialMembersOf from another binary.
 func startReleased(t *testing.T, program string, c Config) *releasedServer {
 	t.Helper()
 	var initial []string
@@ -242,7 +243,7 @@ func startReleased(t *testing.T, program string, c Config) *releasedServer {
 	cmd := exec.Command(program, "server", "--name", c.Name, "--data-dir", c.Dir,
 		"--listen-client-urls", "http://"+loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
 		"--initial-advertise-peer-urls", self.PeerURLs[0],
-		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", foundersToken)
+		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", initialClusterToken)
 	return &releasedServer{t, proctest.Start(t, cmd)}
 }
 
@@ -260,34 +261,35 @@ func (r *releasedServer) stop() {
 	}
 }
 
-// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, also a founder of a new cluster, the cluster takes no
-// command that 0.1.0 cannot read, and each member can go back. When all members are upgraded, it raises its level.
-// After that 0.1.0 exits with an error, and the data directory is intact.
+// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, also an initial member of a new cluster, the cluster
+// takes no command that 0.1.0 cannot read, and each member can go back. When all members are upgraded, it raises its
+// level. After that 0.1.0 exits with an error, and the data directory is intact.
 func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
-	configs := foundersOf(t, 3)
+	configs := initialMembersOf(t, 3)
 	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
-	// A new cluster would not wait for a founder that starts late. So the one of 0.1.0 is part of the first quorum.
+	// A new cluster would not wait for an initial member that starts late. So the one of 0.1.0 is part of the first
+	// quorum.
 	three := startReleased(t, old, configs[2])
 	one := openReady(t, configs[0])[0]
 	two := openReady(t, configs[1])[0]
 	three.awaitReady()
-	one.mustRefuse(t, "upgrade "+id(2))
-	two.mustRefuse(t, "upgrade "+id(2))
+	one.mustReject(t, "upgrade "+id(2))
+	two.mustReject(t, "upgrade "+id(2))
 
 	if err := two.Server.Close(); err != nil {
 		t.Fatal(err)
 	}
 	back := startReleased(t, old, configs[1]).awaitReady()
-	one.mustRefuse(t, "upgrade "+id(1))
+	one.mustReject(t, "upgrade "+id(1))
 	three.stop()
 	upgraded := open(t, configs[2])
 	<-upgraded.Ready()
-	upgraded.mustRefuse(t, "upgrade "+id(1))
+	upgraded.mustReject(t, "upgrade "+id(1))
 	back.stop()
-	one.mustRefuse(t, "start "+id(1))
+	one.mustReject(t, "start "+id(1))
 	two = open(t, configs[1])
 	<-two.Ready()
 	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })

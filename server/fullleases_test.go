@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// TestFullLeaseIsRefused: clients are told what to do.
+// TestFullLeaseIsRefused: the error tells clients what to do.
 func TestFullLeaseIsRefused(t *testing.T) { simulate(t, testFullLeaseIsRefused) }
 
 func testFullLeaseIsRefused(t *testing.T) {

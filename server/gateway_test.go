@@ -17,7 +17,7 @@ import (
 )
 
 // post makes a call over HTTP.
-func post(t *testing.T, address, path, body string) (code int, answer string) {
+func post(t *testing.T, address, path, body string) (code int, resp string) {
 	t.Helper()
 	client := httpClient(t)
 	defer client.CloseIdleConnections()
@@ -42,12 +42,12 @@ func follow(t *testing.T, s *testServer) (lines *bufio.Reader, goAway func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := httpClient(t).Do(r)
+	resp, err := httpClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cancel(); answer.Body.Close() })
-	lines = bufio.NewReader(answer.Body)
+	t.Cleanup(func() { cancel(); resp.Body.Close() })
+	lines = bufio.NewReader(resp.Body)
 	if line, err := lines.ReadString('\n'); err != nil || !strings.Contains(line, `"created":true`) {
 		t.Fatalf("%q %v", line, err)
 	}
@@ -98,18 +98,18 @@ func testGatewayClientsThatLeave(t *testing.T) {
 	awaitStreams(t, s, 0)
 }
 
-// TestGatewayStops: clients that watch over HTTP are told when the member stops, and do not hold it up.
+// TestGatewayStops: clients that watch over HTTP are notified when the member stops, and do not hold it up.
 func TestGatewayStops(t *testing.T) { simulate(t, testGatewayStops) }
 
 func testGatewayStops(t *testing.T) {
 	s := start(t, nil)
 	lines, _ := follow(t, s)
 	conn := followOnWebsocket(t, s)
-	begun := time.Now()
+	started := time.Now()
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(begun); took > 10*time.Millisecond { // net/http polls for idle connections, with jitter
+	if took := time.Since(started); took > 10*time.Millisecond { // net/http polls for idle connections, with jitter
 		t.Errorf("Close took %v", took)
 	}
 	const want = `{"error":{"code":14,"message":"etcdserver: server stopped"}}`
@@ -141,9 +141,9 @@ func testGatewayLimits(t *testing.T) {
 		{most, 400, "etcdserver: request is too large"},
 		{64 << 20, 400, "etcdserver: request is too large"},
 	} {
-		code, answer := post(t, s.address(), "/v3/kv/put", value(test.size))
-		if code != test.code || !strings.Contains(answer, test.text) {
-			t.Errorf("%d bytes: %d %s", test.size, code, answer)
+		code, resp := post(t, s.address(), "/v3/kv/put", value(test.size))
+		if code != test.code || !strings.Contains(resp, test.text) {
+			t.Errorf("%d bytes: %d %s", test.size, code, resp)
 		}
 	}
 	conn := followOnWebsocket(t, s)
@@ -154,7 +154,7 @@ func testGatewayLimits(t *testing.T) {
 	awaitStreams(t, s, 0)
 }
 
-// TestHTTPAddresses: the addresses for probes answer no calls, and those for clients over HTTP do.
+// TestHTTPAddresses: the addresses for probes serve no calls, and those for clients over HTTP do.
 func TestHTTPAddresses(t *testing.T) { simulate(t, testHTTPAddresses) }
 
 func testHTTPAddresses(t *testing.T) {
@@ -177,8 +177,8 @@ func testHTTPAddresses(t *testing.T) {
 	<-s.Ready()
 	for i, want := range []int{200, 200, 404} {
 		address := all[i].Addr().String()
-		if code, answer := post(t, address, "/v3/kv/range", `{"key":"YQ=="}`); code != want {
-			t.Errorf("%d: a call: %d %s", i, code, answer)
+		if code, resp := post(t, address, "/v3/kv/range", `{"key":"YQ=="}`); code != want {
+			t.Errorf("%d: a call: %d %s", i, code, resp)
 		}
 		r, err := httpClient(t).Get("http://" + address + "/readyz")
 		if err != nil {
@@ -194,8 +194,8 @@ func TestNoGateway(t *testing.T) { simulate(t, testNoGateway) }
 
 func testNoGateway(t *testing.T) {
 	s := start(t, func(c *Config) { c.NoGateway = true })
-	if code, answer := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 404 {
-		t.Errorf("%d %s", code, answer)
+	if code, resp := post(t, s.address(), "/v3/kv/range", `{"key":"YQ=="}`); code != 404 {
+		t.Errorf("%d %s", code, resp)
 	}
 }
 

@@ -98,12 +98,12 @@ func testHeaderBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set("X-Long", strings.Repeat("x", test.bytes))
-		answer, err := httpClient(t).Do(r)
+		resp, err := httpClient(t).Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if answer.Body.Close(); answer.StatusCode != test.code {
-			t.Errorf("a header of %d bytes: %s, want %d", test.bytes, answer.Status, test.code)
+		if resp.Body.Close(); resp.StatusCode != test.code {
+			t.Errorf("a header of %d bytes: %s, want %d", test.bytes, resp.Status, test.code)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func testUnhealthy(t *testing.T) {
 	}
 }
 
-// TestHealthUnderAlarms: under an alarm, probes get the same answers as from etcd.
+// TestHealthUnderAlarms: under an alarm, probes get the same responses as from etcd.
 func TestHealthUnderAlarms(t *testing.T) { simulate(t, testHealthUnderAlarms) }
 
 func testHealthUnderAlarms(t *testing.T) {

@@ -102,7 +102,7 @@ func TestLargeHTTPHeaderFailsAlone(t *testing.T) { simulate(t, testLargeHTTPHead
 func testLargeHTTPHeaderFailsAlone(t *testing.T) {
 	s := start(t, nil)
 	expectAlive := watchOverWebsocket(t, s)
-	s.setRoom(400 << 10)
+	s.setCapacity(400 << 10)
 	r, _ := http.NewRequest("POST", "http://"+s.address()+"/v3/kv/range", strings.NewReader(`{"key":"YQ=="}`))
 	r.Header.Set("Grpc-Metadata-Large", strings.Repeat("~", 20<<10))
 	r.Close = true
@@ -134,7 +134,7 @@ func testSecondRequestIsNotDecoded(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestGrowingConnectionEvictsItself: net/http answers "OPTIONS *" without a handler, so these headers add up.
+// TestGrowingConnectionEvictsItself: net/http serves "OPTIONS *" without a handler, so these headers add up.
 func TestGrowingConnectionEvictsItself(t *testing.T) {
 	simulate(t, testGrowingConnectionEvictsItself)
 }

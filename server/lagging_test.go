@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// TestNotServingBeforeTheHandOver: before the lead goes, the health service says that clients should go elsewhere,
-// because from then on they would wait here.
+// TestNotServingBeforeTheHandOver: before leadership is transferred, the health service says that clients should go
+// elsewhere, because from then on they would wait here.
 func TestNotServingBeforeTheHandOver(t *testing.T) { simulate(t, testNotServingBeforeTheHandOver) }
 
 func testNotServingBeforeTheHandOver(t *testing.T) {

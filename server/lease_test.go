@@ -68,7 +68,7 @@ func (h *holder) renew(ids ...int64) (ttls []int64) {
 
 // cluster starts three members; the first one leads.
 func cluster(t *testing.T) []*testServer {
-	first := startFounder(t, nil)
+	first := startInitialMember(t, nil)
 	servers := []*testServer{first, first.join(t, false), first.join(t, false)}
 	eventually(t, "three voters", func() bool { return first.voters() == 3 })
 	return servers
@@ -99,7 +99,7 @@ func testLeasesAtEveryMember(t *testing.T) {
 	}
 }
 
-// TestLeaseOutlivesItsKeeper: a lease that is renewed lasts while the lead changes hands, and any other lease
+// TestLeaseOutlivesItsKeeper: a lease that is renewed lasts across leader changes, and any other lease
 // ends. Its keys go with it, in one revision.
 func TestLeaseOutlivesItsKeeper(t *testing.T) { simulate(t, testLeaseOutlivesItsKeeper) }
 

@@ -83,7 +83,7 @@ func testTLS(t *testing.T) {
 	}
 }
 
-// TestStrangers: a client that is not let in costs its own connection, and is told why.
+// TestStrangers: a client that is rejected loses only its own connection, and gets the reason.
 func TestStrangers(t *testing.T) { simulate(t, testStrangers) }
 
 func testStrangers(t *testing.T) {

@@ -153,7 +153,7 @@ func testLocksAreHeldByOne(t *testing.T) {
 	awaitQueue(t, s.conn, "l", 0)
 }
 
-// TestWaitersAreToldThatTheServerStops: clients that wait for a lock are told, because they can wait at another
+// TestWaitersAreToldThatTheServerStops: clients that wait for a lock are notified, because they can wait at another
 // member.
 func TestWaitersAreToldThatTheServerStops(t *testing.T) {
 	simulate(t, testWaitersAreToldThatTheServerStops)

@@ -18,11 +18,11 @@ import (
 )
 
 // joinedElectionTimeout is the election timeout of members that need each other. It is long, so that those on
-// the real clock do not lose their leader because the machine is busy.
+// the real clock do not lose their leader because the host is busy.
 const joinedElectionTimeout = 500 * time.Millisecond
 
-// startFounder starts a member that others can join.
-func startFounder(t *testing.T, change func(*Config)) *testServer {
+// startInitialMember starts a member that others can join.
+func startInitialMember(t *testing.T, change func(*Config)) *testServer {
 	return start(t, func(c *Config) {
 		c.ListenPeer = freeAddress(t)
 		c.Members = []Member{{ID: c.ID, Name: c.Name, PeerURLs: []string{"http://" + c.ListenPeer}}}
@@ -89,7 +89,7 @@ func (s *testServer) leads() bool {
 func TestMembersComeAndGo(t *testing.T) { simulate(t, testMembersComeAndGo) }
 
 func testMembersComeAndGo(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	c := caller{t, one.conn}
 	c.call("Put", `key: "a" value: "1"`)
 	two := one.join(t, false)
@@ -154,11 +154,11 @@ func testMembersComeAndGo(t *testing.T) {
 	}
 }
 
-// TestLearner: a learner answers serializable ranges and its status.
+// TestLearner: a learner serves serializable ranges and its status.
 func TestLearner(t *testing.T) { simulate(t, testLearner) }
 
 func testLearner(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	learner := one.join(t, true)
 	time.Sleep(2 * member.ViewAgeMax)
 	c := caller{t, learner.conn}
@@ -197,7 +197,7 @@ func TestConcurrentAdds(t *testing.T) { simulate(t, testConcurrentAdds) }
 
 func testConcurrentAdds(t *testing.T) {
 	const adds = 8
-	one := startFounder(t, func(c *Config) { c.MaxLearners = adds })
+	one := startInitialMember(t, func(c *Config) { c.MaxLearners = adds })
 	two := one.join(t, false)
 	var all sync.WaitGroup
 	var failed atomic.Pointer[string]
@@ -257,7 +257,7 @@ func testChangeErrors(t *testing.T) {
 			t.Errorf("%v: %s", test.errs, got)
 		}
 		s.node.change.Store(nil)
-		for _, m := range s.Roster().Members { // make room for the next
+		for _, m := range s.Roster().Members { // free a slot for the next
 			if m.ID != s.config.ID {
 				c.call("MemberRemove", fmt.Sprintf("ID: %d", m.ID))
 			}
@@ -265,7 +265,7 @@ func testChangeErrors(t *testing.T) {
 	}
 }
 
-// TestChangeDoneAlready: a change was made, although its call was told that it was stale. It is not made twice.
+// TestChangeDoneAlready: a change was made, although its call was rejected as stale. It is not made twice.
 func TestChangeDoneAlready(t *testing.T) { simulate(t, testChangeDoneAlready) }
 
 func testChangeDoneAlready(t *testing.T) {
@@ -299,7 +299,7 @@ func TestNothingWaitsForAnUnstartedMember(t *testing.T) {
 }
 
 func testNothingWaitsForAnUnstartedMember(t *testing.T) {
-	one := startFounder(t, func(c *Config) { c.MaxLearners = 2 })
+	one := startInitialMember(t, func(c *Config) { c.MaxLearners = 2 })
 	two := one.join(t, false)
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
 	learner := one.join(t, true)
@@ -325,7 +325,7 @@ func testNothingWaitsForAnUnstartedMember(t *testing.T) {
 func TestMoveLeader(t *testing.T) { simulate(t, testMoveLeader) }
 
 func testMoveLeader(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	two := one.join(t, false)
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
 	got := (caller{t, two.conn}).call("MoveLeader", fmt.Sprintf("targetID: %d", two.config.ID))
@@ -359,7 +359,7 @@ func testMoveLeader(t *testing.T) {
 func TestPeerURLsOfFirstMembers(t *testing.T) { simulate(t, testPeerURLsOfFirstMembers) }
 
 func testPeerURLsOfFirstMembers(t *testing.T) {
-	one := startFounder(t,
+	one := startInitialMember(t,
 		func(c *Config) { c.Members[0].PeerURLs = append(c.Members[0].PeerURLs, "http://elsewhere:1") })
 	two := one.join(t, true)
 	if m := two.Member.Roster().Find(one.config.ID); len(m.PeerURLs) != 2 || m.PeerURLs[1] != "http://elsewhere:1" {

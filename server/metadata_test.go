@@ -45,7 +45,7 @@ func testForce(t *testing.T) {
 	}
 }
 
-// TestRefusalIsExplained: the error names the member that does not answer.
+// TestRefusalIsExplained: the error names the member that does not respond.
 func TestRefusalIsExplained(t *testing.T) { simulate(t, testRefusalIsExplained) }
 
 func testRefusalIsExplained(t *testing.T) {
@@ -64,12 +64,12 @@ func testRefusalIsExplained(t *testing.T) {
 	}
 }
 
-// TestReplace: one call puts a new member in the place of an old one, also at the same URL. The headers say that
+// TestReplace: one call replaces an old member with a new one, also at the same URL. The headers say that
 // the new one is catching up, until it has.
 func TestReplace(t *testing.T) { simulate(t, testReplace) }
 
 func testReplace(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	two := one.join(t, false)
 	three := one.join(t, false)
 	eventually(t, "three voters", func() bool { return one.voters() == 3 })

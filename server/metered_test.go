@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// setRoom gives the budget a capacity that does not move with the heap of the test process.
-func (s *testServer) setRoom(bytes int64) {
+// setCapacity gives the budget a capacity that does not move with the heap of the test process.
+func (s *testServer) setCapacity(bytes int64) {
 	s.Budget.CapacityMax.Store(bytes)
 	for s.Budget.Room() != bytes { // a measurement may be in progress
 		s.Budget.SetRoom(bytes)
@@ -32,8 +32,8 @@ func (s *testServer) setRoom(bytes int64) {
 
 func (s *testServer) awaitHeld(t *testing.T, least int64) {
 	t.Helper()
-	for began := time.Now(); s.Budget.Held() < least; time.Sleep(time.Millisecond) {
-		if time.Since(began) > patience {
+	for started := time.Now(); s.Budget.Held() < least; time.Sleep(time.Millisecond) {
+		if time.Since(started) > patience {
 			t.Fatalf("%d bytes are held, and not %d", s.Budget.Held(), least)
 		}
 	}
@@ -70,7 +70,7 @@ func TestRequestsAreChargedByShape(t *testing.T) { simulate(t, testRequestsAreCh
 
 func testRequestsAreChargedByShape(t *testing.T) {
 	s := start(t, nil)
-	s.setRoom(16 << 20)
+	s.setCapacity(16 << 20)
 	wide, deep := &pb.TxnRequest{}, &pb.TxnRequest{}
 	for range 100_000 {
 		wide.Compare = append(wide.Compare, &pb.Compare{})
@@ -195,15 +195,15 @@ func TestStalledClientsAreEvicted(t *testing.T) {
 					t.Fatal(err)
 				}
 				s.expectNothingHeld(t)
-				s.setRoom(12 << 20)
+				s.setCapacity(12 << 20)
 				stall(t, s)
 				s.awaitHeld(t, 4<<20+1<<19)
-				for began := time.Now(); ; s.Budget.EvictStalled() {
+				for started := time.Now(); ; s.Budget.EvictStalled() {
 					_, err := client.Put(t.Context(), large)
 					if err == nil {
 						break
 					}
-					if expectMemoryLimit(t, "a put", err); time.Since(began) > patience {
+					if expectMemoryLimit(t, "a put", err); time.Since(started) > patience {
 						t.Fatalf("%d bytes stay held", s.Budget.Held())
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -259,7 +259,7 @@ func testDroppedResponseOverHTTP(t *testing.T) {
 	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)}); err != nil {
 		t.Fatal(err)
 	}
-	s.setRoom(4 << 20) // the response fits, but not in JSON
+	s.setCapacity(4 << 20) // the response fits, but not in JSON
 	code, text := post(t, s.address(), "/v3/kv/put", `{"key":"YQ==","prev_kv":true}`)
 	got, err := client.Range(t.Context(), &pb.RangeRequest{Key: []byte("a"), KeysOnly: true})
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// validRequests are for the methods that refuse an empty request whatever state the member is in.
+// validRequests are for the methods that reject an empty request whatever state the member is in.
 var validRequests = map[string]proto.Message{
 	"Range": &pb.RangeRequest{Key: []byte("a")}, "RangeStream": &pb.RangeRequest{Key: []byte("a")},
 	"Put": &pb.PutRequest{Key: []byte("a")}, "DeleteRange": &pb.DeleteRangeRequest{Key: []byte("a")},
@@ -53,7 +53,7 @@ func (s *testServer) cutOff() {
 	s.node.failPropose(fmt.Errorf("%w: %w", balsa.ErrNotCommitted, balsa.ErrNoLeader))
 }
 
-// TestMethods: in each state a member refuses the calls that the table says, and no others.
+// TestMethods: in each state a member rejects the calls that the table says, and no others.
 func TestMethods(t *testing.T) {
 	t.Parallel()
 	raise := func(alarm string) func(*testServer) {
@@ -130,10 +130,10 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// firstError calls a method and returns the error that comes instead of its first answer, if one does.
-func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isRefused bool) string {
+// firstError calls a method and returns the error that comes instead of its first response, if one does.
+func (s *testServer) firstError(t *testing.T, name string, wantsLeader, isRejected bool) string {
 	wait := patience
-	if last := path.Base(name); !isRefused && (last == "Watch" || last == "Observe") {
+	if last := path.Base(name); !isRejected && (last == "Watch" || last == "Observe") {
 		wait = 100 * time.Millisecond // they may have nothing to say
 	}
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "hasleader", fmt.Sprint(wantsLeader))

@@ -96,7 +96,7 @@ func testMetricsAreTrue(t *testing.T) {
 	}
 }
 
-// valuesOnceApplied waits until the node has heard that all is applied. A caller gets its answer before that.
+// valuesOnceApplied waits until the node has heard that all is applied. A caller gets its response before that.
 func (s *testServer) valuesOnceApplied(t *testing.T) (now values) {
 	t.Helper()
 	eventually(t, "all to be applied", func() bool {
@@ -142,7 +142,7 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 		`etcd_server_request_duration_seconds_count{success="true",type="Put"}`:          puts,
 		`etcd_server_client_requests_total{client_api_version="unknown",type="unary"}`:   puts,
 	})
-	// The log may be synced once more while it is idle. What the watcher is told counts as sent, too.
+	// The log may be synced once more while it is idle. The watcher's responses count as sent, too.
 	for name, least := range map[string]float64{
 		"etcd_disk_wal_fsync_duration_seconds_count": puts, "etcd_disk_wal_write_duration_seconds_count": puts,
 		"etcd_disk_backend_commit_duration_seconds_count": puts,

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
-// TestHostileConnections: whatever some clients send, the others are answered.
+// TestHostileConnections: whatever some clients send, the others are served.
 func TestHostileConnections(t *testing.T) { simulate(t, testHostileConnections) }
 
 func testHostileConnections(t *testing.T) {
@@ -118,8 +118,8 @@ func testConnectionsLeaveNothing(t *testing.T) {
 	})
 }
 
-// TestRefusedWithUnreadBytes: a client that is refused while it still sends reads the whole answer, and its end. If the
-// member closed the connection at once, TCP would reset it.
+// TestRefusedWithUnreadBytes: a client that is rejected while it still sends reads the whole response, and its end. If
+// the member closed the connection at once, TCP would reset it.
 func TestRefusedWithUnreadBytes(t *testing.T) {
 	t.Parallel()
 	files, _ := testCerts(t)

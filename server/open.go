@@ -62,15 +62,15 @@ func (c Config) CanListen() error {
 
 // openNode starts the replicated store that config describes.
 func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store, error) {
-	st, machine, err := openStore(config)
+	st, sm, err := openStore(config)
 	if err != nil {
 		return nil, nil, err
 	}
-	if d, ok := machine.(diagnosedStore); ok {
+	if d, ok := sm.(diagnosedStore); ok {
 		config.repair.disk, _ = d.disk.(repairableDisk)
 	}
 	st.Observe(config.metrics.ObserveApply)
-	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(machine) }
+	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshot(sm) }
 	if config.OpenStore != nil {
 		config.disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		config.disk.FullSnapshotBytes = st.Size
@@ -96,11 +96,11 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
 		AutoReplace: config.AutoReplace, Archive: config.archive(),
 		MaySnapshot: config.disk.MaySnapshot, ScrubInterval: config.ScrubInterval,
-	}, machine)
+	}, sm)
 	if err != nil {
-		return nil, nil, errors.Join(err, closeStore(machine))
+		return nil, nil, errors.Join(err, closeStore(sm))
 	}
-	return storedNode{n, machine, config.repair}, st, nil
+	return storedNode{n, sm, config.repair}, st, nil
 }
 
 // files returns the file system and the directory of the WAL and the snapshots.
@@ -188,26 +188,26 @@ func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 }
 
 // nextSnapshot is about how many bytes the next snapshot takes.
-func nextSnapshot(machine balsa.StateMachine[kv.Command, kv.Response]) int64 {
-	if m, ok := machine.(balsa.SoleKeeper); ok {
+func nextSnapshot(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
+	if m, ok := sm.(balsa.SoleKeeper); ok {
 		if _, alone := m.KeepsAlone(); alone {
 			return 0
 		}
 	}
-	return machine.(interface{ Size() int64 }).Size()
+	return sm.(interface{ Size() int64 }).Size()
 }
 
 // storedNode is a node that closes its store after itself.
 type storedNode struct {
 	*balsa.Node[kv.Command, kv.Response]
-	machine balsa.StateMachine[kv.Command, kv.Response]
-	repair  *storeRepair
+	sm     balsa.StateMachine[kv.Command, kv.Response]
+	repair *storeRepair
 }
 
-func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.machine)) }
+func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.sm)) }
 
-func closeStore(machine balsa.StateMachine[kv.Command, kv.Response]) error {
-	if c, ok := machine.(io.Closer); ok {
+func closeStore(sm balsa.StateMachine[kv.Command, kv.Response]) error {
+	if c, ok := sm.(io.Closer); ok {
 		return c.Close()
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// TestLoginsAreBounded: of many logins at once, some wait, and one more is refused early.
+// TestLoginsAreBounded: of many logins at once, some wait, and one more is rejected early.
 func TestLoginsAreBounded(t *testing.T) { simulate(t, testLoginsAreBounded) }
 
 func testLoginsAreBounded(t *testing.T) {
@@ -59,7 +59,7 @@ func testLoginsAreBounded(t *testing.T) {
 	}
 }
 
-// TestPasswords: users that do not exist are told what others are told who are wrong.
+// TestPasswords: an unknown user gets the same error as a wrong password.
 func TestPasswords(t *testing.T) {
 	t.Parallel()
 	p := authn.NewPasswords(BcryptCostMin)

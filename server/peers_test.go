@@ -20,7 +20,7 @@ import (
 func TestServersCallEachOther(t *testing.T) { simulate(t, testServersCallEachOther) }
 
 func testServersCallEachOther(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	two := one.join(t, false)
 	to := balsa.NodeID(two.config.ID)
 	call := func(options ...grpc.CallOption) error {

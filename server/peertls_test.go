@@ -10,14 +10,14 @@ import (
 )
 
 // TestServersSpeakTLS: a server joins by TLS, and the servers call each other. While they may also speak without TLS,
-// clients that ask for the status are told.
+// clients that ask for the status see it.
 func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
 
 func testServersSpeakTLS(t *testing.T) {
 	for _, orClear := range []bool{false, true} {
 		p := papers.New(t, papers.NewCA(t))
 		secure := &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(papers.Name), OrClear: orClear}
-		one := startFounder(t, func(c *Config) { c.PeerTLS = secure })
+		one := startInitialMember(t, func(c *Config) { c.PeerTLS = secure })
 		joining := one.add(t, false)
 		joining.PeerTLS = secure
 		two := open(t, joining)

@@ -10,12 +10,12 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestFollowerRemovesItself: a follower that removes itself answers as soon as it is removed. It does not wait for
+// TestFollowerRemovesItself: a follower that removes itself responds as soon as it is removed. It does not wait for
 // what it can no longer do. The leader deletes what it has published.
 func TestFollowerRemovesItself(t *testing.T) { simulate(t, testFollowerRemovesItself) }
 
 func testFollowerRemovesItself(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	two := one.join(t, false)
 	three := two.join(t, false)
 	eventually(t, "three voters", func() bool { return one.voters() == 3 })
@@ -31,7 +31,7 @@ func testFollowerRemovesItself(t *testing.T) {
 		}
 		return leader != nil
 	})
-	// A member that proposes after its removal waits until the leader refuses that, or for longer.
+	// A member that proposes after its removal waits until the leader rejects that, or for longer.
 	proposed := make(chan kv.Command, 10)
 	f := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
 		proposed <- c

@@ -18,7 +18,7 @@ import (
 func TestFullCluster(t *testing.T) { simulate(t, testFullCluster) }
 
 func testFullCluster(t *testing.T) {
-	configs := foundersOf(t, 3)
+	configs := initialMembersOf(t, 3)
 	var all []*testServer
 	for i, c := range configs {
 		c.QuotaBackendBytes = []int64{100_000_000, 1_000_000, -1}[i]

@@ -26,7 +26,7 @@ func fill(t testing.TB, s *testServer, n, valueBytes int) {
 	}
 }
 
-// BenchmarkLargeRange is what an answer with 100,000 keys costs until gRPC has it: time, and heap for each byte.
+// BenchmarkLargeRange is what a response with 100,000 keys costs until gRPC has it: time, and heap for each byte.
 func BenchmarkLargeRange(b *testing.B) {
 	for _, valueBytes := range []int{16, 256} {
 		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {

@@ -30,7 +30,7 @@ func everything() *pb.RangeRequest {
 	return &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: true}
 }
 
-// TestLargeRanges: an answer that is encoded in parts has exactly what the store's own answer has.
+// TestLargeRanges: a response that is encoded in parts equals the store's own response.
 func TestLargeRanges(t *testing.T) {
 	t.Run("short", func(t *testing.T) { simulate(t, func(t *testing.T) { compareLargeRanges(t, 30) }) })
 	t.Run("long", func(t *testing.T) {
@@ -83,7 +83,7 @@ func compareLargeRanges(t *testing.T, requests int) {
 			r.MaxCreateRevision = random.Int64N(revision)
 		}
 		r.KeysOnly = random.IntN(4) == 0
-		// A call that does not come from gRPC is answered from the store at once.
+		// A call that does not come from gRPC is served from the store at once.
 		want, err := service.Range(context.Background(), r)
 		if err != nil {
 			t.Fatal(err)
@@ -106,8 +106,8 @@ func compareLargeRanges(t *testing.T, requests int) {
 	s.expectNothingHeld(t)
 }
 
-// TestAnswersAreRefusedEarly: without room for a large answer, each way to ask for it is refused, and small requests go
-// on.
+// TestAnswersAreRefusedEarly: without memory for a large response, each way to ask for it is rejected, and small
+// requests go on.
 func TestAnswersAreRefusedEarly(t *testing.T) { simulate(t, testAnswersAreRefusedEarly) }
 
 func testAnswersAreRefusedEarly(t *testing.T) {
@@ -257,22 +257,24 @@ func testLargeRequests(t *testing.T) {
 // expectNothingHeld waits until gRPC has given back what it has sent.
 func (s *testServer) expectNothingHeld(t *testing.T) {
 	t.Helper()
-	for began := time.Now(); s.Budget.Held()|s.Budget.Allocated()|s.Budget.Meter.Streams.Held() != 0; {
+	for started := time.Now(); s.Budget.Held()|s.Budget.Allocated()|s.Budget.Meter.Streams.Held() != 0; {
 		time.Sleep(time.Millisecond)
-		if time.Since(began) > patience {
+		if time.Since(started) > patience {
 			t.Fatalf("%d bytes are held", s.Budget.Held())
 		}
 	}
 }
 
-// TestAnswersThatNobodyTakes: a client that takes nothing holds its answer, and a connection that ends gives it back.
+// TestAnswersThatNobodyTakes: a client that reads nothing holds its response's memory, and a closed connection frees
+// it.
 func TestAnswersThatNobodyTakes(t *testing.T) { simulate(t, testAnswersThatNobodyTakes) }
 
 func testAnswersThatNobodyTakes(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 3000, 1000)
 	conn := dial(t, s.address())
-	// A stream is not read before the program asks for it, and the connection's window is smaller than the answer.
+	// A stream is not read before the application asks for it, and the connection's window is smaller than the
+	// response.
 	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, pb.KV_Range_FullMethodName)
 	if err != nil {
 		t.Fatal(err)
@@ -281,8 +283,8 @@ func testAnswersThatNobodyTakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	stream.CloseSend()
-	for began := time.Now(); s.Budget.Held() < 2<<20; time.Sleep(time.Millisecond) {
-		if time.Since(began) > patience {
+	for started := time.Now(); s.Budget.Held() < 2<<20; time.Sleep(time.Millisecond) {
+		if time.Since(started) > patience {
 			t.Fatalf("%d bytes are held for an answer of 3 MB", s.Budget.Held())
 		}
 	}
@@ -353,7 +355,7 @@ func testCompactionDuringAnswer(t *testing.T) {
 	s.expectNothingHeld(t)
 }
 
-// TestExpectedBytes: the first keys of a range do not say how large the others are, and the answer is still measured
+// TestExpectedBytes: the first keys of a range do not say how large the others are, and the response is still measured
 // right.
 func TestExpectedBytes(t *testing.T) { simulate(t, testExpectedBytes) }
 
@@ -388,7 +390,7 @@ func testExpectedBytes(t *testing.T) {
 	}
 }
 
-// TestRangesAreCounted: each answer counts once, however it was read.
+// TestRangesAreCounted: each response counts once, however it was read.
 func TestRangesAreCounted(t *testing.T) { simulate(t, testRangesAreCounted) }
 
 func testRangesAreCounted(t *testing.T) {

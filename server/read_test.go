@@ -16,18 +16,20 @@ import (
 )
 
 // pairOf returns the configurations of a cluster of two.
-func pairOf(t *testing.T) [2]Config { return [2]Config(foundersOf(t, 2)) }
+func pairOf(t *testing.T) [2]Config { return [2]Config(initialMembersOf(t, 2)) }
 
-// foundersToken is the token of the clusters of foundersOf.
-const foundersToken = "founders"
+// initialClusterToken is the token of the clusters of initialMembersOf.
+const initialClusterToken = "founders"
 
-// foundersOf returns the configurations of members m0, m1, ... that begin a cluster.
-func foundersOf(t *testing.T, n int) (all []Config) {
+// initialMembersOf returns the configurations of members m0, m1, ... that bootstrap a cluster.
+func initialMembersOf(t *testing.T, n int) (all []Config) {
 	var members []Member
 	var ids []uint64
 	for i := range n {
 		urls := []string{"http://" + freeAddress(t)}
-		members = append(members, Member{ID: MemberID(urls, foundersToken), Name: fmt.Sprint("m", i), PeerURLs: urls})
+		members = append(members, Member{
+			ID: MemberID(urls, initialClusterToken), Name: fmt.Sprint("m", i), PeerURLs: urls,
+		})
 		ids = append(ids, members[i].ID)
 	}
 	for _, m := range members {
@@ -40,7 +42,7 @@ func foundersOf(t *testing.T, n int) (all []Config) {
 	return all
 }
 
-// localReads are reads that the server may answer from its own state.
+// localReads are reads that the server may serve from its own state.
 func localReads(s *testServer) map[string]func(context.Context) error {
 	kv, cluster := pb.NewKVClient(s.conn), pb.NewClusterClient(s.conn)
 	local := &pb.RangeRequest{Key: []byte("a"), Serializable: true}
@@ -59,7 +61,7 @@ func localReads(s *testServer) map[string]func(context.Context) error {
 }
 
 // TestNothingOlderAfterAStart: the state on a member's disk is older than what the member has served. When it
-// starts alone, it answers nothing from that state, and says why. When the other member has started, it answers
+// starts alone, it serves nothing from that state, and says why. When the other member has started, it serves
 // everything.
 func TestNothingOlderAfterAStart(t *testing.T) { simulate(t, testNothingOlderAfterAStart) }
 
@@ -144,11 +146,11 @@ func testNothingOlderAfterAStart(t *testing.T) {
 	}
 }
 
-// TestNothingOldFromANewMember: when a new member answers its first read, it has what was there before it joined.
+// TestNothingOldFromANewMember: when a new member serves its first read, it has what was there before it joined.
 func TestNothingOldFromANewMember(t *testing.T) { simulate(t, testNothingOldFromANewMember) }
 
 func testNothingOldFromANewMember(t *testing.T) {
-	one := startFounder(t, nil)
+	one := startInitialMember(t, nil)
 	for i := range 100 {
 		(caller{t, one.conn}).call("Put", fmt.Sprintf(`key: "a" value: "%d"`, i))
 	}

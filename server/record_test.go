@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// recordAs begins a recording. rest returns all of it, when the member has ended it.
+// recordAs starts a recording. rest returns all of it, when the member has ended it.
 func (s *testServer) recordAs(t *testing.T, token string, noValues bool) (rest func() ([]byte, error), err error) {
 	ctx := t.Context()
 	if token != "" {

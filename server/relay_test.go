@@ -59,7 +59,7 @@ func testGRPCOfferingBothProtocols(t *testing.T) {
 	}
 	create(t, second, "k")
 	_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("a")})
-	expectRefused(t, s, clientlimit.Streams, err) // which names the client's address
+	expectRejected(t, s, clientlimit.Streams, err) // which names the client's address
 	cancel()
 	eventually(t, "the cancelled watches to end", func() bool {
 		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},

@@ -16,9 +16,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// recordFolders has this release store what TestReleasedFolders reads: something of everything that servers write,
+// recordDataDirs has this release store what TestReleasedFolders reads: something of everything that servers write,
 // in a snapshot and in the log after it.
-func recordFolders(t *testing.T) {
+func recordDataDirs(t *testing.T) {
 	c := newStored(t, t.TempDir())
 	c.open()
 	cluster := func() pb.ClusterClient { return pb.NewClusterClient(c.conns[0]) }

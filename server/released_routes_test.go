@@ -25,7 +25,7 @@ var services = []grpc.ServiceDesc{
 	grpc_health_v1.Health_ServiceDesc,
 }
 
-// paths are all paths that etcd answers over HTTP, and some more that a server of Balsa might answer.
+// paths are all paths that etcd serves over HTTP, and some more that a Balsa server might serve.
 var paths = []string{
 	"/", "/version", "/metrics", "/health", "/health?serializable=true", "/livez", "/livez?verbose",
 	"/livez/serializable_read",
@@ -53,7 +53,7 @@ func TestReleasedRoutes(t *testing.T) {
 			methods = append(methods, s.StreamName)
 		}
 		for _, m := range methods {
-			if path := "/" + service.ServiceName + "/" + m; answers(t, c.conns[0], path) {
+			if path := "/" + service.ServiceName + "/" + m; isImplemented(t, c.conns[0], path) {
 				lines = append(lines, "gRPC "+path)
 			}
 		}
@@ -71,13 +71,13 @@ func TestReleasedRoutes(t *testing.T) {
 	released.Hold(t, "routes.txt", lines)
 }
 
-// waiting are the methods that answer only what comes on a stream.
+// waiting are the methods that respond only to requests on a stream.
 var waiting = map[string]bool{
 	pb.Watch_Watch_FullMethodName: true, pb.Lease_LeaseKeepAlive_FullMethodName: true,
 }
 
-// answers reports whether a method is implemented. It calls the method with an empty request.
-func answers(t *testing.T, conn *grpc.ClientConn, method string) bool {
+// isImplemented reports whether a method is implemented. It calls the method with an empty request.
+func isImplemented(t *testing.T, conn *grpc.ClientConn, method string) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), storedPatience)
 	defer cancel()

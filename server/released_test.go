@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// stored is a cluster of three whose data folders a release has written. Each member's folder has its name.
+// stored is a cluster of three whose data directories a release has written. Each member's directory has its name.
 type stored struct {
 	t       *testing.T
 	dir     string
@@ -43,7 +43,7 @@ func newStored(t *testing.T, dir string) *stored {
 }
 
 // nowhere is a URL at which no server can be, because no port has that number. What is stored must lead to no
-// server of this machine.
+// server on this host.
 func nowhere(n int) string { return fmt.Sprintf("http://127.0.0.1:%d", 70_000+n) }
 
 // config returns the settings of the member with this name, without its id and its cluster.
@@ -190,7 +190,7 @@ func (c *stored) expect(want string) {
 // the log after it. They go on with new writes, and have them after a restart.
 func TestReleasedFolders(t *testing.T) {
 	if released.Recording() != "" {
-		recordFolders(t)
+		recordDataDirs(t)
 		return
 	}
 	t.Parallel()

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
-// repairableDisk is what the disk of package kv/disk offers to find and repair corruption (ADR 27).
+// repairableDisk is what the disk of package kv/disk provides to find and repair corruption (ADR 27).
 type repairableDisk interface {
 	Corruption() (count uint64, err error)
 	CorruptionFound() <-chan struct{}
@@ -149,7 +149,7 @@ func (s *Server) rebuildStore(ctx context.Context, disk repairableDisk) {
 		if cause == nil || s.config.repair.foundSinceOpen() {
 			return
 		}
-		peers, began := s.rebuildSources(ctx), time.Now()
+		peers, started := s.rebuildSources(ctx), time.Now()
 		if len(peers) == 0 {
 			continue
 		}
@@ -164,7 +164,7 @@ func (s *Server) rebuildStore(ctx context.Context, disk repairableDisk) {
 				`them, restore a backup, or run "balsa data salvage"`, "error", err)
 		}
 		backoff = min(2*backoff, rebuildPauseMax)
-		pause = backoff + time.Since(began)
+		pause = backoff + time.Since(started)
 	}
 }
 

@@ -33,11 +33,11 @@ func nestedOps(n int, op *pb.RequestOp) []*pb.RequestOp {
 	return slices.Repeat([]*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: inner}}}, n)
 }
 
-// withRoom returns the server's KV service with a budget of its own, and the context of a call with that budget.
-func (s *testServer) withRoom(t *testing.T, room int64) (*rpc.KVService, context.Context) {
+// withCapacity returns the server's KV service with a budget of its own, and the context of a call with that budget.
+func (s *testServer) withCapacity(t *testing.T, capacity int64) (*rpc.KVService, context.Context) {
 	m, account := *s.Member, &memory.Account{}
 	m.Budget = &membudget.Budget{}
-	m.Budget.SetRoom(room)
+	m.Budget.SetRoom(capacity)
 	account.Open(&m.Budget.Budget)
 	return &rpc.KVService{Member: &m}, memory.With(t.Context(), account)
 }
@@ -53,7 +53,7 @@ func testLargeResponseOfASmallWrite(t *testing.T) {
 	}
 	before, _ := s.Store.Revision()
 	for _, key := range []string{"k", "new"} {
-		service, ctx := s.withRoom(t, 32<<20)
+		service, ctx := s.withCapacity(t, 32<<20)
 		gets := nestedOps(32, rangeRequestOp(&pb.RangeRequest{Key: []byte(key)}))
 		_, err := service.Txn(ctx, &pb.TxnRequest{Success: slices.Insert(gets, 0, putRequestOp("new", value))})
 		if err = s.Budget.ClientError(err); status.Code(err) != codes.ResourceExhausted ||
@@ -77,7 +77,7 @@ func TestDroppedResponse(t *testing.T) { simulate(t, testDroppedResponse) }
 func testDroppedResponse(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 2000, 1)
-	service, ctx := s.withRoom(t, 200<<10)
+	service, ctx := s.withCapacity(t, 200<<10)
 	service.Store = unmeasured{s.Store}
 	_, err := service.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKv: true})
 	if keys := s.Store.Counts().Keys; err != rpctypes.ErrGRPCTimeout || keys != 0 {

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// TestUnimplemented: a call of a method that no service has is answered with an error that names the method and
+// TestUnimplemented: a call of a method that no service has fails with an error that names the method and
 // Balsa.
 func TestUnimplemented(t *testing.T) { simulate(t, testUnimplemented) }
 
@@ -162,7 +162,7 @@ type testServer struct {
 	corruptDisk *atomic.Bool // see makeDiskCorruptible
 }
 
-// address is where the server answers clients.
+// address is the server's client address.
 func (s *testServer) address() string { return s.Addrs()[0].String() }
 
 // start starts a member and waits until it is ready.

@@ -53,10 +53,10 @@ func TestTranscripts(t *testing.T) {
 
 const firstID = "10276657743932975437" // of testConfig
 
-// sortMembers sorts the members of an answer by their text. The answer has them in the order of their ids, which
+// sortMembers sorts the members of a response by their text. The response has them in the order of their ids, which
 // differ from run to run.
-func sortMembers(answer string) string {
-	parts := strings.Split(answer, " members:")
+func sortMembers(resp string) string {
+	parts := strings.Split(resp, " members:")
 	slices.Sort(parts[1:])
 	return strings.Join(parts, " members:")
 }
@@ -96,13 +96,13 @@ func messageOf(t testing.TB, d protoreflect.MessageDescriptor) proto.Message {
 	return found.New().Interface()
 }
 
-// caller makes calls and writes their answers down.
+// caller makes calls and records their responses.
 type caller struct {
 	t    testing.TB
 	conn *grpc.ClientConn
 }
 
-// call makes one call, with metadata in pairs, and returns its answer or its error as text.
+// call makes one call, with metadata in pairs, and returns its response or its error as text.
 func (c caller) call(method, request string, md ...string) string {
 	c.t.Helper()
 	full, in, out := messagesOf(c.t, method)

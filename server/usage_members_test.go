@@ -83,7 +83,7 @@ func (s *testServer) awaitStates(t *testing.T, what string, holds func(*usagepb.
 	})
 }
 
-// TestPage: a page answers where nothing else does. It gets the calls, also if other clients over HTTP do not, and
+// TestPage: a page is served where nothing else is. It gets the calls, also if other clients over HTTP do not, and
 // pages of other sites can make none.
 func TestPage(t *testing.T) { simulate(t, testPage) }
 

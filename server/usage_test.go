@@ -71,7 +71,7 @@ func testUsage(t *testing.T) {
 	}
 }
 
-// TestRequestsOfClients: a request is reported soon after a member has answered it.
+// TestRequestsOfClients: a request is reported soon after a member has served it.
 func TestRequestsOfClients(t *testing.T) { simulate(t, testRequestsOfClients) }
 
 func testRequestsOfClients(t *testing.T) {
@@ -101,7 +101,7 @@ func testRequestsOfClients(t *testing.T) {
 	}
 }
 
-// TestSpaceIsRemembered: a client that asks again soon gets the same answer, and only few answers are kept.
+// TestSpaceIsRemembered: a client that asks again soon gets the same response, and only a few responses are kept.
 func TestSpaceIsRemembered(t *testing.T) { simulate(t, testSpaceIsRemembered) }
 
 func testSpaceIsRemembered(t *testing.T) {
@@ -131,7 +131,7 @@ func testSpaceIsRemembered(t *testing.T) {
 	if len(u.Spaces) != rpc.SpacesMax {
 		t.Errorf("%d answers are kept", len(u.Spaces))
 	}
-	// Other calls wait while an answer is made, and can give up.
+	// Other calls wait while a response is computed, and can give up.
 	u.Turn <- struct{}{}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

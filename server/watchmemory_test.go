@@ -69,7 +69,7 @@ func writeMany(t *testing.T, s *testServer, lease int64, keys, keyBytes int) {
 func TestKeysOfALargeLease(t *testing.T) { simulate(t, testKeysOfALargeLease) }
 
 func testKeysOfALargeLease(t *testing.T) {
-	leader := startFounder(t, nil)
+	leader := startInitialMember(t, nil)
 	follower := leader.join(t, false)
 	eventually(t, "two voters", func() bool { return leader.voters() == 2 })
 	id := newHolder(t, leader).grant(600)
