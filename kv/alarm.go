@@ -87,9 +87,9 @@ func (a *alarms) ask(r *AlarmRequest) error {
 	return nil
 }
 
-// refuse returns the error with which the alarms answer a command, or nil. The texts are etcd's, and so is what
+// reject returns the error with which the alarms reject a command, or nil. The texts are etcd's, and so is what
 // they forbid.
-func (a *alarms) refuse(c *Command) error {
+func (a *alarms) reject(c *Command) error {
 	if len(a.on) == 0 {
 		return nil
 	}
@@ -150,7 +150,7 @@ func (s *Store) AlarmIs(r AlarmRequest) bool {
 	return s.shownAlarms().after(&r) == s.shownAlarms().on[r.Alarm]
 }
 
-// Refuses returns the error with which the alarms that are on would answer the command, ErrNoSpace or ErrCorrupt,
+// Refuses returns the error with which the active alarms would reject the command, ErrNoSpace or ErrCorrupt,
 // or nil.
 func (s *Store) Refuses(c Command) error {
 	if !s.glance.alarmed.Load() {
@@ -158,7 +158,7 @@ func (s *Store) Refuses(c Command) error {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.shownAlarms().refuse(&c)
+	return s.shownAlarms().reject(&c)
 }
 
 // leaseGrowth is what a lease counts for in Growth.

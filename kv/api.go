@@ -48,7 +48,7 @@ const (
 	SortByValue
 )
 
-// RangeResponse answers RangeRequest. Revision is the store's at the time, not the one asked for.
+// RangeResponse is the response to RangeRequest. Revision is the store's at the time, not the one asked for.
 type RangeResponse struct {
 	Revision int64
 	KVs      []KeyValue
@@ -65,7 +65,7 @@ type PutRequest struct {
 	IgnoreLease bool // keep the lease
 }
 
-// PutResponse answers PutRequest.
+// PutResponse is the response to PutRequest.
 type PutResponse struct {
 	Revision int64
 	PrevKV   *KeyValue
@@ -77,7 +77,7 @@ type DeleteRangeRequest struct {
 	PrevKV        bool
 }
 
-// DeleteRangeResponse answers DeleteRangeRequest.
+// DeleteRangeResponse is the response to DeleteRangeRequest.
 type DeleteRangeResponse struct {
 	Revision int64
 	Deleted  int64
@@ -130,7 +130,7 @@ type TxnRequest struct {
 	Success, Failure []Op
 }
 
-// OpResponse answers an Op; the same field is set.
+// OpResponse is the response to an Op; the same field is set.
 type OpResponse struct {
 	Range       *RangeResponse
 	Put         *PutResponse
@@ -138,7 +138,7 @@ type OpResponse struct {
 	Txn         *TxnResponse
 }
 
-// TxnResponse answers TxnRequest.
+// TxnResponse is the response to TxnRequest.
 type TxnResponse struct {
 	Revision  int64
 	Succeeded bool
@@ -150,7 +150,7 @@ type CompactRequest struct {
 	Revision int64
 }
 
-// CompactResponse answers CompactRequest.
+// CompactResponse is the response to CompactRequest.
 type CompactResponse struct {
 	Revision int64
 }
@@ -161,7 +161,7 @@ type LeaseGrantRequest struct {
 	TTL int64 // in seconds, at least 1
 }
 
-// LeaseGrantResponse answers LeaseGrantRequest, which changes no revision.
+// LeaseGrantResponse is the response to LeaseGrantRequest, which changes no revision.
 type LeaseGrantResponse struct {
 	Revision int64
 }
@@ -170,20 +170,20 @@ type LeaseGrantResponse struct {
 type LeaseRevokeRequest struct {
 	ID     int64
 	Grant  uint64 // if not 0: only if the lease is still of this grant (Lease.Grant)
-	Keeper uint64 // if not 0: only while this is the token of the keeper (Keeper.Token)
+	Keeper uint64 // if not 0: only while this is the primary lessor's token (Keeper.Token)
 }
 
-// LeaseRevokeResponse answers LeaseRevokeRequest.
+// LeaseRevokeResponse is the response to LeaseRevokeRequest.
 type LeaseRevokeResponse struct {
 	Revision int64
 }
 
-// KeepLeasesRequest makes a member the keeper of the leases. Only the keeper renews leases and ends those whose
-// time is over.
+// KeepLeasesRequest makes a member the primary lessor. Only the primary renews leases and revokes those that
+// have expired.
 type KeepLeasesRequest struct {
 	Member uint64
 	Token  uint64 // drawn by the member for this attempt, never 0
-	After  uint64 // the token of the keeper that it replaces, 0 for none; refused if the keeper is another by now
+	After  uint64 // the previous primary's token, 0 for none; rejected if the primary has changed
 }
 
 // Lease is a lease as it was granted.
@@ -192,7 +192,7 @@ type Lease struct {
 	Grant   uint64 // the number of its grant, from 1; a later grant, even of the same id, has a higher one
 }
 
-// Keeper is the member that keeps the leases.
+// Keeper is the primary lessor: the member that renews and expires leases.
 type Keeper struct {
 	Member, Token uint64
 }
@@ -234,12 +234,12 @@ type Command struct {
 
 	// Caller is who asks for the command. It is set while authentication is on (Store.Auth), and nil otherwise, or if
 	// the server itself asks. Rights may change on the way through the log, so that the store checks them again when it
-	// executes the command: see Permits.
+	// applies the command: see Permits.
 	Caller *auth.Caller
 }
 
-// Response answers a Command: Err is one of this package's errors or, about users and rights, of package auth, or the
-// field of the command's kind is set.
+// Response is the result of a Command: Err is one of this package's errors or, about users and rights, of package auth,
+// or the field of the command's kind is set.
 type Response struct {
 	Put         *PutResponse
 	DeleteRange *DeleteRangeResponse

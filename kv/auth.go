@@ -21,14 +21,14 @@ func (s *Store) Auth() *auth.State {
 	return nobody
 }
 
-// Permits returns nil if Command.Caller may have the command executed, or if authentication is off. A server asks
-// before it proposes a command, so that nobody fills the log with what is refused. But only the answer to the command
-// counts: this member may lag, and there may be a lease with keys that the caller may not write.
+// Permits returns nil if Command.Caller may run the command, or if authentication is off. A server asks
+// before it proposes a command, so that nobody fills the log with commands that will be rejected. But only the response
+// to the command counts: this member may lag, and there may be a lease with keys that the caller may not write.
 //
 // The rules are etcd's:
 //   - Put, DeleteRange and Txn need the rights to all that they read and write, previous values and both branches of a
 //     transaction among it. A put under a lease also needs the right to write all keys of that lease.
-//   - LeaseRevoke needs the right to write all keys of the lease. The keeper of the leases needs none.
+//   - LeaseRevoke needs the right to write all keys of the lease. The primary lessor needs none.
 //   - LeaseGrant needs to be a user's.
 //   - Auth needs role root, and so do Compact and Alarm if they have a Caller. Without one it is the server that asks.
 //   - Everything else is for everybody.
@@ -40,7 +40,7 @@ func Permits(a *auth.State, c *Command) error {
 func (v *view) permits(c *Command) error {
 	s := v.s
 	if s.auth == nil {
-		s.auth = nobody // also if the command is refused, because the log has it: see Level
+		s.auth = nobody // also if the command is rejected, because the log has it: see Level
 	}
 	if !s.auth.Enabled() {
 		return nil // without an allocation

@@ -45,7 +45,8 @@ func open(t *testing.T, s *Store) {
 	s.show()
 }
 
-// authCommand changes users and rights. Mostly authentication is off, because many commands are refused while it is on.
+// authCommand changes users and rights. Mostly authentication is off, because many commands are rejected while it is
+// on.
 func (g *generator) authCommand() Command {
 	if g.chance(3) {
 		return by(auth.Root, users(auth.Change{Op: auth.Disable}))

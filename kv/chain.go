@@ -147,7 +147,7 @@ func (h *history) push(v version) {
 	h.bytes += v.bytes()
 }
 
-// find returns the place of the newest version that is not newer than the revision, and false if there is none.
+// find returns the position of the newest version that is not newer than the revision, and false if there is none.
 func (h *history) find(revision int64) (block, i int, ok bool) {
 	block = sort.Search(len(h.blocks), func(i int) bool { return h.blocks[i][0].mod > revision }) - 1
 	if block < 0 {
@@ -158,7 +158,7 @@ func (h *history) find(revision int64) (block, i int, ok bool) {
 	return block, i, true
 }
 
-// seek returns the place of the oldest version that was made at the moment or later. The place is beyond the end
+// seek returns the position of the oldest version that was made at the moment or later. The position is beyond the end
 // if there is none.
 func (h *history) seek(m moment) (block, i int) {
 	block = sort.Search(len(h.blocks), func(i int) bool {
@@ -189,7 +189,7 @@ func (h *history) trim(floor int64, enough int) (freed int64, versions int) {
 	return h.dropUpTo(block, i, enough)
 }
 
-// dropUpTo drops what comes before a place. If that is more than enough versions, it drops only as many whole
+// dropUpTo drops what comes before a position. If that is more than enough versions, it drops only as many whole
 // blocks as it takes.
 func (h *history) dropUpTo(block, i, enough int) (freed int64, versions int) {
 	n := 0

@@ -14,7 +14,7 @@ type Limits struct {
 	TxnOpsMax int
 }
 
-// Check returns the error that etcd answers the command with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the command before it looks at the data, or nil.
 func (c Command) Check(limits Limits) error {
 	if err := c.checkKind(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func exactlyOne(set ...bool) error {
 	return nil
 }
 
-// Check returns the error that etcd answers the request with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the request before it looks at the data, or nil.
 func (r *RangeRequest) Check() error {
 	if len(r.Key) == 0 {
 		return ErrEmptyKey
@@ -69,7 +69,7 @@ func (r *RangeRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd answers the request with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the request before it looks at the data, or nil.
 func (r *PutRequest) Check() error {
 	switch {
 	case len(r.Key) == 0:
@@ -82,7 +82,7 @@ func (r *PutRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd answers the request with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the request before it looks at the data, or nil.
 func (r *DeleteRangeRequest) Check() error {
 	if len(r.Key) == 0 {
 		return ErrEmptyKey
@@ -90,7 +90,7 @@ func (r *DeleteRangeRequest) Check() error {
 	return nil
 }
 
-// Check returns the error that etcd answers the request with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the request before it looks at the data, or nil.
 func (r *TxnRequest) Check(limits Limits) error {
 	opsMax := limits.TxnOpsMax
 	if opsMax == 0 {
@@ -125,7 +125,7 @@ func mayConflict(ops []Op) bool {
 	return false
 }
 
-// Check returns the error that etcd answers the request with before it looks at the data, or nil.
+// Check returns the error that etcd returns for the request before it looks at the data, or nil.
 func (r *LeaseGrantRequest) Check() error {
 	switch {
 	case r.TTL > leaseTTLMax:
@@ -198,7 +198,7 @@ func (c *Compare) check() error {
 
 func (o *Op) check(opsMax, depthMax int) error {
 	if *o == (Op{}) {
-		return ErrKeyNotFound // sic: etcd's answer
+		return ErrKeyNotFound // sic: etcd returns this
 	}
 	if err := exactlyOne(o.Range != nil, o.Put != nil, o.DeleteRange != nil, o.Txn != nil); err != nil {
 		return err
@@ -215,8 +215,8 @@ func (o *Op) check(opsMax, depthMax int) error {
 	}
 }
 
-// checkDuplicates refuses operations that put a key twice, or put a key that they delete. It returns what they put
-// and delete. It accepts and refuses exactly what etcd does, which is not quite what one would expect:
+// checkDuplicates rejects operations that put a key twice, or put a key that they delete. It returns what they put
+// and delete. It accepts and rejects exactly what etcd does, which is not quite what one would expect:
 //   - Both branches of one nested transaction may put the same key. Only one of them will run.
 //   - A put in one nested transaction and a delete in a later one at the same level pass. The other way round they
 //     fail.
@@ -300,7 +300,7 @@ func (s *intervals) add(key, rangeEnd []byte) {
 }
 
 func (s *intervals) addInterval(begin, end string) {
-	// Merge the intervals that overlap or touch this one: at most one that begins before it, and all that begin
+	// Merge the intervals that overlap or touch this one: at most one that starts before it, and all that start
 	// inside it.
 	var swallowed []string
 	s.ends.Descend(begin, func(b, e string) bool {

@@ -9,7 +9,7 @@ import (
 )
 
 // docs/internals/formats.md describes the bytes of a command. Fields that are zero are left out, and flags say which
-// fields are there. So a decoder that does not know a flag refuses the command, and does not misread it.
+// fields are there. So a decoder that does not know a flag rejects the command, and does not misread it.
 const commandFormat = 1
 
 // The kinds of commands.
@@ -278,7 +278,7 @@ func appendAlarmRequest(b []byte, r *AlarmRequest) []byte {
 
 // UnmarshalBinary reads a command from all of b. From then on the command's keys and values refer to b.
 //
-// Bytes that this version of Balsa does not understand are an error, and not a command that is refused. Members
+// Bytes that this version of Balsa does not understand are an error, and not a command that is rejected. Members
 // that understand them apply the command. A member that does not must stop before its state differs.
 func (c *Command) UnmarshalBinary(b []byte) error {
 	d := decoder{rest: b}

@@ -2,7 +2,7 @@ package kv
 
 import "fmt"
 
-// A compaction takes effect at once, by its revision alone: from then on, every member refuses older revisions.
+// A compaction takes effect at once, by its revision alone: from then on, every member rejects older revisions.
 // What the compaction makes superfluous is freed later, a little with each batch that is applied and with each
 // call of Trim. How far that has come shows only in Size.
 

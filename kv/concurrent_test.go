@@ -129,7 +129,7 @@ func TestApplyLetsReadersIn(t *testing.T) {
 	})
 	n := 0
 	s.Apply(func(yield func(balsa.Entry[Command, Response]) bool) {
-		until := time.Now().Add(30 * time.Second) // the machine may have something else to do than the reader
+		until := time.Now().Add(30 * time.Second) // a busy host may not schedule the reader
 		for begun.Store(true); !read.Load() && time.Now().Before(until); n++ {
 			runtime.Gosched()
 			yield(balsa.Entry[Command, Response]{Command: del("nothing")})

@@ -32,16 +32,16 @@ func (s *Store) Counts() Counts {
 	return c
 }
 
-// Observe has f called with each command that is applied, the error with which it was refused, and how long it
+// Observe has f called with each command that is applied, the error with which it was rejected, and how long it
 // took. It is set before the store is given to a node. f must not block or call the store, and keeps nothing of
 // the command.
-func (s *Store) Observe(f func(c Command, refused error, took time.Duration)) { s.observer = f }
+func (s *Store) Observe(f func(c Command, rejection error, took time.Duration)) { s.observer = f }
 
-// observe reports a command to the observer. The times are counted from began, the beginning of the batch. The command
+// observe reports a command to the observer. The times are counted from began, the start of the batch. The command
 // before this one ended at previous, and this one ends at the time that observe returns. So the clock is read once for
 // each command, and only the monotonic clock: time.Now would read the wall clock too. The clock decides nothing here.
-func (s *Store) observe(c Command, refused error, began time.Time, previous time.Duration) time.Duration {
+func (s *Store) observe(c Command, rejection error, began time.Time, previous time.Duration) time.Duration {
 	ended := time.Since(began)
-	s.observer(c, refused, ended-previous)
+	s.observer(c, rejection, ended-previous)
 	return ended
 }

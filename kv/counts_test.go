@@ -9,15 +9,15 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// TestCounts: a store knows how many keys it has, also after a restore, and tells an observer of each command.
+// TestCounts: a store knows how many keys it has, also after a restore, and notifies an observer of each command.
 func TestCounts(t *testing.T) {
 	s := New()
-	var refused []error
+	var rejections []error
 	s.Observe(func(_ Command, err error, took time.Duration) {
 		if took < 0 {
 			t.Errorf("a command took %v", took)
 		}
-		refused = append(refused, err)
+		rejections = append(rejections, err)
 	})
 	a, b := &PutRequest{Key: []byte("a"), Value: []byte("12")}, &PutRequest{Key: []byte("b")}
 	commands := []Command{
@@ -41,13 +41,13 @@ func TestCounts(t *testing.T) {
 	if got := s.Counts(); got != want {
 		t.Errorf("%+v, not %+v", got, want)
 	}
-	for i, err := range refused {
+	for i, err := range rejections {
 		if (i == 5) != errors.Is(err, ErrLeaseNotFound) {
 			t.Errorf("command %d: %v", i, err)
 		}
 	}
-	if len(refused) != len(commands) {
-		t.Errorf("told of %d commands, not %d", len(refused), len(commands))
+	if len(rejections) != len(commands) {
+		t.Errorf("told of %d commands, not %d", len(rejections), len(commands))
 	}
 	write, err := s.Snapshot()
 	var snapshot bytes.Buffer

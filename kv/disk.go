@@ -33,7 +33,7 @@ type Disk interface {
 	// Trimmed is the sum of Stored.Bytes of the versions that Trim has removed.
 	Trimmed() int64
 
-	// Successor returns an empty disk that can take the place of this one. It is the only one.
+	// Successor returns an empty disk that can replace this one. It is the only one.
 	Successor() (Disk, error)
 	// Succeed makes a Successor durable, with all that was committed to it. From then on it is what a start opens.
 	// The disk before it can still be read until it is closed. A Successor that is closed, or that a crash ends,

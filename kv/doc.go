@@ -62,11 +62,12 @@
 // its start or on top of a snapshot.
 //
 // Open opens a store whose keys, with all their versions, are on a Disk. Package kv/disk implements one. Such a store
-// can be much larger than memory, and resumes from the disk at startup. Both kinds run the same code, except for the
-// files ondisk*.go, recent*.go, parts.go and shown.go, and are tested against each other. At the end of a batch of
-// commands, readers see all of it at once: keys, leases, users, alarms and members. The disk gets the changes together
-// with the applied index: package kv/disk in bulk, and any other Disk after each batch. Readers use the disk without
-// the store's lock. A command that changes more than a few MiB is committed in parts, and is still atomic.
+// can be much larger than memory, and resumes from the disk at startup. The two kinds share most code, and are tested
+// against each other. The on-disk code is mainly in ondisk*.go, recent*.go, parts.go and shown.go; many shared files
+// also branch on the kind. At the end of a batch of commands, readers see all of it at once: keys, leases, users,
+// alarms and members. The disk gets the changes together with the applied index: package kv/disk in bulk, and any other
+// Disk after each batch. Readers use the disk without the store's lock. A command that changes more than a few MiB is
+// committed in parts, and is still atomic.
 //
 // # Responses
 //

@@ -3,7 +3,7 @@ package kv
 import "errors"
 
 // These are the errors that clients of etcd know, word for word, because clients recognise them by their text. A
-// command or request that is answered with one of them has changed nothing.
+// command or request that fails with one of them has changed nothing.
 var (
 	// ErrEmptyKey: a request without a key.
 	ErrEmptyKey = errors.New("etcdserver: key is not provided")
@@ -41,10 +41,10 @@ var (
 	ErrInvalidCompare = errors.New("kv: compare with an unknown result or target")
 	// ErrInvalidCommand: a Command that does not set exactly one field, or an Op that sets several.
 	ErrInvalidCommand = errors.New("kv: command must specify exactly one operation")
-	// ErrInvalidLease: a grant without an id or a time to live, or a keeper of the leases without a member or a
+	// ErrInvalidLease: a grant without an id or a time to live, or a primary lessor without a member or a
 	// new token.
 	ErrInvalidLease = errors.New("kv: lease without an ID or a TTL, or lessor without a member or a new token")
-	// ErrNotKeeper: another member keeps the leases by now.
+	// ErrNotKeeper: the primary lessor is now another member.
 	ErrNotKeeper = errors.New("kv: another member is the primary lessor")
 	// ErrInvalidAlarm: an alarm that is neither AlarmNoSpace nor AlarmCorrupt.
 	ErrInvalidAlarm = errors.New("kv: alarm of an unknown type")

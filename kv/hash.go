@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/keyvalue"
 )
 
-// HashKVResponse is the answer of HashKV.
+// HashKVResponse is the response of HashKV.
 type HashKVResponse struct {
 	Hash            uint32
 	HashRevision    int64 // the revision that was hashed
@@ -112,8 +112,8 @@ func (h *hashed) appendEtcd(b []byte) []byte {
 		b = append(b, 't')
 		return new(Version).AppendKeyValue(b, h.key)
 	}
-	told := h.told()
-	return told.AppendKeyValue(b, h.key)
+	exported := h.toVersion()
+	return exported.AppendKeyValue(b, h.key)
 }
 
 // AppendKeyValue appends the protocol buffer of the key with this version: etcd's mvccpb.KeyValue.
@@ -131,7 +131,7 @@ func (s *Store) Hash() uint32 {
 	kv, err := p.view.hashKV(0)
 	if err != nil {
 		// The latest revision is never compacted, so a disk has failed or is closed, and the member stops. Members
-		// compare themselves by HashKV, which returns the error, so this is not taken for damaged data.
+		// compare themselves by HashKV, which returns the error, so this is not taken for corrupt data.
 		return 0
 	}
 	writeNumbers(sum, uint64(kv.Hash), uint64(kv.Revision), uint64(kv.CompactRevision))

@@ -84,7 +84,7 @@ func TestHashKVIsEtcds(t *testing.T) {
 	}
 }
 
-// TestHashKVAfterTheLastDelete compares with what an etcd 3.7.3 answered, which leaves out a delete at the last
+// TestHashKVAfterTheLastDelete compares with what an etcd 3.7.3 returned, which leaves out a delete at the last
 // compaction.
 func TestHashKVAfterTheLastDelete(t *testing.T) {
 	s := New()

@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// Event is one change of a key, as watchers are told of it. Its values belong to the store and must not be
+// Event is one change of a key, as watchers receive it. Its values belong to the store and must not be
 // changed.
 //
 // Now is the version that the change made. For a delete it has only a ModRevision. Before is the version at the
@@ -77,11 +77,11 @@ func (v *view) events(from, to, thinned int64, previous Previous, visit func(*Ev
 		for end < changes.len && changes.at(end).revision == revision {
 			end++
 		}
-		tell := v.revisionEvents
+		emit := v.revisionEvents
 		if revision == thinned {
-			tell = v.compactedEvents
+			emit = v.compactedEvents
 		}
-		if !tell(&changes, i, end, visit) {
+		if !emit(&changes, i, end, visit) {
 			return
 		}
 		if i = end; n%scanChunk == 0 {
@@ -95,10 +95,10 @@ func (v *view) revisionEvents(changes *changeLog, first, end int, visit func(*Ev
 	for i := first; i < end; i++ {
 		c := changes.at(i)
 		ver := c.chain.made(moment{c.revision, int32(i - first)})
-		e := Event{Key: c.chain.key, Now: ver.told()}
+		e := Event{Key: c.chain.key, Now: ver.toVersion()}
 		// A transaction can delete a key and put it anew. There is no version before a put that creates the key.
 		if before := c.chain.at(c.revision - 1); before != nil && ver.number != 1 {
-			e.Before = before.told()
+			e.Before = before.toVersion()
 		}
 		if !visit(&e) {
 			return false
@@ -127,7 +127,7 @@ func (v *view) compactedEvents(changes *changeLog, first, end int, visit func(*E
 	}
 	slices.SortFunc(all, func(a, b made) int { return cmp.Compare(a.sub, b.sub) })
 	for _, m := range all {
-		if !visit(&Event{Key: m.key, Now: m.told()}) {
+		if !visit(&Event{Key: m.key, Now: m.toVersion()}) {
 			return false
 		}
 	}
@@ -145,8 +145,8 @@ func (c *chain) made(m moment) *version {
 	return nil
 }
 
-// told returns the version in the form in which watchers get it.
-func (v *version) told() Version {
+// toVersion returns the version in the form in which watchers get it.
+func (v *version) toVersion() Version {
 	return Version{
 		Value:          v.value[:len(v.value):len(v.value)],
 		CreateRevision: v.create,
@@ -174,7 +174,7 @@ type follower struct {
 	keys *index // the index of the state that it has read; a Restore makes another one
 }
 
-// Follow returns a Follower that begins after the store's current revision.
+// Follow returns a Follower that starts after the store's current revision.
 func (s *Store) Follow() Follower {
 	v := s.begin()
 	defer v.end()
@@ -206,7 +206,7 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 	return f.at, cmp.Or(err, v.err)
 }
 
-// Notify has the store put a token into c, if there is room, after each batch of commands and each Restore,
+// Notify has the store put a token into c, if c is not full, after each batch of commands and each Restore,
 // because there may be something new to read.
 func (s *Store) Notify(c chan<- struct{}) {
 	s.mu.Lock()

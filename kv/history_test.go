@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// events are what watchers are told about the revisions: the changes that etcd has on disk for them.
+// events are what watchers receive for the revisions: the changes that etcd has on disk for them.
 func (m *model) events(from, to int64) (events []Event) {
 	for _, c := range m.disk {
 		if c.main < from || c.main > to {
@@ -18,17 +18,17 @@ func (m *model) events(from, to int64) (events []Event) {
 		}
 		e := Event{Key: c.key, Now: Version{ModRevision: c.main}}
 		if !c.deleted {
-			e.Now = toldOf(c.kv)
+			e.Now = eventVersionOf(c.kv)
 		}
 		if before, ok := m.state(c.main - 1)[c.key]; ok && c.main > m.compacted && e.Now.Version != 1 {
-			e.Before = toldOf(before)
+			e.Before = eventVersionOf(before)
 		}
 		events = append(events, e)
 	}
 	return events
 }
 
-func toldOf(kv KeyValue) Version {
+func eventVersionOf(kv KeyValue) Version {
 	return Version{kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease}
 }
 
@@ -104,7 +104,7 @@ func TestNotify(t *testing.T) {
 	<-c
 }
 
-// TestFollower: a follower is told every change once, whatever is compacted meanwhile.
+// TestFollower: a follower receives every change once, whatever is compacted meanwhile.
 func TestFollower(t *testing.T) {
 	for seed := range int64(30) {
 		follow(t, seed, New(), func() {})

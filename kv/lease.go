@@ -10,7 +10,7 @@ import (
 const leaseTTLMax = 9_000_000_000
 
 // leases is what the store knows about leases: which there are, which keys are attached to them, and which member
-// keeps them. It does not have the time that is left of a lease. The log has no clock, so the keeper counts the
+// keeps them. It does not have the time that is left of a lease. The log has no clock, so the primary lessor counts the
 // time, and revokes the lease when it is over.
 type leases struct {
 	leaseTable
@@ -171,7 +171,7 @@ func (s *Store) Lease(id int64) (Lease, bool) {
 }
 
 // LeasesAfter returns the first n leases that were granted after a grant, in the order in which they were granted.
-// Grant 0 stands for the beginning. Commands wait meanwhile, so ask for a few hundred, and then for those after
+// Grant 0 starts at the first lease. Commands wait meanwhile, so ask for a few hundred, and then for those after
 // the last one.
 func (s *Store) LeasesAfter(grant uint64, n int) []Lease {
 	s.mu.RLock()
@@ -240,7 +240,7 @@ func (s *Store) VisitLeaseKeys(id int64, visit func(key string) bool) {
 	})
 }
 
-// Keeper returns which member keeps the leases. It is zero if there has never been a keeper.
+// Keeper returns the primary lessor. It is zero if there has never been one.
 func (s *Store) Keeper() Keeper {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

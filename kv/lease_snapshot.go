@@ -5,7 +5,7 @@ import "encoding/binary"
 // The leases block has the leases without their keys. The keys' latest versions say to which lease they are
 // attached.
 
-// empty reports whether there has never been a lease or a keeper. Then a snapshot has no leases block, so that
+// empty reports whether there has never been a lease or a primary lessor. Then a snapshot has no leases block, so that
 // members that do not know leases can read it.
 func (t *leaseTable) empty() bool { return t.granted == 0 && t.keeper == Keeper{} }
 

@@ -25,7 +25,7 @@ func putUnder(lease int64, key string) Command {
 	return Command{Put: &PutRequest{Key: b(key), Lease: lease}}
 }
 
-// leasesOf is what the store reports about its leases: "id/ttl#grant[keys]" for each, and the keeper.
+// leasesOf is what the store reports about its leases: "id/ttl#grant[keys]" for each, and the primary lessor.
 func leasesOf(s *Store) string {
 	var words []string
 	for _, l := range s.LeasesAfter(0, 1000) {
@@ -201,7 +201,7 @@ func leaseKeysDuringApply(t *testing.T, s *Store, rounds int) {
 		detach.Success = append(detach.Success, putOp(key, ""))
 	}
 	mustApply(s, grant(1, 1))
-	until := time.Now().Add(time.Minute) // the machine may have something else to do than the readers
+	until := time.Now().Add(time.Minute) // a busy host may not schedule the readers
 	for round := 0; round < rounds || !readMeanwhile.Load() && time.Now().Before(until); round++ {
 		batch := []Command{txn(attach), del("k", "l"), txn(attach), txn(detach), txn(attach)}
 		s.Apply(slices.Values(entries(batch)))

@@ -14,7 +14,7 @@ func TestLevel(t *testing.T) {
 		want    int
 	}
 	for _, steps := range [][]step{{
-		{Command{Put: &PutRequest{Key: []byte("a"), Lease: 7}}, 1}, // which is refused: there is no lease
+		{Command{Put: &PutRequest{Key: []byte("a"), Lease: 7}}, 1}, // which is rejected: there is no lease
 		{Command{LeaseRevoke: &LeaseRevokeRequest{ID: 7}}, 1},
 		{Command{LeaseGrant: &LeaseGrantRequest{ID: 7, TTL: 60}}, 2},
 		{Command{LeaseRevoke: &LeaseRevokeRequest{ID: 7}}, 2},

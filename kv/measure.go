@@ -33,7 +33,7 @@ const encodedKeyBytes = 64
 type dryRun struct {
 	ctx      context.Context
 	s        *Store
-	view     view // begun by the first read, so that a plain write takes no lock
+	view     view // opened by the first read, so that a plain write takes no lock
 	bytesMax int64
 	responseSize
 
@@ -116,7 +116,7 @@ func (m *dryRun) scan(r RangeRequest) *largest {
 		}
 		sizes.add(key, value)
 		left--
-		// Keys beyond those that are held take the place of others, so the sum no longer says what is needed.
+		// Keys beyond those that are held evict others, so the sum no longer says what is needed.
 		return left > 0 && (sizes.n > held || sizes.bytes+sizes.n*keyValueBytes <= m.bytesMax-m.built-m.encoded)
 	}
 	m.view.scan(r.Key, r.RangeEnd, m.view.revisionOf(&r), false, func(c *chain, ver *version) bool {

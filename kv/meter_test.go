@@ -14,12 +14,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 )
 
-// accountOf returns an account with so much room, and a context that has it. Small accounts may exceed their room, so
-// this one begins with a charge that is not small.
-func accountOf(t *testing.T, room int64) (context.Context, func() (charged int64)) {
+// accountOf returns an account with the given limit, and a context that has it. Small accounts may exceed their limit,
+// so this one starts with a charge that is not small.
+func accountOf(t *testing.T, capacity int64) (context.Context, func() (charged int64)) {
 	const first = 1 << 20
 	budget, account := &memory.Budget{}, &memory.Account{}
-	budget.SetRoom(first + room)
+	budget.SetRoom(first + capacity)
 	account.Open(budget)
 	if err := account.Take(first); err != nil {
 		t.Fatal(err)
@@ -68,8 +68,8 @@ func TestResponsesDoNotChangeTheState(t *testing.T) {
 				c.Put.Value = make([]byte, g.Intn(2*chargeStep))
 			}
 			built, _ := short.Measure(t.Context(), Op{Put: c.Put, DeleteRange: c.DeleteRange, Txn: c.Txn}, 1<<40)
-			room := g.Int63n(4 * chargeStep)
-			ctx, _ := accountOf(t, room)
+			capacity := g.Int63n(4 * chargeStep)
+			ctx, _ := accountOf(t, capacity)
 			wanted := applyOne(want, c)
 			skipped, _ := applyMetered(unread, c, meter{unread: true})
 			got, dropped := applyMetered(short, c, meter{ctx: ctx})
@@ -80,7 +80,7 @@ func TestResponsesDoNotChangeTheState(t *testing.T) {
 			if dropped != nil {
 				drops++
 			}
-			if dropped != nil && built <= room && !deletes(c.Txn) { // a delete moves other keys within a limit
+			if dropped != nil && built <= capacity && !deletes(c.Txn) { // a delete moves other keys within a limit
 				t.Fatalf("seed %d, step %d: %s: %d bytes were measured: %v", seed, step, show(c), built, dropped)
 			}
 		}
@@ -98,7 +98,8 @@ func deletes(t *TxnRequest) bool {
 		func(o Op) bool { return o.DeleteRange != nil || deletes(o.Txn) })
 }
 
-// TestResponsesAreCharged: each way to read values is charged, fails without room, and is measured without reading one.
+// TestResponsesAreCharged: each way to read values is charged, fails over the limit, and is measured without reading
+// one.
 func TestResponsesAreCharged(t *testing.T) {
 	const keys = 10
 	all := RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
@@ -119,17 +120,17 @@ func TestResponsesAreCharged(t *testing.T) {
 		"a nested txn":       {txnOp(TxnRequest{Success: []Op{txnOp(TxnRequest{Success: []Op{{Range: &all}}})}}), keys},
 		"reads of a new key": {txnOp(TxnRequest{Success: []Op{fresh, getOp("new", 0), {Range: &all}}}), keys + 2},
 	} {
-		for _, room := range []int64{c.values*largeBytes - 2*chargeStep, (c.values + 1) * largeBytes} {
-			t.Run(fmt.Sprint(name, " with ", room), func(t *testing.T) {
+		for _, capacity := range []int64{c.values*largeBytes - 2*chargeStep, (c.values + 1) * largeBytes} {
+			t.Run(fmt.Sprint(name, " with ", capacity), func(t *testing.T) {
 				s, disk := watchedStore(t, keys)
 				defer s.Close()
 				built, encoded := s.Measure(t.Context(), c.op, 1<<40)
 				if built/largeBytes != c.values || encoded < largeBytes || encoded > built || disk.valuesFound > 0 {
 					t.Errorf("measured %d and %d bytes, and read %d values", built, encoded, disk.valuesFound)
 				}
-				ctx, charged := accountOf(t, room)
+				ctx, charged := accountOf(t, capacity)
 				_, short := errors.AsType[*memory.Error](runOp(ctx, s.Store, c.op))
-				if short != (room < built) || charged() > built || !short && charged() < built-2*chargeStep {
+				if short != (capacity < built) || charged() > built || !short && charged() < built-2*chargeStep {
 					t.Errorf("short of memory: %v, charged %d of %d bytes", short, charged(), built)
 				}
 			})

@@ -255,19 +255,19 @@ func (m *model) txn(t *TxnRequest) *TxnResponse {
 	ops, succeeded := m.chosen(t)
 	response := &TxnResponse{Succeeded: succeeded}
 	for _, o := range ops {
-		var answer OpResponse
+		var result OpResponse
 		switch {
 		case o.Range != nil:
 			r := m.rangeKeys(*o.Range)
-			answer.Range = &r
+			result.Range = &r
 		case o.Put != nil:
-			answer.Put = m.put(o.Put)
+			result.Put = m.put(o.Put)
 		case o.DeleteRange != nil:
-			answer.DeleteRange = m.deleteRange(o.DeleteRange)
+			result.DeleteRange = m.deleteRange(o.DeleteRange)
 		case o.Txn != nil:
-			answer.Txn = m.txn(o.Txn)
+			result.Txn = m.txn(o.Txn)
 		}
-		response.Responses = append(response.Responses, answer)
+		response.Responses = append(response.Responses, result)
 	}
 	return response
 }

@@ -13,8 +13,8 @@ import (
 // onDisk is the keys of a store that has them on a disk, and what is in memory of them.
 //
 // The changes of a command are pending until the end of its batch: only later commands see them. Then they are
-// committed: they join the backlog, and Store.show tells readers their revision. The disk gets the backlog in bulk, or
-// when something needs it there.
+// committed: they join the backlog, and Store.show publishes their revision to readers. The disk gets the backlog in
+// bulk, or when something needs it there.
 type onDisk struct {
 	disk  Disk
 	users atomic.Int64 // the store, the views that may still read, and goroutines of inBackground
@@ -181,7 +181,7 @@ func versionOf(s *Stored, value bool) version {
 
 // stored is the opposite of versionOf.
 func (v *version) stored() Stored {
-	return Stored{Version: v.told(), Sub: v.sub, Length: v.length()}
+	return Stored{Version: v.toVersion(), Sub: v.sub, Length: v.length()}
 }
 
 // find returns the newest version of a key that is not newer than the revision, which may be a tombstone. It has no
@@ -201,7 +201,7 @@ func (d *onDisk) find(v *view, key string, revision int64, value bool) version {
 	if ver.tombstone() {
 		d.recent.missed()
 	} else {
-		d.recent.offer(key, &ver, v.current)
+		d.recent.admit(key, &ver, v.current)
 	}
 	return ver
 }

@@ -15,7 +15,7 @@ func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, vis
 	for goOn := true; goOn && from <= to && v.err == nil; {
 		var few [4][]keyChange
 		if blocks, ok := d.recent.changes(few[:0], moment{mod: from}, moment{mod: to + 1}); ok && from != thinned {
-			d.tellAll(v, blocks, previous, visit)
+			d.visitAll(v, blocks, previous, visit)
 			return
 		}
 		// The newest changes are read from the tail, so that the backlog need not be written for them.
@@ -23,7 +23,7 @@ func (d *onDisk) events(v *view, from, to, thinned int64, previous Previous, vis
 	}
 }
 
-func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
+func (d *onDisk) visitAll(v *view, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
 	var e Event
 	v.reader = new(keptReader) // opening a reader takes half as long as finding a previous value with it
 	defer func() {
@@ -44,8 +44,8 @@ func (d *onDisk) tellAll(v *view, blocks [][]keyChange, previous Previous, visit
 	}
 }
 
-// eventsFrom tells the changes of some revisions, and returns where the next ones begin. It keeps none of them: one
-// revision can have replaced more than memory has room for.
+// eventsFrom reports the changes of some revisions, and returns where the next ones start. It keeps none of them: one
+// revision can have replaced more than fits in memory.
 func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous, visit func(*Event) bool) (
 	next int64, goOn bool) {
 	var e Event
@@ -55,7 +55,7 @@ func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous,
 	}
 	return d.someChanges(v, from, to, want, func(find finder, key string, now, before *Stored) (bool, error) {
 		made := versionOf(now, true)
-		e = Event{Key: key, Now: made.told()}
+		e = Event{Key: key, Now: made.toVersion()}
 		if made.mod == thinned {
 			// Of each key there is only the last change, as if the others had been trimmed already.
 			if newest, err := find(key, thinned, false); err != nil || newest.Sub != made.sub {
@@ -63,7 +63,7 @@ func (d *onDisk) eventsFrom(v *view, from, to, thinned int64, previous Previous,
 			}
 		} else if made.number != 1 && before.Version.Version > 0 {
 			was := versionOf(before, len(before.Value) > 0)
-			e.Before = was.told()
+			e.Before = was.toVersion()
 		}
 		return visit(&e), nil
 	})
@@ -101,7 +101,7 @@ func readEvents(
 }
 
 // someChanges calls visit with the changes of some revisions from from on, without the lock, until it returns false or
-// an error of the disk. It returns where the next ones begin. want is as for readEvents.
+// an error of the disk. It returns where the next ones start. want is as for readEvents.
 func (d *onDisk) someChanges(
 	v *view, from, to int64, want func(string) (now, before bool),
 	visit func(find finder, key string, now, before *Stored) (bool, error),
@@ -133,7 +133,7 @@ func (d *onDisk) someChanges(
 
 // eventOf returns the event of a change in the tail.
 func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
-	e, before := Event{Key: c.key, Now: c.now.told()}, c.before
+	e, before := Event{Key: c.key, Now: c.now.toVersion()}, c.before
 	switch {
 	case c.now.number == 1, v.wanted != nil && !v.wanted(c.key):
 		return e
@@ -143,10 +143,10 @@ func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 		if !d.recent.attach(&before) {
 			before = d.findWritten(v, c.key, c.now.mod-1, true)
 		}
-		d.recent.offerWatched(c.key, &c.now) // the next change of the key will want this value
+		d.recent.admitWatched(c.key, &c.now) // the next change of the key will want this value
 	}
 	if !before.tombstone() {
-		e.Before = before.told()
+		e.Before = before.toVersion()
 	}
 	return e
 }

@@ -31,7 +31,7 @@ type ontoDisk struct {
 	newest     map[string]version // of the keys that were changed lately, at least since the last commit
 	held       int                // about the bytes of newest
 	reader     keptReader         // of what is committed
-	sorter     *historySorter     // for a sortedDisk, in place of newest and reader
+	sorter     *historySorter     // for a sortedDisk, instead of newest and reader
 }
 
 // latest returns the newest version of a key, without its value.
@@ -75,7 +75,7 @@ func (o *ontoDisk) put(l *Loader, key string, before, v *version) error {
 	return o.reader.end()
 }
 
-// store ends what Loader.Store has begun.
+// store finishes what Loader.Store started.
 func (o *ontoDisk) store(l *Loader) (*Store, error) {
 	if o.sorter != nil {
 		if err := o.sorter.load(l); err != nil {

@@ -28,7 +28,7 @@ type notes struct {
 	auth                    *auth.State         // what the notes have of users; nil: nothing
 }
 
-// changedBy notes what a command has changed, although it may have been refused.
+// changedBy notes what a command has changed, although it may have been rejected.
 func (n *notes) changedBy(c *Command) {
 	switch {
 	case c.Publish != nil, c.PeerURLs != nil, c.Forget != nil:
@@ -56,7 +56,7 @@ func (s *state) write(n notes) (all []DiskNote) {
 	if n.members {
 		all = append(all, DiskNote{noteMembers, s.appendMembers(nil)})
 	}
-	if n.alarms && s.alarms.requests > 0 { // the only request may have been refused
+	if n.alarms && s.alarms.requests > 0 { // the only request may have been rejected
 		all = append(all, DiskNote{noteAlarms, s.alarms.append(nil)})
 	}
 	if n.grants && !s.leases.empty() {
@@ -140,7 +140,7 @@ func (s *state) readNotes(disk Disk) error {
 				s.members[m.ID] = m
 			}
 		case name == noteAlarms && string(value) == "\x00\x00":
-			return nil // 0.2.0 wrote this if the first request was refused
+			return nil // 0.2.0 wrote this if the first request was rejected
 		case name == noteAlarms:
 			l := loader{state: *s}
 			l.alarmsBlock(&d)

@@ -25,7 +25,7 @@ type pending struct {
 	keysEnd moment
 }
 
-// reset begins the next batch, whose changes come at or after a moment.
+// reset starts the next batch, whose changes come at or after a moment.
 func (p *pending) reset(from moment) {
 	*p = pending{state: p.state, from: from, end: from, keysEnd: from}
 }

@@ -77,7 +77,7 @@ func openCheckpoint(disk Disk, applied, i balsa.Index, t balsa.Term, cacheBytes 
 type diskLoader struct {
 	disk        Disk
 	bulk        sortedDisk // if set, it gets the versions instead of batch
-	index, term uint64     // the place of the snapshot in the log
+	index, term uint64     // the position of the snapshot in the log
 	batch       DiskBatch
 	bytes       int
 	most        int // changes in a batch; zero: loadChangesMax

@@ -8,7 +8,7 @@ const (
 )
 
 // readVersions is copyVersions for a store on a disk.
-func (p *snapshot) readVersions(at place) (next place, more bool) {
+func (p *snapshot) readVersions(at cursor) (next cursor, more bool) {
 	v := &p.view
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
@@ -30,7 +30,7 @@ type versionCopier struct {
 	versions []located
 	values   []byte // of versions and old
 	bytes    int
-	next     place // if it is full
+	next     cursor // if it is full
 	full     bool
 
 	// old is the newest version up to the last compaction of the key that is being read. Whether it is to be copied is
@@ -44,7 +44,7 @@ func (c *versionCopier) add(key []byte, s *Stored) bool {
 	if string(key) != c.key {
 		c.endKey()
 		if len(c.versions) >= versionsPerRead || c.bytes >= versionBytesPerRead {
-			c.next, c.full = place{key: string(key)}, true
+			c.next, c.full = cursor{key: string(key)}, true
 			return false
 		}
 		c.key = string(key)
@@ -64,7 +64,7 @@ func (c *versionCopier) add(key []byte, s *Stored) bool {
 	}
 	c.copyOld()
 	if len(c.versions) >= versionsPerRead || c.bytes >= versionBytesPerRead {
-		c.next, c.full = place{key: c.key, moment: ver.moment()}, true
+		c.next, c.full = cursor{key: c.key, moment: ver.moment()}, true
 		return false
 	}
 	c.copy(ver)

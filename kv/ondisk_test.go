@@ -55,11 +55,11 @@ func (o *onDiskTest) open() {
 	}
 	o.store, store.disk.partBytes = store, 1<<o.Intn(14) // from a part for each change to none
 	store.disk.backlog.bulkBytes = o.Intn(3) * o.Intn(5000)
-	place, _, err := store.Applied()
+	appliedIndex, _, err := store.Applied()
 	if err != nil {
 		o.Fatal(err)
 	}
-	if o.applied = int(place); o.applied < o.restored {
+	if o.applied = int(appliedIndex); o.applied < o.restored {
 		o.restore()
 	}
 }
@@ -72,7 +72,7 @@ func (o *onDiskTest) restore() {
 	o.applied = o.restored
 }
 
-// add adds a command to the log, and finds out what the answer must be.
+// add adds a command to the log, and finds out what the response must be.
 func (o *onDiskTest) add() {
 	o.current, _ = o.memory.Revision()
 	c := o.command()
@@ -130,7 +130,7 @@ func (o *onDiskTest) disturb() {
 	}
 }
 
-// compare compares all that the store tells with what the model and the store in memory do.
+// compare compares all that the store reports with what the model and the store in memory do.
 func (o *onDiskTest) compare() {
 	o.Helper()
 	compareReads(o.T, o.generator, o.store.Store, o.model)
@@ -169,7 +169,7 @@ func revisionsOf(t *testing.T, s *Store) (text string) {
 	return text
 }
 
-// TestOnDisk: a store on a disk answers as the model does, and holds what a store in memory holds, whatever batches it
+// TestOnDisk: a store on a disk responds as the model does, and holds what a store in memory holds, whatever batches it
 // gets, and whatever happens to it in between.
 func TestOnDisk(t *testing.T) {
 	play := func(t *testing.T, newDisk func() testDisk, from, to int64) {
@@ -215,7 +215,7 @@ func openStore(t *testing.T, newDisk func() testDisk, snapshot []byte) DurableSt
 	return s
 }
 
-// TestRestoreOnDiskUnderReads: a read and a snapshot that have begun go on with the old disk. It is closed after them.
+// TestRestoreOnDiskUnderReads: a read and a snapshot in flight continue with the old disk. It is closed after them.
 func TestRestoreOnDiskUnderReads(t *testing.T) { eachDisk(t, restoreOnDiskUnderReads) }
 
 func restoreOnDiskUnderReads(t *testing.T, newDisk func() testDisk) {
@@ -267,7 +267,8 @@ func restoreOnDiskUnderReads(t *testing.T, newDisk func() testDisk) {
 	}
 }
 
-// TestRestoreOnDiskIsAllOrNothing: a snapshot that is damaged, or cannot be, leaves the state as it was.
+// TestRestoreOnDiskIsAllOrNothing: a snapshot that is corrupt, or describes an impossible state, leaves the state as it
+// was.
 func TestRestoreOnDiskIsAllOrNothing(t *testing.T) { eachDisk(t, restoreOnDiskIsAllOrNothing) }
 
 func restoreOnDiskIsAllOrNothing(t *testing.T, newDisk func() testDisk) {

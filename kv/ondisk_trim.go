@@ -8,16 +8,16 @@ const (
 	// trimLead is how many more it removes for each hundred that were written. With a hundred it would never make up
 	// for a backlog. With many more it would slow the writes for a while after each compaction.
 	trimLead = 150
-	// While others write it waits until it owes trimOwedLeast, because each step begins with a search. It removes up to
+	// While others write it waits until it owes trimOwedLeast, because each step starts with a search. It removes up to
 	// trimOwedMax at once.
 	trimOwedLeast, trimOwedMax = 1024, 8192
 )
 
-// trimAtOnceMax is how many versions Apply trims itself after a compaction. So a client that has made room finds it at
-// once, if that was little work.
+// trimAtOnceMax is how many versions Apply trims itself after a compaction. So a client that has freed space finds it
+// at once, if that was little work.
 const trimAtOnceMax = 512
 
-// trimAtOnce leaves a trim alone that has begun: its next step may delete all that it has found, which takes long.
+// trimAtOnce leaves a trim in progress alone: its next step may delete all that it has found, which takes long.
 func (s *Store) trimAtOnce() {
 	if t := &s.disk.debt; !t.more {
 		t.more = s.trimDisk(trimAtOnceMax)
@@ -25,7 +25,7 @@ func (s *Store) trimAtOnce() {
 }
 
 // trimOwed is Trim for a store on a disk. It removes more versions than were written since the last call. On busy
-// processors its turn comes seldom, and with steps of one size the store would grow for ever.
+// CPUs it is rarely scheduled, and with steps of one size the store would grow for ever.
 func (s *Store) trimOwed() (more bool) {
 	t := &s.disk.debt
 	if t.quiet++; t.quiet > trimQuiet || !t.more {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestTrimOnDiskKeepsUp: on busy processors Trim has its turn only once in hundreds of writes. The store must not grow
+// TestTrimOnDiskKeepsUp: on busy CPUs Trim has its turn only once in hundreds of writes. The store must not grow
 // for ever then.
 func TestTrimOnDiskKeepsUp(t *testing.T) { eachDisk(t, trimOnDiskKeepsUp) }
 

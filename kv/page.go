@@ -3,7 +3,7 @@ package kv
 // Page reads keys as Range does, in their order. But it stops when the keys and values take bytesMax bytes, though
 // not before the first key. So a range of any size can be read with little memory.
 //
-// More says whether the range goes on after the last key. The next page begins at that key with a zero byte
+// More says whether the range goes on after the last key. The next page starts at that key with a zero byte
 // appended, at the Revision of the first page. Count is only the number of keys in the page. Of the request's
 // other fields, Page heeds Limit, Revision and KeysOnly.
 func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
@@ -49,7 +49,7 @@ func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (r
 	var key []byte
 	var found Version
 	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(c *chain, ver *version) bool {
-		if key, found = append(key[:0], c.key...), ver.told(); r.KeysOnly {
+		if key, found = append(key[:0], c.key...), ver.toVersion(); r.KeysOnly {
 			found.Value = nil
 		}
 		return visit(key, &found)

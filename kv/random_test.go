@@ -105,7 +105,7 @@ func (g *generator) leaseCommand() Command {
 	return grant(g.lease(), 1+int64(g.Intn(3)))
 }
 
-// alarmCommand raises or ends one of a few alarms. It mostly ends them, because many commands are refused while
+// alarmCommand raises or ends one of a few alarms. It mostly ends them, because many commands are rejected while
 // there are any.
 func (g *generator) alarmCommand() Command {
 	return Command{Alarm: &AlarmRequest{
@@ -419,7 +419,7 @@ func TestDeterminism(t *testing.T) {
 	}
 }
 
-// nonsense returns a command that Check refuses. A member of another version might propose such a command.
+// nonsense returns a command that Check rejects. A member of another version might propose such a command.
 func (g *generator) nonsense() Command {
 	txn := g.txnRequest(1)
 	bad := []Op{

@@ -30,7 +30,7 @@ func (s *Store) RangeContext(ctx context.Context, r RangeRequest) (RangeResponse
 	return response, nil
 }
 
-// beginRange begins the view that answers a request, or fails if the request cannot be answered. The caller ends
+// beginRange opens the view that serves a request, or fails if the request cannot be served. The caller ends
 // the view.
 func (s *Store) beginRange(r *RangeRequest) (view, error) {
 	if err := r.Check(); err != nil {
@@ -47,7 +47,7 @@ func (s *Store) beginRange(r *RangeRequest) (view, error) {
 	return v, nil
 }
 
-// revisionOf returns the revision at which the view answers a request.
+// revisionOf returns the revision at which the view serves a request.
 func (v *view) revisionOf(r *RangeRequest) int64 {
 	if r.Revision > 0 {
 		return r.Revision
@@ -55,7 +55,7 @@ func (v *view) revisionOf(r *RangeRequest) int64 {
 	return v.current
 }
 
-// checkRevision checks that the view can answer for the requested revision.
+// checkRevision checks that the view can serve the requested revision.
 func (v *view) checkRevision(r *RangeRequest) error {
 	switch {
 	case r.Revision == 0:
@@ -69,7 +69,7 @@ func (v *view) checkRevision(r *RangeRequest) error {
 	return nil
 }
 
-// rangeKeys answers a request that has passed Check and checkRevision.
+// rangeKeys serves a request that has passed Check and checkRevision.
 func (v *view) rangeKeys(r *RangeRequest) RangeResponse {
 	v.ops++
 	v.s.counters.ranges.Add(1)

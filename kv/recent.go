@@ -41,7 +41,7 @@ func newRecent(on DiskState, bytesMax int64) *recent {
 }
 
 // find returns the newest version of a key that is not newer than the revision. It has no revision if there is none,
-// and may lack its value. If known is false, only the disk can tell.
+// and may lack its value. If known is false, only the disk knows.
 func (r *recent) find(key string, revision int64, value bool) (v version, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,8 +83,8 @@ func (r *recent) add(c *keyChange) {
 	}
 }
 
-// offer keeps a version that was the latest of its key at a revision, unless there may be a newer one by now.
-func (r *recent) offer(key string, v *version, revision int64) {
+// admit caches a version that was the latest of its key at a revision, unless there may be a newer one by now.
+func (r *recent) admit(key string, v *version, revision int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.index.find(key)
@@ -101,8 +101,8 @@ func (r *recent) offer(key string, v *version, revision int64) {
 	}
 }
 
-// offerWatched keeps the value of a version, if that is still the latest of its key.
-func (r *recent) offerWatched(key string, v *version) {
+// admitWatched caches the value of a version, if that is still the latest of its key.
+func (r *recent) admitWatched(key string, v *version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if e := r.index.find(key); e != nil && e.moment() == v.moment() {

@@ -2,7 +2,7 @@ package kv
 
 import "testing"
 
-// TestHistoryOfDeletedKeyAfterRestart: the filter knows only the keys that exist, so it must not answer a read of an
+// TestHistoryOfDeletedKeyAfterRestart: the filter knows only the keys that exist, so it must not serve a read of an
 // older revision.
 func TestHistoryOfDeletedKeyAfterRestart(t *testing.T) {
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}

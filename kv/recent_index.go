@@ -176,7 +176,7 @@ const (
 	entryKeyLength, entryHeaderBytes               = 44, 48
 )
 
-// entryAt returns the entry with which b begins.
+// entryAt returns the entry at the start of b.
 func entryAt(b []byte) indexEntry {
 	return b[:entryHeaderBytes+binary.LittleEndian.Uint32(b[entryKeyLength:])]
 }

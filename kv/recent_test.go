@@ -200,16 +200,16 @@ func TestStaleReadIsNotCached(t *testing.T) {
 	r := newRecent(DiskState{Current: 6, Keys: 1}, 0)
 	old, now := version{mod: 5, create: 5, number: 1}, version{mod: 7, create: 5, number: 2}
 	r.add(&keyChange{"k", now, old})
-	r.offer("k", &old, 6)
+	r.admit("k", &old, 6)
 	if v, _ := r.find("k", 7, false); v.mod != 7 {
 		t.Errorf("revision %d takes the place of a newer one", v.mod)
 	}
 	r.wrote(nil, moment{mod: 8}, 0)
-	r.offer("k", &old, 6)
+	r.admit("k", &old, 6)
 	if v, known := r.find("k", 7, false); known {
 		t.Errorf("revision %d is taken for the latest", v.mod)
 	}
-	r.offer("k", &now, 7)
+	r.admit("k", &now, 7)
 	if v, _ := r.find("k", 7, false); v.mod != 7 {
 		t.Error("a version that was read after all changes is not kept")
 	}
@@ -335,7 +335,7 @@ func TestCompactionIsWrittenAtOnce(t *testing.T) {
 	}
 }
 
-// TestEventsOfAPartlyDroppedRevision: the tail does not answer for a revision of which it has only the end.
+// TestEventsOfAPartlyDroppedRevision: the tail does not serve a revision of which it has only the end.
 func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
 	const keys = 2000
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 10}, 1<<20)
@@ -409,11 +409,11 @@ func TestValuesMakeRoomForKeys(t *testing.T) {
 	for _, how := range []string{"written", "read"} {
 		r := newRecent(DiskState{Current: 1 << 20}, limit)
 		for i := range int64(200) {
-			r.offer(fmt.Sprint("value", i), &version{mod: 1 + i, number: 1, value: make([]byte, 10<<10)}, 1<<20)
+			r.admit(fmt.Sprint("value", i), &version{mod: 1 + i, number: 1, value: make([]byte, 10<<10)}, 1<<20)
 		}
 		for i := range int64(5000) {
 			if key := fmt.Sprintf("%050d", i); how == "read" {
-				r.offer(key, &version{mod: 1000 + i, number: 1}, 1<<20)
+				r.admit(key, &version{mod: 1000 + i, number: 1}, 1<<20)
 			} else {
 				r.add(&keyChange{key: key, now: version{mod: 2<<20 + i, number: 1}})
 				r.wrote(nil, moment{2<<20 + i, 1}, 0)
@@ -425,15 +425,15 @@ func TestValuesMakeRoomForKeys(t *testing.T) {
 	}
 }
 
-// TestLongKeysThatAreRead: each takes the place of as many short keys as it needs, also if nothing is written.
+// TestLongKeysThatAreRead: each evicts as many short keys as it needs, also if nothing is written.
 func TestLongKeysThatAreRead(t *testing.T) {
 	const limit, long = 4 << 20, 512 << 10
 	r := newRecent(DiskState{Current: 1 << 20}, limit)
 	for i := range int64(30_000) {
-		r.offer(fmt.Sprintf("%050d", i), &version{mod: 1 + i, number: 1}, 1<<20)
+		r.admit(fmt.Sprintf("%050d", i), &version{mod: 1 + i, number: 1}, 1<<20)
 	}
 	for i := range int64(20) {
-		r.offer(fmt.Sprint(i, strings.Repeat("k", long)), &version{mod: 1<<19 + i, number: 1}, 1<<20)
+		r.admit(fmt.Sprint(i, strings.Repeat("k", long)), &version{mod: 1<<19 + i, number: 1}, 1<<20)
 		if r.index.bytes() > limit {
 			t.Fatalf("after %d long keys the index has %d bytes of %d", i+1, r.index.bytes(), limit)
 		}

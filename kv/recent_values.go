@@ -20,7 +20,7 @@ type cachedValue struct {
 const (
 	// cachedBytes is about how much memory a value takes in the cache besides its bytes.
 	cachedBytes = 64
-	// cachedValueMax is the longest value that is cached. A few longer ones would take the place of many.
+	// cachedValueMax is the longest value that is cached. A few longer ones would evict many.
 	cachedValueMax = 64 << 10
 )
 

@@ -18,12 +18,12 @@ const numberMax = 1 << 62
 // Restore replaces the state by that of a snapshot, which it reads to its end. After an error the store is as it
 // was.
 //
-// Restore checks what it reads, so that the store gets no state that commands could not have made. It also refuses
+// Restore checks what it reads, so that the store gets no state that commands could not have made. It also rejects
 // a snapshot that is older than the store, because revisions never go back. It wraps the errors of the reader. If
 // the snapshot ends too early, the error is io.ErrUnexpectedEOF.
 //
 // Restore is called as Apply is, and never at the same time. Reads go on meanwhile: they see the old state until
-// the new one is complete. Reads that have begun before that, and snapshots that are being written, see the old
+// the new one is complete. Reads that started before that, and snapshots that are being written, see the old
 // state to their end. So memory must hold both states, unless the store is empty, as a member's is when it starts.
 func (s *Store) Restore(r io.Reader) error {
 	if s.disk != nil {
@@ -244,7 +244,7 @@ func (b *blockReader) end() error {
 // loader builds a state from the payloads of blocks. It accepts only what commands could have made.
 type loader struct {
 	state
-	chain    *chain // the key whose versions are being read; nil: another key begins
+	chain    *chain // the key whose versions are being read; nil: another key starts
 	key      []byte // the bytes of the last key
 	keyCount uint64
 	count    uint64             // how many versions were read
@@ -392,7 +392,7 @@ func (l *loader) version(d *decoder) (v version, last bool) {
 	return v, flags&versionLast != 0
 }
 
-// createdBefore reads what the versions that are missing would tell: when the key was created, and how many
+// createdBefore reads what the missing versions would show: when the key was created, and how many
 // versions it had.
 func (l *loader) createdBefore(d *decoder, v *version) {
 	before, number := d.uvarint(), d.uvarint()

@@ -14,9 +14,9 @@ import (
 	"testing/iotest"
 )
 
-// refuses restores from the reader into a store that has a key. It expects an error and an unchanged store, and
+// rejects restores from the reader into a store that has a key. It expects an error and an unchanged store, and
 // returns the error.
-func refuses(t *testing.T, r io.Reader) error {
+func rejects(t *testing.T, r io.Reader) error {
 	t.Helper()
 	s := storeOf(put("old", "1"), publish(1, "me"))
 	hash, size := s.Hash(), s.Size()
@@ -39,30 +39,30 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	large := snapshotOf(t, largeStore())
 	ends := []int{len(large) - 1, len(large) - 4, len(large) / 2, 1000}
 	for n := range small {
-		if err := refuses(t, bytes.NewReader(small[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
+		if err := rejects(t, bytes.NewReader(small[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d bytes of %d: %v", n, len(small), err)
 		}
 	}
 	for _, n := range ends {
-		if err := refuses(t, bytes.NewReader(large[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
+		if err := rejects(t, bytes.NewReader(large[:n])); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the first %d bytes of %d: %v", n, len(large), err)
 		}
 	}
 	for _, whole := range [][]byte{small, goldenBytes(t, snapshotGoldens[3].blocks)} {
 		for i := range whole {
 			for bit := range 8 {
-				damaged := bytes.Clone(whole)
-				damaged[i] ^= 1 << bit
-				refuses(t, bytes.NewReader(damaged))
+				corrupted := bytes.Clone(whole)
+				corrupted[i] ^= 1 << bit
+				rejects(t, bytes.NewReader(corrupted))
 			}
 		}
 	}
-	refuses(t, bytes.NewReader(append(bytes.Clone(small), 0)))
-	refuses(t, io.MultiReader(bytes.NewReader(small), bytes.NewReader(small)))
+	rejects(t, bytes.NewReader(append(bytes.Clone(small), 0)))
+	rejects(t, io.MultiReader(bytes.NewReader(small), bytes.NewReader(small)))
 	broken := errors.New("checksum of the file is wrong")
 	for _, n := range append(ends, 0, len(large)) { // the last: after the last byte, instead of io.EOF
 		r := io.MultiReader(bytes.NewReader(large[:n]), iotest.ErrReader(broken))
-		if err := refuses(t, r); !errors.Is(err, broken) {
+		if err := rejects(t, r); !errors.Is(err, broken) {
 			t.Errorf("an error of the reader after %d bytes of %d comes out as %v", n, len(large), err)
 		}
 	}
@@ -246,14 +246,14 @@ func TestRestoreRefuses(t *testing.T) {
 			restored(t, b)
 			continue
 		}
-		if err := refuses(t, bytes.NewReader(b)); !strings.Contains(err.Error(), test.want) {
+		if err := rejects(t, bytes.NewReader(b)); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want one with %q", test.name, err, test.want)
 		}
 	}
 	for _, test := range []struct{ start, want string }{
 		{"BLSh\x01", "is not a snapshot"}, {"BLSk\x02", "has format 2"}, {"BLSk\x00", "has format 0"},
 	} {
-		if err := refuses(t, strings.NewReader(test.start)); !strings.Contains(err.Error(), test.want) {
+		if err := rejects(t, strings.NewReader(test.start)); !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%q: %v, want one with %q", test.start, err, test.want)
 		}
 	}
@@ -272,7 +272,7 @@ func TestRestoreBelievesNoLength(t *testing.T) {
 		b = append(b, make([]byte, 1<<20)...)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		refuses(t, bytes.NewReader(b))
+		rejects(t, bytes.NewReader(b))
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > 8<<20 {
 			t.Errorf("a block of kind %d that ends after %d bytes takes %d bytes of memory", kind, len(b), took)
@@ -300,8 +300,8 @@ func TestRestoreKeepsTheRevision(t *testing.T) {
 	}
 }
 
-// TestRestoreDoesNotGoBack: a snapshot that is older than the store's state is refused, because it would take back
-// what clients were told.
+// TestRestoreDoesNotGoBack: a snapshot that is older than the store's state is rejected, because it would take back
+// what clients have seen.
 func TestRestoreDoesNotGoBack(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"))
 	first := snapshotOf(t, s)
@@ -330,7 +330,7 @@ func TestRestoreDoesNotGoBack(t *testing.T) {
 	}
 }
 
-// TestRestoreUnderReads: a read that has begun and a snapshot that is pinned see the old state to their end,
+// TestRestoreUnderReads: a read in flight and a snapshot that is pinned see the old state to their end,
 // although the restored state is compacted and changed meanwhile.
 func TestRestoreUnderReads(t *testing.T) {
 	s := largeStore()

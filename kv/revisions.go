@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 )
 
-// Change is a version of a key with its place in the history: it is change Sub, counted from 0, of the revision
+// Change is a version of a key with its position in the history: it is change Sub, counted from 0, of the revision
 // Now.ModRevision. A delete has only a ModRevision. The value belongs to the store and must not be changed.
 type Change struct {
 	Key string
@@ -141,7 +141,7 @@ func (r *Revisions) eachNew(visit func(*Change) error) error {
 }
 
 func (r *Revisions) add(key string, v *version) {
-	r.batch = append(r.batch, Change{Key: key, Sub: v.sub, Now: v.told()})
+	r.batch = append(r.batch, Change{Key: key, Sub: v.sub, Now: v.toVersion()})
 }
 
 func (r *Revisions) visit(visit func(*Change) error) error {

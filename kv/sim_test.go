@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestSimulated: members with the store as state machine give the same answers, whatever happens to them.
+// TestSimulated: members with the store as state machine give the same responses, whatever happens to them.
 func TestSimulated(t *testing.T) {
 	sim.Test(t, sim.Machine[Command, Response]{
 		New:       func() balsa.StateMachine[Command, Response] { return New() },
@@ -24,7 +24,7 @@ func TestSimulated(t *testing.T) {
 	}, sim.Options{})
 }
 
-// TestSimulatedOnDisk: the same with the store on disks that lose what was not synced, fill up and rot.
+// TestSimulatedOnDisk: the same with the store on disks that lose what was not synced, fill up and corrupt data.
 func TestSimulatedOnDisk(t *testing.T) {
 	t.Run("short", func(t *testing.T) { simulateOnDiskTwice(t, "1") })
 	t.Run("long", func(t *testing.T) {
@@ -84,7 +84,7 @@ func simulateOnDiskTwice(t *testing.T, seeds string) {
 func randomCommand(r *rand.Rand) Command {
 	g := &generator{Rand: oldrand.New(oldrand.NewSource(r.Int64())), current: r.Int64N(150)}
 	for {
-		if c := g.commandOrPublish(); c.Check(Limits{}) == nil { // others are refused before they are proposed
+		if c := g.commandOrPublish(); c.Check(Limits{}) == nil { // others are rejected before they are proposed
 			return c
 		}
 	}

@@ -40,7 +40,7 @@ const (
 const (
 	blockHeadBytes = 5
 	blockSumBytes  = 4
-	// keysBlockBytes is how long the payload of a keys block is when the next one is begun.
+	// keysBlockBytes is how long the payload of a keys block is when the next one is started.
 	keysBlockBytes = 64 << 10
 )
 
@@ -113,7 +113,7 @@ func (p *snapshot) write(w io.Writer) error {
 }
 
 // writeBlocks writes the snapshot. more copies a part of the versions: see copyVersions.
-func (p *snapshot) writeBlocks(w io.Writer, more func(place) (place, bool)) error {
+func (p *snapshot) writeBlocks(w io.Writer, more func(cursor) (cursor, bool)) error {
 	b := blockWriter{w: w}
 	b.start()
 	b.payload = binary.AppendUvarint(b.payload, uint64(p.view.current))
@@ -165,9 +165,9 @@ func (p *snapshot) writePeerURLs(b *blockWriter) {
 }
 
 // writeKeys writes the keys blocks. It returns what the end block says about them.
-func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(place) (place, bool)) (end []byte) {
+func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(cursor) (cursor, bool)) (end []byte) {
 	var encoder versionEncoder
-	at, more := place{}, true
+	at, more := cursor{}, true
 	for more && b.err == nil {
 		at, more = copyVersions(at)
 		for i := range p.versions {
@@ -183,16 +183,16 @@ func (p *snapshot) writeKeys(b *blockWriter, copyVersions func(place) (place, bo
 	return binary.AppendUvarint(binary.AppendUvarint(nil, encoder.keys), encoder.versions)
 }
 
-// place is where the next slice begins: at the first version of the key that was made at the moment or later or,
+// cursor is where the next slice starts: at the first version of the key that was made at the moment or later or,
 // if it has none, at the next key.
-type place struct {
+type cursor struct {
 	key string
 	moment
 }
 
-// copyVersions copies versions from a place on, as many as fit into p.versions. It returns the next place, and
+// copyVersions copies versions starting at a cursor, as many as fit into p.versions. It returns the next cursor, and
 // false if there is none. Without the copies, a put of the same key would change what is being written.
-func (p *snapshot) copyVersions(at place) (next place, more bool) {
+func (p *snapshot) copyVersions(at cursor) (next cursor, more bool) {
 	v := &p.view
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
@@ -200,7 +200,7 @@ func (p *snapshot) copyVersions(at place) (next place, more bool) {
 	visited := 0
 	v.keys.ascend(at.key, func(c *chain) bool {
 		if visited++; visited > scanChunk {
-			next, more = place{key: c.key}, true
+			next, more = cursor{key: c.key}, true
 			return false
 		}
 		from := c.firstKept(v.compacted)
@@ -213,7 +213,7 @@ func (p *snapshot) copyVersions(at place) (next place, more bool) {
 				break
 			}
 			if len(p.versions) == cap(p.versions) {
-				next, more = place{key: c.key, moment: ver.moment()}, true
+				next, more = cursor{key: c.key, moment: ver.moment()}, true
 				return false
 			}
 			p.versions = append(p.versions, located{version: *ver, key: c.key})
@@ -226,10 +226,10 @@ func (p *snapshot) copyVersions(at place) (next place, more bool) {
 	return next, more
 }
 
-// versionEncoder appends versions as the keys blocks have them. Each has only what the version before does not
-// tell.
+// versionEncoder appends versions as the keys blocks have them. Each has only what cannot be derived from the previous
+// version.
 type versionEncoder struct {
-	key            string  // the last key that was begun
+	key            string  // the last key that was started
 	previous       version // the last version of that key; zero before its first
 	keys, versions uint64
 }
@@ -279,7 +279,7 @@ type blockWriter struct {
 	w       io.Writer
 	payload []byte // of the next block
 	out     []byte
-	sum     uint32 // of everything so far except checksums, so that no block fits into another place or snapshot
+	sum     uint32 // of everything so far except checksums, so a block fits no other offset or snapshot
 	err     error
 }
 
@@ -297,11 +297,11 @@ func (b *blockWriter) finish(kind byte) {
 		b.payload = b.payload[:0]
 		return
 	}
-	began := len(b.out) // not zero for the first block only
+	offset := len(b.out) // not zero for the first block only
 	b.out = append(b.out, kind)
 	b.out = binary.LittleEndian.AppendUint32(b.out, uint32(len(b.payload)))
 	b.out = append(b.out, b.payload...)
-	b.sum = crc32.Update(b.sum, castagnoli, b.out[began:])
+	b.sum = crc32.Update(b.sum, castagnoli, b.out[offset:])
 	b.out = binary.LittleEndian.AppendUint32(b.out, b.sum)
 	_, b.err = b.w.Write(b.out)
 	b.out, b.payload = b.out[:0], b.payload[:0]

@@ -64,7 +64,7 @@ func BenchmarkSnapshotPin1M(b *testing.B) {
 // BenchmarkSnapshotSlice1M measures how long the lock is held at a time.
 func BenchmarkSnapshotSlice1M(b *testing.B) {
 	p := benchSnapshotStore().snapshot()
-	at := place{}
+	at := cursor{}
 	b.ReportAllocs()
 	for b.Loop() {
 		at, _ = p.copyVersions(at)

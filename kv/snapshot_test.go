@@ -187,7 +187,7 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 // TestSnapshotAgainstModel takes a snapshot at a random moment of a random log. It writes the snapshot in the
 // smallest possible pieces while the log continues, restores it, and applies the rest of the log to the restored
 // store. The restored state must be that of the moment, even in what is in memory, and must then give the same
-// answers.
+// responses.
 func TestSnapshotAgainstModel(t *testing.T) {
 	for seed := range int64(40) {
 		snapshotAgainstModel(t, seed)
@@ -348,20 +348,20 @@ func TestSnapshotReleases(t *testing.T) {
 	s := largeStore()
 	whole := snapshotOf(t, s)
 	full := errors.New("disk full")
-	for _, room := range []int{0, 5, 20, 1000, len(whole) / 2, len(whole) - 1, len(whole)} {
+	for _, capacity := range []int{0, 5, 20, 1000, len(whole) / 2, len(whole) - 1, len(whole)} {
 		write, err := s.Snapshot()
 		if err != nil || len(s.pins.set) != 1 {
 			t.Fatalf("%d pins, %v", len(s.pins.set), err)
 		}
-		left := room
+		left := capacity
 		err = write(writerFunc(func(b []byte) (int, error) {
 			if left -= len(b); left < 0 {
 				return 0, full
 			}
 			return len(b), nil
 		}))
-		if (room == len(whole)) != (err == nil) || err != nil && !errors.Is(err, full) {
-			t.Errorf("with room for %d bytes: %v", room, err)
+		if (capacity == len(whole)) != (err == nil) || err != nil && !errors.Is(err, full) {
+			t.Errorf("with room for %d bytes: %v", capacity, err)
 		}
 		if len(s.pins.set) > 0 {
 			t.Errorf("pins are left: %v", s.pins.set)
@@ -377,7 +377,7 @@ func TestSnapshotReleases(t *testing.T) {
 func TestSnapshotLetsGoOfTheLock(t *testing.T) {
 	s := largeStore()
 	p := s.snapshot()
-	slices, at, more := 0, place{}, true
+	slices, at, more := 0, cursor{}, true
 	for more {
 		at, more = p.copyVersions(at)
 		slices++
@@ -403,7 +403,7 @@ func TestSnapshotLetsGoOfTheLock(t *testing.T) {
 	for i := range 3 * scanChunk {
 		old.apply(put(fmt.Sprintf("k%06d", i), ""))
 	}
-	if at, more = p.copyVersions(place{}); !more || at.key != fmt.Sprintf("k%06d", scanChunk) {
+	if at, more = p.copyVersions(cursor{}); !more || at.key != fmt.Sprintf("k%06d", scanChunk) {
 		t.Errorf("after %d keys that are not written it goes on at %q, %v", scanChunk, at.key, more)
 	}
 }

@@ -37,7 +37,7 @@ type Store struct {
 	listeners []chan<- struct{} // see Notify
 
 	counters counters
-	observer func(c Command, refused error, took time.Duration) // see Observe
+	observer func(c Command, rejection error, took time.Duration) // see Observe
 }
 
 var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
@@ -46,7 +46,7 @@ var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
 type state struct {
 	current   int64  // the revision of the last command that changed something
 	compacted int64  // the revision of the last compaction; -1: none
-	keys      *index // a view that began before a Restore keeps the old one
+	keys      *index // a view that was opened before a Restore keeps the old one
 	changes   changeLog
 	disk      *onDisk // nil: the keys are in memory
 	bytes     int64
@@ -112,7 +112,7 @@ func newState() state {
 	}
 }
 
-// Apply executes committed commands. A command that makes no sense is answered with an error, and changes nothing, on
+// Apply applies committed commands. An invalid command returns an error, and changes nothing, on
 // every member. Apply fails only if the store is on a disk that does.
 //
 // For an entry that is not awaited (balsa.Entry.Awaited) it runs no ranges and reads no previous values.
@@ -187,7 +187,7 @@ func (s *Store) applyCommand(c Command, m meter) (response Response, dropped err
 	if err := c.checkKind(); err != nil {
 		return Response{Err: err}, nil
 	}
-	if err := s.alarms.refuse(&c); err != nil {
+	if err := s.alarms.reject(&c); err != nil {
 		return Response{Err: err}, nil
 	}
 	v := &s.applying

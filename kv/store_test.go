@@ -549,7 +549,7 @@ func TestCompactFreesMemory(t *testing.T) {
 	s.Apply(slices.Values(log))
 	full := s.Size()
 	slow := s.begin()
-	slow.compacted = 1000 // a read that began when the last compaction was there
+	slow.compacted = 1000 // a read that started when the last compaction was there
 	slow.pause()
 	s.mu.RUnlock()
 	current, _ := s.Revision()

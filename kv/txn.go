@@ -38,13 +38,13 @@ const opsMaxApplied = 1<<31 - 1
 // txn runs a transaction that has passed check, or fails and changes nothing. All compares, also those of nested
 // transactions, and all checks come before the first write.
 func (v *view) txn(r *TxnRequest) (*TxnResponse, error) {
-	var room [4]bool
-	path := v.choose(r, room[:0])
+	var buf [4]bool
+	path := v.choose(r, buf[:0])
 	//mutant:false kv-transaction-partly-applied
 	if _, err := v.checkOps(r, path); err != nil {
 		return nil, err
 	}
-	response, _ := v.execute(r, path)
+	response, _ := v.applyOps(r, path)
 	if v.ops > 1 {
 		v.s.counters.txns.Add(1)
 	}
@@ -152,31 +152,31 @@ func (v *view) checkOps(r *TxnRequest, path []bool) (rest []bool, err error) {
 	return rest, nil
 }
 
-// execute runs the operations of the path in order. Each sees what those before it did. It returns the rest of the
+// applyOps runs the operations of the path in order. Each sees what those before it did. It returns the rest of the
 // path. The response of a transaction has no revision here, because only the outermost one gets one.
-func (v *view) execute(r *TxnRequest, path []bool) (response *TxnResponse, rest []bool) {
+func (v *view) applyOps(r *TxnRequest, path []bool) (response *TxnResponse, rest []bool) {
 	ops, rest := r.branch(path[0]), path[1:]
 	response = &TxnResponse{Succeeded: path[0]}
 	if len(ops) > 0 && v.meter.hold(int64(len(ops))*opBytes) {
 		response.Responses = make([]OpResponse, len(ops))
 	}
 	for i := 0; i < len(ops) && !v.abandoned(); i++ {
-		var answer OpResponse
+		var result OpResponse
 		switch {
 		case ops[i].Range != nil && !v.meter.building():
 			v.ops++
 		case ops[i].Range != nil:
 			found := v.rangeKeys(ops[i].Range)
-			answer.Range = &found
+			result.Range = &found
 		case ops[i].Put != nil:
-			answer.Put = v.put(ops[i].Put)
+			result.Put = v.put(ops[i].Put)
 		case ops[i].DeleteRange != nil:
-			answer.DeleteRange = v.deleteRange(ops[i].DeleteRange)
+			result.DeleteRange = v.deleteRange(ops[i].DeleteRange)
 		default:
-			answer.Txn, rest = v.execute(ops[i].Txn, rest)
+			result.Txn, rest = v.applyOps(ops[i].Txn, rest)
 		}
 		if v.meter.building() {
-			response.Responses[i] = answer
+			response.Responses[i] = result
 		}
 	}
 	return response, rest

@@ -2,7 +2,7 @@ package kv
 
 import "sync"
 
-// view is a consistent picture of the store. What it sees between begin and end does not change, although the lock
+// view is a consistent snapshot of the store. What it sees between begin and end does not change, although the lock
 // is given up now and then in between. It does not look at versions that are newer than current. Those that it
 // needs are pinned, so that trim keeps them.
 //
@@ -31,7 +31,7 @@ type view struct {
 // scanChunk is how many keys a scan visits before it lets others have the lock: about 50 us.
 const scanChunk = 256
 
-// begin begins a view of the store as it is. The caller ends it.
+// begin opens a view of the store as it is. The caller ends it.
 func (s *Store) begin() view {
 	s.mu.RLock()
 	return s.viewLocked()
@@ -39,7 +39,7 @@ func (s *Store) begin() view {
 
 func (s *Store) viewLocked() view { return view{s: s, keys: s.keys, disk: s.disk, revisions: s.shown} }
 
-// beginAlone begins a view, and calls look with the lock held for writing. look finds the store as the view sees
+// beginAlone opens a view, and calls look with the lock held for writing. look finds the store as the view sees
 // it.
 func (s *Store) beginAlone(look func()) view {
 	s.mu.Lock()
@@ -91,7 +91,7 @@ func (v *view) pin() {
 	}
 }
 
-// unpin ends what pin began. It needs no lock.
+// unpin undoes pin. It needs no lock.
 func (v *view) unpin() {
 	if v.pinned {
 		v.s.pins.remove(v.compacted)

@@ -7,7 +7,7 @@ import (
 
 // TestPinnedBeforeTheLockIsGivenUp: a long read releases the lock in its middle. A compaction that then gets the
 // lock frees everything that no read has pinned. So the read must pin what it needs before it releases the lock.
-// Otherwise the keys that it has not reached yet would be missing from its answer.
+// Otherwise the keys that it has not reached yet would be missing from its response.
 func TestPinnedBeforeTheLockIsGivenUp(t *testing.T) {
 	s := New()
 	read := s.begin()

@@ -34,7 +34,7 @@ func (v *view) put(r *PutRequest) *PutResponse {
 		next.lease = previous.lease
 	}
 	if r.IgnoreValue {
-		// The key existed when the transaction began, but an earlier operation of the transaction may have deleted
+		// The key existed when the transaction started, but an earlier operation of the transaction may have deleted
 		// it. Then there is nothing to keep.
 		next.value = previous.value // a value never changes, so both may have it
 	} else if len(r.Value) > 0 {

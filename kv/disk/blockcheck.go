@@ -49,11 +49,11 @@ func (c checkingFS) Open(name string, opts ...pebblevfs.OpenOption) (pebblevfs.F
 func readError(name string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &damage{name, "it is missing"}
+		return &corruptionError{name, "it is missing"}
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return &damage{name, "it is truncated"}
+		return &corruptionError{name, "it is truncated"}
 	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.EBADMSG):
-		return mediaError{&damage{name, err.Error()}, err}
+		return mediaError{&corruptionError{name, err.Error()}, err}
 	}
 	return err
 }
@@ -78,7 +78,7 @@ func (f *checkedFile) readFooter() (err error) {
 	}
 	if strings.HasSuffix(f.name, blobSuffix) {
 		if _, err := blob.NewFileReader(context.Background(), readable{f, size}, blob.FileReaderOptions{}); err != nil {
-			return &damage{f.name, firstLine{err}.Error()}
+			return &corruptionError{f.name, firstLine{err}.Error()}
 		}
 	}
 	return nil
@@ -97,7 +97,7 @@ func (f *checkedFile) ReadAt(b []byte, offset int64) (int, error) {
 		err = readError(f.name, err)
 	//mutant:false disk-block-checksum-ignored
 	case !validBlock(b):
-		err = &damage{f.name, fmt.Sprintf("damaged block at offset %d (checksum mismatch)", offset)}
+		err = &corruptionError{f.name, fmt.Sprintf("damaged block at offset %d (checksum mismatch)", offset)}
 	default:
 		return n, nil
 	}

@@ -22,7 +22,7 @@ type bulkLoader struct {
 }
 
 // SortDir returns Options.SortDir. If that is set, a kv.Store fills an empty disk with AddSorted and EndSorted.
-func (s *store) SortDir() string { return s.folder.SortDir }
+func (s *store) SortDir() string { return s.dataDir.SortDir }
 
 // AddSorted adds the next version, in the order of keys and then of age. It does not keep the value. Until EndSorted
 // the store must not be read or written otherwise.
@@ -31,10 +31,10 @@ func (s *store) AddSorted(c kv.DiskChange) error {
 		if err := s.enter(); err != nil { // keeps Pebble open for the batch, until closeBulk
 			return err
 		}
-		runBytes := int(s.folder.MemtableBytes / 4)
+		runBytes := int(s.dataDir.MemtableBytes / 4)
 		s.bulk = &bulkLoader{
 			s: s, events: extsort.New(s.SortDir(), runBytes), others: extsort.New(s.SortDir(), runBytes),
-			counts: counts{least: s.folder.blockKeys},
+			counts: counts{least: s.dataDir.blockKeys},
 		}
 	}
 	l := s.bulk
@@ -107,7 +107,7 @@ func (l *bulkLoader) endBlock() {
 
 // put adds a record to the batch. Pebble flushes a batch above half a memtable without inserting it into one.
 func (l *bulkLoader) put(key, value []byte) error {
-	bytes := l.s.folder.MemtableBytes * 3 / 4
+	bytes := l.s.dataDir.MemtableBytes * 3 / 4
 	if l.b != nil && l.bytes()+int64(len(key)+len(value)) > bytes {
 		l.commit()
 	}

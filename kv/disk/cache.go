@@ -14,7 +14,7 @@ const (
 
 // fitCache limits the cache to what the open stores need. It is given the metrics of this one.
 func (s *store) fitCache(m *pebble.Metrics) {
-	f := s.folder
+	f := s.dataDir
 	if f.Deterministic || f.SortDir != "" {
 		return
 	}
@@ -32,7 +32,7 @@ func (s *store) fitCache(m *pebble.Metrics) {
 }
 
 // reserveCache keeps blocks out of a part of the cache: Pebble has no other way to resize it. The caller holds f.mu.
-func (f *folder) reserveCache(bytes int64) {
+func (f *dataDir) reserveCache(bytes int64) {
 	if f.releaseCache != nil {
 		f.releaseCache()
 	}

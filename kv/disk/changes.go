@@ -154,9 +154,9 @@ func (p *part) readEvents(events *pebble.Iterator, n int) error {
 
 // keep copies bytes that an iterator has given.
 func (p *part) keep(b []byte) []byte {
-	began := len(p.bytes)
+	start := len(p.bytes)
 	p.bytes = append(p.bytes, b...)
-	return p.bytes[began:len(p.bytes):len(p.bytes)]
+	return p.bytes[start:len(p.bytes):len(p.bytes)]
 }
 
 // readPart reads the versions of the part, in the order of keys.

@@ -31,7 +31,7 @@ func (s *store) CheckpointFormat() uint64 { return checkpointFormat }
 // Checkpoint implements checkpoint.Store, for the store in use. No Commit runs meanwhile. A Trim may: each of its
 // batches records how far it has come.
 func (s *store) Checkpoint() (checkpoint.Checkpoint, error) {
-	if s = s.folder.inUse(); s == nil {
+	if s = s.dataDir.inUse(); s == nil {
 		return nil, wrap(errClosed)
 	}
 	s.pace.rests.hurry() // commands wait for this flush
@@ -94,7 +94,7 @@ func (c *pinnedFiles) list() error {
 
 func (c *pinnedFiles) locate(name string) (files pebblevfs.FS, at string) {
 	if s := c.store; isTable(name) {
-		return s.folder.pebbleFS(), path.Join(s.folder.store(s.number), name)
+		return s.dataDir.pebbleFS(), path.Join(s.dataDir.store(s.number), name)
 	}
 	return c.memory, path.Join(c.store.pins.target, name)
 }
@@ -175,7 +175,7 @@ const spareBytes = 64 << 20
 func (s *store) CheckSpace(bytes int64) error {
 	if free := s.freeBytes(); free-spareBytes < bytes {
 		return fmt.Errorf("disk: %s has %d MiB free, and needs %d MiB for the leader's files: free disk space",
-			s.folder.Dir, free>>20, (bytes+spareBytes)>>20)
+			s.dataDir.Dir, free>>20, (bytes+spareBytes)>>20)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (s *store) SuccessorFrom(files *checkpoint.Received) (kv.Disk, error) {
 	if err := s.startWriting(); err != nil {
 		return nil, err
 	}
-	f := s.folder
+	f := s.dataDir
 	number := f.next()
 	if err := f.fill(f.store(number), files); err != nil {
 		return nil, wrap(errors.Join(err, f.remove(number)))
@@ -202,7 +202,7 @@ func (s *store) SuccessorFrom(files *checkpoint.Received) (kv.Disk, error) {
 }
 
 // fill creates a directory with the files of a checkpoint. Tables are immutable, so a hard link serves as a copy.
-func (f *folder) fill(dir string, files *checkpoint.Received) error {
+func (f *dataDir) fill(dir string, files *checkpoint.Received) error {
 	if err := f.stage.MkdirAll(dir); err != nil {
 		return err
 	}
@@ -221,7 +221,7 @@ func (f *folder) fill(dir string, files *checkpoint.Received) error {
 	return f.stage.SyncDir(dir)
 }
 
-func (f *folder) copyFile(files *checkpoint.Received, i int, name string) error {
+func (f *dataDir) copyFile(files *checkpoint.Received, i int, name string) error {
 	from, err := files.Open(i)
 	if err != nil {
 		return err

@@ -200,7 +200,7 @@ func FuzzVerifyFile(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, name string, b []byte) { _ = verifyBytesOf(s, name, b) })
 }
 
-// TestCorruptCheckpointStopsStore: a sender does not keep offering a corrupt table.
+// TestCorruptCheckpointStopsStore: a sender does not keep sending a corrupt table.
 func TestCorruptCheckpointStopsStore(t *testing.T) {
 	files := memfs.New()
 	s := openSmall(t, files, "d")
@@ -211,7 +211,7 @@ func TestCorruptCheckpointStopsStore(t *testing.T) {
 	defer c.Close()
 	f := c.Files()[0]
 	noError(t, files.Flip("d/store-1/"+f.Name, 20, 1))
-	if err := c.Verify(f); !errors.Is(err, errDamaged) || !strings.Contains(err.Error(), f.Name) || c.Err() == nil {
+	if err := c.Verify(f); !errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), f.Name) || c.Err() == nil {
 		t.Errorf("Verify: %v; Err: %v", err, c.Err())
 	}
 }

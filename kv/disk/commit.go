@@ -34,10 +34,10 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 	defer s.leave()
 	for i := range batch.Changes {
 		now := &batch.Changes[i].Now
-		now.Length = len(now.Value) // with any other length the version would be read as damaged
+		now.Length = len(now.Value) // with any other length the version would be read as corrupt
 	}
 	bytes := batchBytes(batch)
-	if s.folder.isThrottled() {
+	if s.dataDir.isThrottled() {
 		s.pace.rests.wrote(bytes)
 	}
 	if s.isPlaceholder() && s.startWriting() == nil { // the caller has its whole log, and replays it
@@ -60,18 +60,18 @@ func (s *store) CommitNow(batch *kv.DiskBatch) error {
 const bulkBytesMax = 1 << 20
 
 // Bulk returns how many bytes of changes a kv.Store should gather for one Commit, and whether it may do so in the
-// background. Finding each version's place in a memtable is most of the work, and is much faster for thousands in
+// background. Finding each version's position in a memtable is most of the work, and is much faster for thousands in
 // order.
 func (s *store) Bulk() (bytes int, background bool) {
-	return int(min(s.folder.MemtableBytes/16, bulkBytesMax)), !s.folder.Deterministic
+	return int(min(s.dataDir.MemtableBytes/16, bulkBytesMax)), !s.dataDir.Deterministic
 }
 
 // write gives Pebble a batch of about so many bytes. An error stops the store.
 func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 	w := writer{b: s.db.NewBatchWithSize(int(bytes), pebble.WithMaxRetainedSizeBytes(4*bulkBytesMax))}
 	defer w.b.Close()
-	// Pebble looks for the place of a key from that of the last one on. So those that are beside each other come after
-	// each other.
+	// Pebble searches for a key's position starting from that of the last one. So those that are beside each other come
+	// after each other.
 	for i := range batch.Changes {
 		w.event(&batch.Changes[i])
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// OpenCopy opens a copy of the disk that the folder source has. The copy may be written to, and source stays as it is,
+// OpenCopy opens a copy of the disk in the directory source. The copy may be written to, and source stays as it is,
 // byte by byte: its files are only read, where they are, and all that changes is written to o.Dir. So a copy takes a
-// moment, and little room at first. Until it is closed, no process can open the disk itself.
+// moment, and little space at first. Until it is closed, no process can open the disk itself.
 //
 // o.Dir must be new or empty, and is of no use without source. If source has no disk, the copy is empty. o.FS must be
 // nil.
@@ -27,7 +27,8 @@ func OpenCopy(o Options, source string) (kv.Disk, error) {
 	return Open(o)
 }
 
-// overlay is the files of one folder, and those of another that it has no file for. All changes are made in the first.
+// overlay is the files of one directory, and those of another that it has no file for. All changes are made in the
+// first.
 type overlay struct {
 	vfs.FS
 	dir, source string
@@ -128,7 +129,7 @@ func (o *overlay) Lock(name string) (io.Closer, error) {
 	return o.FS.Lock(name)
 }
 
-// unchanged is a file of source. The operating system refuses to write to it, because it was opened to be read.
+// unchanged is a file of source. The operating system rejects writes to it, because it was opened to be read.
 type unchanged struct{ *os.File }
 
 func (unchanged) Sync() error            { return nil }

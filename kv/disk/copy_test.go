@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// filesOf returns all that can be told of the files in a folder.
+// filesOf returns everything observable about the files in a directory.
 func filesOf(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -39,7 +39,7 @@ func filesOf(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestOpenCopy: a copy begins with what the disk has, and goes on as one. Nothing that is done to the copy changes a
+// TestOpenCopy: a copy starts with what the disk has, and goes on as one. Nothing that is done to the copy changes a
 // file of the disk, whether its process has closed it or was killed.
 func TestOpenCopy(t *testing.T) {
 	long.Test(t)

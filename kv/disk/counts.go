@@ -23,7 +23,7 @@ import (
 // The blocks are stored in the batches that change them, so they are always those of the state.
 type counts struct {
 	mu     sync.RWMutex // held while a batch is committed, so that the blocks are those of the state
-	blocks []block      // in order; the first begins with the empty key
+	blocks []block      // in order; the first starts with the empty key
 	keys   int64        // of all blocks
 	recent recent
 	least  int64 // keys that a block should have
@@ -47,13 +47,13 @@ const (
 // wanted is how many keys a block should have.
 func (c *counts) wanted() int64 { return max(c.least, c.keys/blocksMax) }
 
-// find returns the place of the block that a key belongs to.
+// find returns the index of the block that a key belongs to.
 func (c *counts) find(key string) int {
 	return sort.Search(len(c.blocks), func(i int) bool { return c.blocks[i].first > key }) - 1
 }
 
 // recent is which keys have come or gone lately, in the order of revisions. It is in two halves: when the newer one is
-// full, it takes the other's place.
+// full, it replaces the other.
 type recent struct {
 	halves   [2]comings
 	bytesMax int64 // of a half
@@ -158,12 +158,12 @@ func (w *writer) block(b *block) {
 // readCounts reads the blocks when a store is opened.
 func (s *store) readCounts() error {
 	c := &s.counts
-	c.blocks, c.least = []block{{}}, s.folder.blockKeys
+	c.blocks, c.least = []block{{}}, s.dataDir.blockKeys
 	newest, err := s.newestRevision() // the blocks have counted the parts of an unfinished one
 	if err != nil {
 		return err
 	}
-	c.recent = recent{newest: newest, since: newest, bytesMax: s.folder.recentBytesMax}
+	c.recent = recent{newest: newest, since: newest, bytesMax: s.dataDir.recentBytesMax}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindBlock, 0}, UpperBound: []byte{kindBlock + 1, 0}})
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ func (p *play) readAll(fs *memfs.FS) error {
 		return err
 	}
 	defer d.Close()
-	// A damaged end of Pebble's list of files counts as torn. What is left is a state from before, and the log has the
+	// A corrupt end of Pebble's list of files counts as torn. What is left is a state from before, and the log has the
 	// rest, or a snapshot is newer.
 	is := d.State()
 	i := slices.IndexFunc(p.states, func(m *model) bool { return m.DiskState == is })
@@ -42,7 +42,7 @@ func (p *play) readAll(fs *memfs.FS) error {
 	return nil
 }
 
-// TestDamage: rot in a file is noticed, and the error names the file, or nothing is lost by it.
+// TestDamage: corruption in a file is detected, and the error names the file, or nothing is lost by it.
 func TestDamage(t *testing.T) {
 	p := newPlay(t, 1)
 	for i := range 100 {

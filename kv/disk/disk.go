@@ -20,7 +20,7 @@ import (
 
 // Options are how a disk is opened.
 type Options struct {
-	Dir string // a folder of its own, which is made if it is not there
+	Dir string // a dedicated directory, created if it does not exist
 	FS  vfs.FS // nil: the operating system's
 
 	// CacheBytes is for what is read, and MemtableBytes for what was written and is in no file yet, of which there can
@@ -64,10 +64,10 @@ const (
 
 // store is a kv.Disk.
 type store struct {
-	folder *folder
-	number uint64
-	db     *pebble.DB
-	logger *slog.Logger
+	dataDir *dataDir
+	number  uint64
+	db      *pebble.DB
+	logger  *slog.Logger
 
 	opened    atomic.Bool // pebble.Open has returned
 	readOnly  bool        // it is a corruptStore
@@ -86,7 +86,7 @@ type store struct {
 	bulk   *bulkLoader // between AddSorted and EndSorted
 
 	reclaiming atomic.Bool
-	tight      atomic.Bool  // the disk has little room
+	tight      atomic.Bool  // the disk has little free space
 	merged     atomic.Int64 // what Trim had removed when all files were last merged
 	// Only Trim uses these.
 	weighed int64    // what it had removed when reclaim last looked at the size of the files
@@ -97,7 +97,7 @@ type store struct {
 	trim  trimState    // of the last Trim
 }
 
-// Open opens the disk of a folder, or makes an empty one. It is in the state after the last Commit that a Sync, or
+// Open opens the disk in a directory, or creates an empty one. It is in the state after the last Commit that a Sync, or
 // Pebble by itself, had written when the process ended.
 //
 // Open verifies the store's metadata. No file changes until the first Commit, Trim, Sync or Successor, so a caller that
@@ -125,7 +125,7 @@ func Open(o Options) (kv.Disk, error) {
 }
 
 func open(o Options) (*store, error) {
-	f, err := openFolder(o)
+	f, err := openDataDir(o)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func open(o Options) (*store, error) {
 // would be full before anybody sees it coming.
 const memtableShare = 64
 
-// fitDisk keeps the memtables small on a small disk. The folder is there.
+// fitDisk keeps the memtables small on a small disk. The directory must exist.
 func (o *Options) fitDisk() {
 	if o.FS != nil {
 		return
@@ -158,8 +158,8 @@ func orDefault(n, otherwise int64) int64 {
 	return otherwise
 }
 
-// openCurrent opens the store in use, or makes the first. An error closes the folder.
-func (f *folder) openCurrent() (*store, error) {
+// openCurrent opens the store in use, or makes the first. An error closes the directory.
+func (f *dataDir) openCurrent() (*store, error) {
 	if f.current != 0 {
 		return f.openStore(f.current, true)
 	}
@@ -173,8 +173,8 @@ func (f *folder) openCurrent() (*store, error) {
 	return s, nil
 }
 
-func (f *folder) openStore(number uint64, exists bool) (*store, error) {
-	s := &store{folder: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
+func (f *dataDir) openStore(number uint64, exists bool) (*store, error) {
+	s := &store{dataDir: f, number: number, logger: f.Logger, life: newLife(), pace: newPace()}
 	f.add(s)
 	s.users = 1 // this call
 	err := s.openPebble(exists)
@@ -191,15 +191,15 @@ func (f *folder) openStore(number uint64, exists bool) (*store, error) {
 }
 
 func (s *store) openPebble(exists bool) (err error) {
-	o, dir := s.options(), s.folder.store(s.number)
-	o.FileCache = newFileCache(s.folder.cachedFiles)
+	o, dir := s.options(), s.dataDir.store(s.number)
+	o.FileCache = newFileCache(s.dataDir.cachedFiles)
 	defer o.FileCache.Unref()
 	defer s.opened.Store(true)
 	if o.ErrorIfNotExists, o.ErrorIfExists = exists, !exists; exists {
 		return s.openExisting(o)
 	}
-	s.diagnosis = s.folder.Dir + " is missing or empty"
-	if err = s.folder.stage.MkdirAll(dir); err == nil { // Pebble would not make its name durable
+	s.diagnosis = s.dataDir.Dir + " is missing or empty"
+	if err = s.dataDir.stage.MkdirAll(dir); err == nil { // Pebble would not make its name durable
 		s.db, err = s.openDB(dir, o)
 	}
 	return err
@@ -207,7 +207,7 @@ func (s *store) openPebble(exists bool) (err error) {
 
 // startWriting applies what opening has staged. It comes before every write. An error stops the store.
 func (s *store) startWriting() error {
-	err := s.folder.commit()
+	err := s.dataDir.commit()
 	if err != nil {
 		s.fail(err)
 		return s.stopped()
@@ -222,19 +222,19 @@ func (s *store) awaitWriting() error {
 		return errOpening
 	}
 	select {
-	case <-s.folder.writable:
+	case <-s.dataDir.writable:
 	case <-s.failed:
 	}
 	return nil
 }
 
 func (s *store) options() *pebble.Options {
-	o := &s.folder.Options
-	files := checkingFS{s.folder.pebbleFS(), s.report}
+	o := &s.dataDir.Options
+	files := checkingFS{s.dataDir.pebbleFS(), s.report}
 	guarded := &guard{files, s.stopped, s.fail, s.awaitWriting, s.pace.rests, &s.manifestSynced, o.SortDir != ""}
 	p := &pebble.Options{
 		FS:                          guarded,
-		Cache:                       s.folder.cache,
+		Cache:                       s.dataDir.cache,
 		Comparer:                    comparer,
 		FormatMajorVersion:          pebble.FormatValueSeparation, // by name: there is no way back from a newer one
 		DisableWAL:                  true,                         // the replicated log is the log
@@ -383,14 +383,14 @@ func (s *store) Sync() error {
 }
 
 // Untouched reports whether the files are still as Open has found them. Sync would change that.
-func (s *store) Untouched() bool { return !s.folder.stage.Committed() }
+func (s *store) Untouched() bool { return !s.dataDir.stage.Committed() }
 
 // Successor implements kv.Disk.
 func (s *store) Successor() (kv.Disk, error) {
 	if err := s.startWriting(); err != nil {
 		return nil, err
 	}
-	next, err := s.folder.openStore(s.folder.next(), false)
+	next, err := s.dataDir.openStore(s.dataDir.next(), false)
 	if err != nil {
 		return nil, wrap(err)
 	}
@@ -416,7 +416,7 @@ func (s *store) Close() error {
 	s.closeBulk()
 	s.fail(errClosed)
 	<-s.closed
-	return wrap(s.folder.done(s.number))
+	return wrap(s.dataDir.done(s.number))
 }
 
 // backgroundError is called by Pebble, which will try the same again at once.
@@ -424,7 +424,7 @@ func (s *store) backgroundError(err error) {
 	if errors.Is(err, errOpening) {
 		return
 	}
-	if s.stopped() != nil && s.folder.hasRealClock() {
+	if s.stopped() != nil && s.dataDir.hasRealClock() {
 		time.Sleep(10 * time.Millisecond) // until nobody reads any more, and it is closed
 	}
 	s.fail(err)
@@ -432,7 +432,7 @@ func (s *store) backgroundError(err error) {
 
 // corruptionFound is called by Pebble, whose default would put a stack trace into the error.
 func (s *store) corruptionFound(c pebble.DataCorruptionInfo) {
-	s.fail(&damage{c.Path, firstLine{c.Details}.Error()})
+	s.fail(&corruptionError{c.Path, firstLine{c.Details}.Error()})
 }
 
 // logger is Pebble's way to say something.

@@ -2,7 +2,7 @@ package disk
 
 // doomed is keys that a trim has found and not deleted yet.
 //
-// They lie all over the store, and to find the place of each in a memtable would be most of the trim's work. But a
+// They lie all over the store, and to find the position of each in a memtable would be most of the trim's work. But a
 // batch of half a memtable never gets there: Pebble sorts it, and writes it to a file. So keys are gathered until they
 // are such a bulk. What is left at the end is deleted a little at a time, because a Commit waits for a batch that goes
 // into the memtable.
@@ -14,28 +14,28 @@ type doomed struct {
 	chunk    []byte // for the next keys
 }
 
-// trimMark is a place at which a trim can be broken off.
+// trimMark is a point at which a trim can be interrupted.
 type trimMark struct {
 	keys  int       // since the mark before
 	state trimState // once these are deleted
 }
 
 const (
-	// nodeBytes is how much room Pebble asks for in a memtable for an entry, beside its key and value, at least.
+	// nodeBytes is how much space Pebble asks for in a memtable for an entry, beside its key and value, at least.
 	nodeBytes = 190
 	// doomedChunkBytes is how much memory for keys is taken at a time.
 	doomedChunkBytes = 16 << 10
 )
 
-// room returns an empty slice to which n bytes can be appended.
-func (d *doomed) room(n int) []byte {
+// reserve returns an empty slice to which n bytes can be appended.
+func (d *doomed) reserve(n int) []byte {
 	if cap(d.chunk) < n {
 		d.chunk = make([]byte, 0, max(n, doomedChunkBytes))
 	}
 	return d.chunk
 }
 
-// add adds a key that was appended to what room has returned.
+// add adds a key that was appended to a slice from reserve.
 func (d *doomed) add(key []byte) {
 	d.keys, d.chunk = append(d.keys, key), key[len(key):]
 	d.bytes += nodeBytes + int64(len(key))

@@ -12,28 +12,30 @@ import (
 )
 
 var (
-	errDamaged = errors.New("corrupt")
+	errCorrupt = errors.New("corrupt")
 	errOpening = errors.New("no compactions while the store is opened")
 	errClosed  = errors.New("closed")
 )
 
-// damage is an error for files that are not as they were written.
-type damage struct{ where, what string }
+// corruptionError is an error for files that are not as they were written.
+type corruptionError struct{ where, what string }
 
-// wholeStore is damage.where if no file is known.
+// wholeStore is corruptionError.where if no file is known.
 const wholeStore = "the store"
 
-func (d *damage) Unwrap() []error { return []error{errDamaged, balsa.ErrCorrupt} }
+func (d *corruptionError) Unwrap() []error { return []error{errCorrupt, balsa.ErrCorrupt} }
 
-func (d *damage) Error() string { return fmt.Sprintf("disk: %s is corrupt: %s", d.where, d.what) }
+func (d *corruptionError) Error() string {
+	return fmt.Sprintf("disk: %s is corrupt: %s", d.where, d.what)
+}
 
 // mediaError is an I/O error that counts as corruption.
 type mediaError struct {
-	*damage
+	*corruptionError
 	cause error
 }
 
-func (e mediaError) Unwrap() []error { return []error{e.damage, e.cause} }
+func (e mediaError) Unwrap() []error { return []error{e.corruptionError, e.cause} }
 
 // openError is an error of Open. It has the package's prefix once, even if the cause has it too.
 type openError struct {
@@ -59,22 +61,22 @@ func (e firstLine) Error() string {
 
 // unreadable takes an error at a start for corruption of a file or a directory, unless it is an I/O error.
 func unreadable(where string, err error) error {
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, errCorrupt) {
 		return wrap(err)
 	}
 	var path *fs.PathError
 	if errors.As(err, &path) && !errors.Is(err, fs.ErrNotExist) {
 		return readError(where, err)
 	}
-	return &damage{where, firstLine{err}.Error()}
+	return &corruptionError{where, firstLine{err}.Error()}
 }
 
-// wrap is for errors that leave the package. Of damage it says where it is.
+// wrap is for errors that leave the package. For corruption it adds the location.
 func wrap(err error) error {
 	if err == nil {
 		return nil
 	}
-	var d *damage
+	var d *corruptionError
 	var media mediaError
 	switch {
 	case errors.As(err, &media):
@@ -84,7 +86,7 @@ func wrap(err error) error {
 	case !pebble.IsCorruptionError(err):
 		return fmt.Errorf("disk: %w", err)
 	}
-	d = &damage{wholeStore, firstLine{err}.Error()} // which has the number of the file
+	d = &corruptionError{wholeStore, firstLine{err}.Error()} // which has the number of the file
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
 		d.where = info.Path
 	}

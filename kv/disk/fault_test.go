@@ -154,7 +154,7 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("%d writes are tried after the disk was full", n)
 		}
 		if _, _, err := reader.Find("key00000002", 2, true); err != nil {
-			t.Error(err) // a read that has begun goes on
+			t.Error(err) // a read in flight continues
 		}
 		if err := reader.Close(); err != nil {
 			t.Error(err)

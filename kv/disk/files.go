@@ -19,7 +19,7 @@ func isTable(name string) bool {
 }
 
 // pebbleFS returns the directory's files as Pebble takes them.
-func (f *folder) pebbleFS() pebblevfs.FS {
+func (f *dataDir) pebbleFS() pebblevfs.FS {
 	switch {
 	case f.Deterministic:
 		return diskfs.NewSteady(f.stage)

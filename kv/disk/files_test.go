@@ -19,7 +19,7 @@ func TestCachedFiles(t *testing.T) {
 
 // TestFileCacheIsBounded: reading many files leaves only so many open.
 func TestFileCacheIsBounded(t *testing.T) {
-	f, err := openFolder(Options{
+	f, err := openDataDir(Options{
 		Dir: "d", FS: memfs.New(), MemtableBytes: 256 << 10, Deterministic: true, blockKeys: blockKeys,
 	})
 	if err != nil {

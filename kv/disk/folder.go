@@ -20,9 +20,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A folder has stores, each in a folder of its own, and a file that names the one in use. A successor is filled beside
-// the store in use, and takes its place with the file that names it. All that has no name is removed with the
-// first write after a start.
+// The data directory has stores, each in its own subdirectory, and a file that names the one in use. A successor is
+// filled beside the store in use, and replaces it when that file names the successor. Everything that the file does not
+// name is removed with the first write after a start.
 const (
 	storePrefix = "store-" // and its number, from 1
 	currentFile = "current"
@@ -31,8 +31,8 @@ const (
 	newSuffix   = ".new"
 )
 
-// folder is what the stores of a folder share.
-type folder struct {
+// dataDir is the state that the stores of a data directory share.
+type dataDir struct {
 	Options
 	repair
 	scrubbed scrubStats
@@ -52,14 +52,14 @@ type folder struct {
 	mu      sync.Mutex
 	current uint64            // the number of the store in use; 0: it is not known which
 	last    uint64            // the highest number so far
-	open    map[uint64]*store // by number; with the last one the folder is closed
+	open    map[uint64]*store // by number; the directory is closed with the last one
 
 	releaseCache func() // see reserveCache
 }
 
-func openFolder(o Options) (*folder, error) { return openFolderWith(o, (*folder).findCurrent) }
+func openDataDir(o Options) (*dataDir, error) { return openDataDirWith(o, (*dataDir).findCurrent) }
 
-func openFolderWith(o Options, findCurrent func(*folder) error) (*folder, error) {
+func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, error) {
 	files := o.FS
 	switch {
 	case files != nil:
@@ -68,7 +68,7 @@ func openFolderWith(o Options, findCurrent func(*folder) error) (*folder, error)
 	default:
 		files = vfs.OS()
 	}
-	f := &folder{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
+	f := &dataDir{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
 	f.files, f.foundSignal = files, make(chan struct{})
 	f.commit = sync.OnceValue(func() error {
 		err := f.stage.Commit()
@@ -94,7 +94,7 @@ func openFolderWith(o Options, findCurrent func(*folder) error) (*folder, error)
 }
 
 // findCurrent determines the store in use, and removes the others.
-func (f *folder) findCurrent() (err error) {
+func (f *dataDir) findCurrent() (err error) {
 	if f.current, err = f.readCurrent(); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (f *folder) findCurrent() (err error) {
 }
 
 // takeLock locks the directory, which it creates if need be.
-func (f *folder) takeLock(files vfs.FS) error {
+func (f *dataDir) takeLock(files vfs.FS) error {
 	name := path.Join(f.Dir, lockFile)
 	names, err := files.List(f.Dir)
 	isNew := errors.Is(err, fs.ErrNotExist)
@@ -128,33 +128,33 @@ func (f *folder) takeLock(files vfs.FS) error {
 }
 
 // close drops what is still staged, and releases the lock.
-func (f *folder) close() error {
+func (f *dataDir) close() error {
 	if f.stage.Discard(); !f.stage.Committed() {
 		f.undoLock()
 	}
 	return f.lock.Close()
 }
 
-func (f *folder) store(number uint64) string {
+func (f *dataDir) store(number uint64) string {
 	return path.Join(f.Dir, storePrefix+strconv.FormatUint(number, 10))
 }
 
 // add registers a store that is open.
-func (f *folder) add(s *store) {
+func (f *dataDir) add(s *store) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.open[s.number] = s
 }
 
 // inUse returns the store in use, or nil.
-func (f *folder) inUse() *store {
+func (f *dataDir) inUse() *store {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.open[f.current]
 }
 
 // next returns the number of a new store.
-func (f *folder) next() uint64 {
+func (f *dataDir) next() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.last++
@@ -162,7 +162,7 @@ func (f *folder) next() uint64 {
 }
 
 // done is called when a store is closed. It removes one that is not in use.
-func (f *folder) done(number uint64) (err error) {
+func (f *dataDir) done(number uint64) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.open[number] == nil {
@@ -180,10 +180,10 @@ func (f *folder) done(number uint64) (err error) {
 	return err
 }
 
-// remove removes a store's files. Not all file systems remove folders: an empty one may stay.
-func (f *folder) remove(number uint64) error { return f.removeDir(f.store(number)) }
+// remove removes a store's files. Not all file systems remove directories: an empty one may stay.
+func (f *dataDir) remove(number uint64) error { return f.removeDir(f.store(number)) }
 
-func (f *folder) removeDir(dir string) error {
+func (f *dataDir) removeDir(dir string) error {
 	names, err := f.stage.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -201,7 +201,7 @@ func (f *folder) removeDir(dir string) error {
 }
 
 // stores returns the numbers of the stores in the directory.
-func (f *folder) stores() (numbers []uint64, err error) {
+func (f *dataDir) stores() (numbers []uint64, err error) {
 	names, err := f.stage.List(f.Dir)
 	for _, name := range names {
 		digits, ok := strings.CutPrefix(name, storePrefix)
@@ -213,7 +213,7 @@ func (f *folder) stores() (numbers []uint64, err error) {
 }
 
 // removeOthers removes what crashes have left.
-func (f *folder) removeOthers() error {
+func (f *dataDir) removeOthers() error {
 	numbers, err := f.stores()
 	if err != nil {
 		return err
@@ -224,7 +224,7 @@ func (f *folder) removeOthers() error {
 		}
 		//mutant:false disk-unnamed-store-deleted
 		if f.current == 0 && f.hasKeys(number) {
-			return &damage{f.Dir, fmt.Sprintf("%s%d has keys, but the file %q is missing", storePrefix, number,
+			return &corruptionError{f.Dir, fmt.Sprintf("%s%d has keys, but the file %q is missing", storePrefix, number,
 				currentFile)}
 		}
 		if err := f.remove(number); err != nil {
@@ -235,7 +235,7 @@ func (f *folder) removeOthers() error {
 }
 
 // hasKeys reports whether something was written to a store. The first one gets its name before that.
-func (f *folder) hasKeys(number uint64) bool {
+func (f *dataDir) hasKeys(number uint64) bool {
 	names, _ := f.stage.List(f.store(number)) // remove fails, too
 	return slices.ContainsFunc(names, isTable)
 }
@@ -247,9 +247,9 @@ const (
 )
 
 // readCurrent returns the number of the store in use, 0 if there is none.
-func (f *folder) readCurrent() (uint64, error) {
+func (f *dataDir) readCurrent() (uint64, error) {
 	number, err := f.readCurrentFrom(currentFile)
-	if number != 0 || err != nil && !errors.Is(err, errDamaged) {
+	if number != 0 || err != nil && !errors.Is(err, errCorrupt) {
 		return number, err
 	}
 	// 0.2.0 does not update the copy. If it names a store that is gone, the one in use would be removed.
@@ -262,7 +262,7 @@ func (f *folder) readCurrent() (uint64, error) {
 }
 
 // repairCurrent rewrites each of the two files that does not name the store in use.
-func (f *folder) repairCurrent() error {
+func (f *dataDir) repairCurrent() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, file := range []string{currentFile, currentCopy} {
@@ -270,7 +270,7 @@ func (f *folder) repairCurrent() error {
 		if f.current == 0 || number == f.current {
 			continue
 		}
-		if errors.As(err, new(*fs.PathError)) && !errors.Is(err, errDamaged) {
+		if errors.As(err, new(*fs.PathError)) && !errors.Is(err, errCorrupt) {
 			return err
 		}
 		if err := f.writeCurrent(file, f.current); err != nil {
@@ -284,7 +284,7 @@ func (f *folder) repairCurrent() error {
 	return nil
 }
 
-func (f *folder) readCurrentFrom(file string) (uint64, error) {
+func (f *dataDir) readCurrentFrom(file string) (uint64, error) {
 	name := path.Join(f.Dir, file)
 	b, err := readFile(f.stage, name, currentBytes+1)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -294,8 +294,8 @@ func (f *folder) readCurrentFrom(file string) (uint64, error) {
 		return 0, readError(name, err)
 	}
 	number, err := parseCurrent(b)
-	if errors.Is(err, errDamaged) {
-		return 0, &damage{name, fmt.Sprintf("invalid store identifier %x", b)}
+	if errors.Is(err, errCorrupt) {
+		return 0, &corruptionError{name, fmt.Sprintf("invalid store identifier %x", b)}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", name, err)
@@ -314,20 +314,20 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func parseCurrent(b []byte) (number uint64, err error) {
 	if len(b) > 4 && string(b[:4]) == currentMagic && b[4] != currentFormat {
 		if _, err := parseCurrent(slices.Concat(b[:4], []byte{currentFormat}, b[5:])); err == nil {
-			return 0, errDamaged // the checksum is that of this format
+			return 0, errCorrupt // the checksum is that of this format
 		}
 		return 0, fmt.Errorf("format %d, and this version of Balsa reads %d: a newer one wrote it", b[4], currentFormat)
 	}
 	//mutant:false 3 disk-current-checksum-ignored
 	if len(b) != currentBytes || string(b[:4]) != currentMagic ||
 		binary.LittleEndian.Uint32(b[13:]) != crc32.Checksum(b[:13], castagnoli) {
-		return 0, errDamaged
+		return 0, errCorrupt
 	}
 	return binary.LittleEndian.Uint64(b[5:]), nil
 }
 
 // use makes a store the one in use. The file that names it is replaced as a whole, so that each crash leaves one.
-func (f *folder) use(number uint64) error {
+func (f *dataDir) use(number uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.current = 0 // until it is known: both stores stay
@@ -340,7 +340,7 @@ func (f *folder) use(number uint64) error {
 	return nil
 }
 
-func (f *folder) writeCurrent(file string, number uint64) error {
+func (f *dataDir) writeCurrent(file string, number uint64) error {
 	name := path.Join(f.Dir, file)
 	if err := writeFile(f.stage, name+newSuffix, appendCurrent(nil, number)); err != nil {
 		return err

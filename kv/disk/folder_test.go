@@ -65,7 +65,7 @@ func TestSuccessorOnRealFiles(t *testing.T) {
 	// No crash loses the name of the store in use, but a copy may. The store can be the only one there is.
 	ok(os.Remove(dir + "/current"))
 	ok(os.Remove(dir + "/current.copy"))
-	if _, err := Open(Options{Dir: dir}); !errors.Is(err, errDamaged) || names() != "lock store-2" {
+	if _, err := Open(Options{Dir: dir}); !errors.Is(err, errCorrupt) || names() != "lock store-2" {
 		t.Errorf("without its name it opens with %v, and leaves %s", err, names())
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// guard is the files that Pebble writes. The first error stops the store, and Pebble is told of none: it would try the
-// same again at once, for ever, and remove files that the manifest may name, if only its sync has failed. What it
-// writes from then on is lost. Nobody is told that it was written, because the store has stopped.
+// guard is the files that Pebble writes. The first error stops the store, and no error is reported to Pebble: it would
+// try the same again at once, for ever, and remove files that the manifest may name, if only its sync has failed. What
+// it writes from then on is lost. No such write is acknowledged, because the store has stopped.
 type guard struct {
 	vfs.FS
 	stopped func() error
@@ -31,7 +31,7 @@ func (g *guard) do(f func() error) {
 	}
 	var missing *fs.PathError
 	if err := f(); errors.Is(err, fs.ErrNotExist) && errors.As(err, &missing) {
-		g.fail(&damage{g.PathDir(missing.Path), "it is missing"})
+		g.fail(&corruptionError{g.PathDir(missing.Path), "it is missing"})
 	} else if err != nil {
 		//mutant:skip disk-write-error-ignored
 		g.fail(err)
@@ -101,7 +101,7 @@ func (g *guard) Rename(from, to string) error {
 	return nil
 }
 
-// Remove tells Pebble of errors: it goes on, and removes the file at the next start.
+// Remove reports errors to Pebble, which continues, and removes the file at the next start.
 func (g *guard) Remove(name string) error {
 	if g.syncBeforeMarker(name); g.stopped() != nil {
 		return nil
@@ -111,7 +111,7 @@ func (g *guard) Remove(name string) error {
 
 func (g *guard) Unwrap() vfs.FS { return g.FS }
 
-// guardedFile is a file or a folder that Pebble has made or opened to write. After an error it may have no File.
+// guardedFile is a file or a directory that Pebble has made or opened to write. After an error it may have no File.
 type guardedFile struct {
 	vfs.File
 	g        *guard

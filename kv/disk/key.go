@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// What the keys begin with.
+// Key prefixes.
 const (
 	kindNote    = 'a'
 	kindBlock   = 'c'
@@ -26,14 +26,14 @@ const (
 // suffixBytes is the longest suffix: the moment, four numbers, and the length.
 const suffixBytes = momentBytes + 4*binary.MaxVarintLen64 + 1
 
-// appendKey appends the bare key: where a search for its newest version begins.
+// appendKey appends the bare key: where a search for its newest version starts.
 func appendKey[K []byte | string](b []byte, key K) []byte {
 	b = append(b, kindVersion)
 	b = append(b, key...)
 	return append(b, 0)
 }
 
-// appendAt appends where a search begins for the newest version of a key that is not newer than the revision.
+// appendAt appends where a search starts for the newest version of a key that is not newer than the revision.
 func appendAt[K []byte | string](b []byte, key K, revision int64) []byte {
 	b = appendKey(b, key)
 	b = binary.BigEndian.AppendUint64(b, ^uint64(revision))
@@ -56,13 +56,13 @@ func appendVersion[K []byte | string](b []byte, key K, v *kv.Stored) []byte {
 
 // appendSuffix appends what is known of a version but its value.
 func appendSuffix(b []byte, v *kv.Stored) []byte {
-	began := len(b)
+	start := len(b)
 	b = binary.BigEndian.AppendUint64(b, ^uint64(v.ModRevision))
 	b = binary.BigEndian.AppendUint32(b, ^uint32(v.Sub))
 	if v.Version.Version > 0 {
 		b = appendNumbers(b, v)
 	}
-	return append(b, byte(len(b)-began+1))
+	return append(b, byte(len(b)-start+1))
 }
 
 // appendNumbers appends what is known of a version that is no tombstone, but its moment and its value.
@@ -158,18 +158,18 @@ const (
 // appendChange appends the value of an event: flags, the moment and the numbers of the version before, and the key.
 //
 // With the numbers Trim deletes a version by the very bytes of its key. An equal key of other bytes deletes it, too.
-// But with the race detector Pebble panics if two files begin with such keys.
+// But with the race detector Pebble panics if two files start with such keys.
 func appendChange(b []byte, c *kv.DiskChange) []byte {
-	began := len(b)
+	start := len(b)
 	b = append(b, 0)
 	if c.Now.Version.Version == 0 {
-		b[began] |= eventDeletes
+		b[start] |= eventDeletes
 	}
 	if c.Before.ModRevision > 0 {
-		b[began] |= eventReplaces
+		b[start] |= eventReplaces
 		b = moment{c.Before.ModRevision, c.Before.Sub}.append(b)
 		if c.Before.Version.Version > 0 {
-			b[began] |= eventWas | eventNumbers
+			b[start] |= eventWas | eventNumbers
 			b = appendNumbers(b, &c.Before)
 		} else {
 			b = append(b, 0) // the length of a tombstone
@@ -229,10 +229,10 @@ func parseLeased(b []byte) (key []byte, err error) {
 
 // errKey is the error for bytes that this package cannot have written. Pebble has found their checksum right.
 func errKey(b []byte) error {
-	return &damage{wholeStore, fmt.Sprintf("invalid record %.100q", b)}
+	return &corruptionError{wholeStore, fmt.Sprintf("invalid record %.100q", b)}
 }
 
-// split returns where the suffix begins. Pebble also calls it with what is left of a key whose beginning it has taken
+// split returns where the suffix starts. Pebble also calls it with what is left of a key whose prefix it has taken
 // away, and with the last byte alone.
 func split(b []byte) int {
 	if len(b) == 0 {
@@ -258,7 +258,7 @@ func compare(a, b []byte) int {
 	return compareSuffixes(a[i:], b[j:])
 }
 
-// comparer is the order of the keys. Its name stands in each file: files with another order are refused.
+// comparer is the order of the keys. Its name is stored in each file: files with another order are rejected.
 var comparer = (&pebble.Comparer{
 	Name:                 "balsa.kv.1",
 	Compare:              compare,

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// sampleKeys are keys whose order is easily got wrong: the beginnings of others, with zeros and largest bytes in them.
+// sampleKeys are keys whose order is easily got wrong: prefixes of others, with zeros and largest bytes in them.
 func sampleKeys() (keys [][]byte) {
 	parts := []string{"", "\x00", "\x01", "\x0d", "a", "\xff"}
 	for _, a := range parts {
@@ -135,7 +135,7 @@ func TestSeparator(t *testing.T) {
 	}
 }
 
-// FuzzParseVersion: bytes that nobody wrote are refused, or mean what they say.
+// FuzzParseVersion: bytes that nobody wrote are rejected, or mean what they say.
 func FuzzParseVersion(f *testing.F) {
 	for _, v := range sampleVersions() {
 		f.Add(appendVersion(nil, []byte("key"), &v))

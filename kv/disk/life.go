@@ -14,7 +14,7 @@ type life struct {
 
 	mu    sync.Mutex
 	err   error // why the store has stopped
-	users int   // readers, and calls that are under way
+	users int   // readers, and calls in flight
 	ended bool  // Pebble is closed, or about to be
 }
 
@@ -22,7 +22,7 @@ func newLife() life {
 	return life{failed: make(chan struct{}), closed: make(chan struct{})}
 }
 
-// enter begins a use of Pebble, unless the store has stopped.
+// enter starts a use of Pebble, unless the store has stopped.
 func (l *life) enter() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,7 +8,7 @@ import "slices"
 //
 // It may be called on any store of the directory, also after that was succeeded and closed.
 func (s *store) KeyMemory() (bytes int64) {
-	s = s.folder.inUse()
+	s = s.dataDir.inUse()
 	if s == nil || s.enter() != nil {
 		return 0
 	}

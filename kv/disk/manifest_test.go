@@ -96,7 +96,7 @@ func TestManifestWithoutSequenceNumber(t *testing.T) {
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, 1<<20))
 	p.must(errors.Join(err, f.Truncate(int64(chunkBytes(b)))))
 	_, err = Open(Options{Dir: "d", FS: p.fs})
-	if !errors.Is(err, errDamaged) || !strings.Contains(err.Error(), name) {
+	if !errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), name) {
 		t.Errorf("it opens with %v", err)
 	}
 }

@@ -2,7 +2,7 @@ package disk
 
 import "encoding/binary"
 
-// moment is a place in the history: change sub of revision mod.
+// moment is a position in the history: change sub of revision mod.
 type moment struct {
 	mod int64
 	sub int32

@@ -9,7 +9,7 @@ import (
 func TestUnsafeNoFsync(t *testing.T) {
 	for _, noFsync := range []bool{false, true} {
 		dir := t.TempDir()
-		f, err := openFolder(Options{Dir: dir, UnsafeNoFsync: noFsync})
+		f, err := openDataDir(Options{Dir: dir, UnsafeNoFsync: noFsync})
 		if err != nil {
 			t.Fatal(err)
 		}

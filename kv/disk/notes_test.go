@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestEmptyAlarmsNote: 0.2.0 wrote this note if the first alarm command was refused.
+// TestEmptyAlarmsNote: 0.2.0 wrote this note if the first alarm command was rejected.
 func TestEmptyAlarmsNote(t *testing.T) {
 	d, err := Open(Options{Dir: "d", FS: memfs.New(), CacheBytes: 1 << 20})
 	if err != nil {

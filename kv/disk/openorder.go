@@ -15,7 +15,7 @@ func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
 	s.pins = newPinningFS(o.FS, dir)
 	last := &lastListingFS{FS: s.pins}
 	defer last.armed.Store(false)
-	if o.FS = last; !s.folder.Deterministic {
+	if o.FS = last; !s.dataDir.Deterministic {
 		return pebble.Open(dir, o)
 	}
 	files := &postponingFS{FS: o.FS}

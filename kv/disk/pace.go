@@ -11,12 +11,12 @@ import (
 // fails.
 type pace struct {
 	written   atomic.Int64  // bytes, since the memtables' size was last checked
-	unflushed atomic.Int64  // bytes, since the last flush began
+	unflushed atomic.Int64  // bytes, since the last flush started
 	ended     chan struct{} // has a token after the end of a flush or a compaction
 	flushes   atomic.Int64  // in a deterministic store
 
 	rests    *rests
-	flushing atomic.Pointer[chan struct{}] // is closed at the end of the flush that is under way; nil: none is
+	flushing atomic.Pointer[chan struct{}] // is closed at the end of the flush in progress; nil if there is none
 }
 
 // entryBytes is about what an entry takes in a memtable beside its key and value.
@@ -48,8 +48,8 @@ func (p *pace) flushEnds(pebble.FlushInfo) {
 	p.poke()
 }
 
-// awaitFlush waits for the flush that is under way, if there is one. It comes before all that ends a memtable early:
-// these would take the room that writes need while the flush rests.
+// awaitFlush waits for the flush in progress, if there is one. It comes before all that ends a memtable early:
+// these would take the space that writes need while the flush rests.
 func (s *store) awaitFlush() {
 	if ended := s.pace.flushing.Load(); ended != nil {
 		select {
@@ -71,7 +71,7 @@ func (w *writer) bytes() int64 { return int64(w.b.Len()) + int64(w.b.Count())*en
 
 // makeRoom waits until there is memory for a batch, or the store has failed.
 func (s *store) makeRoom(bytes int64) {
-	o := &s.folder.Options
+	o := &s.dataDir.Options
 	if s.startWriting() != nil || s.pace.written.Add(bytes) < o.MemtableBytes/4 {
 		return
 	}
@@ -99,12 +99,12 @@ const smallStoreBytes, memtableDataShare, memtableLeast = 128 << 20, 16, 4 << 20
 func (s *store) flushEarly(bytes int64) {
 	state := s.State()
 	// A restore or an import reports the size with its last batch.
-	if s.folder.Deterministic || s.folder.SortDir != "" || state.Current == 0 {
+	if s.dataDir.Deterministic || s.dataDir.SortDir != "" || state.Current == 0 {
 		return
 	}
 	size := state.Bytes - s.Trimmed()
 	most := max(size/memtableDataShare, memtableLeast)
-	if size >= smallStoreBytes || most >= s.folder.MemtableBytes {
+	if size >= smallStoreBytes || most >= s.dataDir.MemtableBytes {
 		return
 	}
 	if s.pace.unflushed.Add(bytes) <= most || s.pace.flushing.Load() != nil {
@@ -116,14 +116,14 @@ func (s *store) flushEarly(bytes int64) {
 	s.pace.unflushed.Store(0)
 }
 
-// crowded reports whether writes have to wait. It also tells the rests how far the merges lag.
+// crowded reports whether writes have to wait. It also reports to rests how far the merges lag.
 func (s *store) crowded() bool {
 	m := s.db.Metrics()
 	s.fitCache(m)
 	s.pace.rests.fitMerges(int64(m.Levels[0].Sublevels), int64(m.DiskSpaceUsage()), s.State().Bytes-s.Trimmed())
 	// A compaction has two descriptors for each sublevel, and holds them whatever the size of the file cache.
-	sublevels := min(sublevelsMax, max(sublevelsLeast, s.folder.cachedFiles/3))
-	return m.MemTable.Size >= uint64(memtablesMax*s.folder.MemtableBytes) || int(m.Levels[0].Sublevels) >= sublevels
+	sublevels := min(sublevelsMax, max(sublevelsLeast, s.dataDir.cachedFiles/3))
+	return m.MemTable.Size >= uint64(memtablesMax*s.dataDir.MemtableBytes) || int(m.Levels[0].Sublevels) >= sublevels
 }
 
 // flush writes to files what is in memory. It returns when that is done, or the store has failed.
@@ -142,7 +142,7 @@ func (s *store) flush() {
 	case <-s.failed:
 		return
 	}
-	if s.folder.Deterministic {
+	if s.dataDir.Deterministic {
 		s.tidy()
 	}
 }

@@ -33,7 +33,7 @@ func (s *store) Rebuild(ctx context.Context, peers []rebuildSource) error {
 	}
 	defer s.leave()
 	var last kv.DiskBatch
-	err := s.folder.readCorrupt(func(c *corruptStore) error {
+	err := s.dataDir.readCorrupt(func(c *corruptStore) error {
 		if last.State = c.s.state; c.stateErr != nil || last.State.Index == 0 {
 			return cmp.Or(c.stateErr, errors.New("the corrupt store is empty"))
 		}

@@ -33,7 +33,7 @@ type corruptStore struct {
 }
 
 // readCorrupt calls read with the corrupt store.
-func (f *folder) readCorrupt(read func(*corruptStore) error) error {
+func (f *dataDir) readCorrupt(read func(*corruptStore) error) error {
 	f.retiring.Lock()
 	defer f.retiring.Unlock()
 	if f.replacing.Load() == nil {
@@ -47,11 +47,11 @@ func (f *folder) readCorrupt(read func(*corruptStore) error) error {
 	return read(&f.old)
 }
 
-func (f *folder) openCorrupt() error {
+func (f *dataDir) openCorrupt() error {
 	if len(f.corrupt) != 1 {
 		return errors.New("it is unknown which store was in use")
 	}
-	s := &store{folder: f, number: f.corrupt[0], logger: f.Logger, life: newLife(), pace: newPace(), readOnly: true}
+	s := &store{dataDir: f, number: f.corrupt[0], logger: f.Logger, life: newLife(), pace: newPace(), readOnly: true}
 	o, dir := s.options(), f.store(s.number)
 	if _, scan, err := readManifest(o.FS, dir); err != nil || scan.corrupt || scan.records < 2 {
 		return errors.New("the MANIFEST is unreadable")
@@ -79,7 +79,7 @@ func (f *folder) openCorrupt() error {
 	return nil
 }
 
-func (f *folder) closeCorrupt() {
+func (f *dataDir) closeCorrupt() {
 	if s := f.old.s; s != nil {
 		s.fail(errClosed)
 		<-s.closed
@@ -107,7 +107,7 @@ func (s *store) ReadCorrupt(request []byte) (response []byte, err error) {
 	if request, err = unseal(request); err != nil {
 		return nil, err
 	}
-	err = s.folder.readCorrupt(func(c *corruptStore) (err error) {
+	err = s.dataDir.readCorrupt(func(c *corruptStore) (err error) {
 		switch request[0] {
 		case requestVersions:
 			response, err = c.versions(request[1:])

@@ -8,9 +8,9 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble gives room back when it merges files, and it merges those that are written to. After many deletes there may be
-// no writes: the disk is full, and clients wait for the room. So after a trim all files are merged if most of what they
-// have is gone, and on a disk that is tight for much less. That costs a rewrite of the rest.
+// Pebble frees space when it merges files, and it merges those that are written to. After many deletes there may be
+// no writes: the disk is full, and clients wait for free space. So after a trim all files are merged if most of what
+// they have is gone, and on a disk that is tight for much less. That costs a rewrite of the rest.
 const (
 	// reclaimShare is how many times as large as its versions a store may be on disk. Without deletes it is never
 	// twice as large.
@@ -34,10 +34,10 @@ func (s *store) garbageAllowed() float64 {
 	return garbageShare
 }
 
-// reclaim merges all files, beside everything else, if that gives much room back. It is called again and again while
-// there is nothing to trim: the disk may fill later, or have had no room for the merge.
+// reclaim merges all files, beside everything else, if that frees much space. It is called again and again while
+// there is nothing to trim: the disk may fill later, or have had no space for the merge.
 func (s *store) reclaim() {
-	if s.folder.Deterministic {
+	if s.dataDir.Deterministic {
 		return
 	}
 	trimmed, free := s.Trimmed(), s.freeBytes()
@@ -73,12 +73,12 @@ func (s *store) isWorthMerging(trimmed, live int64) bool {
 	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimLeast
 }
 
-// mergeFits reports whether a piece of a merge leaves room on the disk.
+// mergeFits reports whether a piece of a merge leaves free space on the disk.
 func mergeFits(free, live int64) bool { return free > min(live, pieceBytes)+reclaimLeast/2 }
 
 var errNoRoomToMerge = errors.New("not enough free space")
 
-// mergeAll merges all files, which have so many bytes of versions. Without room for all of these it takes one file of
+// mergeAll merges all files, which have so many bytes of versions. Without space for all of these it takes one file of
 // the lowest level at a time: a merge removes what it has read only at its end.
 func (s *store) mergeAll(live int64) error {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -116,10 +116,10 @@ func (s *store) mergeAll(live int64) error {
 
 // freeBytes is how much can be written to the disk, if that is known.
 func (s *store) freeBytes() int64 {
-	if s.folder.FS != nil {
+	if s.dataDir.FS != nil {
 		return math.MaxInt64
 	}
-	usage, err := pebblevfs.Default.GetDiskUsage(s.folder.Dir)
+	usage, err := pebblevfs.Default.GetDiskUsage(s.dataDir.Dir)
 	if err != nil {
 		return math.MaxInt64
 	}

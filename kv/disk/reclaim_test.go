@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// TestReclaim: the room of values that were deleted comes back although nothing is written any more.
+// TestReclaim: the space of deleted values is freed although nothing is written any more.
 func TestReclaim(t *testing.T) {
 	long.Test(t)
 	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 4 << 20})

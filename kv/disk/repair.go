@@ -27,12 +27,12 @@ const evidenceFileBytesMax = 256 << 20
 type repair struct {
 	watching    atomic.Bool // Open has returned; a start that fails must not write corruptFile
 	reporting   sync.Once
-	found       atomic.Pointer[damage] // since Open
-	foundSignal chan struct{}          // closed when found is set
+	found       atomic.Pointer[corruptionError] // since Open
+	foundSignal chan struct{}                   // closed when found is set
 	corruptions atomic.Uint64
 
-	replacing   atomic.Pointer[damage] // why there is a placeholder; nil once the corrupt store is replaced
-	placeholder uint64                 // its number
+	replacing   atomic.Pointer[corruptionError] // why there is a placeholder; nil once the corrupt store is replaced
+	placeholder uint64                          // its number
 
 	retiring sync.Mutex // held while the corrupt store is read or replaced
 	old      corruptStore
@@ -41,7 +41,7 @@ type repair struct {
 
 // Corruption returns the corruption that is not repaired yet, or nil, and how often any was found, in Open or since.
 func (s *store) Corruption() (count uint64, err error) {
-	f := s.folder
+	f := s.dataDir
 	if d := f.found.Load(); d != nil {
 		err = d
 	} else if d := f.replacing.Load(); d != nil {
@@ -51,18 +51,18 @@ func (s *store) Corruption() (count uint64, err error) {
 }
 
 // CorruptionFound returns a channel that is closed when corruption is found after Open. Reopening starts the repair.
-func (s *store) CorruptionFound() <-chan struct{} { return s.folder.foundSignal }
+func (s *store) CorruptionFound() <-chan struct{} { return s.dataDir.foundSignal }
 
 // Stopped reports whether the store in use has failed, and serves no reads.
 func (s *store) Stopped() bool {
-	s = s.folder.inUse()
+	s = s.dataDir.inUse()
 	return s != nil && s.stopped() != nil
 }
 
 // report records an error if it is the first about corruption. Pebble calls it with locks that it holds.
 func (s *store) report(err error) {
-	f := s.folder
-	var d *damage
+	f := s.dataDir
+	var d *corruptionError
 	if !errors.As(err, &d) || !f.watching.Load() || s.readOnly {
 		return
 	}
@@ -82,10 +82,10 @@ func (s *store) report(err error) {
 }
 
 // mark returns the content of corruptFile.
-func (d *damage) mark() []byte { return []byte(path.Base(d.where) + "\n" + d.what + "\n") }
+func (d *corruptionError) mark() []byte { return []byte(path.Base(d.where) + "\n" + d.what + "\n") }
 
 // readMark reads a store's corruptFile. It needs no checksum: corruption that is forgotten is found again.
-func (f *folder) readMark(number uint64) (name, what string, err error) {
+func (f *dataDir) readMark(number uint64) (name, what string, err error) {
 	b, err := readFile(f.stage, path.Join(f.store(number), corruptFile), 4096)
 	name, what, _ = strings.Cut(string(b), "\n")
 	return name, strings.TrimSpace(what), err
@@ -94,13 +94,13 @@ func (f *folder) readMark(number uint64) (name, what string, err error) {
 // checkMark returns the corruption that the store was marked with, if it is still there. An I/O error may have been
 // transient, and an operator may have put the file back.
 func (s *store) checkMark() error {
-	f, dir := s.folder, s.folder.store(s.number)
+	f, dir := s.dataDir, s.dataDir.store(s.number)
 	name, what, err := f.readMark(s.number)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case name == wholeStore:
-		return &damage{wholeStore, what}
+		return &corruptionError{wholeStore, what}
 	}
 	live, err := s.liveFiles()
 	if size, ok := live[name]; ok {
@@ -125,20 +125,20 @@ func openOrReplace(o Options) (*store, error) {
 			err = errors.Join(err, s.Close())
 		}
 	}
-	var d *damage
+	var d *corruptionError
 	if errors.As(err, &d) {
 		s, err = openPlaceholder(o, d)
 	}
 	if err != nil {
 		return nil, err
 	}
-	s.folder.watching.Store(true)
+	s.dataDir.watching.Store(true)
 	s.report(s.stopped()) // Pebble may have found something in the background
 	return s, nil
 }
 
-func openPlaceholder(o Options, d *damage) (*store, error) {
-	f, err := openFolderWith(o, (*folder).keepCorrupt)
+func openPlaceholder(o Options, d *corruptionError) (*store, error) {
+	f, err := openDataDirWith(o, (*dataDir).keepCorrupt)
 	if err != nil {
 		return nil, err
 	}
@@ -156,8 +156,8 @@ func openPlaceholder(o Options, d *damage) (*store, error) {
 }
 
 // keepCorrupt is findCurrent for a directory that gets a placeholder.
-func (f *folder) keepCorrupt() (err error) {
-	if err := f.findCurrent(); err != nil && !errors.Is(err, errDamaged) {
+func (f *dataDir) keepCorrupt() (err error) {
+	if err := f.findCurrent(); err != nil && !errors.Is(err, errCorrupt) {
 		return err
 	}
 	if f.corrupt = []uint64{f.current}; f.current == 0 {
@@ -171,7 +171,7 @@ func (f *folder) keepCorrupt() (err error) {
 
 // isPlaceholder reports whether s stands in for a corrupt store that is still there.
 func (s *store) isPlaceholder() bool {
-	return s.number == s.folder.placeholder && s.folder.replacing.Load() != nil
+	return s.number == s.dataDir.placeholder && s.dataDir.replacing.Load() != nil
 }
 
 var errReplaced = errors.New("the corrupt store has been replaced")
@@ -179,7 +179,7 @@ var errReplaced = errors.New("the corrupt store has been replaced")
 // takeOver makes s the store in use, and removes the corrupt store that it replaces, if any. A rebuilt store must not
 // replace a restored one, which is newer.
 func (s *store) takeOver(rebuilt bool) error {
-	f := s.folder
+	f := s.dataDir
 	f.retiring.Lock()
 	defer f.retiring.Unlock()
 	d := f.replacing.Load()
@@ -204,7 +204,7 @@ func (s *store) takeOver(rebuilt bool) error {
 }
 
 // keepEvidence replaces the content of EvidenceDir with the corrupt file and the MANIFEST, or with all files.
-func (f *folder) keepEvidence(d *damage, all bool) error {
+func (f *dataDir) keepEvidence(d *corruptionError, all bool) error {
 	if err := errors.Join(f.removeDir(f.EvidenceDir), f.stage.MkdirAll(f.EvidenceDir)); err != nil {
 		return err
 	}

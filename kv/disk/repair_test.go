@@ -183,7 +183,7 @@ func TestScrubResumes(t *testing.T) {
 	began := time.Now()
 	for range 2 { // the second is not due
 		orFatal(t, s.scrub(t.Context(), time.Hour, &p))
-		b, err := readFile(s.folder.files, path.Join(s.folder.Dir, scrubFile), 256)
+		b, err := readFile(s.dataDir.files, path.Join(s.dataDir.Dir, scrubFile), 256)
 		orFatal(t, err)
 		p = parseScrubProgress(b, time.Now())
 	}
@@ -252,7 +252,8 @@ func (p *play) markedClone() (*store, *memfs.FS) {
 	}
 	p.must(p.d.Sync())
 	fs := p.fs.KillClone()
-	p.must(errors.Join(p.d.Close(), writeFile(fs, "d/store-1/"+corruptFile, (&damage{wholeStore, "test"}).mark())))
+	p.must(errors.Join(p.d.Close(), writeFile(fs, "d/store-1/"+corruptFile,
+		(&corruptionError{wholeStore, "test"}).mark())))
 	return openRepairing(p.t, fs, ""), fs
 }
 

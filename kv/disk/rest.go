@@ -28,7 +28,7 @@ type rests struct {
 // pieces is one kind of work. Those who do it rest together: else each would work while the other rests.
 type pieces struct {
 	mu    sync.Mutex
-	began time.Duration // of the present one
+	began time.Duration // start of the current piece
 }
 
 const (
@@ -40,7 +40,7 @@ const (
 	// flushRest and mergeRest are the longest rests, in percent of the piece before.
 	flushRest, mergeRest = 300, 150
 	// flushLead is how many bytes a flush writes for a hundred that are committed meanwhile, before it rests. So it has
-	// ended when the next memtable is two thirds full. Rests by time alone end too late on busy processors.
+	// ended when the next memtable is two thirds full. Rests by time alone end too late on busy CPUs.
 	flushLead = 150
 
 	// Merges rest less from the first number on, and not at all from the second: files that a read looks into and that

@@ -38,7 +38,7 @@ func CheckFiles(dir string, visit func(name string, err error)) {
 
 func checkStoreFiles(dir string, visit func(name string, err error)) {
 	manifest, scan, err := readManifest(pebblevfs.Default, dir)
-	if d := (*damage)(nil); errors.As(err, &d) {
+	if d := (*corruptionError)(nil); errors.As(err, &d) {
 		manifest, err = d.where, errors.New(d.what)
 	}
 	content := newestManifest(dir)

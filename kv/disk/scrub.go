@@ -52,13 +52,13 @@ func parseScrubProgress(b []byte, now time.Time) (p scrubProgress) {
 
 // ScrubStatus returns how much Scrub has read, and when the latest complete scrub started: the Unix epoch if none has.
 func (s *store) ScrubStatus() (bytes int64, completed time.Time) {
-	return s.folder.scrubbed.bytes.Load(), time.UnixMilli(s.folder.scrubbed.completed.Load())
+	return s.dataDir.scrubbed.bytes.Load(), time.UnixMilli(s.dataDir.scrubbed.completed.Load())
 }
 
 // Scrub looks for corruption in whichever store is in use, until ctx ends. It verifies all checksums once per interval,
 // unless that is negative, and notices missing and truncated files within seconds. See CorruptionFound.
 func (s *store) Scrub(ctx context.Context, interval time.Duration) {
-	f, period := s.folder, fileCheckInterval
+	f, period := s.dataDir, fileCheckInterval
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	if interval > 0 {
@@ -72,7 +72,7 @@ func (s *store) Scrub(ctx context.Context, interval time.Duration) {
 }
 
 // repeat runs a check on the store in use periodically, until ctx ends or corruption is found.
-func (f *folder) repeat(ctx context.Context, period time.Duration, check func(*store) error) {
+func (f *dataDir) repeat(ctx context.Context, period time.Duration, check func(*store) error) {
 	for pause := period; sleep(ctx, pause) == nil && f.found.Load() == nil; {
 		s := f.inUse()
 		if pause = period; s == nil {
@@ -80,7 +80,7 @@ func (f *folder) repeat(ctx context.Context, period time.Duration, check func(*s
 		}
 		switch err := check(s); {
 		case err == nil, ctx.Err() != nil, s.stopped() != nil: // a store that was succeeded has no files
-		case errors.Is(err, errDamaged):
+		case errors.Is(err, errCorrupt):
 			s.report(err)
 		default:
 			f.Logger.Warn("failed to verify the store's files; will retry", "error", err)
@@ -110,7 +110,7 @@ func (s *store) scrub(ctx context.Context, interval time.Duration, p *scrubProgr
 		return err
 	}
 	defer s.saveProgress(p)
-	saved, pace := time.Now(), &scrubPace{rate: scrubRate(live, interval), total: &s.folder.scrubbed.bytes}
+	saved, pace := time.Now(), &scrubPace{rate: scrubRate(live, interval), total: &s.dataDir.scrubbed.bytes}
 	byNumber := func(a, b string) int { return cmp.Compare(numberOfTable(a), numberOfTable(b)) }
 	for _, name := range slices.SortedFunc(maps.Keys(live), byNumber) {
 		if numberOfTable(name) <= p.file {
@@ -125,7 +125,7 @@ func (s *store) scrub(ctx context.Context, interval time.Duration, p *scrubProgr
 		}
 	}
 	p.completed = p.started
-	s.folder.scrubbed.completed.Store(p.completed)
+	s.dataDir.scrubbed.completed.Store(p.completed)
 	return nil
 }
 
@@ -146,7 +146,7 @@ func numberOfTable(name string) uint64 {
 func (s *store) saveProgress(p *scrubProgress) {
 	if s.enter() == nil {
 		defer s.leave()
-		_ = writeFile(s.folder.files, path.Join(s.folder.Dir, scrubFile),
+		_ = writeFile(s.dataDir.files, path.Join(s.dataDir.Dir, scrubFile),
 			fmt.Appendf(nil, scrubFormat, p.started, p.completed, p.store, p.file))
 	}
 }
@@ -207,12 +207,12 @@ func (s *store) checkFiles() error {
 	if err != nil {
 		return err
 	}
-	files, dir := s.folder.pebbleFS(), s.folder.store(s.number)
+	files, dir := s.dataDir.pebbleFS(), s.dataDir.store(s.number)
 	for name, size := range live {
 		at := path.Join(dir, name)
 		info, err := files.Stat(at)
 		if err == nil && info.Size() != size {
-			err = &damage{at, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), size)}
+			err = &corruptionError{at, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), size)}
 		}
 		if err := s.ifLive(name, readError(at, err)); err != nil {
 			return err
@@ -225,19 +225,19 @@ func (s *store) checkFiles() error {
 		s.checkMarker("marker.format-version.")); err != nil {
 		return err
 	}
-	return s.folder.repairCurrent()
+	return s.dataDir.repairCurrent()
 }
 
 // checkMarker lists the directory twice if need be: one listing can miss a marker that Pebble is moving.
 func (s *store) checkMarker(prefix string) error {
-	dir := s.folder.store(s.number)
+	dir := s.dataDir.store(s.number)
 	for range 2 {
-		names, err := s.folder.stage.List(dir)
+		names, err := s.dataDir.stage.List(dir)
 		if err != nil || slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, prefix) }) {
 			return readError(dir, err)
 		}
 	}
-	return &damage{dir, "the file " + prefix + "* is missing"}
+	return &corruptionError{dir, "the file " + prefix + "* is missing"}
 }
 
 // manifestEnd is how much of a MANIFEST is fsynced.
@@ -257,13 +257,13 @@ func (s *store) checkManifest(all bool) error {
 	if !all && checked != nil && checked.name == end.name {
 		from = (checked.size - 1) / manifestBlockBytes * manifestBlockBytes
 	}
-	file, err := s.folder.openStored(end.name, all)
+	file, err := s.dataDir.openStored(end.name, all)
 	if err == nil {
 		defer file.Close()
 		var scan manifestScan
 		scan, err = scanManifest(io.NewSectionReader(file, from, end.size-from))
 		if err == nil && from+scan.end != end.size {
-			err = &damage{end.name, fmt.Sprintf("it has no valid record at offset %d", from+scan.end)}
+			err = &corruptionError{end.name, fmt.Sprintf("it has no valid record at offset %d", from+scan.end)}
 		}
 	}
 	if err != nil && s.manifestSynced.Load().name == end.name { // otherwise Pebble has replaced it meanwhile
@@ -274,7 +274,7 @@ func (s *store) checkManifest(all bool) error {
 }
 
 // openStored opens a file for reading. If direct, that bypasses the page cache where the system allows it.
-func (f *folder) openStored(name string, direct bool) (checkpoint.Content, error) {
+func (f *dataDir) openStored(name string, direct bool) (checkpoint.Content, error) {
 	if direct && f.FS == nil && dirpin.Check(name) == nil {
 		if file, err := openDirect(name); err == nil {
 			return file, nil
@@ -294,20 +294,20 @@ func (s *store) verifyCached(name string, size int64) error {
 }
 
 func (s *store) verifyThrough(r *scrubReader, name string, size int64, direct bool) error {
-	at := path.Join(s.folder.store(s.number), name)
-	file, err := s.folder.openStored(at, direct)
+	at := path.Join(s.dataDir.store(s.number), name)
+	file, err := s.dataDir.openStored(at, direct)
 	if err != nil {
 		return readError(at, err)
 	}
 	defer file.Close()
 	r.file = file
 	if err := s.VerifyFile(checkpoint.File{Name: name, Size: size}, r); err != nil && r.err == nil {
-		return &damage{at, err.Error()}
+		return &corruptionError{at, err.Error()}
 	}
 	return readError(at, r.err)
 }
 
-// scrubReader limits the rate of reads. It keeps their error, to tell it from one about the content.
+// scrubReader limits the rate of reads. It keeps their error, to distinguish it from corrupt content.
 type scrubReader struct {
 	ctx  context.Context
 	file io.ReaderAt

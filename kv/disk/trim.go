@@ -80,7 +80,7 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 }
 
 const (
-	// versionsPerMark is how many versions lie between two places at which a trim can be broken off. A Commit may have
+	// versionsPerMark is how many versions lie between two points at which a trim can be interrupted. A Commit may have
 	// to wait for the deletes of so many.
 	versionsPerMark = 256
 	// changesPerVersion is how many changes that have replaced nothing count as one version of a step.
@@ -110,7 +110,7 @@ func (s *store) trimStep(t *trimmer, n int) error {
 	return nil
 }
 
-func (s *store) bulkBytes() int64 { return orDefault(s.folder.bulkBytes, s.folder.MemtableBytes/2) }
+func (s *store) bulkBytes() int64 { return orDefault(s.dataDir.bulkBytes, s.dataDir.MemtableBytes/2) }
 
 // removeBulk is remove for a bulk. Pebble would sort it without a rest.
 func (s *store) removeBulk(keys [][]byte, state trimState) error {
@@ -190,7 +190,7 @@ func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 // trimmer finds what no read at the floor or later sees.
 type trimmer struct {
 	trimState // as it will be when all that is doomed is deleted
-	// The floor stays until then. A walk to a higher one begins at this one's revision, and would count a version
+	// The floor stays until then. A walk to a higher one starts at this one's revision, and would count a version
 	// twice that is doomed and still there.
 	floor  int64
 	doomed doomed
@@ -230,7 +230,7 @@ const keysPerVersion = 2
 
 // drop dooms a version, and the change that has made it.
 func (t *trimmer) drop(key []byte, v *kv.Stored) {
-	t.doomed.add(appendVersion(t.doomed.room(len(key)+2+suffixBytes), key, v))
-	t.doomed.add(appendEvent(t.doomed.room(2+momentBytes), moment{v.ModRevision, v.Sub}))
+	t.doomed.add(appendVersion(t.doomed.reserve(len(key)+2+suffixBytes), key, v))
+	t.doomed.add(appendEvent(t.doomed.reserve(2+momentBytes), moment{v.ModRevision, v.Sub}))
 	t.bytes += v.Bytes(len(key))
 }

@@ -125,7 +125,7 @@ func TestBulkPassesTheMemtable(t *testing.T) {
 func TestFloorRisesDuringTrim(t *testing.T) {
 	p := newPlay(t, 1)
 	s := p.d.(*store)
-	s.folder.bulkBytes = 0
+	s.dataDir.bulkBytes = 0
 	for range 2 {
 		p.m.Current++
 		b := &kv.DiskBatch{}

@@ -46,8 +46,8 @@ func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) 
 	if err != nil {
 		return nil, err
 	}
-	room := min(undoBytes, s.folder.MemtableBytes/8)
-	for valid := events.Last(); valid && room > 0; valid = events.Prev() {
+	budget := min(undoBytes, s.dataDir.MemtableBytes/8)
+	for valid := events.Last(); valid && budget > 0; valid = events.Prev() {
 		m, err := parseEvent(events.Key())
 		if err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ func (s *store) lastChanges(from, end moment) (last []kv.DiskChange, err error) 
 			return nil, err
 		}
 		last = append(last, kv.DiskChange{Key: string(c.key), Before: c.before, Now: r.v})
-		room -= int64(4*entryBytes + 3*len(c.key))
+		budget -= int64(4*entryBytes + 3*len(c.key))
 	}
 	return last, events.Error()
 }

@@ -16,9 +16,9 @@ import (
 // openExisting opens Pebble on a store's files and verifies them, without reading data blocks.
 //
 // A MANIFEST that has lost its last records looks like one that a crash has torn, and is accepted. The store is then
-// behind, which only the caller can tell. Until the caller writes, no file is deleted: see folder.stage.
+// behind, which only the caller can detect. Until the caller writes, no file is deleted: see dataDir.stage.
 func (s *store) openExisting(o *pebble.Options) error {
-	dir := s.folder.store(s.number)
+	dir := s.dataDir.store(s.number)
 	names, err := o.FS.List(dir)
 	if err != nil {
 		return unreadable(dir, err)
@@ -32,7 +32,7 @@ func (s *store) openExisting(o *pebble.Options) error {
 	}
 	// A MANIFEST is fsynced with a snapshot of the files, and with the change after that, before a marker names it.
 	// Only that change has the sequence number. Without it Pebble would show some keys of the tables and hide others.
-	incomplete := &damage{name, fmt.Sprintf("it has no valid record at offset %d", scan.end)}
+	incomplete := &corruptionError{name, fmt.Sprintf("it has no valid record at offset %d", scan.end)}
 	//mutant:false 1 disk-corrupt-manifest-accepted
 	if scan.corrupt || scan.records == 0 {
 		return incomplete
@@ -71,7 +71,7 @@ func checkFileNumbers(dir string, names []string) error {
 	for _, name := range names {
 		number, isBlob := strings.CutSuffix(name, blobSuffix)
 		if _, hasTable := slices.BinarySearch(names, number+tableSuffix); isBlob && hasTable {
-			return &damage{dir, fmt.Sprintf("%s and %s are from different stores", name, number+tableSuffix)}
+			return &corruptionError{dir, fmt.Sprintf("%s and %s are from different stores", name, number+tableSuffix)}
 		}
 	}
 	return nil
@@ -84,7 +84,7 @@ func readManifest(files pebblevfs.FS, dir string) (name string, scan manifestSca
 		return "", scan, unreadable(dir, err)
 	}
 	if name == "" {
-		return "", scan, &damage{dir, "the file marker.manifest.* is missing"}
+		return "", scan, &corruptionError{dir, "the file marker.manifest.* is missing"}
 	}
 	name = path.Join(dir, name)
 	f, err := files.Open(name)
@@ -110,11 +110,12 @@ func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[
 		name = path.Join(dir, name)
 		switch info, err := files.Stat(name); {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil, &damage{name, "it is missing, but listed in " + manifest}
+			return nil, &corruptionError{name, "it is missing, but listed in " + manifest}
 		case err != nil:
 			return nil, err
 		case uint64(info.Size()) != blob.Physical.Size:
-			return nil, &damage{name, fmt.Sprintf("it has %d bytes instead of %d", info.Size(), blob.Physical.Size)}
+			return nil, &corruptionError{name,
+				fmt.Sprintf("it has %d bytes instead of %d", info.Size(), blob.Physical.Size)}
 		}
 	}
 	levels, err := s.db.SSTables(pebble.WithProperties()) // reads the footer of each

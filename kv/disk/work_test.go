@@ -96,14 +96,14 @@ func TestScanDoesNotFillTheCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, wrong := s.folder.cache.Size(), 0
+		before, wrong := s.dataDir.cache.Size(), 0
 		err = r.Versions("", 0, 0, true, func(_ []byte, v *kv.Stored) bool {
 			if bytes.Count(v.Value, []byte{byte(v.ModRevision)}) != valueBytes {
 				wrong++
 			}
 			return true
 		})
-		cached := s.folder.cache.Size() - before
+		cached := s.dataDir.cache.Size() - before
 		if err = errors.Join(err, r.Close()); err != nil || cached > cachedMax || wrong > 0 {
 			t.Errorf("values of %d bytes: %d are wrong, and the cache grows by %d: %v", valueBytes, wrong, cached, err)
 		}

@@ -3,7 +3,7 @@
 // detail: it serves package disk and its tests. Its API is kept compatible, but is not extended.
 //
 // A vfs.FS has no hard links. Pebble needs them only for checkpoints and ingested files, and copies where it gets none.
-// Nor does it remove folders everywhere: one that is empty may stay.
+// Nor does it remove directories everywhere: one that is empty may stay.
 package diskfs
 
 import (
@@ -60,10 +60,10 @@ func (f filesystem) OpenReadWrite(
 }
 
 func (f filesystem) OpenDir(name string) (pebble.File, error) {
-	return folder{name: name, files: f.FS}, nil
+	return dirHandle{name: name, files: f.FS}, nil
 }
 
-// RemoveAll removes what is in a folder, and the folder if that is possible.
+// RemoveAll removes what is in a directory, and the directory if that is possible.
 func (f filesystem) RemoveAll(name string) error {
 	names, err := f.List(name)
 	if err != nil {
@@ -125,7 +125,7 @@ func (filesystem) GetDiskUsage(string) (pebble.DiskUsage, error) {
 	return pebble.DiskUsage{}, pebble.ErrUnsupported
 }
 
-// file reads and writes from the beginning on, beside what the caller gives a place.
+// file reads and writes sequentially from the start, unless the caller gives an offset.
 type file struct {
 	vfs.File
 	name string
@@ -162,17 +162,17 @@ func (f *file) SyncTo(int64) (full bool, _ error) { return false, nil }
 func (f *file) Prefetch(int64, int64) error       { return nil }
 func (f *file) Fd() uintptr                       { return pebble.InvalidFd }
 
-// folder is what Pebble opens to sync the names in it.
-type folder struct {
+// dirHandle is a directory that Pebble opens to sync its entries.
+type dirHandle struct {
 	pebble.File // nil: Pebble calls nothing else
 	name        string
 	files       vfs.FS
 }
 
-func (d folder) Sync() error     { return d.files.SyncDir(d.name) }
-func (d folder) SyncData() error { return d.files.SyncDir(d.name) }
-func (folder) Close() error      { return nil }
-func (folder) Fd() uintptr       { return pebble.InvalidFd }
+func (d dirHandle) Sync() error     { return d.files.SyncDir(d.name) }
+func (d dirHandle) SyncData() error { return d.files.SyncDir(d.name) }
+func (dirHandle) Close() error      { return nil }
+func (dirHandle) Fd() uintptr       { return pebble.InvalidFd }
 
 type info struct {
 	name string

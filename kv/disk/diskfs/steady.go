@@ -72,11 +72,11 @@ const (
 	fixedTime      = 1_000_000_000 // in seconds, as long as that of today
 )
 
-// began is before all times that this process writes.
-var began = time.Now().Unix()
+// processStart is before all times that this process writes.
+var processStart = time.Now().Unix()
 
 // fixTimes replaces the times in chunks of Pebble's list of files. They are numbers of 5 bytes, and hardly anything
-// else looks like one of the times since the process began.
+// else looks like one of the times since the process started.
 func fixTimes(b []byte) {
 	now := time.Now().Unix()
 	for len(b) > chunkHeadBytes {
@@ -86,7 +86,7 @@ func fixTimes(b []byte) {
 		}
 		chunk := b[chunkHeadBytes:end]
 		for i := range chunk {
-			if x, n := binary.Uvarint(chunk[i:]); n == 5 && int64(x) >= began && int64(x) <= now {
+			if x, n := binary.Uvarint(chunk[i:]); n == 5 && int64(x) >= processStart && int64(x) <= now {
 				binary.PutUvarint(chunk[i:], fixedTime)
 			}
 		}
