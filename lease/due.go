@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// lease is a lease whose time the keeper counts.
+// lease is a lease whose TTL the primary lessor tracks.
 type lease struct {
 	kv.Lease
 	deadline time.Duration // never falls
@@ -19,7 +19,7 @@ type lease struct {
 // sweepMin is how many leases in the queue are too few to search them for leases that are gone.
 const sweepMin = 1 << 10
 
-// longest is 287 years. That is more than the longest time to live, and leaves room for four years for which this
+// longest is 287 years. That is more than the longest time to live, and allows for four years for which this
 // process has run already.
 const longest = math.MaxInt64 - 1<<57
 
@@ -98,7 +98,7 @@ func (l *Lessor) endDue() {
 	}
 }
 
-// end proposes to end a lease. The command has no effect if another member has become the keeper by then, or if
+// end proposes to revoke a lease. The command has no effect if another member has become the primary by then, or if
 // the id belongs to a later grant.
 func (l *Lessor) end(x *lease) {
 	x.ending = true

@@ -54,7 +54,7 @@ func TestLeasesEndOnTime(t *testing.T) {
 	}
 }
 
-// TestRenewalAfterAFailedRead: a keeper that is cut off may have a successor, which ends the lease.
+// TestRenewalAfterAFailedRead: a primary that is cut off may have a successor, which ends the lease.
 func TestRenewalAfterAFailedRead(t *testing.T) {
 	a := newAlone(t, 10, 1)
 	all := []*Renewal{{ID: 1}, {ID: 1, Look: true}, {ID: 2}}
@@ -67,7 +67,7 @@ func TestRenewalAfterAFailedRead(t *testing.T) {
 	}
 }
 
-// TestRenewalWaitsForItsOwnRead: a read that began before a renewal proves nothing about the keeper of that moment.
+// TestRenewalWaitsForItsOwnRead: a read that started before a renewal proves nothing about the primary of that moment.
 func TestRenewalWaitsForItsOwnRead(t *testing.T) {
 	a := newAlone(t, 10, 1)
 	first, second := &Renewal{ID: 1}, &Renewal{ID: 1}

@@ -19,7 +19,7 @@ type stage interface {
 	// ClockDrift is Config.ClockDrift, for the clocks of clients and members.
 	ClockDrift() float64
 
-	// propose gives a command to some member. then is called when the client gets an answer, which it may not.
+	// propose gives a command to some member. then is called when the client gets a response, which it may not.
 	propose(c kv.Command, then func())
 	// renew asks some member to renew a lease, or to look at it.
 	renew(r *Renewal, then func(*Renewal))
@@ -34,14 +34,14 @@ type holders struct {
 	lastID int64
 	ended  bool // they do nothing more
 
-	counts struct{ renewed, gone, refused, revoked, expired int }
+	counts struct{ renewed, gone, rejected, revoked, expired int }
 }
 
 // holder is a client with a lease.
 type holder struct {
 	id      int64
 	rate    float64       // of its clock
-	ahead   time.Duration // of its clock, when it began
+	ahead   time.Duration // of its clock, when it started
 	grant   uint64        // 0: it has not got the lease yet
 	ttl     int64
 	until   time.Duration // by its clock, it was promised the lease until then
@@ -75,7 +75,7 @@ func drawRate(r *rand.Rand, drift float64) float64 {
 	return 1 + half*[]float64{-1, 1, 2*r.Float64() - 1}[r.IntN(3)]
 }
 
-// commit is called with each command in the order of the log. It answers as a store does.
+// commit is called with each command in the order of the log. It responds as a store does.
 func (hs *holders) commit(c kv.Command) kv.Response {
 	var keys [][]byte
 	var ends kv.Lease
@@ -85,9 +85,9 @@ func (hs *holders) commit(c kv.Command) kv.Response {
 	}
 	before, _ := hs.truth.Revision()
 	hs.index++
-	answer := apply(hs.truth, hs.index, c)
+	response := apply(hs.truth, hs.index, c)
 	switch {
-	case answer.Err != nil:
+	case response.Err != nil:
 	case c.LeaseGrant != nil:
 		if h := hs.byID[c.LeaseGrant.ID]; h != nil {
 			granted, _ := hs.truth.Lease(h.id)
@@ -97,14 +97,14 @@ func (hs *holders) commit(c kv.Command) kv.Response {
 		hs.checkKeys(ends, keys, before)
 		hs.checkEnd(ends, c.LeaseRevoke.Keeper != 0)
 	}
-	return answer
+	return response
 }
 
-func apply(s *kv.Store, index int, c kv.Command) (answer kv.Response) {
+func apply(s *kv.Store, index int, c kv.Command) (response kv.Response) {
 	s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
-		yield(balsa.NewEntry(balsa.Index(index), 1, c, func(r kv.Response) { answer = r }))
+		yield(balsa.NewEntry(balsa.Index(index), 1, c, func(r kv.Response) { response = r }))
 	})
-	return answer
+	return response
 }
 
 // checkKeys checks that the keys of a lease go with it, all at once.
@@ -122,8 +122,8 @@ func (hs *holders) checkKeys(ended kv.Lease, keys [][]byte, before int64) {
 
 // checkEnd checks the promise: no lease ends before its holder's time is over by the holder's clock, unless a
 // client revokes it.
-func (hs *holders) checkEnd(ended kv.Lease, byKeeper bool) {
-	if !byKeeper {
+func (hs *holders) checkEnd(ended kv.Lease, byPrimary bool) {
+	if !byPrimary {
 		hs.counts.revoked++
 		return
 	}
@@ -133,7 +133,7 @@ func (hs *holders) checkEnd(ended kv.Lease, byKeeper bool) {
 	}
 }
 
-// begin lets clients come.
+// begin starts the clients.
 func (hs *holders) begin() {
 	if hs.ended {
 		return
@@ -164,7 +164,7 @@ func (hs *holders) begin() {
 
 func (hs *holders) promise(h *holder, asked time.Duration) {
 	h.until = max(h.until, asked+time.Duration(h.ttl)*time.Second)
-	// The client is told late, but the lease was promised: it must still exist.
+	// The response is late, but the lease was promised: it must still exist.
 	if now, is := hs.truth.Lease(h.id); (!is || now.Grant != h.grant) && !h.leaves && hs.clock(h) < h.until {
 		hs.Fail("lease %d of %d s is promised when it has ended, %v early", h.id, h.ttl, h.until-hs.clock(h))
 	}
@@ -207,8 +207,8 @@ func (hs *holders) answered(h *holder, asked time.Duration, r *Renewal) {
 		}
 		h.abandon = true
 	case r.Err != nil:
-		hs.counts.refused++
-	case hs.byID[h.id] != h: // the answer is about the next one's lease
+		hs.counts.rejected++
+	case hs.byID[h.id] != h: // the response is about the next one's lease
 	case r.TTL != h.ttl || r.Left > time.Duration(h.ttl)*time.Second:
 		hs.Fail("lease %d of %d s is said to be one of %d s, of which %v are left", h.id, h.ttl, r.TTL, r.Left)
 	case !r.Look:

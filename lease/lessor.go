@@ -28,12 +28,12 @@ const (
 	// stepMax is the most that counts of the time between two inputs.
 	stepMax = 250 * time.Millisecond
 	// grantsPerRead is how many leases are read from the store at once, because the store is locked meanwhile.
-	// grantsPerTick is how many are taken in between two answers.
+	// grantsPerTick is how many are loaded between two responses.
 	grantsPerRead, grantsPerTick = 512, 1 << 16
-	// endingMax is how many proposals to end a lease are under way at once. So clients' proposals do not wait
+	// endingMax is how many proposals to end a lease are in flight at once. So clients' proposals do not wait
 	// after thousands of them.
 	endingMax = 128
-	// endAgain is the pause before a proposal that had no effect is repeated. It may have been refused at once.
+	// endAgain is the pause before a proposal that had no effect is repeated. It may have been rejected at once.
 	endAgain = 100 * time.Millisecond
 	// renewalsMax is how many renewals can wait.
 	renewalsMax = 1 << 17
@@ -58,11 +58,11 @@ type Lessor struct {
 	due    queue  // all of leases, and some that are gone
 	seen   uint64 // the last grant that was taken in
 	sweep  int    // how long due may become before it is searched for leases that are gone
-	ending int    // how many proposals to end a lease are under way, including those of earlier seats
+	ending int    // how many proposals to end a lease are in flight, including those of earlier seats
 
 	// Renewals wait in turn in next and reading.
 	next    []*Renewal // for the next read
-	reading []*Renewal // for the read that is under way
+	reading []*Renewal // for the read in flight
 
 	effects Effects
 }
@@ -75,11 +75,11 @@ type seat struct {
 
 // Effects is what the owner has to do.
 type Effects struct {
-	// Proposals are commands to propose, beside each other. Lessor.Ended is told when each of them has ended.
+	// Proposals are commands to propose concurrently. Call Lessor.Ended when each of them has ended.
 	Proposals []*Proposal
-	// Read asks for a linearizable read that begins now. Lessor.ReadEnded is told when it has ended.
+	// Read asks for a linearizable read that starts now. Call Lessor.ReadEnded when it has ended.
 	Read bool
-	// Answered are renewals that have ended.
+	// Answered are the completed renewals, whose responses are ready.
 	Answered []*Renewal
 }
 
@@ -87,7 +87,7 @@ type Effects struct {
 type Proposal struct {
 	Command kv.Command
 
-	lease *lease // the one to end; nil: the command is for the keeper's seat
+	lease *lease // the one to end; nil: the command makes this member the primary
 }
 
 // New returns the Lessor of a process that has just started.
@@ -126,7 +126,7 @@ func (l *Lessor) Ended(clock time.Duration, p *Proposal) {
 	l.endDue()
 }
 
-// Leases returns for how many leases this member counts the time. It is 0 unless the member is the keeper.
+// Leases returns how many leases this member tracks. It is 0 unless the member is the primary lessor.
 func (l *Lessor) Leases() int { return len(l.leases) }
 
 func (l *Lessor) advance(clock time.Duration) {
@@ -143,28 +143,28 @@ func (l *Lessor) look() {
 	case keeper.Token != l.seat.token && l.seat.token != 0:
 		l.take(seat{})
 	}
-	if l.isKeeper() {
+	if l.isPrimary() {
 		l.takeIn()
 		l.endDue()
 	}
 }
 
-// isKeeper reports whether this member is the keeper in the state that the store shows. As no token comes back, it
-// then was the keeper in all states since it took the seat.
-func (l *Lessor) isKeeper() bool {
+// isPrimary reports whether this member is the primary lessor in the state that the store shows. As no token comes
+// back, it then was the primary in all states since it took the seat.
+func (l *Lessor) isPrimary() bool {
 	return l.seat.token != 0 && l.store.Keeper().Token == l.seat.token
 }
 
-// take begins with a seat. From now on each lease has its full time again.
+// take promotes this member to primary lessor. From now on each lease has its full time again.
 func (l *Lessor) take(s seat) {
 	l.seat = s
 	l.leases, l.due, l.seen, l.sweep = make(map[int64]*lease), nil, 0, sweepMin
 }
 
-// propose proposes to make this member the keeper, if it leads and has not become the keeper in this term. Without
+// propose proposes to make this member the primary, if it leads and has not become the primary in this term. Without
 // leases there is nothing to keep. Only Tick calls it, because what fails at once must not be repeated at once.
 func (l *Lessor) propose() {
-	if l.term == 0 || l.bidding || l.seat.term == l.term && l.isKeeper() || len(l.store.LeasesAfter(0, 1)) == 0 {
+	if l.term == 0 || l.bidding || l.seat.term == l.term && l.isPrimary() || len(l.store.LeasesAfter(0, 1)) == 0 {
 		return
 	}
 	l.bid, l.bidding = seat{token: l.draw(), term: l.term}, true

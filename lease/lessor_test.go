@@ -111,7 +111,7 @@ func TestManyLeasesEndAtOnce(t *testing.T) {
 }
 
 // TestRenewalOfAnEndingLease: a proposal to end a lease may be committed whatever happens. So the lease's holder
-// gets no answer before the outcome is known.
+// gets no response before the outcome is known.
 func TestRenewalOfAnEndingLease(t *testing.T) {
 	a := newAlone(t, 2, 1)
 	a.pass(3 * time.Second)
@@ -143,11 +143,11 @@ func TestLostProposalsAreRepeated(t *testing.T) {
 	}
 }
 
-// TestNothingIsRepeatedAtOnce: a member that is closed or overloaded refuses proposals at once. They must not be
+// TestNothingIsRepeatedAtOnce: a member that is closed or overloaded rejects proposals at once. They must not be
 // repeated at once.
 func TestNothingIsRepeatedAtOnce(t *testing.T) {
 	a := newAlone(t, 2, 1)
-	// To become the keeper in the next term, and to end the lease.
+	// To become the primary in the next term, and to end the lease.
 	for _, d := range []time.Duration{0, 3 * time.Second} {
 		a.term = 2
 		a.pass(d + 100*time.Millisecond)
@@ -190,8 +190,8 @@ func TestNewLeaderGivesFullTime(t *testing.T) {
 	}
 }
 
-// TestDeposedKeeper: what an earlier keeper has proposed may still be committed. It takes nothing from clients
-// that renew at the next keeper.
+// TestDeposedKeeper: what an earlier primary has proposed may still be committed. It takes nothing from clients
+// that renew at the next primary.
 func TestDeposedKeeper(t *testing.T) {
 	a := newAlone(t, 2, 1)
 	a.pass(3 * time.Second)
@@ -244,7 +244,7 @@ func TestStoppedProcess(t *testing.T) {
 }
 
 // TestRevokedLeasesAreForgotten: a client that grants and revokes leases of a day must not fill the memory of the
-// keeper.
+// primary.
 func TestRevokedLeasesAreForgotten(t *testing.T) {
 	a := newAlone(t, 86400, 1)
 	for id := int64(2); id < 20000; id++ {

@@ -19,7 +19,7 @@ func TestHolders(t *testing.T) {
 		w.After(w.upTo(5*time.Second), w.mishap)
 		w.runUntil(time.Minute)
 		w.mend()
-		// An earlier command may still make another member the keeper. Then all leases have their full time again.
+		// An earlier command may still make another member the primary. Then all leases have their full time again.
 		w.runUntil(w.now + lateMax + 2*time.Second + ttlMax*1500*time.Millisecond)
 		if left := w.truth.LeasesAfter(0, 1); len(left) > 0 {
 			w.Fail("lease %d, which nobody renews, has not ended: the keeper is %v", left[0].ID, w.truth.Keeper())

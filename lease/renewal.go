@@ -23,18 +23,18 @@ type Renewal struct {
 	asked time.Duration
 }
 
-// Renew takes in that clients renew leases, or ask for them. They may ask any member: ErrNotKeeper sends them to
+// Renew accepts requests to renew leases or to read their TTL. Clients may ask any member: ErrNotKeeper sends them to
 // the leader.
 func (l *Lessor) Renew(clock time.Duration, renewals ...*Renewal) {
 	l.advance(clock)
-	answers := l.term != 0 || l.isKeeper()
+	serves := l.term != 0 || l.isPrimary()
 	for _, r := range renewals {
 		r.asked = l.now
 		switch {
-		case !answers:
-			l.answer(r, ErrNotKeeper)
+		case !serves:
+			l.respond(r, ErrNotKeeper)
 		case len(l.next)+len(l.reading) >= renewalsMax:
-			l.answer(r, ErrOverloaded)
+			l.respond(r, ErrOverloaded)
 		default:
 			// The renewal is not confirmed yet. But the lease must not end while it is being renewed.
 			if x := l.leases[r.ID]; x != nil && !x.ending && !r.Look {
@@ -46,7 +46,7 @@ func (l *Lessor) Renew(clock time.Duration, renewals ...*Renewal) {
 	l.read()
 }
 
-// read begins a read for all renewals that have come since the last read began.
+// read starts a read for all renewals that have arrived since the last read started.
 func (l *Lessor) read() {
 	if len(l.reading) == 0 && len(l.next) > 0 {
 		l.next, l.reading = l.reading, l.next
@@ -54,16 +54,16 @@ func (l *Lessor) read() {
 	}
 }
 
-// ReadEnded takes in that this member has applied everything that was committed when the read began. If err is not
+// ReadEnded reports that this member has applied everything that was committed when the read started. If err is not
 // nil, that is unknown.
 func (l *Lessor) ReadEnded(clock time.Duration, err error) {
 	l.advance(clock)
 	for _, r := range l.reading {
 		//mutant:true lease-renewed-without-a-quorum
 		if err == nil {
-			l.answer(r, l.settle(r))
+			l.respond(r, l.settle(r))
 		} else {
-			l.answer(r, err)
+			l.respond(r, err)
 		}
 	}
 	clear(l.reading)
@@ -71,17 +71,17 @@ func (l *Lessor) ReadEnded(clock time.Duration, err error) {
 	l.read()
 }
 
-// settle renews a lease for a client that asked before the last read began.
+// settle renews a lease for a client that asked before the last read started.
 func (l *Lessor) settle(r *Renewal) error {
 	g, ok := l.store.Lease(r.ID)
-	// This member must have been the keeper when the lease existed. So isKeeper is asked after the store.
-	keeper := l.isKeeper()
+	// This member must have been the primary when the lease existed. So isPrimary is checked after the store is read.
+	primary := l.isPrimary()
 	switch {
 	case !ok:
 		return kv.ErrLeaseNotFound
-	case !keeper && l.term == 0:
+	case !primary && l.term == 0:
 		return ErrNotKeeper
-	case !keeper:
+	case !primary:
 		return ErrNotYet
 	}
 	x := l.track(g)
@@ -96,7 +96,7 @@ func (l *Lessor) settle(r *Renewal) error {
 	return nil
 }
 
-func (l *Lessor) answer(r *Renewal, err error) {
+func (l *Lessor) respond(r *Renewal, err error) {
 	r.Err = err
 	l.effects.Answered = append(l.effects.Answered, r)
 }

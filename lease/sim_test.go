@@ -15,7 +15,7 @@ import (
 // TestSimulated checks the same promises on Balsa itself, with everything that package sim lets go wrong. Only
 // clocks that jump are left to TestHolders: in sim they jump again and again, and a lease survives that only once.
 func TestSimulated(t *testing.T) {
-	var now *simulated // a run begins with its Model
+	var now *simulated // a run starts with its Model
 	without, err := sim.ParseDecisions("jump")
 	if err != nil {
 		t.Fatal(err)
@@ -77,8 +77,8 @@ func (s *simulated) renew(r *Renewal, then func(*Renewal)) {
 	})
 }
 
-// endsWithin is how long a lease that no client renews may last once a leader keeps it. The keeper's clock may run
-// at six tenths of its speed, and the keeper waits for the fastest clock's time to live. Some leaders also take
+// endsWithin is how long a lease that no client renews may last once a leader keeps it. The primary's clock may run
+// at six tenths of its speed, and the primary waits for the fastest clock's time to live. Some leaders also take
 // only one proposal at a time.
 const endsWithin = 10 * ttlMax * time.Second
 

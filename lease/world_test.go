@@ -12,7 +12,7 @@ import (
 
 // world is some members over one log, decided by one seed. It does less than package sim, and is much faster. It
 // keeps a log's promises, and does not say how: what is proposed is committed at some time or never, whatever its
-// proposer is told; every member applies the log in order, at its own pace; several members may believe that they
+// proposer learns; every member applies the log in order, at its own pace; several members may believe that they
 // lead.
 type world struct {
 	*holders
@@ -27,7 +27,7 @@ type world struct {
 	failure string
 }
 
-// lateMax is how long a command may still be committed after its proposer was told that the outcome is unknown.
+// lateMax is how long a command may still be committed after its proposer has learned that the outcome is unknown.
 const lateMax = 5 * time.Second
 
 type member struct {
@@ -111,13 +111,13 @@ func (w *world) renew(r *Renewal, then func(*Renewal)) {
 	})
 }
 
-// propose has a command committed now, later or never. then is called when the proposer is told the outcome, or
+// propose has a command committed now, later or never. then is called when the proposer learns the outcome, or
 // that it is unknown.
 func (m *member) propose(c kv.Command, then func()) {
-	w, told := m.w, false
-	tell := func() {
-		if !told {
-			told = true
+	w, notified := m.w, false
+	notify := func() {
+		if !notified {
+			notified = true
 			then()
 		}
 	}
@@ -125,20 +125,20 @@ func (m *member) propose(c kv.Command, then func()) {
 	if !w.ended {
 		switch fate := w.rand.IntN(100); {
 		case fate < 8:
-			w.After(w.upTo(time.Second), tell)
+			w.After(w.upTo(time.Second), notify)
 			return
 		case fate < 16:
-			w.After(delay, tell)
+			w.After(delay, notify)
 			delay = w.upTo(lateMax)
 		}
 	}
-	w.After(delay, func() { m.commit(c, tell) })
+	w.After(delay, func() { m.commit(c, notify) })
 }
 
-func (m *member) commit(c kv.Command, tell func()) {
+func (m *member) commit(c kv.Command, notify func()) {
 	w := m.w
 	if w.now < w.cut {
-		w.After(w.cut-w.now+w.upTo(50*time.Millisecond), func() { m.commit(c, tell) })
+		w.After(w.cut-w.now+w.upTo(50*time.Millisecond), func() { m.commit(c, notify) })
 		return
 	}
 	w.log = append(w.log, c)
@@ -151,7 +151,7 @@ func (m *member) commit(c kv.Command, tell func()) {
 		}
 		w.After(lag, func() { o.catchUp(index) })
 	}
-	m.when(index, tell)
+	m.when(index, notify)
 }
 
 func (m *member) clock() time.Duration { return time.Duration(float64(m.w.now)*m.rate) + m.ahead }
